@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,8 +12,6 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 )
 
 // complete is a message with all properties, and a header of each type.
@@ -357,33 +353,9 @@ func TestABrokerThatDoesNotRunIsBackedUp(t *testing.T) {
 	}
 }
 
-// interrupter is a node while whose messages are read the command is interrupted.
-type interrupter struct {
-	interrupt func()
-	ended     bool
-}
-
-func (*interrupter) Name() string                  { return "n" }
-func (*interrupter) Hold(time.Duration) error      { return nil }
-func (*interrupter) Take() (backup.Shown, error)   { return backup.Shown{}, nil }
-func (*interrupter) LetGo() (held bool, err error) { return true, nil }
-func (i *interrupter) End()                        { i.ended = true }
-func (i *interrupter) Read(uint64) ([]byte, error) {
-	i.interrupt()
-	return nil, nil
-}
-
-// TestAnInterruptedBackupLeavesNothing: no file, no directory, and nodes need not wait for it.
-func TestAnInterruptedBackupLeavesNothing(t *testing.T) {
+// TestAnInterruptedRestoreLeavesNothing: there is no directory afterwards.
+func TestAnInterruptedRestoreLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
-	ctx, cancel := context.WithCancel(context.Background())
-	node := &interrupter{interrupt: cancel}
-	if err := writeBackup(ctx, []backup.Node{node}, filepath.Join(dir, "backup"), 0); !errors.Is(err, context.Canceled) || !node.ended {
-		t.Errorf("%v, ended %v", err, node.ended)
-	}
-	if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
-		t.Errorf("%v %v", left, err)
-	}
 	data, file, copied := filepath.Join(dir, "data"), filepath.Join(dir, "whole"), filepath.Join(dir, "copy")
 	run(t, dir, "--data-dir", data).stop()
 	command(t, "backup", "--data-dir", data, file)

@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 var errClusterUsage = errors.New("usage: warren cluster init [--authority FILE] [FLAGS] | token [--valid TIME] [--revoke] [FLAGS] | join TOKEN ADDRESS [FLAGS] | recover [--force] [FLAGS]")
@@ -59,7 +60,7 @@ func (c *clusterCall) parse(args []string) error {
 	if err != nil {
 		return err
 	}
-	from := ownSources()
+	from := configure.OwnSources()
 	from.Flags = map[string]string{}
 	for len(args) > 0 {
 		flags, rest, err := settings.ReadFlags(args)

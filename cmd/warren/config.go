@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // config shows settings: all there are, or those in force.
@@ -23,7 +24,7 @@ func config(args []string) error {
 	case "list":
 		return settings.WriteList(os.Stdout)
 	case "effective":
-		from := ownSources()
+		from := configure.OwnSources()
 		from.Flags, from.Prompt = flags, askPassphrase
 		values, err := settings.Load(from)
 		if err != nil {

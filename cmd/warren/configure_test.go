@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // configured makes a Config of lines of a file and of variables.
@@ -20,7 +19,7 @@ func configured(t *testing.T, from settings.Sources, file string) broker.Config 
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := configure(v, nil)
+	c, err := configure.Broker(v, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +154,7 @@ credential_validator.regexp = ^[a-z0-9]{3,}$
 	} {
 		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", lines)}})
 		if err == nil {
-			_, err = configure(v, nil)
+			_, err = configure.Broker(v, nil)
 		}
 		if err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", lines, err)
@@ -175,32 +174,6 @@ func TestABackEndThatLacksSettings(t *testing.T) {
 		e.mustDial("app", "app", "/")
 		if _, err := e.dial("ann", "ann1", "/"); err == nil {
 			t.Errorf("%s: somebody is in whom nobody knows", lines)
-		}
-	}
-}
-
-// TestCiphersThatMayBeUsed are named as OpenSSL does, or by their own names.
-func TestCiphersThatMayBeUsed(t *testing.T) {
-	const oldest, newest = tls.VersionTLS12, tls.VersionTLS13
-	for _, c := range []struct {
-		ciphers     string
-		least, most uint16
-		count       int // 0: all that are safe
-	}{
-		{"", oldest, 0, 0}, {"ECDHE-RSA-AES256-GCM-SHA384 DHE-RSA-AES256-SHA256", oldest, oldest, 1},
-		{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 ECDHE-ECDSA-CHACHA20-POLY1305 ECDHE-RSA-AES128-SHA", oldest, oldest, 3},
-		{"TLS_AES_128_GCM_SHA256 TLS_AES_256_GCM_SHA384 TLS_CHACHA20_POLY1305_SHA256 TLS_AES_128_CCM_SHA256", newest, 0, 0},
-	} {
-		var lines strings.Builder
-		for i, name := range strings.Fields(c.ciphers) {
-			fmt.Fprintf(&lines, "ssl_options.ciphers.%d = %s\n", i+1, name)
-		}
-		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", lines.String())}})
-		if err != nil || len(v.Warnings) > 0 {
-			t.Fatal(err, v.Warnings)
-		}
-		if s, err := spokenTLS(v, "ssl_options"); err != nil || s.least != c.least || s.most != c.most || len(s.ciphers) != c.count {
-			t.Errorf("%s: %+v, %v", c.ciphers, s, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // TestUnchangedDefinitionsAreImportedOnce, if the operator wants it: what was changed since stays changed.
@@ -77,7 +78,7 @@ func TestWhereDefinitionsComeFrom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		list, _, err := loadDefinitions(context.Background(), v)
+		list, _, err := configure.LoadDefinitions(context.Background(), v)
 		var names []string
 		for _, d := range list {
 			names = append(names, filepath.Base(d.Name))
@@ -85,7 +86,7 @@ func TestWhereDefinitionsComeFrom(t *testing.T) {
 		if strings.Join(names, " ") != c.names || (err == nil) != (c.wrong == "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
 			t.Errorf("%s: %q, %v", c.file, names, err)
 		}
-		if hasDefinitions(v) != (c.file != "") {
+		if configure.HasDefinitions(v) != (c.file != "") {
 			t.Errorf("%s: the broker begins with a first user, or with nobody", c.file)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // TestExamplesOfTheManual can be taken as they are: each block of docs/logins.md is a configuration without a warning.
@@ -32,7 +33,7 @@ func TestExamplesOfTheManual(t *testing.T) {
 			t.Errorf("%v, in\n%s", err, lines)
 			continue
 		}
-		if _, err := configure(v, nil); err != nil || len(v.Warnings) > 0 {
+		if _, err := configure.Broker(v, nil); err != nil || len(v.Warnings) > 0 {
 			t.Errorf("%v, %q, in\n%s", err, v.Warnings, lines)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/journal"
 )
 
 // TestGreeting says on a terminal how to reach the broker, who can log in, where the data is and how to stop, and no password that somebody has chosen.
@@ -30,7 +32,7 @@ func TestGreeting(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config, err := configure(values, nil)
+		config, err := configure.Broker(values, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +64,7 @@ func TestOutputsOfTheLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := openJournal(values)
+	j, err := journal.Open(values)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // entrance is a broker of a configuration file, in this process, with its log.
@@ -83,7 +84,7 @@ func enterWarned(t *testing.T, file string) *entrance {
 	}
 	e.values = v
 	logger := zerolog.New(e.log)
-	c, err := configure(v, func(err error) { logger.Warn().Msg(err.Error()) })
+	c, err := configure.Broker(v, func(err error) { logger.Warn().Msg(err.Error()) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -361,7 +362,7 @@ func TestNamesInCertificates(t *testing.T) {
 	} {
 		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", lines)}})
 		s.must(err)
-		c, err := configureLogins(v, nil)
+		c, err := configure.Logins(v, nil)
 		s.must(err)
 		if got, err := c.CertificateName(shown.Leaf); got != name || (err == nil) != (name != "") {
 			t.Errorf("%s: %q, %v; %q is right", lines, got, err, name)

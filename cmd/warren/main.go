@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 	"github.com/warrenmq/warren/cmd/warren/internal/perf"
 	"github.com/warrenmq/warren/cmd/warren/internal/talk"
 )
@@ -30,9 +33,9 @@ func call(name string, args []string) int {
 	case "docker-entrypoint.sh":
 		return entrypoint(args)
 	case "rabbitmq-server":
-		return complain(serve(args, containerSources()))
+		return complain(serve(args, configure.ContainerSources()))
 	case "rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-plugins", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade", "rabbitmqadmin":
-		return control(name, args, containerSources())
+		return control(name, args, configure.ContainerSources())
 	}
 	command := ""
 	if len(args) == 1 && (args[0] == "--version" || args[0] == "-v") {
@@ -42,29 +45,27 @@ func call(name string, args []string) int {
 		command, args = args[0], args[1:]
 	}
 	switch command {
-	case "":
-		return complain(serve(args, ownSources()))
-	case "serve":
-		return complain(serve(args, ownSources()))
+	case "", "serve":
+		return complain(serve(args, configure.OwnSources()))
 	case "ctl":
-		return control("warren ctl", args, ownSources())
+		return control("warren ctl", args, configure.OwnSources())
 	case "doctor":
-		return control("warren ctl", append([]string{"doctor"}, args...), ownSources())
+		return control("warren ctl", append([]string{"doctor"}, args...), configure.OwnSources())
 	case "lb":
 		if len(args) == 0 || args[0] != "config" {
 			return complain(errors.New("usage: warren lb config haproxy|keepalived [FLAGS]"))
 		}
-		return control("warren ctl", append([]string{"lb_config"}, args[1:]...), ownSources())
+		return control("warren ctl", append([]string{"lb_config"}, args[1:]...), configure.OwnSources())
 	case "config":
 		return complain(config(args))
 	case "cluster":
 		return complain(clusterCommand(args, os.Stdout))
 	case "store":
-		return complain(storeCommand(args))
+		return complain(datatools.Store(args))
 	case "backup":
-		return complain(backupCommand(args))
+		return complain(datatools.Backup(args))
 	case "restore":
-		return complain(restoreCommand(args))
+		return complain(datatools.Restore(args))
 	case "send":
 		return complain(talk.Send(args))
 	case "receive":
@@ -119,4 +120,13 @@ func help() {
 	fmt.Print(`
 Every setting has a flag, a variable WARREN_... and a key for a configuration file in RabbitMQ's form: warren config list.
 `)
+}
+
+// version is what the module's version control knows of the binary.
+func version() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "warren"
+	}
+	return "warren " + info.Main.Version
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // beginnings is what new vhosts begin with.
@@ -88,7 +89,7 @@ func TestEachConnectionHasLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := configure(v, nil)
+	c, err := configure.Broker(v, nil)
 	want := [topology.Rates]int64{topology.PublishRate: 7, topology.DeclareRate: 8}
 	if err != nil || c.Session.ConnectionRates != want {
 		t.Errorf("%v, %v", c.Session.ConnectionRates, err)
@@ -109,7 +110,7 @@ func TestImpossibleBeginnings(t *testing.T) {
 	} {
 		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", lines)}})
 		if err == nil {
-			_, err = configure(v, nil)
+			_, err = configure.Broker(v, nil)
 		}
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v, want it to say %q", lines, err, says)

@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/logs"
-	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
 // operator is the socket over which the user that runs the broker, and root, administer it without a password: the HTTP
@@ -126,11 +126,10 @@ func (o *operator) handler() http.Handler {
 	mux.HandleFunc("POST /control/import", o.importLines)
 	o.showStored(mux)
 	mux.HandleFunc("GET /control/settings", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(o.server.shown()) // whoever asked may be gone
+		giveJSON(w, o.server.shown(), nil)
 	})
 	mux.Handle("/api/", o.server.broker.API())
-	own := o.authorise(audit.Handler(o.server.journal.audit, mux))
+	own := o.authorise(audit.Handler(o.server.journal.Audit, mux))
 	o.server.broker.Operate(atHome(own))
 	return o.relay(own)
 }
@@ -146,18 +145,15 @@ func atHome(next http.Handler) http.Handler {
 	})
 }
 
-// headerNode names the node that a request is for, if it is another one.
-const headerNode = "X-Warren-Node"
-
 // relay hands on requests that are for another node.
 func (o *operator) relay(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		node := r.Header.Get(headerNode)
+		node := r.Header.Get(datatools.HeaderNode)
 		if node == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
-		r.Header.Del(headerNode)
+		r.Header.Del(datatools.HeaderNode)
 		if err := o.server.broker.Relay(w, r, node); err != nil {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -181,7 +177,7 @@ func (o *operator) setLogLevel(w http.ResponseWriter, r *http.Request) {
 	var wish struct{ Area, Level string }
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<10)).Decode(&wish)
 	if err == nil {
-		err = o.server.journal.setLevel(wish.Area, wish.Level)
+		err = o.server.journal.SetNamedLevel(wish.Area, wish.Level)
 	}
 	answer(w, err)
 }
@@ -197,11 +193,11 @@ func answer(w http.ResponseWriter, err error) {
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": "bad_request", "reason": err.Error()}) // whoever asked may be gone
 }
 
-// setLevel changes the level of an area, by the names that settings have.
-func (j *journal) setLevel(area, name string) error {
-	level, err := logs.Level(settings.LevelName(name))
+func giveJSON(w http.ResponseWriter, value any, err error) {
 	if err != nil {
-		return fmt.Errorf("there is no log level %q; there are debug, info, warning, error and none", name)
+		answer(w, err)
+		return
 	}
-	return j.SetLevel(area, level)
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // overridable are the settings that an operator may change while the broker runs, and what a share of the memory is called.
@@ -72,7 +73,7 @@ func shareOfMemory(v *settings.Values, key, ratio string) (uint64, error) {
 	if most := settings.Find(key).Most; most > 0 && r > float64(most) {
 		return 0, fmt.Errorf("%s is no fraction between 0.0 and 1.0", ratio)
 	}
-	total, err := totalMemory(v)
+	total, err := configure.TotalMemory(v)
 	if err != nil {
 		return 0, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -107,7 +108,7 @@ func visit(t *testing.T, file string) *visitor {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config, err := configure(v, nil)
+	config, err := configure.Broker(v, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

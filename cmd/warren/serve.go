@@ -26,8 +26,11 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/cmd/warren/internal/budget"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/ctl"
+	"github.com/warrenmq/warren/cmd/warren/internal/journal"
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/format"
@@ -38,14 +41,14 @@ import (
 type server struct {
 	stop     context.CancelFunc
 	hangups  chan os.Signal
-	journal  *journal
+	journal  *journal.Journal
 	logger   zerolog.Logger
 	broker   *broker.Broker
 	store    *store.Store    // nil if nothing is kept on disk
 	logs     *raftlog.Host   // of the groups in it
 	cluster  *clustered.Node // nil if the node is alone
 	closeAll []func() error  // in the order in which they were opened
-	pacer    *pacer
+	pacer    *budget.Pacer
 	damage   damage
 	master   sealing.Service   // nil: there are no encrypted vhosts
 	trusted  *truststore.Store // nil: only authorities are trusted
@@ -135,34 +138,34 @@ func (s *server) tellSupervisor(state string) {
 
 // start opens everything, the listeners last.
 func (s *server) start(ctx context.Context) (err error) {
-	if s.journal, err = openJournal(s.values); err != nil {
+	if s.journal, err = journal.Open(s.values); err != nil {
 		return err
 	}
 	s.closeAll = append(s.closeAll, s.journal.Close)
 	s.logger = s.journal.Area("default")
 	s.logStart()
-	memory, err := budget(s.values)
+	memory, err := budget.Memory(s.values)
 	if err != nil {
 		return err
 	}
-	limitHeap(memory)
-	s.pacer = openPacer(memory)
+	budget.LimitHeap(memory)
+	s.pacer = budget.OpenPacer(memory)
 	s.closeAll = append(s.closeAll, s.pacer.Close)
 	config, err := s.configure()
 	if err != nil {
 		return err
 	}
-	if s.master, err = openMaster(ctx, s.values); err != nil {
+	if s.master, err = configure.OpenMaster(ctx, s.values); err != nil {
 		return err
 	}
 	config.Encryption.Service = s.master
 	config.OwnVersion = strings.TrimPrefix(version(), "warren ")
-	config.Logger, config.Area, config.Audit = &s.logger, s.journal.Area, s.journal.audit
+	config.Logger, config.Area, config.Audit = &s.logger, s.journal.Area, s.journal.Audit
 	config.Delivered = func() {
 		s.logger.Info().Msgf("First delivery of a stored message; %d ms after the process began", time.Since(began).Milliseconds())
 	}
-	config.Fatal, config.ConfigFiles, config.LogFiles, config.Settings = s.fatal, s.values.Files, s.journal.names, s.shown
-	if config.DefinitionFiles, config.DefinitionsMark, err = loadDefinitions(ctx, s.values); err != nil {
+	config.Fatal, config.ConfigFiles, config.LogFiles, config.Settings = s.fatal, s.values.Files, s.journal.Names, s.shown
+	if config.DefinitionFiles, config.DefinitionsMark, err = configure.LoadDefinitions(ctx, s.values); err != nil {
 		return err
 	}
 	if !s.values.Boolean("ephemeral") {
@@ -188,7 +191,7 @@ func (s *server) start(ctx context.Context) (err error) {
 		s.cluster.Serve(s.broker)
 		s.closeAll = append(s.closeAll, s.cluster.Rest)
 	}
-	if err := s.openOperator(controlSocket(s.values)); err != nil {
+	if err := s.openOperator(configure.ControlSocket(s.values)); err != nil {
 		return err
 	}
 	if s.store != nil {
@@ -218,13 +221,13 @@ func (s *server) logStart() {
 // configure makes the broker's Config, and begins to read what its listeners need.
 func (s *server) configure() (c broker.Config, err error) {
 	failed := func(err error) { s.logger.Warn().Msg(err.Error()) }
-	if s.trusted, err = openTrustStore(s.values, failed); err != nil {
+	if s.trusted, err = configure.OpenTrustStore(s.values, failed); err != nil {
 		return c, err
 	}
 	if s.trusted != nil {
 		go s.trusted.Refresh()
 	}
-	return configureWith(s.values, s.trusted, failed)
+	return configure.BrokerTrusting(s.values, s.trusted, failed)
 }
 
 // announce writes the files that others wait for.
@@ -297,18 +300,18 @@ func (s *server) reload() {
 }
 
 func (s *server) take(values *settings.Values) error {
-	config, err := configure(values, nil)
+	config, err := configure.Broker(values, nil)
 	if err != nil {
 		return err
 	}
-	memory, err := budget(values)
+	memory, err := budget.Memory(values)
 	if err != nil {
 		return err
 	}
-	limitHeap(memory)
-	s.pacer.limit(memory)
+	budget.LimitHeap(memory)
+	s.pacer.Limit(memory)
 	changed, waiting := s.settings().Difference(values)
-	if err := s.journal.reload(values); err != nil {
+	if err := s.journal.Reload(values); err != nil {
 		return err
 	}
 	if master, is := s.master.(*sealing.Master); is {
@@ -358,9 +361,9 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	options := store.Options{
 		Fatal: config.Fatal, Stuck: s.damage.note, Log: func(format string, args ...any) { s.logger.Error().Msgf("store: "+format, args...) },
 	}
-	sizeStore(memory, &options)
-	fitFiles(limits.FilesKept(), &options)
-	config.DiskReserve = fitDisk(diskSize(dir), &options)
+	budget.SizeStore(memory, &options)
+	budget.FitFiles(limits.FilesKept(), &options)
+	config.DiskReserve = budget.FitDisk(budget.DiskSize(dir), &options)
 	if s.values.Text("cluster_listen") != "" {
 		options.Begins = format.V2 // the cluster says in which format it is
 	}
@@ -389,7 +392,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	logs := raftlog.Options{
 		Node: config.Node, Store: opened, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
 	}
-	sizeLog(memory, &logs)
+	budget.SizeLog(memory, &logs)
 	if s.values.Text("cluster_listen") != "" {
 		if err := s.openCluster(ctx, dir, metadata, logs, config); err != nil {
 			return err

@@ -1,18 +1,26 @@
 package main
 
 import (
-	"encoding/json"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
 // Under /control/stored a backup is shown what the node has stored: see backup.Source. Operators of other nodes are too.
-
-// holdMost is how long a backup may hold a node.
-const holdMost = 10 * time.Second
 
 // showStored adds the routes.
 func (o *operator) showStored(mux *http.ServeMux) {
@@ -30,7 +38,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	mux.HandleFunc("POST /control/stored/hold", func(w http.ResponseWriter, r *http.Request) {
 		most, err := time.ParseDuration(r.FormValue("most"))
 		if err == nil {
-			err = source.Hold(r.FormValue("name"), min(most, holdMost))
+			err = source.Hold(r.FormValue("name"), min(most, datatools.HoldMost))
 		}
 		answer(w, err)
 	})
@@ -60,19 +68,79 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	})
 }
 
-func giveJSON(w http.ResponseWriter, value any, err error) {
-	if err != nil {
-		answer(w, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
-}
-
 // holders are the names of the nodes that hold groups and live, this one's first.
 func (s *server) holders() []string {
 	if s.cluster == nil {
 		return []string{s.settings().Text("node_name")}
 	}
 	return append([]string{s.cluster.Self.Name}, s.cluster.Holders()...)
+}
+
+// backup copies the data directory of this process to where the request says.
+func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
+	to := r.PostFormValue("to")
+	var err error
+	switch {
+	case !filepath.IsAbs(to):
+		err = errors.New("a backup needs an absolute path to go to")
+	case o.server.store == nil:
+		err = errors.New("this broker keeps nothing on disk")
+	default:
+		if err = o.server.roomFor(to); err != nil {
+			break
+		}
+		if err = o.server.store.Checkpoint(to); err == nil {
+			err = os.Chmod(to, 0o750) //nolint:gosec // like the original
+		}
+	}
+	if err != nil {
+		answer(w, errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")))
+		return
+	}
+	o.server.logger.Info().Str("to", to).Msg("the data directory was copied")
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// roomFor tells what is missing for a copy of the data directory, where that can be known.
+func (s *server) roomFor(to string) error {
+	needs := s.store.Usage().DiskBytes
+	if free, _, err := limits.DiskSpace(filepath.Dir(to)); err == nil && free < needs {
+		return fmt.Errorf("a backup takes %d bytes, and %d are free where %s is to be", needs, free, to)
+	}
+	return nil
+}
+
+// Bounds of one request with messages to import.
+const (
+	importMost = 1 << 30 // bytes
+	importTime = time.Minute
+)
+
+// importLines puts the messages of a request into their queues: all, or none if something is wrong with one.
+func (o *operator) importLines(w http.ResponseWriter, r *http.Request) {
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, importMost))
+	var list []jsonline.Message
+	for line := range bytes.Lines(text) {
+		if len(bytes.TrimSpace(line)) == 0 || err != nil {
+			continue
+		}
+		var m jsonline.Message
+		if m, err = jsonline.Parse(line); err == nil {
+			list = append(list, m)
+		}
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(r.Context(), importTime)
+		defer cancel()
+		var refused []int
+		if refused, err = o.server.broker.Deposit(ctx, list); len(refused) > 0 {
+			m := &list[refused[0]]
+			err = fmt.Errorf("%d of %d messages were refused, the first by the queue %q in vhost %q: it is full, or its nodes do not answer", len(refused), len(list), m.Queue, m.VHost)
+		}
+	}
+	if errors.Is(err, broker.ErrNoQueue) {
+		err = fmt.Errorf("%w: declare it first, or import the definitions", err)
+	}
+	answer(w, err)
 }

@@ -1,4 +1,4 @@
-package main
+package budget
 
 import (
 	"runtime/debug"
@@ -25,7 +25,7 @@ func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 		}
 	}
 	for budget, most := range map[uint64]uint64{0: collectorMost, 256 << 20: 32 << 20, 1 << 40: collectorMost} {
-		c := openPacer(budget)
+		c := OpenPacer(budget)
 		if c.most.Load() != most {
 			t.Errorf("of a budget of %d bytes the collector gets %d", budget, c.most.Load())
 		}

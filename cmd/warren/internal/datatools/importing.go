@@ -1,4 +1,4 @@
-package main
+package datatools
 
 import (
 	"bufio"
@@ -8,11 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
-	"time"
 
-	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/jsonline"
 )
 
@@ -20,11 +17,7 @@ import (
 const (
 	importBytes    = 4 << 20
 	importMessages = 1000
-	importMost     = 1 << 30 // bytes of one request
 )
-
-// importTime is how long the broker may take for them.
-const importTime = time.Minute
 
 // importStore puts messages that were exported into the queues of a running broker.
 func importStore(args []string) error {
@@ -45,7 +38,7 @@ func importStore(args []string) error {
 	for done := 0; ; {
 		lines, count, err := in.next()
 		if err == nil && count > 0 {
-			err = handIn(client, socket, lines)
+			err = post(client, socket, "import", "application/x-ndjson", lines)
 		}
 		if err != nil || count == 0 {
 			shown.end()
@@ -142,48 +135,4 @@ func (x *exportReader) end() error {
 		return fmt.Errorf("there is something behind message %d that is none", x.count)
 	}
 	return nil
-}
-
-func handIn(client *http.Client, socket string, piece []byte) error {
-	said, err := client.Post("http://local/control/import", "application/x-ndjson", bytes.NewReader(piece))
-	if err != nil {
-		return fmt.Errorf("no broker answers on %s: %w", socket, err)
-	}
-	defer func() { _ = said.Body.Close() }()
-	if said.StatusCode == http.StatusNoContent {
-		return nil
-	}
-	var refusal struct{ Reason string }
-	if json.NewDecoder(said.Body).Decode(&refusal) != nil || refusal.Reason == "" {
-		return fmt.Errorf("the broker answers %s", said.Status)
-	}
-	return errors.New(refusal.Reason)
-}
-
-// importLines puts the messages of a request into their queues: all, or none if something is wrong with one.
-func (o *operator) importLines(w http.ResponseWriter, r *http.Request) {
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, importMost))
-	var list []jsonline.Message
-	for line := range bytes.Lines(text) {
-		if len(bytes.TrimSpace(line)) == 0 || err != nil {
-			continue
-		}
-		var m jsonline.Message
-		if m, err = jsonline.Parse(line); err == nil {
-			list = append(list, m)
-		}
-	}
-	if err == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), importTime)
-		defer cancel()
-		var refused []int
-		if refused, err = o.server.broker.Deposit(ctx, list); len(refused) > 0 {
-			m := &list[refused[0]]
-			err = fmt.Errorf("%d of %d messages were refused, the first by the queue %q in vhost %q: it is full, or its nodes do not answer", len(refused), len(list), m.Queue, m.VHost)
-		}
-	}
-	if errors.Is(err, broker.ErrNoQueue) {
-		err = fmt.Errorf("%w: declare it first, or import the definitions", err)
-	}
-	answer(w, err)
 }

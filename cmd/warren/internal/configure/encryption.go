@@ -1,4 +1,4 @@
-package main
+package configure
 
 import (
 	"bytes"
@@ -21,8 +21,8 @@ import (
 // commandTime is how long a command has to say the master key.
 const commandTime = 30 * time.Second
 
-// openMaster gives what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
-func openMaster(ctx context.Context, v *settings.Values) (sealing.Service, error) {
+// OpenMaster gives what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
+func OpenMaster(ctx context.Context, v *settings.Values) (sealing.Service, error) {
 	file, command, transit := v.Text("encryption.key_file"), v.Text("encryption.key_command"), v.Text("encryption.transit.url")
 	said := 0
 	for _, where := range []string{file, command, transit} {

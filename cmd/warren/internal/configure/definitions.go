@@ -1,4 +1,4 @@
-package main
+package configure
 
 import (
 	"context"
@@ -33,8 +33,8 @@ const (
 	definitionMax  = 256 << 20        // bytes of them
 )
 
-// hasDefinitions tells whether a start imports definitions.
-func hasDefinitions(v *settings.Values) bool {
+// HasDefinitions tells whether a start imports definitions.
+func HasDefinitions(v *settings.Values) bool {
 	return fromWeb(v) || slices.ContainsFunc(definitionPaths, func(key string) bool { return v.Text(key) != "" })
 }
 
@@ -43,8 +43,8 @@ func fromWeb(v *settings.Values) bool {
 	return strings.HasPrefix(v.Text("definitions.import_backend"), "http") && v.Text(definitionURL) != ""
 }
 
-// loadDefinitions reads what a start imports, and what tells it from others if it is to be imported once.
-func loadDefinitions(ctx context.Context, v *settings.Values) (list []broker.Definitions, mark string, err error) {
+// LoadDefinitions reads what a start imports, and what tells it from others if it is to be imported once.
+func LoadDefinitions(ctx context.Context, v *settings.Values) (list []broker.Definitions, mark string, err error) {
 	seen := map[string]bool{}
 	for _, key := range definitionPaths {
 		path := v.Text(key)

@@ -1,4 +1,4 @@
-package main
+package datatools
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // careful passes the bytes of a backup on until the command is interrupted, or the disk they come to would have too little left.
@@ -83,7 +84,7 @@ func leaveFree(values *settings.Values, file string) uint64 {
 	if err != nil || device(data) != device(to) {
 		return 0
 	}
-	_, disk, err := alarms(values)
+	_, disk, err := configure.Alarms(values)
 	if err != nil {
 		return 0
 	}

@@ -1,4 +1,4 @@
-package main
+package budget
 
 import (
 	"os"
@@ -26,17 +26,17 @@ func gcPercent(live, perSecond, most uint64) int {
 	return int(max(100, 100*min(perSecond/collections, most)/max(live, liveLeast)))
 }
 
-// pacer gives Go's collector its room, once a second.
-type pacer struct {
+// Pacer gives Go's collector its room, once a second.
+type Pacer struct {
 	most    atomic.Uint64
 	stop    chan struct{}
 	stopped chan struct{}
 }
 
-// openPacer begins, unless the variable GOGC says what to do.
-func openPacer(budget uint64) *pacer {
-	c := &pacer{stop: make(chan struct{}), stopped: make(chan struct{})}
-	c.limit(budget)
+// OpenPacer begins, unless the variable GOGC says what to do.
+func OpenPacer(budget uint64) *Pacer {
+	c := &Pacer{stop: make(chan struct{}), stopped: make(chan struct{})}
+	c.Limit(budget)
 	if os.Getenv("GOGC") != "" {
 		close(c.stopped)
 		return c
@@ -45,12 +45,12 @@ func openPacer(budget uint64) *pacer {
 	return c
 }
 
-// limit bounds the room by another budget.
-func (c *pacer) limit(budget uint64) {
+// Limit bounds the room by another budget.
+func (c *Pacer) Limit(budget uint64) {
 	c.most.Store(uint64(share(budget, collectorShare, 0, collectorMost)))
 }
 
-func (c *pacer) run() {
+func (c *Pacer) run() {
 	defer close(c.stopped)
 	usual := debug.SetGCPercent(100)
 	defer debug.SetGCPercent(usual)
@@ -77,7 +77,7 @@ func (c *pacer) run() {
 }
 
 // Close gives Go's collector its usual room.
-func (c *pacer) Close() error {
+func (c *Pacer) Close() error {
 	close(c.stop)
 	<-c.stopped
 	return nil

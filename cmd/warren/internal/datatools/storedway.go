@@ -1,4 +1,4 @@
-package main
+package datatools
 
 import (
 	"context"
@@ -16,6 +16,12 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 )
+
+// HoldMost is how long a backup may hold a node.
+const HoldMost = 10 * time.Second
+
+// HeaderNode names the node that a request is for, if it is another one.
+const HeaderNode = "X-Warren-Node"
 
 // stores finds what a backup is taken of: the broker that runs with these settings, and the other nodes of its cluster. If it does not run, that is its data
 // directory. end is called when all was read.
@@ -64,7 +70,7 @@ func (w *way) ask(method, step string, with url.Values, answer any) error {
 		return err
 	}
 	if w.elsewhere {
-		r.Header.Set(headerNode, w.node)
+		r.Header.Set(HeaderNode, w.node)
 	}
 	said, err := w.client.Do(r)
 	if err != nil {
@@ -129,7 +135,7 @@ func (w *way) End() {
 
 // soon is ask of what takes no time: a node that hangs is not waited for while others are held.
 func (w *way) soon(method, step string, with url.Values, answer any) error {
-	ctx, cancel := context.WithTimeout(w.ctx, holdMost)
+	ctx, cancel := context.WithTimeout(w.ctx, HoldMost)
 	defer cancel()
 	now := *w
 	now.ctx = ctx

@@ -1,7 +1,10 @@
-package main
+// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reload
+// opens the files anew, after they were rotated, and takes new levels.
+package journal
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -14,18 +17,18 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 )
 
-// journal is the log and the audit log, and the files behind them.
-type journal struct {
+// Journal is the log and the audit log, and the files behind them.
+type Journal struct {
 	*logs.Book
-	audit   *audit.Log
+	Audit   *audit.Log
 	files   []*logFile
-	names   []string // where the log goes, as RabbitMQ names it
+	Names   []string // where the log goes, as RabbitMQ names it
 	outputs []string // the settings with the level of each output
 }
 
-// openJournal opens what the settings say.
-func openJournal(v *settings.Values) (*journal, error) {
-	j := &journal{}
+// Open opens what the settings say.
+func Open(v *settings.Values) (*Journal, error) {
+	j := &Journal{}
 	var outputs []logs.Output
 	add := func(w io.Writer, key string) {
 		j.outputs = append(j.outputs, key+".level")
@@ -33,7 +36,7 @@ func openJournal(v *settings.Values) (*journal, error) {
 	}
 	if v.Boolean("log.console") {
 		add(os.Stdout, "log.console")
-		j.names = append(j.names, "<stdout>")
+		j.Names = append(j.Names, "<stdout>")
 	}
 	if name := v.Text("log.file"); name != "" && name != "false" && name != "-" && name != "none" {
 		file, err := j.open(v, name)
@@ -41,24 +44,24 @@ func openJournal(v *settings.Values) (*journal, error) {
 			return nil, err
 		}
 		add(file, "log.file")
-		j.names = append(j.names, file.name)
+		j.Names = append(j.Names, file.name)
 	}
 	j.Book = logs.New(nil, outputs...)
 	switch name := v.Text("log.audit"); name {
 	case "":
 	case "-":
-		j.audit = audit.New(j.Book)
+		j.Audit = audit.New(j.Book)
 	default:
 		file, err := j.open(v, name)
 		if err != nil {
 			return nil, err
 		}
-		j.audit = audit.New(file)
+		j.Audit = audit.New(file)
 	}
 	return j, j.levels(v)
 }
 
-func (j *journal) open(v *settings.Values, name string) (*logFile, error) {
+func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
 	if dir := v.Text("log.dir"); dir != "" && !filepath.IsAbs(name) {
 		name = filepath.Join(dir, name)
 	}
@@ -72,7 +75,7 @@ func (j *journal) open(v *settings.Values, name string) (*logFile, error) {
 
 // levels sets all levels as the settings say. The areas decide, and the outputs may let pass less; an output's level that
 // is said is that of the areas too, where nothing else is said.
-func (j *journal) levels(v *settings.Values) error {
+func (j *Journal) levels(v *settings.Values) error {
 	levels := logs.Levels{}
 	for i, key := range j.outputs {
 		level := zerolog.TraceLevel
@@ -112,8 +115,8 @@ func (j *journal) levels(v *settings.Values) error {
 	return nil
 }
 
-// reload opens the files anew, in case they were moved away, and takes new levels.
-func (j *journal) reload(v *settings.Values) error {
+// Reload opens the files anew, in case they were moved away, and takes new levels.
+func (j *Journal) Reload(v *settings.Values) error {
 	err := j.levels(v)
 	for _, f := range j.files {
 		err = errors.Join(err, f.reopen())
@@ -122,7 +125,7 @@ func (j *journal) reload(v *settings.Values) error {
 }
 
 // Close closes the files.
-func (j *journal) Close() (err error) {
+func (j *Journal) Close() (err error) {
 	for _, f := range j.files {
 		err = errors.Join(err, f.file.Close())
 	}
@@ -161,4 +164,13 @@ func (f *logFile) Write(line []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.file.Write(line)
+}
+
+// SetNamedLevel changes the level of an area, by the names that settings have.
+func (j *Journal) SetNamedLevel(area, name string) error {
+	level, err := logs.Level(settings.LevelName(name))
+	if err != nil {
+		return fmt.Errorf("there is no log level %q; there are debug, info, warning, error and none", name)
+	}
+	return j.SetLevel(area, level)
 }

@@ -1,7 +1,9 @@
-package main
+package budget
 
 import (
 	"math"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/settings"
@@ -21,11 +23,15 @@ func TestWhatABudgetMeans(t *testing.T) {
 		{"total_memory_available_override_value = 1000", 400},
 		{"vm_memory_high_watermark.relative = 0", 0},
 	} {
-		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", c.file)}})
+		file := filepath.Join(t.TempDir(), "c.conf")
+		if err := os.WriteFile(file, []byte(c.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		v, err := settings.Load(settings.Sources{Files: []string{file}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := budget(v); err != nil || got != c.budget {
+		if got, err := Memory(v); err != nil || got != c.budget {
 			t.Errorf("%s: %d, %v", c.file, got, err)
 		}
 	}
@@ -35,8 +41,8 @@ func TestWhatABudgetMeans(t *testing.T) {
 	for budget := uint64(128 << 20); budget <= 64<<30; budget *= 2 {
 		var s store.Options
 		var l raftlog.Options
-		sizeStore(budget, &s)
-		sizeLog(budget, &l)
+		SizeStore(budget, &s)
+		SizeLog(budget, &l)
 		heap := heapLimit(budget)
 		kept := int64(5*s.MemTableBytes) + s.CacheBytes + l.CacheBytes + 2*l.FlightBytes
 		if heap >= int64(budget) || kept > heap/2 || s.MemTableBytes > 32<<20 {

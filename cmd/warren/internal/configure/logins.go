@@ -1,4 +1,4 @@
-package main
+package configure
 
 import (
 	"cmp"
@@ -30,8 +30,8 @@ type logins struct {
 	made   map[string]auth.Backend
 }
 
-// configureLogins says who else than the broker itself knows users.
-func configureLogins(v *settings.Values, failed func(error)) (c broker.Logins, err error) {
+// Logins says who else than the broker itself knows users.
+func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error) {
 	l := logins{v, failed, map[string]auth.Backend{}}
 	if c.Chain, err = l.chain("auth_backends"); err != nil {
 		return c, err

@@ -1,4 +1,9 @@
-package main
+// Package budget owns how the process divides its memory, disk and files. It holds nobody back: alarms are package limits'.
+//
+//  1. Memory reads from the settings how many bytes the process means to hold.
+//  2. LimitHeap and a Pacer keep Go's collector within them.
+//  3. SizeStore and SizeLog give caches their parts; FitDisk and FitFiles make the store fit a small machine.
+package budget
 
 import (
 	"math"
@@ -9,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store"
 )
 
@@ -25,11 +31,11 @@ const (
 	heapLeast = 64 << 20
 )
 
-// budget gives the bytes of memory that the settings allow; 0 is no limit.
-func budget(v *settings.Values) (uint64, error) {
+// Memory gives the bytes of memory that the settings allow; 0 is no limit.
+func Memory(v *settings.Values) (uint64, error) {
 	const absolute, relative = "vm_memory_high_watermark.absolute", "vm_memory_high_watermark.relative"
 	if v.Said(absolute) || v.Said(relative) {
-		memory, _, err := alarms(v)
+		memory, _, err := configure.Alarms(v)
 		return memory, err
 	}
 	total := v.Size("total_memory_available_override_value")
@@ -50,8 +56,8 @@ func heapLimit(budget uint64) int64 {
 	return max(int64(heapShare*(float64(budget)-programBytes)), heapLeast)
 }
 
-// limitHeap keeps the heap within a budget, unless the variable GOMEMLIMIT says what to do.
-func limitHeap(budget uint64) {
+// LimitHeap keeps the heap within a budget, unless the variable GOMEMLIMIT says what to do.
+func LimitHeap(budget uint64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(heapLimit(budget))
 	}
@@ -65,8 +71,8 @@ func share(budget uint64, part, least, most int64) int64 {
 	return min(max(int64(budget)/part, least), most)
 }
 
-// sizeStore gives the store its part of the budget: memtables, of which there may be four and one that is given back late.
-func sizeStore(budget uint64, o *store.Options) {
+// SizeStore gives the store its part of the budget: memtables, of which there may be four and one that is given back late.
+func SizeStore(budget uint64, o *store.Options) {
 	o.MemTableBytes = uint64(share(budget, 32, 2<<20, 32<<20))
 	o.CacheBytes = share(budget, 32, 2<<20, 16<<20)
 }
@@ -74,15 +80,15 @@ func sizeStore(budget uint64, o *store.Options) {
 // otherFiles is how many files the broker opens beside those with data: logs, directories, its own connections.
 const otherFiles = 200
 
-// fitFiles has the store keep no more files open than are kept for it.
-func fitFiles(kept int, o *store.Options) {
+// FitFiles has the store keep no more files open than are kept for it.
+func FitFiles(kept int, o *store.Options) {
 	if kept > 0 {
 		o.Files = max(kept-otherFiles, kept/2)
 	}
 }
 
-// sizeLog gives the log of groups its part of the budget.
-func sizeLog(budget uint64, o *raftlog.Options) {
+// SizeLog gives the log of groups its part of the budget.
+func SizeLog(budget uint64, o *raftlog.Options) {
 	o.CacheBytes = share(budget, 32, 2<<20, 16<<20)
 	o.FlightBytes = share(budget, 64, 1<<20, 16<<20)
 }
@@ -96,16 +102,16 @@ const (
 	reservedPart = 5
 )
 
-// fitDisk makes memtables fit the disk, and gives how many bytes of it must stay free for what publishers have sent.
-func fitDisk(total uint64, o *store.Options) (reserve uint64) {
+// FitDisk makes memtables fit the disk, and gives how many bytes of it must stay free for what publishers have sent.
+func FitDisk(total uint64, o *store.Options) (reserve uint64) {
 	if total > 0 {
 		o.MemTableBytes = min(o.MemTableBytes, max(total/diskPart, memTableMin))
 	}
 	return reservedPart * o.MemTableBytes
 }
 
-// diskSize is the size of the disk that a directory is on, or will be; 0 if nobody knows.
-func diskSize(dir string) uint64 {
+// DiskSize is the size of the disk that a directory is on, or will be; 0 if nobody knows.
+func DiskSize(dir string) uint64 {
 	for {
 		if _, total, err := limits.DiskSpace(dir); err == nil {
 			return total

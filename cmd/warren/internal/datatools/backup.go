@@ -1,4 +1,4 @@
-package main
+package datatools
 
 import (
 	"context"
@@ -22,8 +22,8 @@ var (
 	errRestoreUsage = errors.New("usage: warren restore [--partly] FILE DIR; FILE may be - for a pipe")
 )
 
-// backupCommand writes a backup of a broker, or reads one.
-func backupCommand(args []string) error {
+// Backup writes a backup of a broker, or reads one.
+func Backup(args []string) error {
 	if wantsHelp(args) {
 		return settings.ErrHelp
 	}
@@ -172,8 +172,8 @@ func verifyBackup(file string) error {
 	return nil
 }
 
-// restoreCommand makes a data directory of a backup.
-func restoreCommand(args []string) error {
+// Restore makes a data directory of a backup.
+func Restore(args []string) error {
 	if wantsHelp(args) {
 		return settings.ErrHelp
 	}

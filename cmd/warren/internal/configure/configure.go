@@ -1,4 +1,9 @@
-package main
+// Package configure owns what settings mean: it makes of their values what a broker is started with. It starts no broker.
+//
+//  1. OwnSources or ContainerSources say where settings.Load looks.
+//  2. Broker makes a broker.Config of the values: listeners, logins, limits, what new vhosts begin with. It runs again at each reload.
+//  3. What is fetched from elsewhere has a call of its own, at the start: LoadDefinitions, OpenMaster, OpenTrustStore.
+package configure
 
 import (
 	"crypto/x509"
@@ -21,21 +26,21 @@ import (
 	"github.com/warrenmq/warren/broker/truststore"
 )
 
-// configure makes a broker's Config of the settings. What it opens it leaves to the Config.
-func configure(v *settings.Values, failed func(error)) (broker.Config, error) {
-	trusted, err := openTrustStore(v, failed)
+// Broker makes a broker's Config of the settings. What it opens it leaves to the Config.
+func Broker(v *settings.Values, failed func(error)) (broker.Config, error) {
+	trusted, err := OpenTrustStore(v, failed)
 	if err != nil {
 		return broker.Config{}, err
 	}
-	return configureWith(v, trusted, failed)
+	return BrokerTrusting(v, trusted, failed)
 }
 
-// configureWith is configure with certificates that are trusted for their own sake, nil for none.
-func configureWith(v *settings.Values, trusted *truststore.Store, failed func(error)) (broker.Config, error) {
+// BrokerTrusting is configure with certificates that are trusted for their own sake, nil for none.
+func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(error)) (broker.Config, error) {
 	c := broker.Config{
 		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), DefaultQueueType: v.Text("default_queue_type"),
 		MaxConnections: int(v.Number("max_connections")), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
-		TargetNodes: int(v.Number("cluster_formation.target_cluster_size_hint")), DataDir: v.Text("data_dir"), WithoutDefaults: hasDefinitions(v),
+		TargetNodes: int(v.Number("cluster_formation.target_cluster_size_hint")), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
 		Session: session.Settings{
 			FrameMax: uint32(v.Number("frame_max")), ChannelMax: channelMax(v), MaxMessageSize: v.Size("max_message_size"),
 			HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: int(v.Number("consumer_max_per_channel")),
@@ -63,7 +68,7 @@ func configureWith(v *settings.Values, trusted *truststore.Store, failed func(er
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
 	defaults(v, &c)
 	var err error
-	if c.Logins, err = configureLogins(v, failed); err != nil {
+	if c.Logins, err = Logins(v, failed); err != nil {
 		return c, err
 	}
 	if c.Newcomers, err = newcomers(v); err != nil {
@@ -75,7 +80,7 @@ func configureWith(v *settings.Values, trusted *truststore.Store, failed func(er
 	if c.VHostPolicies, err = vhostPolicies(v); err != nil {
 		return c, err
 	}
-	if c.MemoryLimit, c.DiskFreeLimit, err = alarms(v); err != nil {
+	if c.MemoryLimit, c.DiskFreeLimit, err = Alarms(v); err != nil {
 		return c, err
 	}
 	if c.Listeners, err = listeners(v, trusted, failed); err != nil {
@@ -161,29 +166,29 @@ func permitted(v *settings.Values) map[string]bool {
 	return permit
 }
 
-// totalMemory is how many bytes of memory there are.
-func totalMemory(v *settings.Values) (uint64, error) {
+// TotalMemory is how many bytes of memory there are.
+func TotalMemory(v *settings.Values) (uint64, error) {
 	if total := v.Size("total_memory_available_override_value"); total > 0 {
 		return total, nil
 	}
 	return limits.TotalMemory()
 }
 
-// alarms are the limits on memory and disk, in bytes; 0 is none.
-func alarms(v *settings.Values) (memory, disk uint64, err error) {
+// Alarms are the limits on memory and disk, in bytes; 0 is none.
+func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 	share := func(key string) (uint64, error) {
 		ratio := v.Ratio(key)
 		if ratio == 0 {
 			return 0, nil
 		}
-		total, err := totalMemory(v)
+		total, err := TotalMemory(v)
 		if err != nil {
 			return 0, fmt.Errorf("%s: the memory there is cannot be measured: %w", key, err)
 		}
 		return uint64(math.Round(ratio * float64(total))), nil
 	}
 	memory = v.Size("vm_memory_high_watermark.absolute")
-	if total, err := totalMemory(v); err == nil {
+	if total, err := TotalMemory(v); err == nil {
 		memory = min(memory, total) // an alarm that cannot come is none
 	}
 	if !v.Said("vm_memory_high_watermark.absolute") {

@@ -4,38 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/ctl"
 )
-
-// ownSources are where warren finds its settings.
-func ownSources() settings.Sources {
-	return settings.Sources{Environ: os.Environ(), Files: []string{"/etc/warren/warren.conf"}}
-}
-
-// containerSources are where RabbitMQ's server and its image find theirs, and what they do if nobody says anything: listen
-// on all interfaces, and keep the data in /var/lib/rabbitmq.
-func containerSources() settings.Sources {
-	s := settings.Sources{Environ: os.Environ(), Files: []string{"/etc/rabbitmq/rabbitmq.conf"}, EnvFile: "/etc/rabbitmq/rabbitmq-env.conf"}
-	host, err := os.Hostname()
-	if err != nil || host == "" {
-		host = "localhost"
-	}
-	s.Defaults = map[string]string{
-		"config_dir": "/etc/rabbitmq/conf.d", "listen": ":5672", "management_listen": ":15672", "metrics_listen": ":15692",
-		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + host,
-	}
-	if os.Getenv("RABBITMQ_SSL_CERTFILE") != "" {
-		s.Defaults["listen_tls"] = ":5671"
-	}
-	return s
-}
 
 // control runs one of the tools that administer a broker. Where the local one can be reached is a setting.
 func control(tool string, args []string, from settings.Sources) int {
@@ -80,7 +56,7 @@ const serviceSocket = "/var/lib/warren/control.sock"
 // localSocket is where the tools find the local broker: where the settings say, or, if they say nothing and nobody is there, at the service's. One
 // that has no socket is never taken for the service's.
 func localSocket(v *settings.Values, service string) string {
-	socket := controlSocket(v)
+	socket := configure.ControlSocket(v)
 	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || there(socket) || !there(service) {
 		return socket
 	}
@@ -95,26 +71,4 @@ func there(path string) bool {
 // pluginsFile is the file of RabbitMQ's plugins that are enabled.
 func pluginsFile() string {
 	return cmp.Or(os.Getenv("RABBITMQ_ENABLED_PLUGINS_FILE"), "/etc/rabbitmq/enabled_plugins")
-}
-
-// controlSocket is where the local operator reaches the broker; "" is nowhere.
-func controlSocket(v *settings.Values) string {
-	switch path := v.Text("control_socket"); {
-	case path == "none":
-		return ""
-	case path != "":
-		return path
-	case v.Boolean("ephemeral"):
-		return ""
-	}
-	return filepath.Join(v.Text("data_dir"), "control.sock")
-}
-
-// version is what the module's version control knows of the binary.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "warren"
-	}
-	return "warren " + info.Main.Version
 }

@@ -1,6 +1,13 @@
-package main
+// Package datatools owns the commands that work on stored data: warren store (Store), warren backup (Backup) and warren restore
+// (Restore). It knows no format: those are in the packages archive and backup.
+//
+//  1. A command reads its arguments, and the settings of the broker that is meant.
+//  2. It reaches a running broker over the control socket, and opens the data directory of one that does not run.
+//  3. It shows on a terminal how far it is, and prints what came of it.
+package datatools
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,16 +23,16 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"github.com/warrenmq/warren/broker/jsonline"
-	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/archive"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store"
 )
 
 var errStoreUsage = errors.New("usage: warren store verify DIR | export [--encryption-key-file FILE] DIR | import [--data-dir DIR] FILE | backup [--data-dir DIR] TO")
 
-// storeCommand looks at a data directory, or copies the one of a running broker.
-func storeCommand(args []string) error {
+// Store looks at a data directory, or copies the one of a running broker.
+func Store(args []string) error {
 	if len(args) == 0 {
 		return errStoreUsage
 	}
@@ -78,7 +85,7 @@ func exportStore(args []string, out io.Writer) error {
 	if len(rest) != 1 {
 		return errStoreUsage
 	}
-	master, err := openMaster(context.Background(), values)
+	master, err := configure.OpenMaster(context.Background(), values)
 	if err != nil {
 		return err
 	}
@@ -118,24 +125,12 @@ func backupStore(args []string) error {
 		return err
 	}
 	client, socket := operatorClient(values)
-	answer, err := client.PostForm("http://local/control/backup", url.Values{"to": {to}})
-	if err != nil {
-		return fmt.Errorf("no broker answers on %s: %w", socket, err)
-	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode == http.StatusNoContent {
-		return nil
-	}
-	var refusal struct{ Reason string }
-	if err := json.NewDecoder(answer.Body).Decode(&refusal); err != nil || refusal.Reason == "" {
-		return fmt.Errorf("the broker answers %s", answer.Status)
-	}
-	return errors.New(refusal.Reason)
+	return post(client, socket, "backup", "application/x-www-form-urlencoded", []byte(url.Values{"to": {to}}.Encode()))
 }
 
 // ofRunning reads the settings of a running broker from flags and files, and gives the other arguments.
 func ofRunning(args []string) (values *settings.Values, rest []string, err error) {
-	from := ownSources()
+	from := configure.OwnSources()
 	from.Partial = true
 	if from.Flags, rest, err = settings.ReadFlags(args); err == nil {
 		values, err = settings.Load(from)
@@ -145,46 +140,26 @@ func ofRunning(args []string) (values *settings.Values, rest []string, err error
 
 // operatorClient speaks to the running broker that the settings are of, over its socket.
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
-	socket = controlSocket(values)
+	socket = configure.ControlSocket(values)
 	return &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)
 	}}}, socket
 }
 
-// roomFor tells what is missing for a copy of the data directory, where that can be known.
-func (s *server) roomFor(to string) error {
-	needs := s.store.Usage().DiskBytes
-	if free, _, err := limits.DiskSpace(filepath.Dir(to)); err == nil && free < needs {
-		return fmt.Errorf("a backup takes %d bytes, and %d are free where %s is to be", needs, free, to)
-	}
-	return nil
-}
-
-// backup copies the data directory of this process to where the request says.
-func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-	to := r.PostFormValue("to")
-	var err error
-	switch {
-	case !filepath.IsAbs(to):
-		err = errors.New("a backup needs an absolute path to go to")
-	case o.server.store == nil:
-		err = errors.New("this broker keeps nothing on disk")
-	default:
-		if err = o.server.roomFor(to); err != nil {
-			break
-		}
-		if err = o.server.store.Checkpoint(to); err == nil {
-			err = os.Chmod(to, 0o750) //nolint:gosec // like the original
-		}
-	}
+// post asks the running broker to do something, and gives its reason if it refuses.
+func post(client *http.Client, socket, what, contentType string, body []byte) error {
+	said, err := client.Post("http://local/control/"+what, contentType, bytes.NewReader(body))
 	if err != nil {
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(http.StatusBadRequest)
-		_ = json.NewEncoder(w).Encode(map[string]string{"error": "bad_request", "reason": oneLine(err)}) // whoever asked may be gone
-		return
+		return fmt.Errorf("no broker answers on %s: %w", socket, err)
 	}
-	o.server.logger.Info().Str("to", to).Msg("the data directory was copied")
-	w.WriteHeader(http.StatusNoContent)
+	defer func() { _ = said.Body.Close() }()
+	if said.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	var refusal struct{ Reason string }
+	if json.NewDecoder(said.Body).Decode(&refusal) != nil || refusal.Reason == "" {
+		return fmt.Errorf("the broker answers %s", said.Status)
+	}
+	return errors.New(refusal.Reason)
 }

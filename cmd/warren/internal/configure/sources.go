@@ -1,0 +1,44 @@
+package configure
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/warrenmq/warren/broker/settings"
+)
+
+// OwnSources are where warren finds its settings.
+func OwnSources() settings.Sources {
+	return settings.Sources{Environ: os.Environ(), Files: []string{"/etc/warren/warren.conf"}}
+}
+
+// ContainerSources are where RabbitMQ's server and its image find theirs, and what they do if nobody says anything: listen
+// on all interfaces, and keep the data in /var/lib/rabbitmq.
+func ContainerSources() settings.Sources {
+	s := settings.Sources{Environ: os.Environ(), Files: []string{"/etc/rabbitmq/rabbitmq.conf"}, EnvFile: "/etc/rabbitmq/rabbitmq-env.conf"}
+	host, err := os.Hostname()
+	if err != nil || host == "" {
+		host = "localhost"
+	}
+	s.Defaults = map[string]string{
+		"config_dir": "/etc/rabbitmq/conf.d", "listen": ":5672", "management_listen": ":15672", "metrics_listen": ":15692",
+		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + host,
+	}
+	if os.Getenv("RABBITMQ_SSL_CERTFILE") != "" {
+		s.Defaults["listen_tls"] = ":5671"
+	}
+	return s
+}
+
+// ControlSocket is where the local operator reaches the broker; "" is nowhere.
+func ControlSocket(v *settings.Values) string {
+	switch path := v.Text("control_socket"); {
+	case path == "none":
+		return ""
+	case path != "":
+		return path
+	case v.Boolean("ephemeral"):
+		return ""
+	}
+	return filepath.Join(v.Text("data_dir"), "control.sock")
+}
