@@ -217,11 +217,18 @@ linters:
         broker-pattern:
           {list-mode: lax, files: ["**/broker/pattern/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+        broker-erlang:
+          {list-mode: lax, files: ["**/broker/erlang/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/protocol$]}
+        broker-topology-check:
+          {list-mode: lax, files: ["**/broker/topology/check/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/pattern$,
+             github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$]}
         broker-topology:
           {list-mode: lax, files: ["**/broker/topology/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/queue$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/pattern$,
+             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$,
+             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-routing:
           {list-mode: lax, files: ["**/broker/routing/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,
@@ -316,7 +323,8 @@ linters:
            allow: [github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,
              github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
+             github.com/warrenmq/warren/store/oplog$]}
         broker-jobs:
           {list-mode: lax, files: ["**/broker/jobs/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
@@ -344,17 +352,17 @@ linters:
            allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/events$,
              github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-session:
           {list-mode: lax, files: ["**/broker/session/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$,
-             github.com/warrenmq/warren/broker/events$, github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/ledger$,
-             github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
-             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
-             github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/broker/usage$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/events$, github.com/warrenmq/warren/broker/group$,
+             github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/matching$,
+             github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$,
+             github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/stats$,
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/broker/usage$,
+             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
              github.com/warrenmq/warren/store/scratch$]}
         broker-client:
           {list-mode: lax, files: ["**/broker/client/*.go"], deny: *others,
@@ -362,9 +370,9 @@ linters:
              github.com/warrenmq/warren/store/oplog$]}
         broker-management-api:
           {list-mode: lax, files: ["**/broker/management/api/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/management/api$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/management/api$,
+             github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management-fields:
           {list-mode: lax, files: ["**/broker/management/fields/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/fields$,
@@ -407,25 +415,25 @@ linters:
              github.com/warrenmq/warren/broker/management/cluster$, github.com/warrenmq/warren/broker/management/fields$,
              github.com/warrenmq/warren/broker/management/history$, github.com/warrenmq/warren/broker/management/queues$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management-clusterapi:
           {list-mode: lax, files: ["**/broker/management/clusterapi/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$,
-             github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/cluster$,
-             github.com/warrenmq/warren/broker/management/clusterapi$, github.com/warrenmq/warren/broker/session$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/management/api$,
+             github.com/warrenmq/warren/broker/management/cluster$, github.com/warrenmq/warren/broker/management/clusterapi$,
+             github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/topology$,
+             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management:
           {list-mode: lax, files: ["**/broker/management/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$,
-             github.com/warrenmq/warren/broker/client$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/group$,
-             github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/logs$, github.com/warrenmq/warren/broker/management$,
-             github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/clients$,
-             github.com/warrenmq/warren/broker/management/cluster$, github.com/warrenmq/warren/broker/management/clusterapi$,
-             github.com/warrenmq/warren/broker/management/fields$, github.com/warrenmq/warren/broker/management/history$,
-             github.com/warrenmq/warren/broker/management/messages$, github.com/warrenmq/warren/broker/management/queues$,
-             github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/queue$,
-             github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$,
+             github.com/warrenmq/warren/broker/client$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/erlang$,
+             github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/logs$,
+             github.com/warrenmq/warren/broker/management$, github.com/warrenmq/warren/broker/management/api$,
+             github.com/warrenmq/warren/broker/management/clients$, github.com/warrenmq/warren/broker/management/cluster$,
+             github.com/warrenmq/warren/broker/management/clusterapi$, github.com/warrenmq/warren/broker/management/fields$,
+             github.com/warrenmq/warren/broker/management/history$, github.com/warrenmq/warren/broker/management/messages$,
+             github.com/warrenmq/warren/broker/management/queues$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/pattern$,
+             github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/session$,
+             github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$,
              github.com/warrenmq/warren/broker/usage$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
              github.com/warrenmq/warren/store/oplog$]}
         broker-metrics:

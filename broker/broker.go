@@ -31,6 +31,7 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/format"
@@ -102,7 +103,7 @@ func (b *Broker) start(ctx context.Context) error {
 		others = c.Cluster.Others
 	}
 	editor, err := topology.Open(ctx, c.Meta, topology.Options{
-		Node: c.Node, Place: b.groups.place, Prepare: b.groups.prepare, DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: topology.Forbidden(c.Permit),
+		Node: c.Node, Place: b.groups.place, Prepare: b.groups.prepare, DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
 		Shared: c.Cluster != nil, Others: others,
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},

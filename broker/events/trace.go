@@ -3,7 +3,7 @@ package events
 import (
 	"bytes"
 
-	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -62,7 +62,7 @@ func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 		{Key: "user", Value: p.User},
 		more,
 	}.Raw()}
-	one := announcement{vhost: p.VHost, exchange: traceExchange, key: topology.Shortened(key), props: list.Append(nil), body: p.Body}
+	one := announcement{vhost: p.VHost, exchange: traceExchange, key: check.Shortened(key), props: list.Append(nil), body: p.Body}
 	if a.room.Acquire(a.ctx, one.size()) != nil {
 		return // closed
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -100,7 +101,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		Revive(m)
 	}
 	if l.To.Publish {
-		m.Exchange = []byte(topology.Shortened(l.To.Exchange))
+		m.Exchange = []byte(check.Shortened(l.To.Exchange))
 	}
 	if l.To.KeySet {
 		m.RoutingKey = []byte(l.To.Key)

@@ -10,6 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -62,7 +63,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 			Flags: m.Flags&inherited | message.FlagCounts, Priority: m.Priority, Deliveries: l.Deliveries, Acquired: l.Acquired,
 			Dedup: m.Dedup, Filter: m.Filter,
 		},
-		Exchange: []byte(topology.Shortened(from.Config.DeadLetterExchange)), RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer,
+		Exchange: []byte(check.Shortened(from.Config.DeadLetterExchange)), RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer,
 	}
 	if l.Flagged {
 		copied.Flags |= message.FlagRedelivered

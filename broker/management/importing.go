@@ -15,9 +15,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/plaintext"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -164,16 +167,16 @@ func located(err error, d definitions, list string, index int) error {
 
 // inTerms is what is wrong with a definition, as RabbitMQ tells it: in Erlang's terms.
 func inTerms(err error, o api.Object) error {
-	var pattern *topology.PatternError
+	var pattern *pattern.Error
 	var refusal *protocol.Error
 	var f *api.Failure
 	switch {
 	case errors.Is(err, topology.ErrNoVHost):
 		return api.BadRequest(fmt.Sprintf("Please create virtual host \"%v\" prior to importing definitions.", o["vhost"]))
 	case errors.Is(err, topology.ErrNoVHostOrUser):
-		return api.BadRequest(fmt.Sprintf("{no_such_user,%s}", topology.Term(o["user"])))
+		return api.BadRequest(fmt.Sprintf("{no_such_user,%s}", erlang.Term(o["user"])))
 	case errors.Is(err, topology.ErrNoExchange):
-		return api.BadRequest(fmt.Sprintf("{no_such_exchange,%s}", topology.Term(o["exchange"])))
+		return api.BadRequest(fmt.Sprintf("{no_such_exchange,%s}", erlang.Term(o["exchange"])))
 	case errors.As(err, &f):
 		return asTerm(f)
 	case errors.As(err, &pattern):
@@ -195,7 +198,7 @@ func asTerm(f *api.Failure) *api.Failure {
 	if !isList || len(parts) != 2 {
 		return f
 	}
-	return api.BadRequest(fmt.Sprintf("{%v,%s}", parts[0], topology.Term(parts[1])))
+	return api.BadRequest(fmt.Sprintf("{%v,%s}", parts[0], erlang.Term(parts[1])))
 }
 
 // where adds which parameter or policy a fault is in.
@@ -260,7 +263,7 @@ func (q *request) importGlobal(o api.Object, w []string) error {
 func (q *request) cutKey(settings any, name string) {
 	of, _ := settings.(api.Object)
 	key, _ := of[name].(string)
-	if short := topology.Shortened(key); short != key {
+	if short := check.Shortened(key); short != key {
 		of[name] = short
 		q.Logger.Warn().Str("setting", name).Str("key", short).Msg("a routing key in the definitions has more than 255 octets, and is cut")
 	}
@@ -284,7 +287,7 @@ func (q *request) importQueue(o api.Object, w []string) error {
 	delete(o, "node") // of a list of queues: where it was
 	q.cutKey(o["arguments"], "x-dead-letter-routing-key")
 	_, err := q.queues.Declare(q.Request, w[0], w[1], o)
-	if topology.IsDeprecated(err) { // as in RabbitMQ the rest does not depend on it
+	if check.IsDeprecated(err) { // as in RabbitMQ the rest does not depend on it
 		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[1]).Err(err).Msg("a queue of the definitions is left out")
 		return nil
 	}
@@ -330,7 +333,7 @@ func (q *request) importBinding(o api.Object, w []string) error {
 func ends(v *topology.VHost, w []string) error {
 	var absent []string
 	lack := func(kind, name string) {
-		absent = append(absent, fmt.Sprintf("{not_found,{resource,%s,%s,%s}}", topology.Term(w[0]), kind, topology.Term(name)))
+		absent = append(absent, fmt.Sprintf("{not_found,{resource,%s,%s,%s}}", erlang.Term(w[0]), kind, erlang.Term(name)))
 	}
 	if v == nil || v.Exchange(w[1]) == nil {
 		lack("exchange", w[1])
@@ -349,8 +352,8 @@ func ends(v *topology.VHost, w []string) error {
 	const head = "{resources_missing,["
 	line := head + strings.Join(absent, ",") + "]}"
 	switch {
-	case len(line) <= api.ErlangColumns:
-	case len(head+absent[0]) < api.ErlangColumns:
+	case len(line) <= erlang.Columns:
+	case len(head+absent[0]) < erlang.Columns:
 		line = head + strings.Join(absent, ",\n"+strings.Repeat(" ", len(head))) + "]}"
 	default:
 		line = "{resources_missing,\n    [" + strings.Join(absent, ",\n     ") + "]}"

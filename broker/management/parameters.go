@@ -6,6 +6,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 )
 
 func parameterRoutes() []route {
@@ -79,7 +80,7 @@ func (q *request) getParameter(v *topology.VHost) (*api.Answer, error) {
 
 func (q *request) putParameter(body api.Object) (*api.Answer, error) {
 	if topology.Moves(q.Values["component"]) { // as a RabbitMQ without its plugin: nobody shall wait for a shovel
-		return nil, topology.NoComponent(q.Values["component"])
+		return nil, check.NoComponent(q.Values["component"])
 	}
 	return api.Created(q.setParameter(q.Values["vhost"], q.Values["component"], q.Values["name"], body["value"]))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -136,7 +137,7 @@ func (q *request) putTopicPermission(body api.Object) (*api.Answer, error) {
 	}
 	had := len(q.rights(topicPermissionsOf)) > 0
 	_, err = q.Editor.PutTopicPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2], nil)
-	var pattern *topology.PatternError
+	var pattern *pattern.Error
 	switch {
 	case errors.Is(err, topology.ErrNoExchange):
 		return nil, api.BadRequest([]any{topology.ErrNoExchange.Text, p[0]})

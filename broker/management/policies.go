@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -88,7 +89,7 @@ func policyWish(body api.Object) topology.PolicyWish {
 		if v, given := body[key]; !given || v != nil {
 			return v
 		}
-		return topology.JSONNull
+		return erlang.Null{}
 	}
 	return topology.PolicyWish{
 		Pattern: value("pattern"), Definition: value("definition"), Priority: value("priority"), ApplyTo: value("apply-to"),

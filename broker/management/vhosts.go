@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
@@ -185,7 +186,7 @@ func (q *request) startVHost() (*api.Answer, error) {
 		return nil, api.BadRequest("Unknown node: " + node)
 	}
 	if q.Catalog.VHost(name) == nil {
-		return nil, api.BadRequest(fmt.Sprintf("Request to node %s failed with {no_such_vhost,%s}", node, topology.Term(name)))
+		return nil, api.BadRequest(fmt.Sprintf("Request to node %s failed with {no_such_vhost,%s}", node, erlang.Term(name)))
 	}
 	return api.Done(nil)
 }

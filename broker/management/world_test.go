@@ -23,6 +23,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/store/meta"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -58,7 +59,7 @@ func newWorld(t testing.TB) *world {
 	w.now.Store(started)
 	clock := w.now.Load
 	editor, err := topology.Open(context.Background(), meta.NewMemory(nil, 0), topology.Options{
-		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: topology.Forbidden(nil),
+		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: check.Forbidden(nil),
 	})
 	w.must(err)
 	inboxes := group.NewInboxes(1)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -92,7 +93,7 @@ type consumerWish struct {
 // check reads the consumer's arguments.
 func (w *consumerWish) check(q *topology.Queue) *protocol.Error {
 	where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.VHost)
-	if refusal := topology.CheckConsumer(q, where, w.Arguments); refusal != nil {
+	if refusal := check.ConsumerArguments(q.Type, where, w.Arguments); refusal != nil {
 		return refusal
 	}
 	if value, ok := w.Arguments.Lookup("x-priority"); ok {

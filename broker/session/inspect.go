@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/protocol"
@@ -145,13 +146,10 @@ func readExpiration(m *message.Message, text []byte) *protocol.Error {
 	return nil
 }
 
-// erlangColumns is how far a pair of Erlang's goes in a line: one that is longer goes on in the next.
-const erlangColumns = 78
-
 func badExpiration(s, what, value string) *protocol.Error {
 	text := fmt.Sprintf("invalid expiration '%s': ", s)
 	between := ""
-	if column := utf8.RuneCountInString(text) + 1; column+len(what)+len(value)+2 > erlangColumns {
+	if column := utf8.RuneCountInString(text) + 1; column+len(what)+len(value)+2 > erlang.Columns {
 		between = "\n" + strings.Repeat(" ", column)
 	}
 	return protocol.PreconditionFailed("%s{%s,%s%s}", text, what, between, value)

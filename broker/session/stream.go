@@ -6,6 +6,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -62,7 +63,7 @@ func streamOffset(value protocol.RawValue) (queue.StreamOffset, bool) {
 	case "next":
 		return queue.StreamOffset{Kind: queue.OffsetNext}, true
 	}
-	ago, ok := topology.ParseAge(string(text))
+	ago, ok := check.ParseAge(string(text))
 	return queue.StreamOffset{Kind: queue.OffsetAgo, Value: ago}, ok
 }
 

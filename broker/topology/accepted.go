@@ -34,29 +34,6 @@ const (
 	argumentPattern = "argument-pattern"
 )
 
-func init() {
-	for _, name := range sizeNames {
-		settingsKnown[name] = setting{true, mustBeInteger(name+": 0 or more", 0)}
-	}
-	settingsKnown[namePattern] = setting{true, wrongPattern(namePattern)}
-	settingsKnown[argumentPattern] = setting{true, wrongPattern(argumentPattern)}
-}
-
-// wrongPattern refuses what is no regular expression, and what may take long: it is asked while other declarations wait.
-func wrongPattern(name string) func(any) string {
-	return func(value any) string {
-		text, isText := value.(string)
-		p, err := CompilePattern(text)
-		switch {
-		case !isText || err != nil:
-			return notValid(value, name+": a regular expression")
-		case !p.Quick():
-			return notValid(value, name+": a regular expression without look-around and back references")
-		}
-		return ""
-	}
-}
-
 // Limit is the lower of what the policies of a queue say; ok is false if they do not.
 func (q *Queue) Limit(name string) (limit int64, ok bool) {
 	for _, p := range []*Policy{q.Policy, q.Operator} {

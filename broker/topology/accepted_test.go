@@ -1,6 +1,12 @@
 package topology
 
-import "testing"
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/topology/check"
+)
 
 // TestPoliciesSayWhatMayBeDeclared: names and arguments, in the words of the policy. What is there stays as it is, and can be declared
 // again.
@@ -41,6 +47,20 @@ func TestPoliciesSayWhatMayBeDeclared(t *testing.T) {
 		}
 		if _, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^none$", definition), nil); text(err) != says {
 			t.Errorf("%s: %q", definition, text(err))
+		}
+	}
+}
+
+// TestPoliciesMaySetWhatQueuesRead: package check knows Warren's own settings by the names that they are read by here.
+func TestPoliciesMaySetWhatQueuesRead(t *testing.T) {
+	definition := map[string]any{namePattern: "a", argumentPattern: "a"}
+	for _, name := range slices.Concat(sizeNames[:], rateNames[:DeclareRate]) {
+		definition[name] = json.Number("1")
+	}
+	for _, action := range limitActions {
+		definition[limitAction] = action
+		if fault := check.WrongDefinition(definition, true); fault != "" {
+			t.Error(fault)
 		}
 	}
 }

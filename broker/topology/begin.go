@@ -1,18 +1,21 @@
 package topology
 
-import "github.com/warrenmq/warren/store/meta"
+import (
+	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/store/meta"
+)
 
 // VHostLimits are limits that new vhosts of a name begin with, by their names in the API. Of several that fit a vhost only
 // the first holds.
 type VHostLimits struct {
-	VHosts *Pattern // the names of vhosts
+	VHosts *pattern.Pattern // the names of vhosts
 	Limits map[string]int64
 }
 
 // VHostPolicy is an operator policy that new vhosts of a name begin with.
 type VHostPolicy struct {
 	Name   string
-	VHosts *Pattern // the names of vhosts
+	VHosts *pattern.Pattern // the names of vhosts
 	Record PolicyRecord
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -61,8 +62,8 @@ func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 			return txn, nil
 		}
 		for _, text := range []string{d.Configure, d.Write, d.Read} {
-			if _, err := CompilePattern(text); err != nil {
-				return meta.Txn{}, &PatternError{Pattern: text, Err: err}
+			if _, err := pattern.Compile(text); err != nil {
+				return meta.Txn{}, &pattern.Error{Pattern: text, Err: err}
 			}
 		}
 		k := key(sectionUser, d.User)

@@ -151,7 +151,7 @@ func (b *builder) putPermission(v *VHost, kv parsedKV) error {
 }
 
 // storedRight is a pattern of a permission.
-func storedRight(text string) *Pattern {
+func storedRight(text string) *pattern.Pattern {
 	if text == "" {
 		return pattern.Empty
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/benbjohnson/immutable"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -176,7 +177,7 @@ type UserRecord struct {
 type Permission struct {
 	User, VHost            string
 	Revision               int64
-	Configure, Write, Read *Pattern
+	Configure, Write, Read *pattern.Pattern
 }
 
 // TopicPermission narrows what routing keys a user may use with a topic exchange.
@@ -184,7 +185,7 @@ type TopicPermission struct {
 	User, VHost, Exchange string
 	Revision              int64
 	Write, Read           string // patterns with {username} and {vhost} to be filled in
-	write, read           *Pattern
+	write, read           *pattern.Pattern
 }
 
 // Parameter is a runtime parameter: JSON under a component and a name.

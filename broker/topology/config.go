@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology/check"
 )
 
 // settings are the sources of a queue's configuration: arguments, policy, operator policy.
@@ -48,7 +49,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	c.Overflow = s.overflow()
 	c.DeadLetterExchange, c.DeadLetter = s.argumentFirst("dead-letter-exchange")
 	c.DeadLetterKey, c.DeadLetterKeySet = s.argumentFirst("dead-letter-routing-key")
-	c.DeadLetterKey = Shortened(c.DeadLetterKey)
+	c.DeadLetterKey = check.Shortened(c.DeadLetterKey)
 	strategy, _ := s.argumentFirst("dead-letter-strategy")
 	c.AtLeastOnce = s.quorum && strategy == "at-least-once" && c.Overflow == queue.RejectPublish && c.DeadLetter
 	if n, ok := s.argumentNumber("max-priority"); ok && !s.quorum {
@@ -69,7 +70,7 @@ func (s *settings) argumentNumber(name string) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
-	return integer(value)
+	return check.Integer(value)
 }
 
 // numbers gives what argument, policy and operator policy say.
@@ -99,7 +100,7 @@ func (s *settings) age() int64 {
 	lowest := int64(queue.None)
 	for _, source := range []func(string) (string, bool){s.argumentText, s.policy.text, s.operator.text} {
 		text, _ := source("max-age")
-		if ms, ok := ParseAge(text); ok && (lowest == queue.None || ms < lowest) {
+		if ms, ok := check.ParseAge(text); ok && (lowest == queue.None || ms < lowest) {
 			lowest = ms
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -19,14 +20,14 @@ func (q *Queue) Copies(c *Catalog) int64 {
 	default:
 		return 0
 	}
-	if n, ok := argumentInteger(q.Table, argument); ok {
+	if n, ok := check.ArgumentInteger(q.Table, argument); ok {
 		return n
 	}
 	v := c.VHost(q.VHost)
 	if v == nil {
 		return 0
 	}
-	said, _ := argumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
+	said, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
 	for _, policies := range [][]*Policy{v.policies, v.operators} {
 		if n, ok := first(policies, func(p *Policy) bool { return p.forQueue(q) }).number(key); ok {
 			said = max(said, n)

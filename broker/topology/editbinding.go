@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -30,7 +31,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		}
 		source := v.Exchange(w.Source)
 		if source == nil {
-			return meta.Txn{}, protocol.NotFound("no %s", exchangeName(w.VHost, w.Source))
+			return meta.Txn{}, protocol.NotFound("no %s", check.ExchangeName(w.VHost, w.Source))
 		}
 		guard, lasting, refusal := e.destination(v, w)
 		if refusal != nil {
@@ -40,7 +41,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		if have, exists := source.outgoing.Get(edge.key); exists {
 			return there(have.Revision), nil
 		}
-		if refusal := overlong("routing key", w.Key); refusal != nil {
+		if refusal := check.Overlong("routing key", w.Key); refusal != nil {
 			return meta.Txn{}, refusal
 		}
 		binding := &matching.Binding{Key: w.Key, Arguments: w.Arguments, Target: v.target(edge)}
@@ -102,13 +103,13 @@ func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, last
 	if w.ToExchange {
 		x := v.Exchange(w.Destination)
 		if x == nil {
-			return guard, false, protocol.NotFound("no %s", exchangeName(v.Name, w.Destination))
+			return guard, false, protocol.NotFound("no %s", check.ExchangeName(v.Name, w.Destination))
 		}
 		return meta.Guard{Key: key(sectionExchange, v.Name, x.Name), Revision: x.Revision}, e.endures(&x.ExchangeRecord), nil
 	}
 	q := v.Queue(w.Destination)
 	if q == nil {
-		return guard, false, protocol.NotFound("no %s", queueName(v.Name, w.Destination))
+		return guard, false, protocol.NotFound("no %s", check.QueueName(v.Name, w.Destination))
 	}
 	if refusal := q.Locked(w.Owner); refusal != nil {
 		return guard, false, refusal
@@ -122,7 +123,7 @@ func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
 	if x.Type != "x-local-random" || w.ToExchange || q == nil || q.Type == "classic" {
 		return nil
 	}
-	return protocol.PreconditionFailed("Queue type %s not valid for this exchange type", queueTypes[q.Type])
+	return protocol.PreconditionFailed("Queue type %s not valid for this exchange type", check.QueueTypes[q.Type])
 }
 
 // Unbind removes a binding. If it, or an end of it, is not there, that is fine.

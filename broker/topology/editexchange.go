@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -50,7 +51,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 		if have := v.Exchange(d.Name); have != nil && !c.leaves(have) {
 			return there(have.Revision), equivalentExchange(have, d).orNil()
 		}
-		if refusal := overlong("exchange name", d.Name); refusal != nil {
+		if refusal := check.Overlong("exchange name", d.Name); refusal != nil {
 			return meta.Txn{}, refusal
 		}
 		if refusal := e.allowExchange(c, v, kind, d, by); refusal != nil {
@@ -69,7 +70,7 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	if kind.Memory != matching.NoMemory {
 		q := &Queue{VHost: v.Name, Name: d.Name}
 		q.Durable, q.ID = d.Durable, randomID()
-		group, err := e.place(c, q, exchangeName(v.Name, d.Name))
+		group, err := e.place(c, q, check.ExchangeName(v.Name, d.Name))
 		if err != nil {
 			return meta.Txn{}, err
 		}
@@ -91,7 +92,7 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 	if value, ok := d.Arguments.Lookup(argAlternate); ok {
 		name, isText := value.Decode().(string)
 		if !isText {
-			return protocol.PreconditionFailed("invalid type '%s' for arg 'alternate-exchange' in %s", value.TypeName(), exchangeName(v.Name, d.Name))
+			return protocol.PreconditionFailed("invalid type '%s' for arg 'alternate-exchange' in %s", value.TypeName(), check.ExchangeName(v.Name, d.Name))
 		}
 		if refusal := by.Authorize(c, v.Name, Read, "exchange", d.Name); refusal != nil {
 			return refusal
@@ -104,14 +105,14 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 		return refusal
 	}
 	x := &Exchange{Name: d.Name}
-	if refusal := v.admits(exchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), func(p *Policy) bool { return p.forExchange(x) }); refusal != nil {
+	if refusal := v.admits(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), func(p *Policy) bool { return p.forExchange(x) }); refusal != nil {
 		return refusal
 	}
 	if e.ExchangeLimit > 0 {
 		count := int64(0)
 		c.VHosts(func(v *VHost) bool { count += int64(v.ExchangeCount()); return true })
 		if count >= e.ExchangeLimit {
-			return protocol.PreconditionFailed("cannot declare %s: exchange limit of %d is reached", exchangeName(v.Name, d.Name), e.ExchangeLimit)
+			return protocol.PreconditionFailed("cannot declare %s: exchange limit of %d is reached", check.ExchangeName(v.Name, d.Name), e.ExchangeLimit)
 		}
 	}
 	return nil
@@ -129,9 +130,9 @@ func atom(name string) string {
 }
 
 func equivalentExchange(have *Exchange, d ExchangeDeclaration) refused {
-	where := exchangeName(have.VHost, have.Name)
+	where := check.ExchangeName(have.VHost, have.Name)
 	if have.Type != d.Type {
-		return refused{inequivalent("type", where, "'"+atom(d.Type)+"'", "'"+atom(have.Type)+"'")}
+		return refused{check.Inequivalent("type", where, "'"+atom(d.Type)+"'", "'"+atom(have.Type)+"'")}
 	}
 	for _, f := range []struct {
 		name       string
@@ -141,11 +142,11 @@ func equivalentExchange(have *Exchange, d ExchangeDeclaration) refused {
 		{"auto_delete", have.AutoDelete, d.AutoDelete},
 		{"internal", have.Internal, d.Internal},
 	} {
-		if refusal := equivalentFlag(f.name, where, f.have, f.want); refusal != nil {
+		if refusal := check.EquivalentFlag(f.name, where, f.have, f.want); refusal != nil {
 			return refused{refusal}
 		}
 	}
-	return refused{equivalentArgument(argAlternate, where, have.Table, d.Arguments.Decode())}
+	return refused{check.EquivalentArgument(argAlternate, where, have.Table, d.Arguments.Decode())}
 }
 
 // DeleteExchange removes an exchange and its bindings. One that is not there is fine.
@@ -156,7 +157,7 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 			return meta.Txn{}, refusal
 		}
 		if strings.HasPrefix(name, reserved) {
-			return meta.Txn{}, protocol.AccessRefused("deletion of system %s not allowed", exchangeName(vhost, name))
+			return meta.Txn{}, protocol.AccessRefused("deletion of system %s not allowed", check.ExchangeName(vhost, name))
 		}
 		if refusal := by.Authorize(c, vhost, Configure, "exchange", name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -167,7 +168,7 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 		}
 		x := v.Exchange(name)
 		if ifUnused && x.outgoing.Len() > 0 {
-			return meta.Txn{}, protocol.PreconditionFailed("%s in use", exchangeName(vhost, name))
+			return meta.Txn{}, protocol.PreconditionFailed("%s in use", check.ExchangeName(vhost, name))
 		}
 		r := removal{of: e, c: c, v: v, seen: map[string]bool{}}
 		r.exchange(x)

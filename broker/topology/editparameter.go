@@ -4,10 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
-	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/broker/erlang"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -24,9 +25,9 @@ var vhostLimits = append([]string{"max-connections", "max-queues"}, OwnLimits().
 // readLimit reads a limit as JSON gave it, or says what is wrong with it.
 func readLimit(known []string, name string, value any, where string) (n int64, fault string) {
 	if !slices.Contains(known, name) {
-		return 0, fmt.Sprintf("Unrecognised terms [{%s,%s}] in %s", jsonTerm(name), jsonTerm(value), where)
+		return 0, fmt.Sprintf("Unrecognised terms [{%s,%s}] in %s", erlang.Term(name), erlang.Term(value), where)
 	}
-	if isInteger(value) {
+	if check.IsInteger(value) {
 		n, err := value.(json.Number).Int64()
 		if n == 0 && isRate(name) {
 			return 0, name + " should be at least 1, or -1 for no limit, actually was 0"
@@ -35,14 +36,14 @@ func readLimit(known []string, name string, value any, where string) (n int64, f
 			return n, ""
 		}
 	}
-	return 0, fmt.Sprintf("%s should be a number, actually was %s", name, jsonTerm(value))
+	return 0, fmt.Sprintf("%s should be a number, actually was %s", name, erlang.Term(value))
 }
 
 // SetVHostLimit limits what a vhost may have; value is as JSON gave it.
 func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value any, durable func(error)) error {
 	n, fault := readLimit(vhostLimits, limit, value, "limits")
 	if fault != "" {
-		return ValidationError(fault)
+		return check.ValidationError(fault)
 	}
 	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Limits[limit] = n })
 }
@@ -59,13 +60,13 @@ func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any
 		ok = true // how Erlang writes no limits
 	}
 	if !ok {
-		return ValidationError("limits not a list " + jsonTerm(value))
+		return check.ValidationError("limits not a list " + erlang.Term(value))
 	}
 	limits := map[string]int64{}
-	for _, name := range sortedNames(wish) {
+	for _, name := range slices.Sorted(maps.Keys(wish)) {
 		n, fault := readLimit(vhostLimits, name, wish[name], "limits")
 		if fault != "" {
-			return ValidationError(fault)
+			return check.ValidationError(fault)
 		}
 		limits[name] = n
 	}
@@ -144,34 +145,12 @@ func (e *Editor) DeleteGlobal(ctx context.Context, name string, durable func(err
 
 // Moves tells that parameters of a component are for what Warren does not do: they are kept where definitions have them, and do
 // nothing.
-func Moves(component string) bool { _, is := parameterChecks[component]; return is }
-
-// parameterChecks are the components that a parameter may belong to, with what is wrong with a value.
-var parameterChecks = map[string]func(name string, value map[string]any) string{
-	"shovel":                  wrongShovel,
-	"federation-upstream":     wrongUpstream,
-	"federation-upstream-set": nil,
-}
-
-// NoComponent refuses a parameter of a component that there is not.
-func NoComponent(component string) *protocol.Error {
-	return ValidationError("component " + component + " not found")
-}
+func Moves(component string) bool { _, is := check.ParameterChecks[component]; return is }
 
 // PutParameter sets a runtime parameter of a component; value is as JSON gave it.
 func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string, value any, durable func(error)) (created bool, err error) {
-	check, known := parameterChecks[component]
-	if !known {
-		return false, NoComponent(component)
-	}
-	if check != nil {
-		wish, ok := value.(map[string]any)
-		if !ok {
-			return false, ValidationError(name + " should be a map, actually was " + jsonTerm(value))
-		}
-		if fault := check(name, wish); fault != "" {
-			return false, ValidationError(fault)
-		}
+	if refusal := check.Parameter(component, name, value); refusal != nil {
+		return false, refusal
 	}
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -199,64 +178,3 @@ func (e *Editor) DeleteParameter(ctx context.Context, vhost, component, name str
 	})
 	return existed, err
 }
-
-// upstreamKeys are what a federation upstream may say.
-var upstreamKeys = []string{
-	"uri", "prefetch-count", "reconnect-delay", "max-hops", "expires", "message-ttl", "trust-user-id", "ack-mode",
-	"resource-cleanup-mode", "exchange", "queue", "consumer-tag", "bind-nowait", "ha-policy", "channel-use-mode", "queue-type",
-}
-
-func wrongUpstream(name string, value map[string]any) string {
-	if _, ok := value["uri"]; !ok {
-		return fmt.Sprintf("Key \"uri\" not found in %s", name)
-	}
-	if uri := value["uri"]; !isURI(uri) {
-		return "uri should be a URI or a list of them, actually was " + jsonTerm(uri)
-	}
-	return unknownTerms(name, value, func(key string) bool { return slices.Contains(upstreamKeys, key) })
-}
-
-// isURI tells whether a value is one or several addresses.
-func isURI(value any) bool {
-	list, isList := value.([]any)
-	if !isList {
-		list = []any{value}
-	}
-	return len(list) > 0 && !slices.ContainsFunc(list, func(one any) bool {
-		text, isText := one.(string)
-		return !isText || !strings.HasPrefix(text, "amqp://") && !strings.HasPrefix(text, "amqps://")
-	})
-}
-
-func wrongShovel(name string, value map[string]any) string {
-	for _, key := range []string{"src-uri", "dest-uri"} {
-		if _, ok := value[key]; !ok {
-			return fmt.Sprintf("Key \"%s\" not found in %s", key, name)
-		}
-	}
-	return unknownTerms(name, value, func(key string) bool {
-		return strings.HasPrefix(key, "src-") || strings.HasPrefix(key, "dest-") || slices.Contains(shovelKeys, key)
-	})
-}
-
-// unknownTerms refuses the keys that are not known.
-func unknownTerms(name string, value map[string]any, known func(key string) bool) string {
-	var unknown []string
-	for _, key := range sortedNames(value) {
-		if !known(key) {
-			unknown = append(unknown, key)
-		}
-	}
-	if len(unknown) == 0 {
-		return ""
-	}
-	return "Unrecognised terms " + propertyList(value, unknown) + " in " + name
-}
-
-// shovelKeys are what a shovel may say beside what is about its ends.
-var shovelKeys = []string{
-	"add-forward-headers", "add-timestamp-header", "publish-properties", "ack-mode", "prefetch-count", "reconnect-delay", "delete-after", "predeclared",
-}
-
-// Term prints a JSON value as RabbitMQ's refusals show it.
-func Term(value any) string { return jsonTerm(value) }

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -39,7 +40,7 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	}
 	forget, err := e.foreseePolicy(vhost, name, operator, &record.Pattern)
 	if err != nil {
-		return false, ValidationError(err.Error())
+		return false, check.ValidationError(err.Error())
 	}
 	defer forget()
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {

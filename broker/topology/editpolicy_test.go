@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -102,12 +103,12 @@ func TestPatternsThatCannotBe(t *testing.T) {
 		{"a{2,1}", "numbers out of order in {} quantifier", 5},
 		{`\`, `\ at end of pattern`, 1},
 	} {
-		_, err := CompilePattern(c.pattern)
+		_, err := pattern.Compile(c.pattern)
 		if err == nil {
 			t.Errorf("%s compiles", c.pattern)
 			continue
 		}
-		if says, at := (&PatternError{Pattern: c.pattern, Err: err}).Describe(); says != c.says || at != c.at {
+		if says, at := (&pattern.Error{Pattern: c.pattern, Err: err}).Describe(); says != c.says || at != c.at {
 			t.Errorf("%s: %q at %d, want %q at %d", c.pattern, says, at, c.says, c.at)
 		}
 	}
@@ -205,7 +206,7 @@ func TestTopicPermissionsFillNames(t *testing.T) {
 		_, err := w.PutUser(ctx, name, func(r *UserRecord) error { return nil }, nil)
 		w.must(err)
 	}
-	var fault *PatternError
+	var fault *pattern.Error
 	if _, err := w.PutTopicPermission(ctx, "/", "z-a", "amq.topic", "[{username}]", "", nil); !errors.As(err, &fault) {
 		t.Error(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -68,7 +69,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 			found = have
 			return there(have.Revision), equivalentQueue(have, want).orNil()
 		}
-		if refusal := overlong("queue name", name); refusal != nil {
+		if refusal := check.Overlong("queue name", name); refusal != nil {
 			return meta.Txn{}, refusal
 		}
 		found = want
@@ -114,10 +115,10 @@ func (e *Editor) requestedQueue(v *VHost, d QueueDeclaration) (*Queue, *protocol
 	if d.Name != "" || text == "classic" {
 		return q, nil
 	}
-	if driver, known := queueTypes[text]; known {
+	if driver, known := check.QueueTypes[text]; known {
 		return nil, protocol.PreconditionFailed("Cannot declare a server-named queue for type %s", driver)
 	}
-	return nil, protocol.PreconditionFailed("unknown queue type '%s'", show(value))
+	return nil, protocol.PreconditionFailed("unknown queue type '%s'", check.Show(value))
 }
 
 func withType(t protocol.Table, queueType string) protocol.Table {
@@ -132,7 +133,7 @@ func withType(t protocol.Table, queueType string) protocol.Table {
 
 // wrongType says what is wrong with a new queue's x-queue-type.
 func wrongType(where string, q *Queue) *protocol.Error {
-	if _, known := queueTypes[q.Type]; known {
+	if _, known := check.QueueTypes[q.Type]; known {
 		return nil
 	}
 	value, _ := q.Table.Get("x-queue-type")
@@ -145,10 +146,10 @@ func wrongType(where string, q *Queue) *protocol.Error {
 // defaultType is the vhost's or the node's, where the queue's flags allow it.
 func (e *Editor) defaultType(v *VHost, q *Queue) string {
 	text := v.DefaultQueueType
-	if _, known := queueTypes[text]; !known {
+	if _, known := check.QueueTypes[text]; !known {
 		text = e.DefaultQueueType
 	}
-	if _, known := queueTypes[text]; !known || q.Name == "" || !q.Durable || q.Exclusive || q.AutoDelete {
+	if _, known := check.QueueTypes[text]; !known || q.Name == "" || !q.Durable || q.Exclusive || q.AutoDelete {
 		return "classic"
 	}
 	return text
@@ -156,7 +157,7 @@ func (e *Editor) defaultType(v *VHost, q *Queue) string {
 
 // locked is the refusal for whoever is not the owner of an exclusive queue.
 func locked(q *Queue) *protocol.Error {
-	return protocol.ResourceLocked("cannot obtain exclusive access to locked %s. It could be originally declared on another connection or the exclusive property value does not match that of the original declaration.", queueName(q.VHost, q.Name))
+	return protocol.ResourceLocked("cannot obtain exclusive access to locked %s. It could be originally declared on another connection or the exclusive property value does not match that of the original declaration.", check.QueueName(q.VHost, q.Name))
 }
 
 // Locked refuses the use of an exclusive queue by anybody but its owner.
@@ -168,17 +169,17 @@ func (q *Queue) Locked(by Owner) *protocol.Error {
 }
 
 func equivalentQueue(have, want *Queue) refused {
-	where := queueName(have.VHost, have.Name)
+	where := check.QueueName(have.VHost, have.Name)
 	if have.Exclusive != want.Exclusive || have.Exclusive && have.Owner != want.Owner {
 		return refused{locked(have)}
 	}
-	if refusal := equivalentFlag("durable", where, have.Durable, want.Durable); refusal != nil {
+	if refusal := check.EquivalentFlag("durable", where, have.Durable, want.Durable); refusal != nil {
 		return refused{refusal}
 	}
-	if refusal := equivalentFlag("auto_delete", where, have.AutoDelete, want.AutoDelete); refusal != nil {
+	if refusal := check.EquivalentFlag("auto_delete", where, have.AutoDelete, want.AutoDelete); refusal != nil {
 		return refused{refusal}
 	}
-	return refused{equivalentArguments(have.Type, where, have.Table, want.Table)}
+	return refused{check.EquivalentArguments(have.Type, where, have.Table, want.Table)}
 }
 
 // createQueue checks everything that a new queue must be and gives the transaction that makes it.
@@ -189,7 +190,7 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 	q.ID = randomID()
 	q.User = by.Name()
 	var err error
-	if q.Group, err = e.place(c, q, queueName(v.Name, q.Name)); err != nil {
+	if q.Group, err = e.place(c, q, check.QueueName(v.Name, q.Name)); err != nil {
 		return meta.Txn{}, err
 	}
 	k := key(sectionQueue, v.Name, q.Name)
@@ -200,7 +201,7 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 }
 
 func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.Error {
-	where := queueName(v.Name, q.Name)
+	where := check.QueueName(v.Name, q.Name)
 	if refusal := wrongType(where, q); refusal != nil {
 		return refusal
 	}
@@ -217,9 +218,9 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 		}
 	}
 	if _, ok := q.Table.Get("x-queue-master-locator"); ok && e.Forbidden["queue_master_locator"] {
-		return deprecated("queue_master_locator")
+		return check.Deprecated("queue_master_locator")
 	}
-	if refusal := checkArguments(q.Type, where, q.Table); refusal != nil {
+	if refusal := check.QueueArguments(q.Type, where, q.Table); refusal != nil {
 		return refusal
 	}
 	if refusal := checkProperties(q, where); refusal != nil {
@@ -229,7 +230,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 		return refusal
 	}
 	if !q.Durable && !q.Exclusive && e.Forbidden["transient_nonexcl_queues"] {
-		return deprecated("transient_nonexcl_queues")
+		return check.Deprecated("transient_nonexcl_queues")
 	}
 	return e.limitQueues(c, v, q)
 }
@@ -306,4 +307,20 @@ func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, d
 		}
 		return r.txn, nil
 	})
+}
+
+// CheckDelete refuses a conditional deletion where the queue's type knows none.
+func (q *Queue) CheckDelete(ifUnused, ifEmpty bool) *protocol.Error {
+	if q.Type != "quorum" {
+		return nil
+	}
+	for _, flag := range []struct {
+		set  bool
+		name string
+	}{{ifUnused, "if-unused"}, {ifEmpty, "if-empty"}} {
+		if flag.set {
+			return protocol.Errorf(protocol.CodeNotImplemented, "cannot delete %s. queue.delete operations with %s flag set are not supported by quorum queues", check.QueueName(q.VHost, q.Name), flag.name)
+		}
+	}
+	return nil
 }

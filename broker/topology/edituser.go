@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -99,8 +100,8 @@ func (e *Editor) DeletePermission(ctx context.Context, vhost, user string, durab
 func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, write, read string, durable func(error)) (created bool, err error) {
 	names := TopicPermission{VHost: vhost, User: user}
 	for _, text := range []string{write, read} {
-		if _, err := CompilePattern(names.filled(text)); err != nil { // as it will be used, with the names in their places
-			return false, &PatternError{Pattern: text, Err: err}
+		if _, err := pattern.Compile(names.filled(text)); err != nil { // as it will be used, with the names in their places
+			return false, &pattern.Error{Pattern: text, Err: err}
 		}
 	}
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {

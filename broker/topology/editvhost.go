@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -46,10 +47,10 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 		if change != nil {
 			change(&record)
 		}
-		if _, known := queueTypes[record.DefaultQueueType]; !known && record.DefaultQueueType != "" {
+		if _, known := check.QueueTypes[record.DefaultQueueType]; !known && record.DefaultQueueType != "" {
 			return meta.Txn{}, protocol.PreconditionFailed("%s is not a valid queue type", record.DefaultQueueType)
 		}
-		if refusal := overlong("vhost name", name); created && refusal != nil {
+		if refusal := check.Overlong("vhost name", name); created && refusal != nil {
 			return meta.Txn{}, refusal
 		}
 		if limit := e.VHostLimit; created && limit > 0 && int64(c.vhosts.Len()) >= limit {

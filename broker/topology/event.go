@@ -3,9 +3,11 @@ package topology
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"slices"
 
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -174,7 +176,7 @@ func tellQueue(c *Catalog, names []string, value []byte) []Event {
 	}
 	if value == nil {
 		if before != nil {
-			which = append(which, textField("type", queueTypes[before.Type]))
+			which = append(which, textField("type", check.QueueTypes[before.Type]))
 		}
 		return one("queue.deleted", which...)
 	}
@@ -182,7 +184,7 @@ func tellQueue(c *Catalog, names []string, value []byte) []Event {
 		return nil
 	}
 	r := record[QueueRecord](value)
-	return one("queue.created", append(which, textField("type", queueTypes[r.Type]), protocol.Field{Key: "durable", Value: r.Durable},
+	return one("queue.created", append(which, textField("type", check.QueueTypes[r.Type]), protocol.Field{Key: "durable", Value: r.Durable},
 		protocol.Field{Key: "auto_delete", Value: r.AutoDelete}, protocol.Field{Key: "exclusive", Value: r.Exclusive},
 		protocol.Field{Key: "arguments", Value: Terms(r.Arguments.Decode())}, textField("owner_pid", ""))...)
 }
@@ -273,7 +275,7 @@ func fieldOf(value any) any {
 		return array
 	case map[string]any:
 		t := protocol.Table{}
-		for _, name := range sortedNames(v) {
+		for _, name := range slices.Sorted(maps.Keys(v)) {
 			t = append(t, protocol.Field{Key: name, Value: fieldOf(v[name])})
 		}
 		return t

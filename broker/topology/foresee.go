@@ -97,14 +97,14 @@ func (e *Editor) foreseeName(vhost, name string) (forget func()) {
 func (e *Editor) checkRights(vhost string, texts ...string) error {
 	v := e.Catalog().VHost(vhost)
 	for _, text := range texts {
-		p, err := CompilePattern(text)
+		p, err := pattern.Compile(text)
 		if err == nil && v != nil {
 			var forget func()
 			forget, err = p.Foresee(v.names)
 			forget()
 		}
 		if err != nil {
-			return &PatternError{Pattern: text, Err: err}
+			return &pattern.Error{Pattern: text, Err: err}
 		}
 	}
 	return nil

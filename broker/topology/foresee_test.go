@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -74,7 +75,7 @@ func TestASlowPatternIsRefused(t *testing.T) {
 	}
 	_, err = w.PutUser(ctx, "u", func(*UserRecord) error { return nil }, nil)
 	w.must(err)
-	var pattern *PatternError
+	var pattern *pattern.Error
 	if _, err := w.PutPermission(ctx, "/", "u", slow, "", "", nil); !errors.As(err, &pattern) {
 		t.Errorf("a permission: %v", err)
 	} else if says, _ := pattern.Describe(); !strings.Contains(says, "too slow") {

@@ -1,11 +1,14 @@
 package topology
 
-import "github.com/warrenmq/warren/store/meta"
+import (
+	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/store/meta"
+)
 
 // Newcomer is a user that every new vhost of a name brings with it: with rights there, and made if it is not there yet.
 type Newcomer struct {
 	Name                   string
-	VHosts                 *Pattern // the names of vhosts
+	VHosts                 *pattern.Pattern // the names of vhosts
 	Configure, Write, Read string
 	// Record makes the user's record. It is asked only when there is no such user: a password's hash takes its time.
 	Record func() (UserRecord, error)

@@ -3,6 +3,8 @@ package topology
 import (
 	"regexp"
 	"strings"
+
+	"github.com/warrenmq/warren/broker/pattern"
 )
 
 // Operation is what a permission pattern is for.
@@ -23,7 +25,7 @@ func (p *Permission) Permits(o Operation, name string) bool {
 	if p == nil {
 		return false
 	}
-	return [...]*Pattern{p.Configure, p.Write, p.Read}[o].Match(name)
+	return [...]*pattern.Pattern{p.Configure, p.Write, p.Read}[o].Match(name)
 }
 
 // filled fills a topic permission's variables in, quoted, so that no user or vhost name can widen the pattern.

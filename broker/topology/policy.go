@@ -18,7 +18,7 @@ type Policy struct {
 	Revision    int64
 	PolicyRecord
 	values  map[string]any // Definition, decoded: string, bool, json.Number
-	pattern *Pattern
+	pattern *pattern.Pattern
 }
 
 // PolicyRecord is what is stored of a policy.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -73,7 +74,7 @@ func TestQueueDeclareChecks(t *testing.T) {
 
 func TestTransientQueuesMayBeForbidden(t *testing.T) {
 	w := newWorld(t, func(o *Options) {
-		o.Forbidden = Forbidden(map[string]bool{"transient_nonexcl_queues": false, "queue_master_locator": true})
+		o.Forbidden = check.Forbidden(map[string]bool{"transient_nonexcl_queues": false, "queue_master_locator": true})
 	})
 	_, err := w.declareQueue("q", func(d *QueueDeclaration) { d.Durable = false })
 	want(t, "transient", err, "541 INTERNAL_ERROR - Feature `transient_nonexcl_queues` is deprecated.\nIts use is not permitted per the configuration (overriding the default, which is permitted):\n    \"deprecated_features.permit.transient_nonexcl_queues = false\"\nIts use will not be permit...")
@@ -275,7 +276,7 @@ func TestConditionsAndConsumersByQueueType(t *testing.T) {
 			if !strings.Contains(types, initial) {
 				refusal = "406 PRECONDITION_FAILED - invalid arg '" + name + "' for queue here of queue type rabbit_" + q.Type + "_queue"
 			}
-			want(t, name+" of "+q.Type, orNil(CheckConsumer(q, "queue here", fields(name, int32(1)))), refusal)
+			want(t, name+" of "+q.Type, orNil(check.ConsumerArguments(q.Type, "queue here", fields(name, int32(1)))), refusal)
 		}
 	}
 }

@@ -39,9 +39,6 @@ func IsOwnLimit(name string) bool { return isRate(name) || slices.Contains(sizeN
 
 func isRate(limit string) bool { return slices.Contains(rateNames[:], limit) }
 
-// queueRates are what policies may limit for a queue.
-var queueRates = []Rate{PublishRate, PublishBytesRate, DeliverRate, DeliverBytesRate}
-
 // LimitAction is what happens to a message that is published beyond a limit.
 type LimitAction uint8
 
@@ -56,13 +53,6 @@ const (
 const limitAction = "publish-limit-action"
 
 var limitActions = []string{"delay", "block", "reject"}
-
-func init() {
-	for _, r := range queueRates {
-		settingsKnown[r.String()] = setting{true, mustBeInteger("rate: at least 1 a second", 1)}
-	}
-	settingsKnown[limitAction] = setting{true, mustBeOneOf(limitAction+": one of delay, block, reject", limitActions...)}
-}
 
 // IsOwnSetting tells whether a setting of policies is one that RabbitMQ does not know.
 func IsOwnSetting(name string) bool {

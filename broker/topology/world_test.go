@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -61,7 +62,7 @@ func newWorld(t testing.TB, change ...func(*Options)) *world {
 // open opens an editor that spreads queues over three groups.
 func open(t testing.TB, store meta.Store, change ...func(*Options)) *Editor {
 	t.Helper()
-	o := Options{Node: 1, Place: func(_ *Catalog, q *Queue) uint64 { return 1 + q.ID%3 }, Forbidden: Forbidden(nil)}
+	o := Options{Node: 1, Place: func(_ *Catalog, q *Queue) uint64 { return 1 + q.ID%3 }, Forbidden: check.Forbidden(nil)}
 	for _, f := range change {
 		f(&o)
 	}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -114,7 +115,7 @@ func Unauthorised(reason string) *Failure {
 // AsFailure makes any error an answer.
 func AsFailure(err error) *Failure {
 	var f *Failure
-	var pattern *topology.PatternError
+	var pattern *pattern.Error
 	var refusal *protocol.Error
 	switch {
 	case errors.As(err, &f):

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/pattern"
 )
 
 // List is objects that are made only when they are shown: a page of a hundred out of a hundred thousand costs a hundred.
@@ -76,7 +76,7 @@ type view struct {
 	reverse    bool
 	page, size int // page 0: all
 	name       string
-	regex      *topology.Pattern
+	regex      *pattern.Pattern
 	nothing    bool      // the filter is no pattern: it lets nothing through
 	until      time.Time // patterns may be looked for until then
 }
@@ -120,7 +120,7 @@ func readView(query url.Values, paged bool) (view, error) {
 	}
 	v.name = strings.ToLower(query.Get("name"))
 	if v.name != "" && query.Get("use_regex") == "true" {
-		v.regex, err = topology.CompilePattern("(?i)" + query.Get("name"))
+		v.regex, err = pattern.Compile("(?i)" + query.Get("name"))
 		v.nothing = err != nil
 		v.until = time.Now().Add(patternTime)
 	}

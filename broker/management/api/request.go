@@ -15,11 +15,11 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -128,20 +128,9 @@ func (q *Request) Body(needed ...string) (Object, error) {
 		}
 	}
 	if len(absent) > 0 {
-		return nil, BadRequest(erlangList(absent))
+		return nil, BadRequest(erlang.List(absent))
 	}
 	return body, nil
-}
-
-// ErlangColumns is how wide a list may be before its elements stand below each other.
-const ErlangColumns = 78
-
-func erlangList(terms []string) string {
-	line := "[" + strings.Join(terms, ",") + "]"
-	if len(line) <= ErlangColumns {
-		return line
-	}
-	return "[" + strings.Join(terms, ",\n ") + "]"
 }
 
 // Flag reads a boolean, also one in words; what is absent is false.

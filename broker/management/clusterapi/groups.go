@@ -9,6 +9,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -291,16 +292,16 @@ func (q *request) checkCritical() (*api.Answer, error) {
 // checkLeaders fails if quorum queues that the path is about have no leader.
 func (q *request) checkLeaders() (*api.Answer, error) {
 	vhost, inVHost := q.Values["in"]
-	pattern, err := topology.CompilePattern(q.Values["pattern"])
+	compiled, err := pattern.Compile(q.Values["pattern"])
 	if err != nil {
-		return nil, &topology.PatternError{Pattern: q.Values["pattern"], Err: err}
+		return nil, &pattern.Error{Pattern: q.Values["pattern"], Err: err}
 	}
 	groups := map[uint64]bool{}
 	for _, g := range q.groupViews(q.Context()) {
 		groups[g.id] = g.leader == 0
 	}
 	list := q.affected(groups, func(one *topology.Queue) bool {
-		return one.Type == "quorum" && (!inVHost || one.VHost == vhost) && pattern.Match(one.Name)
+		return one.Type == "quorum" && (!inVHost || one.VHost == vhost) && compiled.Match(one.Name)
 	})
 	return q.check(len(list) == 0, "There are quorum queues without an elected leader", api.Object{"queues": list})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/history"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/store/meta"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -27,7 +28,7 @@ func oneQueue(t *testing.T) (*API, *group.Group) {
 		}
 	}
 	editor, err := topology.Open(t.Context(), meta.NewMemory(nil, 0), topology.Options{
-		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: topology.Forbidden(nil),
+		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: check.Forbidden(nil),
 	})
 	must(err)
 	clock := func() int64 { return 1_700_000_000_000 }

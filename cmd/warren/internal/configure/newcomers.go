@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -26,7 +27,7 @@ func newcomers(v *settings.Values) (list []topology.Newcomer, err error) {
 	algorithm := hashes[v.Text("password_hash")]
 	for _, name := range slices.Sorted(maps.Keys(said)) {
 		of := said[name]
-		vhosts, err := topology.CompilePattern(cmp.Or(of["vhost_pattern"], everything))
+		vhosts, err := pattern.Compile(cmp.Or(of["vhost_pattern"], everything))
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -38,7 +39,7 @@ func vhostLimits(v *settings.Values) (list []topology.VHostLimits, err error) {
 	ids, said := byID(v, "default_limits.vhosts")
 	for _, id := range ids {
 		l := topology.VHostLimits{Limits: map[string]int64{}}
-		if l.VHosts, err = topology.CompilePattern(cmp.Or(said[id]["pattern"].Text, everything)); err != nil {
+		if l.VHosts, err = pattern.Compile(cmp.Or(said[id]["pattern"].Text, everything)); err != nil {
 			return nil, err
 		}
 		for word, value := range said[id] {
@@ -79,7 +80,7 @@ func vhostPolicies(v *settings.Values) (list []topology.VHostPolicy, err error) 
 			}
 		}
 		p := topology.VHostPolicy{Name: id}
-		if p.VHosts, err = topology.CompilePattern(cmp.Or(of["vhost_pattern"].Text, everything)); err != nil {
+		if p.VHosts, err = pattern.Compile(cmp.Or(of["vhost_pattern"].Text, everything)); err != nil {
 			return nil, err
 		}
 		p.Record, err = topology.OperatorPolicy(topology.PolicyWish{

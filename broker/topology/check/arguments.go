@@ -1,4 +1,10 @@
-package topology
+// Package check owns what RabbitMQ refuses of a declaration, a policy or a parameter, in RabbitMQ's words. It judges values alone: what
+// depends on the things that exist is for topology.Editor to say.
+//
+//  1. Of a new queue the Editor asks Overlong and QueueArguments, and refuses with Deprecated what is Forbidden.
+//  2. Of a queue or exchange that is declared again it asks EquivalentFlag and EquivalentArguments.
+//  3. Of a policy it asks WrongDefinition, of a runtime parameter Parameter; their faults make a ValidationError.
+package check
 
 import (
 	"errors"
@@ -11,8 +17,8 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Queue types by their names in x-queue-type, with the name that RabbitMQ's refusals give them.
-var queueTypes = map[string]string{
+// QueueTypes are the types by their names in x-queue-type, with the name that RabbitMQ's refusals give them.
+var QueueTypes = map[string]string{
 	"classic": "rabbit_classic_queue",
 	"quorum":  "rabbit_quorum_queue",
 	"stream":  "rabbit_stream_queue",
@@ -64,9 +70,9 @@ var queueArguments = []argument{
 	{"x-delayed-retry-max", onQuorum, nil},
 }
 
-// checkArguments refuses what a queue of that type cannot have: first bad values, in the order below, then arguments of
+// QueueArguments refuses what a queue of that type cannot have: first bad values, in the order below, then arguments of
 // other types, in the order they were given.
-func checkArguments(queueType, where string, table protocol.Table) *protocol.Error {
+func QueueArguments(queueType, where string, table protocol.Table) *protocol.Error {
 	initial := queueType[:1]
 	for _, a := range queueArguments {
 		value, ok := table.Get(a.name)
@@ -80,7 +86,7 @@ func checkArguments(queueType, where string, table protocol.Table) *protocol.Err
 	for _, f := range table {
 		i := slices.IndexFunc(queueArguments, func(a argument) bool { return a.name == f.Key })
 		if i >= 0 && !strings.Contains(queueArguments[i].types, initial) {
-			return protocol.PreconditionFailed("invalid arg '%s' for %s of queue type %s", f.Key, where, queueTypes[queueType])
+			return protocol.PreconditionFailed("invalid arg '%s' for %s of queue type %s", f.Key, where, QueueTypes[queueType])
 		}
 	}
 	return checkStream(queueType, table)
@@ -97,25 +103,26 @@ func checkStream(queueType string, table protocol.Table) *protocol.Error {
 	if queueType != "stream" {
 		return nil
 	}
-	if n, ok := argumentInteger(table, argSegment); ok && n > segmentMax {
+	if n, ok := ArgumentInteger(table, argSegment); ok && n > segmentMax {
 		return protocol.PreconditionFailed("Exceeded max value for x-stream-max-segment-size-bytes")
 	}
-	if n, ok := argumentInteger(table, argFilters); ok && (n < filterMin || n > filterMax) {
+	if n, ok := ArgumentInteger(table, argFilters); ok && (n < filterMin || n > filterMax) {
 		return protocol.PreconditionFailed("Invalid value for x-stream-filter-size-bytes")
 	}
 	return nil
 }
 
-func argumentInteger(table protocol.Table, name string) (int64, bool) {
+// ArgumentInteger gives an argument, if it is there and an integer.
+func ArgumentInteger(table protocol.Table, name string) (int64, bool) {
 	value, ok := table.Get(name)
 	if !ok {
 		return 0, false
 	}
-	return integer(value)
+	return Integer(value)
 }
 
-// integer gives the value of any integer type.
-func integer(value any) (int64, bool) {
+// Integer gives the value of any integer type.
+func Integer(value any) (int64, bool) {
 	switch v := value.(type) {
 	case int8:
 		return int64(v), true
@@ -136,7 +143,7 @@ func integer(value any) (int64, bool) {
 }
 
 func wrongInteger(value any, _ protocol.Table) string {
-	if _, ok := integer(value); !ok {
+	if _, ok := Integer(value); !ok {
 		return fmt.Sprintf(`"expected integer, got %s"`, protocol.TypeName(value))
 	}
 	return ""
@@ -146,7 +153,7 @@ func wrongCount(value any, all protocol.Table) string {
 	if text := wrongInteger(value, all); text != "" {
 		return text
 	}
-	if n, _ := integer(value); n < 0 {
+	if n, _ := Integer(value); n < 0 {
 		return fmt.Sprintf("{value_negative,%d}", n)
 	}
 	return ""
@@ -156,7 +163,7 @@ func wrongSize(value any, all protocol.Table) string {
 	if text := wrongCount(value, all); text != "" {
 		return text
 	}
-	if n, _ := integer(value); n == 0 {
+	if n, _ := Integer(value); n == 0 {
 		return "{value_zero,0}"
 	}
 	return ""
@@ -166,14 +173,14 @@ func wrongDuration(value any, all protocol.Table) string {
 	if text := wrongCount(value, all); text != "" {
 		return text
 	}
-	if n, _ := integer(value); n > durationMax {
+	if n, _ := Integer(value); n > durationMax {
 		return fmt.Sprintf("{value_too_large,%d}", n)
 	}
 	return ""
 }
 
 func wrongExpires(value any, all protocol.Table) string {
-	if n, ok := integer(value); ok && n == 0 {
+	if n, ok := Integer(value); ok && n == 0 {
 		return "{value_zero,0}"
 	}
 	return wrongDuration(value, all)
@@ -183,7 +190,7 @@ func wrongPriority(value any, all protocol.Table) string {
 	if text := wrongCount(value, all); text != "" {
 		return text
 	}
-	if n, _ := integer(value); n > math.MaxUint8 {
+	if n, _ := Integer(value); n > math.MaxUint8 {
 		return fmt.Sprintf("{max_value_exceeded,%d}", n)
 	}
 	return ""
@@ -193,7 +200,7 @@ func wrongVersion(value any, all protocol.Table) string {
 	if text := wrongCount(value, all); text != "" {
 		return text
 	}
-	if n, _ := integer(value); n != 2 {
+	if n, _ := Integer(value); n != 2 {
 		return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
 	}
 	return ""
@@ -220,7 +227,7 @@ func wrongDeadLetterKey(value any, all protocol.Table) string {
 	if _, ok := all.Get("x-dead-letter-exchange"); !ok {
 		return "routing_key_but_no_dlx_defined"
 	}
-	if refusal := overlong("routing key", value.(string)); refusal != nil {
+	if refusal := Overlong("routing key", value.(string)); refusal != nil {
 		return refusal.Text
 	}
 	return ""
@@ -268,4 +275,23 @@ func ParseAge(text string) (ms int64, ok bool) {
 		return 0, false
 	}
 	return min(n, ageMax) * unit, true
+}
+
+// consumerArguments are the arguments of basic.consume, with the types of queues that know them.
+var consumerArguments = []struct{ name, types string }{
+	{"x-priority", onClassic + onQuorum},
+	{"x-consumer-timeout", onQuorum},
+	{"x-stream-offset", onStream},
+	{"x-stream-filter", onStream},
+	{"x-stream-match-unfiltered", onStream},
+}
+
+// ConsumerArguments refuses consumer arguments that the queue's type does not know.
+func ConsumerArguments(queueType, where string, arguments protocol.RawTable) *protocol.Error {
+	for _, a := range consumerArguments {
+		if _, ok := arguments.Lookup(a.name); ok && !strings.Contains(a.types, queueType[:1]) {
+			return protocol.PreconditionFailed("invalid arg '%s' for %s of queue type %s", a.name, where, QueueTypes[queueType])
+		}
+	}
+	return nil
 }

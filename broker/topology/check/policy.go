@@ -1,24 +1,16 @@
-package topology
+package check
 
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/erlang"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/protocol"
 )
-
-// PolicyWish is a policy as somebody wishes it to be. The values are as JSON gave them; nil stands for the default.
-type PolicyWish struct {
-	Pattern, ApplyTo, Priority, Definition any
-}
-
-// JSONNull stands for a null that JSON gave, as nil stands for the default.
-var JSONNull any = jsonNull{}
-
-type jsonNull struct{}
 
 // setting is what a policy may set: whether an operator policy may too, and what is wrong with a value.
 type setting struct {
@@ -58,10 +50,24 @@ var settingsKnown = map[string]setting{
 	"federation-upstream-pattern":   {false, wrongUpstreamPattern},
 	"shards-per-node":               {false, mustBeInteger("number of shards", 0)},
 	"routing-key":                   {false, mustBeText("routing key")},
+
+	// Those that RabbitMQ does not have.
+	"max-publish-rate":       {true, wrongRate},
+	"max-publish-bytes-rate": {true, wrongRate},
+	"max-deliver-rate":       {true, wrongRate},
+	"max-deliver-bytes-rate": {true, wrongRate},
+	"publish-limit-action":   {true, mustBeOneOf("publish-limit-action: one of delay, block, reject", "delay", "block", "reject")},
+	"max-message-size":       {true, mustBeInteger("max-message-size: 0 or more", 0)},
+	"max-headers":            {true, mustBeInteger("max-headers: 0 or more", 0)},
+	"max-headers-size":       {true, mustBeInteger("max-headers-size: 0 or more", 0)},
+	"name-pattern":           {true, wrongPattern("name-pattern")},
+	"argument-pattern":       {true, wrongPattern("argument-pattern")},
 }
 
+var wrongRate = mustBeInteger("rate: at least 1 a second", 1)
+
 func notValid(value any, what string) string {
-	return jsonTerm(value) + " is not a valid " + what
+	return erlang.Term(value) + " is not a valid " + what
 }
 
 func mustBeText(what string) func(any) string {
@@ -95,21 +101,21 @@ func mustBeBinary(name string) func(any) string {
 		if _, ok := value.(string); ok {
 			return ""
 		}
-		return fmt.Sprintf("%s should be binary, actually was %s", name, jsonTerm(value))
+		return fmt.Sprintf("%s should be binary, actually was %s", name, erlang.Term(value))
 	}
 }
 
 func mustBeInteger(what string, least int64) func(any) string {
 	return func(value any) string {
-		if isInteger(value) && !less(value, least) {
+		if IsInteger(value) && !less(value, least) {
 			return ""
 		}
 		return notValid(value, what)
 	}
 }
 
-// isInteger tells whether a JSON value is an integer, of any size.
-func isInteger(value any) bool {
+// IsInteger tells whether a JSON value is an integer, of any size.
+func IsInteger(value any) bool {
 	n, ok := value.(json.Number)
 	return ok && !strings.ContainsAny(n.String(), ".eE")
 }
@@ -132,14 +138,14 @@ func more(value any, than int64) bool {
 }
 
 func wrongQueueVersion(value any) string {
-	if isInteger(value) && !less(value, 1) && !more(value, 2) {
+	if IsInteger(value) && !less(value, 1) && !more(value, 2) {
 		return ""
 	}
 	return notValid(value, "queue-version value")
 }
 
 func wrongDeliveryLimit(value any) string {
-	if isInteger(value) {
+	if IsInteger(value) {
 		return ""
 	}
 	return notValid(value, "delivery limit")
@@ -154,14 +160,14 @@ func wrongMaxAge(value any) string {
 }
 
 func wrongSegmentSize(value any) string {
-	if isInteger(value) && !less(value, 0) && !more(value, segmentMax) {
+	if IsInteger(value) && !less(value, 0) && !more(value, segmentMax) {
 		return ""
 	}
 	return notValid(value, "segment size")
 }
 
 func wrongFilterSize(value any) string {
-	if isInteger(value) && !less(value, filterMin) && !more(value, filterMax) {
+	if IsInteger(value) && !less(value, filterMin) && !more(value, filterMax) {
 		return ""
 	}
 	return notValid(value, "filter size. Valid range is 16-255")
@@ -178,9 +184,9 @@ func wrongRetryDelay(which string) func(any) string {
 func wrongUpstreamPattern(value any) string {
 	text, ok := value.(string)
 	if !ok {
-		return fmt.Sprintf("federation-upstream-pattern should be binary, actually was %s", jsonTerm(value))
+		return fmt.Sprintf("federation-upstream-pattern should be binary, actually was %s", erlang.Term(value))
 	}
-	if _, err := CompilePattern(text); err != nil {
+	if _, err := pattern.Compile(text); err != nil {
 		return "federation-upstream-pattern should be a valid regular expression"
 	}
 	return ""
@@ -191,94 +197,13 @@ func ValidationError(faults ...string) *protocol.Error {
 	return &protocol.Error{Code: protocol.CodePreconditionFailed, Text: "Validation failed\n\n" + strings.Join(faults, "\n") + "\n"}
 }
 
-// check makes the record of a wished policy, or says all that is wrong with it.
-func (w *PolicyWish) check(operator bool) (PolicyRecord, *protocol.Error) {
-	r := PolicyRecord{ApplyTo: applyToAll}
-	var faults []string
-	fault := func(text string) {
-		if text != "" {
-			faults = append(faults, text)
-		}
-	}
-	definition, ok := w.Definition.(map[string]any)
-	if !ok {
-		fault("definition should be a map, actually was " + jsonTerm(w.Definition))
-	} else {
-		fault(wrongDefinition(definition, operator))
-	}
-	fault(w.readApplyTo(&r))
-	fault(w.readPattern(&r))
-	fault(w.readPriority(&r))
-	if len(faults) > 0 {
-		return r, ValidationError(faults...)
-	}
-	encoded, err := json.Marshal(definition)
-	if err != nil {
-		bug("a policy's definition cannot be written: %v", err)
-	}
-	r.Definition = encoded
-	return r, nil
-}
-
-// readPriority takes any number, of which RabbitMQ keeps fractions too; here they are cut.
-func (w *PolicyWish) readPriority(r *PolicyRecord) string {
-	if w.Priority == nil {
-		return ""
-	}
-	number, ok := w.Priority.(json.Number)
-	if !ok {
-		return "priority should be a number, actually was " + jsonTerm(w.Priority)
-	}
-	n, err := number.Int64()
-	if err != nil {
-		f, err := number.Float64()
-		if err != nil {
-			return "priority should be a number, actually was " + number.String()
-		}
-		n = int64(f)
-	}
-	r.Priority = n
-	return ""
-}
-
-func (w *PolicyWish) readPattern(r *PolicyRecord) string {
-	text, ok := w.Pattern.(string)
-	if w.Pattern == nil {
-		return "pattern should be a binary but was undefined"
-	}
-	if !ok {
-		return "pattern should be a binary but was " + jsonTerm(w.Pattern)
-	}
-	r.Pattern = text
-	if _, err := CompilePattern(text); err != nil {
-		reason, at := (&PatternError{Pattern: text, Err: err}).Describe()
-		return fmt.Sprintf("pattern should be regular expression but is invalid: {%s,\n%s%d}", strconv.Quote(reason), strings.Repeat(" ", 54), at)
-	}
-	return ""
-}
-
-func (w *PolicyWish) readApplyTo(r *PolicyRecord) string {
-	if w.ApplyTo == nil {
-		return ""
-	}
-	text, isText := w.ApplyTo.(string)
-	if !slices.Contains(ApplyTo, text) {
-		if !isText {
-			text = jsonTerm(w.ApplyTo)
-		}
-		return fmt.Sprintf("apply-to '%s' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'", text)
-	}
-	r.ApplyTo = text
-	return ""
-}
-
-// wrongDefinition is what is wrong with the settings of a policy: the first bad value, or else all settings there are not.
-func wrongDefinition(definition map[string]any, operator bool) string {
+// WrongDefinition is what is wrong with the settings of a policy: the first bad value, or else all settings there are not.
+func WrongDefinition(definition map[string]any, operator bool) string {
 	if len(definition) == 0 {
 		return "no policy provided"
 	}
 	var unknown []string
-	for _, name := range sortedNames(definition) {
+	for _, name := range slices.Sorted(maps.Keys(definition)) {
 		known, ok := settingsKnown[name]
 		if name == "queue-master-locator" {
 			return "use of deprecated queue-master-locator argument is not permitted"
@@ -290,7 +215,7 @@ func wrongDefinition(definition map[string]any, operator bool) string {
 		}
 	}
 	if len(unknown) > 0 {
-		return propertyList(definition, unknown) + " are not recognised policy settings"
+		return erlang.PropertyList(definition, unknown) + " are not recognised policy settings"
 	}
 	return wrongTogether(definition)
 }
@@ -314,4 +239,19 @@ func wrongTogether(definition map[string]any) string {
 		return "cannot specify both federation-upstream and federation-upstream-set"
 	}
 	return ""
+}
+
+// wrongPattern refuses what is no regular expression, and what may take long: it is asked while other declarations wait.
+func wrongPattern(name string) func(any) string {
+	return func(value any) string {
+		text, isText := value.(string)
+		p, err := pattern.Compile(text)
+		switch {
+		case !isText || err != nil:
+			return notValid(value, name+": a regular expression")
+		case !p.Quick():
+			return notValid(value, name+": a regular expression without look-around and back references")
+		}
+		return ""
+	}
 }

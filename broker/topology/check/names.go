@@ -1,4 +1,4 @@
-package topology
+package check
 
 import (
 	"math"
@@ -10,8 +10,8 @@ import (
 // nameMax is how many bytes a name and a routing key may have: AMQP has one byte for their length (section 4.2.5.3).
 const nameMax = math.MaxUint8
 
-// overlong refuses a name that no client could be told. AMQP has no way to send one; HTTP, definitions, arguments and policies have.
-func overlong(what, text string) *protocol.Error {
+// Overlong refuses a name that no client could be told. AMQP has no way to send one; HTTP, definitions, arguments and policies have.
+func Overlong(what, text string) *protocol.Error {
 	if len(text) <= nameMax {
 		return nil
 	}
@@ -24,4 +24,12 @@ func Shortened(text string) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:nameMax], "")
+}
+
+// QueueName is how refusals name a queue.
+func QueueName(vhost, name string) string { return "queue '" + name + "' in vhost '" + vhost + "'" }
+
+// ExchangeName is how refusals name an exchange.
+func ExchangeName(vhost, name string) string {
+	return "exchange '" + name + "' in vhost '" + vhost + "'"
 }

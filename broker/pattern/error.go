@@ -1,35 +1,27 @@
-package topology
+package pattern
 
 import (
 	"errors"
 	"regexp/syntax"
 	"strings"
-
-	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// Pattern is a regular expression of a permission or policy, searched for anywhere in a name.
-type Pattern = pattern.Pattern
-
-// CompilePattern reads a pattern; the error is for the one who wrote it.
-func CompilePattern(text string) (*Pattern, error) { return pattern.Compile(text) }
-
-// PatternError says which pattern could not be read.
-type PatternError struct {
+// Error says which pattern could not be read.
+type Error struct {
 	Pattern string
 	Err     error
 }
 
 // Error implements error.
-func (e *PatternError) Error() string {
+func (e *Error) Error() string {
 	return "invalid regular expression " + e.Pattern + ": " + e.Err.Error()
 }
 
 // Unwrap gives what the pattern's compiler said.
-func (e *PatternError) Unwrap() error { return e.Err }
+func (e *Error) Unwrap() error { return e.Err }
 
 // Describe says what is wrong in the words of PCRE, and after how many characters that shows.
-func (e *PatternError) Describe() (reason string, at int) {
+func (e *Error) Describe() (reason string, at int) {
 	_, err := syntax.Parse(e.Pattern, syntax.Perl)
 	var fault *syntax.Error
 	if !errors.As(err, &fault) || fault.Code == syntax.ErrInvalidPerlOp || fault.Code == syntax.ErrInvalidEscape {

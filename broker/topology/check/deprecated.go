@@ -1,4 +1,4 @@
-package topology
+package check
 
 import (
 	"errors"
@@ -36,8 +36,8 @@ func IsDeprecated(err error) bool {
 	return errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, deprecation)
 }
 
-// deprecated is the refusal of a feature that is not permitted.
-func deprecated(name string) *protocol.Error {
+// Deprecated is the refusal of a feature that is not permitted.
+func Deprecated(name string) *protocol.Error {
 	if deprecatedByDefault[name] {
 		return protocol.Errorf(protocol.CodeInternalError, deprecation+"%s` is deprecated.\nIts use is not permitted per the configuration (overriding the default, which is permitted):\n    \"deprecated_features.permit.%s = false\"\nIts use will not be permitted by default in a future minor version and the feature will be removed from a future major version; actual versions to be determined.", name, name)
 	}

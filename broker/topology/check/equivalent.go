@@ -1,4 +1,4 @@
-package topology
+package check
 
 import (
 	"fmt"
@@ -8,33 +8,34 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// equivalentArguments compares the arguments that a queue's type knows, as a redeclaration demands. where names the queue.
-func equivalentArguments(queueType, where string, have, want protocol.Table) *protocol.Error {
+// EquivalentArguments compares the arguments that a queue's type knows, as a redeclaration demands. where names the queue.
+func EquivalentArguments(queueType, where string, have, want protocol.Table) *protocol.Error {
 	for _, a := range queueArguments {
 		if !strings.Contains(a.types, queueType[:1]) && a.name != "x-queue-type" {
 			continue
 		}
-		if refusal := equivalentArgument(a.name, where, have, want); refusal != nil {
+		if refusal := EquivalentArgument(a.name, where, have, want); refusal != nil {
 			return refusal
 		}
 	}
 	return nil
 }
 
-func equivalentArgument(name, where string, have, want protocol.Table) *protocol.Error {
+// EquivalentArgument compares one argument of a redeclaration.
+func EquivalentArgument(name, where string, have, want protocol.Table) *protocol.Error {
 	old, hadOne := have.Get(name)
 	wanted, wantsOne := want.Get(name)
 	switch {
 	case !hadOne && !wantsOne:
 		return nil
 	case !wantsOne:
-		return inequivalent(name, where, "none", "the "+describe(name, old))
+		return Inequivalent(name, where, "none", "the "+describe(name, old))
 	case !hadOne:
-		return inequivalent(name, where, "the "+describe(name, wanted), "none")
+		return Inequivalent(name, where, "the "+describe(name, wanted), "none")
 	case sameArgument(canonical(name, old), canonical(name, wanted)):
 		return nil
 	}
-	return inequivalent(name, where, quote(name, wanted), quote(name, old))
+	return Inequivalent(name, where, quote(name, wanted), quote(name, old))
 }
 
 // quote shows an argument that both have; void is none.
@@ -42,15 +43,16 @@ func quote(name string, value any) string {
 	if value == nil {
 		return "none"
 	}
-	return "'" + show(canonical(name, value)) + "'"
+	return "'" + Show(canonical(name, value)) + "'"
 }
 
-func inequivalent(name, where, received, current string) *protocol.Error {
+// Inequivalent refuses a redeclaration that differs; received and current are printed as they are.
+func Inequivalent(name, where, received, current string) *protocol.Error {
 	return protocol.PreconditionFailed("inequivalent arg '%s' for %s: received %s but current is %s", name, where, received, current)
 }
 
 func describe(name string, value any) string {
-	return fmt.Sprintf("value '%s' of type '%s'", show(canonical(name, value)), protocol.TypeName(value))
+	return fmt.Sprintf("value '%s' of type '%s'", Show(canonical(name, value)), protocol.TypeName(value))
 }
 
 // canonical gives the form in which an argument is compared: an age in milliseconds.
@@ -63,8 +65,8 @@ func canonical(name string, value any) any {
 	return value
 }
 
-// show prints a value inside quotes.
-func show(value any) string {
+// Show prints a value inside quotes.
+func Show(value any) string {
 	switch v := value.(type) {
 	case string:
 		return v
@@ -91,7 +93,7 @@ func integerLike(value any) (int64, bool) {
 	if t, ok := value.(protocol.Timestamp); ok {
 		return int64(t), true
 	}
-	return integer(value)
+	return Integer(value)
 }
 
 func float(value any) (float64, bool) {
@@ -104,17 +106,10 @@ func float(value any) (float64, bool) {
 	return 0, false
 }
 
-// queueName and exchangeName are how refusals name a thing.
-func queueName(vhost, name string) string { return "queue '" + name + "' in vhost '" + vhost + "'" }
-
-func exchangeName(vhost, name string) string {
-	return "exchange '" + name + "' in vhost '" + vhost + "'"
-}
-
-// equivalentFlag compares a flag of a redeclaration.
-func equivalentFlag(name, where string, have, want bool) *protocol.Error {
+// EquivalentFlag compares a flag of a redeclaration.
+func EquivalentFlag(name, where string, have, want bool) *protocol.Error {
 	if have == want {
 		return nil
 	}
-	return inequivalent(name, where, "'"+strconv.FormatBool(want)+"'", "'"+strconv.FormatBool(have)+"'")
+	return Inequivalent(name, where, "'"+strconv.FormatBool(want)+"'", "'"+strconv.FormatBool(have)+"'")
 }

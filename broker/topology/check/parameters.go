@@ -1,0 +1,100 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/warrenmq/warren/broker/erlang"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// ParameterChecks are the components that a parameter may belong to, with what is wrong with a value.
+var ParameterChecks = map[string]func(name string, value map[string]any) string{
+	"shovel":                  wrongShovel,
+	"federation-upstream":     wrongUpstream,
+	"federation-upstream-set": nil,
+}
+
+// Parameter refuses a runtime parameter that its component cannot have; value is as JSON gave it.
+func Parameter(component, name string, value any) *protocol.Error {
+	wrong, known := ParameterChecks[component]
+	if !known {
+		return NoComponent(component)
+	}
+	if wrong == nil {
+		return nil
+	}
+	wish, ok := value.(map[string]any)
+	if !ok {
+		return ValidationError(name + " should be a map, actually was " + erlang.Term(value))
+	}
+	if fault := wrong(name, wish); fault != "" {
+		return ValidationError(fault)
+	}
+	return nil
+}
+
+// NoComponent refuses a parameter of a component that there is not.
+func NoComponent(component string) *protocol.Error {
+	return ValidationError("component " + component + " not found")
+}
+
+// upstreamKeys are what a federation upstream may say.
+var upstreamKeys = []string{
+	"uri", "prefetch-count", "reconnect-delay", "max-hops", "expires", "message-ttl", "trust-user-id", "ack-mode",
+	"resource-cleanup-mode", "exchange", "queue", "consumer-tag", "bind-nowait", "ha-policy", "channel-use-mode", "queue-type",
+}
+
+func wrongUpstream(name string, value map[string]any) string {
+	if _, ok := value["uri"]; !ok {
+		return fmt.Sprintf("Key \"uri\" not found in %s", name)
+	}
+	if uri := value["uri"]; !isURI(uri) {
+		return "uri should be a URI or a list of them, actually was " + erlang.Term(uri)
+	}
+	return unknownTerms(name, value, func(key string) bool { return slices.Contains(upstreamKeys, key) })
+}
+
+// isURI tells whether a value is one or several addresses.
+func isURI(value any) bool {
+	list, isList := value.([]any)
+	if !isList {
+		list = []any{value}
+	}
+	return len(list) > 0 && !slices.ContainsFunc(list, func(one any) bool {
+		text, isText := one.(string)
+		return !isText || !strings.HasPrefix(text, "amqp://") && !strings.HasPrefix(text, "amqps://")
+	})
+}
+
+func wrongShovel(name string, value map[string]any) string {
+	for _, key := range []string{"src-uri", "dest-uri"} {
+		if _, ok := value[key]; !ok {
+			return fmt.Sprintf("Key \"%s\" not found in %s", key, name)
+		}
+	}
+	return unknownTerms(name, value, func(key string) bool {
+		return strings.HasPrefix(key, "src-") || strings.HasPrefix(key, "dest-") || slices.Contains(shovelKeys, key)
+	})
+}
+
+// unknownTerms refuses the keys that are not known.
+func unknownTerms(name string, value map[string]any, known func(key string) bool) string {
+	var unknown []string
+	for _, key := range slices.Sorted(maps.Keys(value)) {
+		if !known(key) {
+			unknown = append(unknown, key)
+		}
+	}
+	if len(unknown) == 0 {
+		return ""
+	}
+	return "Unrecognised terms " + erlang.PropertyList(value, unknown) + " in " + name
+}
+
+// shovelKeys are what a shovel may say beside what is about its ends.
+var shovelKeys = []string{
+	"add-forward-headers", "add-timestamp-header", "publish-properties", "ack-mode", "prefetch-count", "reconnect-delay", "delete-after", "predeclared",
+}

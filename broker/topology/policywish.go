@@ -1,0 +1,100 @@
+package topology
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/warrenmq/warren/broker/erlang"
+	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/broker/topology/check"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// PolicyWish is a policy as somebody wishes it to be. The values are as JSON gave them; nil stands for the default.
+type PolicyWish struct {
+	Pattern, ApplyTo, Priority, Definition any
+}
+
+// check makes the record of a wished policy, or says all that is wrong with it.
+func (w *PolicyWish) check(operator bool) (PolicyRecord, *protocol.Error) {
+	r := PolicyRecord{ApplyTo: applyToAll}
+	var faults []string
+	fault := func(text string) {
+		if text != "" {
+			faults = append(faults, text)
+		}
+	}
+	definition, ok := w.Definition.(map[string]any)
+	if !ok {
+		fault("definition should be a map, actually was " + erlang.Term(w.Definition))
+	} else {
+		fault(check.WrongDefinition(definition, operator))
+	}
+	fault(w.readApplyTo(&r))
+	fault(w.readPattern(&r))
+	fault(w.readPriority(&r))
+	if len(faults) > 0 {
+		return r, check.ValidationError(faults...)
+	}
+	encoded, err := json.Marshal(definition)
+	if err != nil {
+		bug("a policy's definition cannot be written: %v", err)
+	}
+	r.Definition = encoded
+	return r, nil
+}
+
+// readPriority takes any number, of which RabbitMQ keeps fractions too; here they are cut.
+func (w *PolicyWish) readPriority(r *PolicyRecord) string {
+	if w.Priority == nil {
+		return ""
+	}
+	number, ok := w.Priority.(json.Number)
+	if !ok {
+		return "priority should be a number, actually was " + erlang.Term(w.Priority)
+	}
+	n, err := number.Int64()
+	if err != nil {
+		f, err := number.Float64()
+		if err != nil {
+			return "priority should be a number, actually was " + number.String()
+		}
+		n = int64(f)
+	}
+	r.Priority = n
+	return ""
+}
+
+func (w *PolicyWish) readPattern(r *PolicyRecord) string {
+	text, ok := w.Pattern.(string)
+	if w.Pattern == nil {
+		return "pattern should be a binary but was undefined"
+	}
+	if !ok {
+		return "pattern should be a binary but was " + erlang.Term(w.Pattern)
+	}
+	r.Pattern = text
+	if _, err := pattern.Compile(text); err != nil {
+		reason, at := (&pattern.Error{Pattern: text, Err: err}).Describe()
+		return fmt.Sprintf("pattern should be regular expression but is invalid: {%s,\n%s%d}", strconv.Quote(reason), strings.Repeat(" ", 54), at)
+	}
+	return ""
+}
+
+func (w *PolicyWish) readApplyTo(r *PolicyRecord) string {
+	if w.ApplyTo == nil {
+		return ""
+	}
+	text, isText := w.ApplyTo.(string)
+	if !slices.Contains(ApplyTo, text) {
+		if !isText {
+			text = erlang.Term(w.ApplyTo)
+		}
+		return fmt.Sprintf("apply-to '%s' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'", text)
+	}
+	r.ApplyTo = text
+	return ""
+}
