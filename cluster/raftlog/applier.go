@@ -18,9 +18,9 @@ type applier struct {
 	entries  *entries.Store
 	conf     *raftpb.ConfState // at index
 	segments entries.Segments
-	cache    *lru.LRU[uint64, entries.Bytes] // data of entries
-	cached   int                             // bytes in it
-	index    uint64                          // applied
+	cache    *lru.LRU[uint64, oplog.Bytes] // data of entries
+	cached   int                           // bytes in it
+	index    uint64                        // applied
 	term     uint64
 	time     int64 // of the newest entry that was applied
 	progress progress
@@ -48,7 +48,7 @@ const cacheEntries = 1 << 13
 func newApplier(m *member, machine oplog.Machine) *applier {
 	a := &applier{member: m, machine: machine, entries: m.entries, conf: m.log.conf}
 	a.arrived = sync.NewCond(&a.mu)
-	cache, err := lru.NewLRU(cacheEntries, func(_ uint64, b entries.Bytes) { a.cached -= b.Size() })
+	cache, err := lru.NewLRU(cacheEntries, func(_ uint64, b oplog.Bytes) { a.cached -= b.Size() })
 	if err != nil {
 		bug("%v", err)
 	}
@@ -175,7 +175,7 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		parsed.Batches = parsed.Batches[before:]
 		a.time = parsed.Time
 		a.list = append(a.list, parsed)
-		a.remember(a.index, entries.Whole(data))
+		a.remember(a.index, oplog.Whole(data))
 		bytes += int64(len(data))
 	}
 	if len(a.list) > 0 {
@@ -186,7 +186,7 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 	return bytes
 }
 
-func (a *applier) remember(index uint64, b entries.Bytes) {
+func (a *applier) remember(index uint64, b oplog.Bytes) {
 	a.cached += b.Size()
 	a.cache.Add(index, b)
 	most := a.member.host.cacheShare()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -15,7 +14,7 @@ import (
 func (a *applier) reader() oplog.Reader {
 	from, group := a.entries, a.member.group
 	var index uint64
-	var last entries.Bytes
+	var last oplog.Bytes
 	return func(s oplog.Span) ([]byte, int64, error) {
 		if s.Index != index {
 			b, err := from.Bytes(s.Index)

@@ -11,54 +11,15 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Bytes is what is stored of an entry's data: all of it, or the stretches that were live when it was packed.
-type Bytes struct {
-	data      []byte
-	stretches []stretch // nil while whole
-}
-
-// stretch is a span of a packed entry: its place in the whole data, and in what is left. Its bytes lie there up to where
-// the next one's begin.
-//
 // On disk, behind the head of a packed entry: count of stretches 4 bytes, of each its offset 4 and its length 4, then the
 // bytes of all.
-type stretch struct{ offset, at uint32 }
-
 const (
 	packedHead    = 4
 	stretchOnDisk = 8
 )
 
-// Whole makes the data of an entry that was not packed readable.
-func Whole(data []byte) Bytes { return Bytes{data: data} }
-
-// Size is how many bytes are held.
-func (b *Bytes) Size() int { return len(b.data) + stretchOnDisk*len(b.stretches) }
-
-// Read gives the bytes of a span, borrowed for ever. What was not live when the entry was packed is gone.
-func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
-	from, end := uint64(offset), uint64(len(b.data))
-	if b.stretches != nil {
-		i, found := slices.BinarySearchFunc(b.stretches, offset, func(s stretch, at uint32) int { return cmp.Compare(s.offset, at) })
-		if !found {
-			i--
-		}
-		if i < 0 {
-			return nil, oplog.ErrGone
-		}
-		if i+1 < len(b.stretches) {
-			end = uint64(b.stretches[i+1].at)
-		}
-		from = uint64(b.stretches[i].at) + uint64(offset-b.stretches[i].offset)
-	}
-	if from+uint64(length) > end {
-		return nil, oplog.ErrGone
-	}
-	return b.data[from : from+uint64(length) : from+uint64(length)], nil
-}
-
 // parsePacked opens what stands behind the head of a packed entry.
-func parsePacked(data []byte) (b Bytes, ok bool) {
+func parsePacked(data []byte) (b oplog.Bytes, ok bool) {
 	if len(data) < packedHead {
 		return b, false
 	}
@@ -68,41 +29,44 @@ func parsePacked(data []byte) (b Bytes, ok bool) {
 		return b, false
 	}
 	list := data[:count*stretchOnDisk]
-	b = Bytes{data: data[len(list):], stretches: make([]stretch, 0, count)}
+	data = data[len(list):]
+	stretches := make([]oplog.Stretch, 0, count)
 	at := uint64(0)
 	for ; len(list) > 0; list = list[stretchOnDisk:] {
-		b.stretches = append(b.stretches, stretch{offset: binary.LittleEndian.Uint32(list), at: uint32(at)})
+		stretches = append(stretches, oplog.Stretch{Offset: binary.LittleEndian.Uint32(list), At: uint32(at)})
 		at += uint64(binary.LittleEndian.Uint32(list[4:]))
 	}
-	return b, at == uint64(len(b.data))
+	if at != uint64(len(data)) {
+		return b, false
+	}
+	return oplog.Packed(data, stretches), true
 }
 
 // Bytes reads what is stored of an entry's data.
-func (s *Store) Bytes(index uint64) (Bytes, error) {
+func (s *Store) Bytes(index uint64) (oplog.Bytes, error) {
 	e, err := s.Get(index)
 	if err != nil {
-		return Bytes{}, err
+		return oplog.Bytes{}, err
 	}
+	return s.open(&e)
+}
+
+// open makes the data of an entry readable where they lie.
+func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 	if e.Kind&packed == 0 {
-		return Whole(e.Data), nil
+		return oplog.Whole(e.Data), nil
 	}
 	b, ok := parsePacked(e.Data)
 	if !ok {
-		return Bytes{}, s.notPacked(index)
+		return oplog.Bytes{}, fmt.Errorf("%w: group %d, entry %d: not a packed entry", ErrDamaged, s.group, e.Index)
 	}
 	return b, nil
-}
-
-func (s *Store) notPacked(index uint64) error {
-	return fmt.Errorf("%w: group %d, entry %d: not a packed entry", ErrDamaged, s.group, index)
 }
 
 // PackTo adds to a batch what replaces the entries from..to, of which only spans are live: these stay, at their addresses.
 // It gives the bytes that are left of the entries.
 func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
-	slices.SortFunc(spans, func(a, b oplog.Span) int {
-		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
-	})
+	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Index, b.Index) })
 	next := from
 	for len(spans) > 0 {
 		n := 1
@@ -116,7 +80,7 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 		if index > next {
 			s.TruncateTo(b, next, index-1)
 		}
-		kept, err := s.packOne(b, index, merge(spans[:n]))
+		kept, err := s.packOne(b, index, oplog.Merge(spans[:n]))
 		if err != nil {
 			return 0, err
 		}
@@ -142,12 +106,9 @@ func (s *Store) packOne(b *pebble.Batch, index uint64, spans []oplog.Span) (kept
 	if size >= len(e.Data) {
 		return Footprint(len(e.Data)), nil
 	}
-	have := Whole(e.Data)
-	if e.Kind&packed != 0 {
-		var ok bool
-		if have, ok = parsePacked(e.Data); !ok {
-			return 0, s.notPacked(index)
-		}
+	have, err := s.open(&e)
+	if err != nil {
+		return 0, err
 	}
 	data := make([]byte, entryHead, entryHead+size)
 	putHead(data, &Entry{Kind: e.Kind | packed, Term: e.Term})
@@ -167,18 +128,4 @@ func (s *Store) packOne(b *pebble.Batch, index uint64, spans []oplog.Span) (kept
 		bug("group %d, entry %d: %v", s.group, index, err)
 	}
 	return Footprint(len(data) - entryHead), nil
-}
-
-// merge joins spans of one entry that touch or overlap, so that what is read as one later is one. They are sorted.
-func merge(spans []oplog.Span) []oplog.Span {
-	merged := spans[:0]
-	for _, s := range spans {
-		if n := len(merged); n > 0 && s.Offset <= merged[n-1].Offset+merged[n-1].Length {
-			last := &merged[n-1]
-			last.Length = max(last.Offset+last.Length, s.Offset+s.Length) - last.Offset
-			continue
-		}
-		merged = append(merged, s)
-	}
-	return merged
 }

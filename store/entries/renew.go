@@ -1,9 +1,6 @@
 package entries
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -15,15 +12,11 @@ func (s *Store) RenewTo(b *pebble.Batch, index uint64, spans []oplog.Span, chang
 	if err != nil {
 		return false, err
 	}
-	have := Whole(e.Data)
-	if e.Kind&packed != 0 {
-		var ok bool
-		if have, ok = parsePacked(e.Data); !ok {
-			return false, s.notPacked(index)
-		}
+	have, err := s.open(&e)
+	if err != nil {
+		return false, err
 	}
-	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Offset, b.Offset) })
-	for _, span := range merge(spans) {
+	for _, span := range oplog.Merge(spans) {
 		data, err := have.Read(span.Offset, span.Length) // which lies in e.Data
 		if err != nil {
 			return false, err

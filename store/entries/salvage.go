@@ -47,7 +47,7 @@ func (s *Store) remains(key, value []byte, err error) (r Remains) {
 				if !ok {
 					err = fmt.Errorf("%w: not a packed entry", ErrDamaged)
 				}
-				r.Rest = b.each()
+				r.Rest = b.Stretches()
 			}
 		}
 	}
@@ -55,16 +55,4 @@ func (s *Store) remains(key, value []byte, err error) (r Remains) {
 		r.Err = fmt.Errorf("group %d, entry %d: %w", s.group, r.Index, store.Explain(err))
 	}
 	return r
-}
-
-// each gives the stretches of a packed entry.
-func (b *Bytes) each() (list [][]byte) {
-	for i, s := range b.stretches {
-		end := len(b.data)
-		if i+1 < len(b.stretches) {
-			end = int(b.stretches[i+1].at)
-		}
-		list = append(list, b.data[s.at:end])
-	}
-	return list
 }

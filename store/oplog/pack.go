@@ -20,14 +20,6 @@ const (
 	packSlack = 64
 )
 
-// packedSpan is a span of a packed entry. Its bytes lie in data up to where the next span's begin.
-type packedSpan struct {
-	offset uint32 // in the whole entry
-	at     uint32 // in data
-}
-
-const packedSpanSize = 8
-
 // worth is the memory that packing the entry would free.
 func (k *kept) worth() int64 { return max(k.size()-2*k.live-packSlack, 0) }
 
@@ -84,49 +76,20 @@ func (r *retained) roundSize() int {
 	return len(r.round)
 }
 
-// pack keeps the bytes of spans alone. Spans that touch or overlap become one, so that what is read as one later is one.
+// pack keeps the bytes of spans alone.
 func (k *kept) pack(spans []Span) {
-	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.Offset, b.Offset) })
-	merged := spans[:0]
-	size := 0
-	for _, s := range spans {
-		if n := len(merged); n > 0 && s.Offset <= merged[n-1].Offset+merged[n-1].Length {
-			last := &merged[n-1]
-			more := max(s.Offset+s.Length, last.Offset+last.Length) - last.Offset - last.Length
-			last.Length += more
-			size += int(more)
-			continue
-		}
-		merged = append(merged, s)
+	merged, size := Merge(spans), 0
+	for _, s := range merged {
 		size += int(s.Length)
 	}
-	packed := kept{live: k.live, data: make([]byte, 0, size), spans: make([]packedSpan, 0, len(merged))}
+	packed := Packed(make([]byte, 0, size), make([]Stretch, 0, len(merged)))
 	for _, s := range merged {
-		data, err := k.read(s.Offset, s.Length)
+		data, err := k.Read(s.Offset, s.Length)
 		if err != nil {
 			bug("entry %d: bytes %d to %d are said to be live, and are not here", s.Index, s.Offset, s.Offset+s.Length)
 		}
-		packed.spans = append(packed.spans, packedSpan{offset: s.Offset, at: uint32(len(packed.data))})
+		packed.stretches = append(packed.stretches, Stretch{Offset: s.Offset, At: uint32(len(packed.data))})
 		packed.data = append(packed.data, data...)
 	}
-	*k = packed
-}
-
-func (k *kept) readPacked(offset, length uint32) ([]byte, error) {
-	i, found := slices.BinarySearchFunc(k.spans, offset, func(s packedSpan, at uint32) int { return cmp.Compare(s.offset, at) })
-	if !found {
-		i--
-	}
-	if i < 0 {
-		return nil, ErrGone
-	}
-	end := len(k.data)
-	if i+1 < len(k.spans) {
-		end = int(k.spans[i+1].at)
-	}
-	from := uint64(k.spans[i].at) + uint64(offset-k.spans[i].offset)
-	if from+uint64(length) > uint64(end) {
-		return nil, ErrGone
-	}
-	return k.data[from : from+uint64(length) : from+uint64(length)], nil
+	k.Bytes = packed
 }

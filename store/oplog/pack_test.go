@@ -175,7 +175,7 @@ func TestPackedSpansThatTouchAreReadAsOne(t *testing.T) {
 	for i := range data {
 		data[i] = byte(i)
 	}
-	k := kept{data: data, live: 60}
+	k := kept{Bytes: Whole(data), live: 60}
 	k.pack([]Span{{Offset: 100, Length: 20}, {Offset: 10, Length: 10}, {Offset: 20, Length: 10}, {Offset: 15, Length: 5}, {Offset: 20, Length: 5}})
 	for _, c := range []struct {
 		offset, length uint32
@@ -185,18 +185,18 @@ func TestPackedSpansThatTouchAreReadAsOne(t *testing.T) {
 		{offset: 9, length: 2, gone: true}, {offset: 10, length: 21, gone: true}, {offset: 0, length: 1, gone: true},
 		{offset: 50, length: 1, gone: true}, {offset: 100, length: 21, gone: true}, {offset: 199, length: 5, gone: true},
 	} {
-		got, err := k.read(c.offset, c.length)
+		got, err := k.Read(c.offset, c.length)
 		if c.gone != errors.Is(err, ErrGone) || !c.gone && (uint32(len(got)) != c.length || got[0] != byte(c.offset)) {
 			t.Errorf("%d bytes at %d: %v, %v", c.length, c.offset, got, err)
 		}
 	}
 	k.pack([]Span{{Offset: 105, Length: 5}, {Offset: 22, Length: 4}})
 	for _, at := range []uint32{105, 22} {
-		if got, err := k.read(at, 4); err != nil || got[0] != byte(at) {
+		if got, err := k.Read(at, 4); err != nil || got[0] != byte(at) {
 			t.Errorf("packed again, at %d: %v, %v", at, got, err)
 		}
 	}
-	if k.size() != 9+2*packedSpanSize {
+	if k.size() != 9+2*stretchSize {
 		t.Errorf("%d bytes held for 9", k.size())
 	}
 }
@@ -207,7 +207,7 @@ func TestPackRefusesWhatIsNotThere(t *testing.T) {
 			t.Error("bytes behind the end were packed")
 		}
 	}()
-	k := kept{data: make([]byte, 10), live: 1}
+	k := kept{Bytes: Whole(make([]byte, 10)), live: 1}
 	k.pack([]Span{{Offset: 5, Length: 6}})
 }
 

@@ -35,9 +35,8 @@ type segment struct {
 
 // kept is one entry: whole, or packed to the spans that were live when it was packed.
 type kept struct {
-	data  []byte
-	spans []packedSpan // nil while whole
-	live  int64
+	Bytes
+	live int64
 }
 
 // keptSize is the memory of an entry beside its bytes.
@@ -60,7 +59,7 @@ func (r *retained) add(data []byte) uint64 {
 	if data == nil {
 		data = []byte{}
 	}
-	s.kept = append(s.kept, kept{data: data})
+	s.kept = append(s.kept, kept{Bytes: Whole(data)})
 	s.alive++
 	r.held += int64(len(data))
 	return index
@@ -101,7 +100,7 @@ func (s *segment) size() int64 { return keptSize * int64(cap(s.kept)) }
 // gone tells whether nothing is held of an entry.
 func (k *kept) gone() bool { return k.data == nil }
 
-func (k *kept) size() int64 { return int64(len(k.data)) + packedSpanSize*int64(len(k.spans)) }
+func (k *kept) size() int64 { return int64(k.Size()) }
 
 func (r *retained) account(index uint64, bytes int64) {
 	s, k := r.find(index)
@@ -191,17 +190,7 @@ func (r *retained) read(span Span) ([]byte, error) {
 	if k == nil {
 		return nil, ErrGone
 	}
-	return k.read(span.Offset, span.Length)
-}
-
-func (k *kept) read(offset, length uint32) ([]byte, error) {
-	if k.spans != nil {
-		return k.readPacked(offset, length)
-	}
-	if uint64(offset)+uint64(length) > uint64(len(k.data)) {
-		return nil, ErrGone
-	}
-	return k.data[offset : offset+length : offset+length], nil
+	return k.Read(span.Offset, span.Length)
 }
 
 func bug(format string, values ...any) { panic("oplog: " + fmt.Sprintf(format, values...)) }

@@ -83,7 +83,7 @@ func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalo
 	}
 	var cached struct {
 		index uint64
-		bytes entries.Bytes
+		bytes oplog.Bytes
 		err   error
 	}
 	for _, q := range set.IDs() {

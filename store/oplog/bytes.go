@@ -1,0 +1,79 @@
+package oplog
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Bytes is what a log keeps of an entry's data: all of it, or the stretches that were live when it was packed.
+type Bytes struct {
+	data      []byte
+	stretches []Stretch // nil while whole
+}
+
+// Stretch is a span of a packed entry. Its bytes lie in what is left up to where the next one's begin.
+type Stretch struct {
+	Offset uint32 // in the whole data
+	At     uint32 // in what is left
+}
+
+// stretchSize is the memory of a Stretch.
+const stretchSize = 8
+
+// Whole makes the data of an entry that was not packed readable.
+func Whole(data []byte) Bytes { return Bytes{data: data} }
+
+// Packed makes what is left of an entry readable. The stretches are in order, lie within data, and are not nil.
+func Packed(data []byte, stretches []Stretch) Bytes { return Bytes{data, stretches} }
+
+// Size is how many bytes are held.
+func (b *Bytes) Size() int { return len(b.data) + stretchSize*len(b.stretches) }
+
+// Read gives the bytes of a span, borrowed for ever. What was not live when the entry was packed is gone.
+func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
+	from, end := uint64(offset), uint64(len(b.data))
+	if b.stretches != nil {
+		i, found := slices.BinarySearchFunc(b.stretches, offset, func(s Stretch, at uint32) int { return cmp.Compare(s.Offset, at) })
+		if !found {
+			i--
+		}
+		if i < 0 {
+			return nil, ErrGone
+		}
+		if i+1 < len(b.stretches) {
+			end = uint64(b.stretches[i+1].At)
+		}
+		from = uint64(b.stretches[i].At) + uint64(offset-b.stretches[i].Offset)
+	}
+	if from+uint64(length) > end {
+		return nil, ErrGone
+	}
+	return b.data[from : from+uint64(length) : from+uint64(length)], nil
+}
+
+// Stretches gives the stretches of a packed entry.
+func (b *Bytes) Stretches() (list [][]byte) {
+	for i, s := range b.stretches {
+		end := len(b.data)
+		if i+1 < len(b.stretches) {
+			end = int(b.stretches[i+1].At)
+		}
+		list = append(list, b.data[s.At:end])
+	}
+	return list
+}
+
+// Merge joins spans of one entry that touch or overlap, so that what is read as one later is one. It sorts and overwrites spans.
+func Merge(spans []Span) []Span {
+	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.Offset, b.Offset) })
+	merged := spans[:0]
+	for _, s := range spans {
+		if n := len(merged); n > 0 && s.Offset <= merged[n-1].Offset+merged[n-1].Length {
+			last := &merged[n-1]
+			last.Length = max(last.Offset+last.Length, s.Offset+s.Length) - last.Offset
+			continue
+		}
+		merged = append(merged, s)
+	}
+	return merged
+}
