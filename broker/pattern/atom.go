@@ -1,6 +1,7 @@
 package pattern
 
 import (
+	"fmt"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -14,9 +15,9 @@ func form(text string) func() *regexp.Regexp {
 }
 
 var (
-	escapeForm = form(`\\(?:[pPx]\{[^}]*\}|[pP].|x[[:xdigit:]]{2}|0[0-7]{0,2}|(?s:.))`)
+	escapeForm = form(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|0[0-7]{0,2}|(?s:.))`)
 	classForm  = form(`\[\^?\]?`)
-	memberForm = form(`\[:\^?[a-z]+:\]|\\(?s:.)|[^\]]`)
+	memberForm = form(`\[:\^?[a-z]+:\]|\\c?(?s:.)|[^\]]`)
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 var (
 	escapes = map[string]string{
 		`\h`: `[` + horizontal + `]`, `\H`: `[^` + horizontal + `]`, `\V`: `[^` + vertical + `]`, `\N`: `[^\n]`,
-		`\Z`: `\z`, `\G`: `\A`, `\e`: `\x1b`,
+		`\Z`: `\z`, `\G`: `\A`, `\C`: `(?s:.)`, `\e`: `\x1b`,
 	}
 	members = map[string]string{`\h`: horizontal, `\e`: `\x1b`, `\b`: `\x08`}
 )
@@ -40,6 +41,8 @@ func (r *reader) atom() part {
 		return r.quoted()
 	case r.take(`\K`): // where the match begins is of no interest
 		return nothing
+	case r.take(`\X`): // a character with its accents
+		return r.atomic(r.sequence([]part{r.simple(`(?s:.)`), r.repeat(r.simple(`\pM`), 0, unbounded, false)}))
 	case r.take(`\R`):
 		return r.atomic(r.either([]part{r.sequence([]part{r.simple(`\r`), r.simple(`\n`)}), r.simple(`[` + vertical + `]`)}))
 	}
@@ -58,6 +61,9 @@ func (r *reader) atom() part {
 func translate(by map[string]string, text string) string {
 	if other, known := by[text]; known {
 		return other
+	}
+	if letter, control := strings.CutPrefix(text, `\c`); control && len(letter) == 1 {
+		return fmt.Sprintf(`\x%02x`, strings.ToUpper(letter)[0]^0x40)
 	}
 	return text
 }

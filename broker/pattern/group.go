@@ -25,6 +25,9 @@ func (r *reader) group() part {
 		r.names[name[1]+name[2]] = r.captures + 1
 		return r.capture()
 	}
+	if verb := r.token(verbForm); verb != nil {
+		return r.verb(verb[1], verb[2]+verb[3])
+	}
 	if flags := r.token(flagsForm); flags != nil {
 		return r.flagged(flags[1] != "", flags[2], flags[3], flags[4] == ":")
 	}
@@ -35,8 +38,6 @@ func (r *reader) group() part {
 		return r.either(r.body(true))
 	case r.take("?("):
 		return r.conditional()
-	case r.take("*F)"), r.take("*FAIL)"):
-		return never
 	case strings.HasPrefix(r.rest, "?"), strings.HasPrefix(r.rest, "*"):
 		return r.refuse(syntax.ErrInvalidPerlOp, "("+r.rest)
 	case r.on("n"):

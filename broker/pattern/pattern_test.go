@@ -52,6 +52,13 @@ func TestWhatPatternsMean(t *testing.T) {
 		`^(?&n)\.(?&n)$(?(DEFINE)(?<n>\d+))`: "1.23|1.a",
 		`^(?|(a)|(b))\1$`:                    "aa bb|ab",
 		`^\Qa.\E+(?!b)$`:                     "a..|a.a.",
+		`^amq\..*(*SKIP)(*F)|\w`:             "orders xamq.a|amq.gen",
+		`^(?:a(*PRUNE)b|ac)`:                 "ab|ac",
+		`^(?:a+(*THEN)ab|ac)`:                "ac|aab",
+		`a+(*COMMIT)b`:                       "xxaab|aacaab",
+		`a(*:m)ab(*SKIP:m)x|abc`:             "aabc|aabd",
+		`^a(b(*ACCEPT)|c)d`:                  "ab acd|ac",
+		`(*UTF)^\X\C(?C1)\ci[\cI]$`:          "e\u0301x\t\t|exx\t\t",
 		`^(?<first>a)(?=b)`:                  "ab|a",
 		`^(` + strings.Repeat("ab|", 300) + `(c{200}))$`: "ab|b",
 	} {
@@ -76,7 +83,7 @@ func TestWhatPatternsMean(t *testing.T) {
 
 func TestPatternsThatNobodyCanRead(t *testing.T) {
 	for _, pattern := range []string{
-		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*PRUNE)a`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
+		"(?=a", "(?=a))", "(?!*)", `(?=a)\2`, `(a)\2`, `(?&b)(?<a>x)`, `(a)(?(1)a|b|c)`, `(*CUT)a`, `(?=a)(?:(?:(?:){9999}){9999}){9999}`, `(?=a)[b`, `(?=a)\`, "(?(1)a|b)", "a(?#b", "(?<=", "(?=a){2,1}b{3,2}",
 		strings.Repeat("(?=", 1e6), strings.Repeat("(", 40) + "a" + strings.Repeat("++)", 40), strings.Repeat("(?=a)", 1e5),
 	} {
 		if p, err := Compile(pattern); err == nil {

@@ -37,6 +37,12 @@ const (
 	opReturn              // from it
 	opEnter               // a round of a loop
 	opLeave               // the round has taken a character
+	opBranch              // an alternative begins
+	opAccept              // the call, or else the routine, has matched
+	opThen                // the search comes back here: on with the next alternative
+	opPrune               // ... with the next place in the name
+	opSkip                // ... with this place, or that of a mark
+	opCommit              // ... with nothing
 )
 
 type instruction struct {
@@ -93,8 +99,10 @@ func (r *reader) apart(p part) routine {
 	if r.depth++; r.depth > routinesMax {
 		r.fail(errLarge)
 	}
-	first := len(r.code)
+	first, branch := len(r.code), r.branch
+	r.branch = 0
 	start := r.write(p, r.add(instruction{op: opEnd}))
+	r.branch = branch
 	r.depth--
 	return routine{start, first, len(r.code) - first}
 }
@@ -116,10 +124,13 @@ func (r *reader) sequence(list []part) part {
 }
 
 func (r *reader) either(list []part) part {
+	if len(list) == 1 {
+		return r.sequence(list)
+	}
 	return func(next int) int {
-		start := r.write(list[len(list)-1], next)
+		start := r.writeBranch(list[len(list)-1], next)
 		for _, p := range slices.Backward(list[:len(list)-1]) {
-			start = r.add(split(r.write(p, next), start, false))
+			start = r.add(split(r.writeBranch(p, next), start, false))
 		}
 		return start
 	}

@@ -19,6 +19,11 @@ type reader struct {
 	names    map[string]int
 	groups   map[int]part // 0 is the whole pattern
 	wrong    error        // the first fault; nothing is read behind it
+
+	labels        map[string]int // of marks, by their names
+	lastLabel     int
+	marksBranches bool // there is a (*THEN)
+	branch        int  // the label of the alternative that is being written
 }
 
 // depthMax is how deep groups may be nested.
@@ -31,7 +36,8 @@ var errLarge = errors.New("the pattern is too long, or nested too deep")
 
 // read makes a program of a pattern.
 func read(text string) (*program, error) {
-	r := &reader{rest: text, names: map[string]int{}, groups: map[int]part{}}
+	r := &reader{rest: text, names: map[string]int{}, groups: map[int]part{}, labels: map[string]int{}}
+	r.token(settingForm)
 	r.groups[0] = r.either(r.branches(false))
 	if r.rest != "" {
 		r.refuse(syntax.ErrUnexpectedParen, text)
@@ -90,7 +96,7 @@ func (r *reader) branches(reset bool) (list []part) {
 }
 
 var (
-	remarkForm     = form(`\(\?#[^)]*\)|\\Q\\E|\\E`)
+	remarkForm     = form(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which call nobody in RabbitMQ
 	spaceForm      = form(`[\s\v]+|#.*`)
 	quantifierForm = form(`[*+?]|\{(\d+,?\d*|,\d+)\}`)
 )

@@ -16,9 +16,14 @@ const searchesMax = 1000
 // search is one name under way.
 type search struct {
 	*program
-	name  string
-	steps int // that are left
-	depth int
+	name   string
+	steps  int // that are left
+	depth  int
+	caller *thread // of the call that the routine at hand was begun in
+
+	// What verbs have said: the search from this place is given up, or has matched; the next begins no earlier than here.
+	pruned, accepted bool
+	next             int
 }
 
 // thread is a place in the program and one in the name. The rest is kept only if the program refers to groups.
@@ -27,6 +32,8 @@ type thread struct {
 	held   *hold
 	rounds *hold   // where the rounds began of the loops that it is in
 	caller *thread // as it goes on behind the call
+	below  int     // how many threads wait, that were begun before
+	verb   bool    // it goes nowhere, but stands for the verb at pc
 }
 
 // hold is where a group begins or ends, with what was held before.
@@ -46,11 +53,11 @@ func (p *program) find(name string) (found, decided bool) {
 		if _, ok := s.run(p.whole, thread{at: at}, anywhere, seen); ok {
 			return true, true
 		}
-		if at == len(name) {
+		if at == len(name) || s.next > len(name) {
 			break
 		}
 		_, size := utf8.DecodeRuneInString(name[at:])
-		at += size
+		at, s.pruned = max(at+size, s.next), false
 	}
 	return false, s.steps > 0
 }
@@ -69,9 +76,13 @@ func (s *search) marks(r routine) []uint64 {
 func (s *search) run(r routine, from thread, to int, seen []uint64) (end thread, ok bool) {
 	from.pc = r.start
 	threads := []thread{from}
-	for len(threads) > 0 {
+	for len(threads) > 0 && !s.pruned {
 		t := threads[len(threads)-1]
 		threads = threads[:len(threads)-1]
+		if t.verb {
+			threads = s.backOver(t, threads)
+			continue
+		}
 		for t.pc != nowhere && !mark(seen, (t.pc-r.first)*(len(s.name)+1)+t.at) {
 			if s.steps--; s.steps <= 0 {
 				return t, false
@@ -84,8 +95,16 @@ func (s *search) run(r routine, from thread, to int, seen []uint64) (end thread,
 				t.pc = i.other
 				threads = append(threads, t)
 			}
-			if t.pc = i.next; !s.step(&t, i) {
+			if i.op >= opThen {
+				passed := t
+				passed.verb = true
+				threads = append(threads, passed)
+			}
+			if t.pc, t.below = i.next, len(threads); !s.step(&t, i) {
 				t.pc = i.other
+			}
+			if s.accepted {
+				return t, true
 			}
 		}
 	}
@@ -124,7 +143,12 @@ func (s *search) step(t *thread, i *instruction) bool {
 	case opCall:
 		caller := *t
 		t.pc, t.caller = s.called[i.edge], &caller
-	case opReturn:
+	case opBranch:
+		t.held = &hold{i.edge, t.below, t.held}
+	case opReturn, opAccept:
+		if s.accepted = t.caller == s.caller; s.accepted {
+			break
+		}
 		at := t.at
 		*t = *t.caller
 		t.at = at
@@ -163,6 +187,8 @@ func (s *search) ask(t *thread, i *instruction) bool {
 	if i.op == opBehind {
 		to = t.at
 	}
+	next, caller := s.next, s.caller
+	s.caller = t.caller
 	end, found := s.run(i.within, from, to, seen)
 	for ; !found && i.op == opBehind && from.at > 0 && s.steps > 0; s.steps-- {
 		_, size := utf8.DecodeLastRuneInString(s.name[:from.at])
@@ -170,6 +196,10 @@ func (s *search) ask(t *thread, i *instruction) bool {
 		end, found = s.run(i.within, from, to, seen)
 	}
 	s.depth--
+	s.caller = caller
+	if i.op != opAtomic { // verbs in look-around hold there alone
+		s.pruned, s.accepted, s.next = false, false, next
+	}
 	if found {
 		t.held = end.held
 	}
