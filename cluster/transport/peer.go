@@ -31,8 +31,11 @@ type peer struct {
 	lanes     [lanes]laneOut
 }
 
-// retryPause is how long a lane rests after a connection that failed.
-const retryPause = 20 * time.Millisecond
+// A lane rests for retryPause after a connection that failed, and longer after each further one, up to retryPauseMax.
+const (
+	retryPause    = 20 * time.Millisecond
+	retryPauseMax = 200 * time.Millisecond
+)
 
 func newPeer(t *Transport, node uint64, address string) *peer {
 	p := &peer{transport: t, node: node, address: address}
@@ -51,7 +54,7 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
 		grpc.WithContextDialer(t.dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1.5, Jitter: 0.2, MaxDelay: time.Second},
+			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1.5, Jitter: 0.2, MaxDelay: retryPauseMax},
 			MinConnectTimeout: 2 * time.Second,
 		}),
 	)

@@ -59,6 +59,9 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	if err := stream.SendHeader(metadata.Pairs(headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10))); err != nil {
 		return err
 	}
+	if p, err := t.peer(from); err == nil {
+		p.conn.ResetConnectBackoff() // the peer is back, and waits for answers
+	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	var beating sync.WaitGroup
 	beating.Go(func() { t.beat(ctx, stream) })
