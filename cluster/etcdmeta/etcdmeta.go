@@ -4,6 +4,7 @@
 //  2. Load reads everything once and follows it with a watch; a mirror holds what the watch has said.
 //  3. Commit is one etcd transaction, compared by revisions, and returns when the mirror has seen it.
 //  4. A watch that fell behind etcd's compaction reads everything again, and says what is different as one event.
+//  5. While etcd is away, nodes pass on the events that only some of them were told: Position, Since, Learn.
 //
 // A revision is etcd's own.
 package etcdmeta

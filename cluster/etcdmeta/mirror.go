@@ -12,8 +12,10 @@ import (
 type mirror struct {
 	mu       sync.Mutex
 	pairs    map[string]meta.KV
-	revision int64 // up to which the watch has told everything
-	changed  int64 // of the newest change that it has told
+	revision int64  // up to which the watch has told everything
+	changed  int64  // of the newest change that it has told
+	digest   uint64 // of the pairs: see digestOf
+	recent   recent
 	watches  []func(meta.Event)
 	told     chan struct{} // closed when the revision rises
 	waiting  []waiting
@@ -42,18 +44,29 @@ func (m *mirror) load(watch func(meta.Event)) ([]meta.KV, int64) {
 	return pairs, m.revision
 }
 
-// apply takes an event in. One that was seen before, or has no changes, only moves the revision.
+// apply takes an event in. One that was seen before is ignored; one without changes only moves the revision.
 func (m *mirror) apply(e meta.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.advance(e)
+}
+
+func (m *mirror) advance(e meta.Event) {
 	if e.Revision <= m.revision {
 		return
 	}
+	if len(e.Changes) > 0 && m.revision > 0 { // the first event is all there is
+		m.recent.add(step{m.digest, e})
+	}
 	for _, kv := range e.Changes {
+		if old, there := m.pairs[kv.Key]; there {
+			m.digest -= digestOf(old)
+		}
 		if kv.Value == nil {
 			delete(m.pairs, kv.Key)
 		} else {
 			m.pairs[kv.Key] = kv
+			m.digest += digestOf(kv)
 		}
 	}
 	m.tell(e)
@@ -78,8 +91,7 @@ func (m *mirror) replace(pairs map[string]meta.KV, revision int64) {
 		}
 	}
 	sort.Slice(e.Changes, func(i, j int) bool { return e.Changes[i].Key < e.Changes[j].Key })
-	m.pairs = pairs
-	m.tell(e)
+	m.advance(e)
 }
 
 func (m *mirror) tell(e meta.Event) {

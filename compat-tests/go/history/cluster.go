@@ -245,6 +245,16 @@ func (c *cluster) anywhere(seed uint64) func() string {
 	}
 }
 
+// nameOf gives the name of the node that has an address for clients.
+func (c *cluster) nameOf(addr string) string {
+	for _, n := range c.nodes {
+		if n.amqp == addr {
+			return n.name
+		}
+	}
+	return "no node"
+}
+
 // heal ends whatever a fault has left.
 func (c *cluster) heal() {
 	for _, n := range c.all() {

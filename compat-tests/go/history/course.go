@@ -254,3 +254,10 @@ func (c *course) served() time.Time {
 	defer c.mu.Unlock()
 	return c.last
 }
+
+// connected is the address that the producer has connected to last.
+func (c *course) connected() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.node
+}

@@ -29,6 +29,7 @@ var faults = []fault{
 	{name: "rolling-restart", cluster: true, make: rolling},
 	{name: "drain", cluster: true, make: drain},
 	{name: "etcd-away", cluster: true, make: etcdAway},
+	{name: "etcd-tells-some", cluster: true, make: etcdTellsSome},
 	{name: "cut-from-etcd", cluster: true, make: cutFromEtcd},
 	{name: "hears-nobody", cluster: true, make: hearsNobody},
 	{name: "flapping", cluster: true, make: flapping},
@@ -136,6 +137,15 @@ func etcdAway(c *cluster, r *rand.Rand) error {
 	time.Sleep(2*time.Second + some(r, 10*time.Second))
 	c.etcd.signal(syscall.SIGCONT)
 	return nil
+}
+
+// etcdTellsSome has etcd go away while its last changes have not reached one of the nodes.
+func etcdTellsSome(c *cluster, r *rand.Rand) error {
+	n := c.nodes[r.IntN(len(c.nodes))] // it is not broken: its clients are to be served
+	n.metadata.set(held)
+	defer n.metadata.set(open)
+	time.Sleep(some(r, 300*time.Millisecond))
+	return etcdAway(c, r)
 }
 
 func cutFromEtcd(c *cluster, r *rand.Rand) error {
@@ -264,11 +274,14 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 		began := time.Now()
 		watch := w.watch(name)
 		err := f.make(w.cluster, w.random)
+		for _, addr := range w.cluster.broken.Load().nodes {
+			name += " " + w.cluster.nameOf(addr)
+		}
 		w.cluster.hits() // nobody any more
 		if err == nil {
 			err = w.served()
 		}
-		w.judge.fault(f.name, began, watch())
+		w.judge.fault(name, began, watch())
 		if err != nil {
 			return fmt.Errorf("after %s: %w", f.name, err)
 		}
@@ -311,7 +324,7 @@ func (w *world) watch(fault string) (stop func() wait) {
 					waits, stays := c.waits(w.cluster.broken.Load())
 					w.judge.gap(fault, waits, stays)
 					if !stays && waits > longest.time {
-						longest = wait{waits, c.name}
+						longest = wait{waits, c.name, w.cluster.nameOf(c.connected()), time.Now()}
 					}
 				}
 			}
@@ -326,8 +339,10 @@ func (w *world) watch(fault string) (stop func() wait) {
 
 // wait is how long a load had no confirm.
 type wait struct {
-	time time.Duration
-	load string
+	time  time.Duration
+	load  string
+	node  string // that its producer was connected to
+	ended time.Time
 }
 
 // serveTime is how long a load may have no confirm behind a fault.

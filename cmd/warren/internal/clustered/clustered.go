@@ -386,6 +386,9 @@ func (h handler) Receive(from uint64, lane transport.Lane, data []byte) {
 
 // Found implements transport.Handler.
 func (h handler) Found(peer uint64, lane transport.Lane) {
+	if lane == transport.Notes {
+		h.current.soon()
+	}
 	if lane == transport.Calls {
 		h.living.reached(peer, true)
 	}

@@ -19,12 +19,13 @@ import (
 
 // current asks whether this node's picture of the metadata is the newest, again and again: see package rights.
 type current struct {
-	node    *Node
-	rights  *rights.Rights
-	again   chan struct{} // one place: ask at once
-	asking  sync.Mutex    // of etcd: one question at a time
-	probing sync.Mutex    // the same
-	told    atomic.Bool   // the log says that messages are refused
+	node       *Node
+	rights     *rights.Rights
+	again      chan struct{} // one place: ask at once
+	asking     sync.Mutex    // of etcd: one question at a time
+	probing    sync.Mutex    // the same
+	unanswered atomic.Bool   // etcd has not answered the last probe
+	told       atomic.Bool   // the log says that messages are refused
 
 	mu   sync.Mutex // guards what follows
 	seen map[uint64]time.Duration
@@ -145,6 +146,9 @@ func (c *current) run(ctx context.Context) {
 		} else {
 			c.node.runs.Go(func() { c.askEtcd(ctx) })
 		}
+		if !sure && c.unanswered.Load() && c.on() {
+			c.askNodes()
+		}
 		if now := sinceBoot(); !sure || now-probed >= probeEvery {
 			probed = now
 			c.node.runs.Go(func() { c.probeEtcd(ctx) })
@@ -223,7 +227,10 @@ func (c *current) probeEtcd(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	asked := sinceBoot()
-	if err := c.node.metadata.Answers(ctx); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	c.unanswered.Store(true)
+	err := c.node.metadata.Answers(ctx)
+	c.unanswered.Store(err != nil)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		c.node.ways.Silent(asked)
 	}
 }

@@ -131,12 +131,28 @@ func (s *spread) missing(asked []uint64, revision int64) (missing []uint64, rise
 
 // receive takes what another node asks or says.
 func (s *spread) receive(from uint64, data []byte) {
-	if len(data) > 0 && data[0] != askRevision && data[0] != reachedRevision {
-		if err := s.node.current.rights.Receive(from, data); err != nil {
-			s.node.Logger.Error().Err(err).Uint64("from", from).Msg("a note was dropped")
-		}
+	if len(data) == 0 {
 		return
 	}
+	var err error
+	switch data[0] {
+	case askRevision, reachedRevision:
+		s.receiveRevision(from, data)
+	case askChanges:
+		err = s.passOn(from, data[1:])
+	case someChanges:
+		err = s.Learn(data[1:])
+		s.node.current.soon()
+	default:
+		err = s.node.current.rights.Receive(from, data)
+	}
+	if err != nil {
+		s.node.Logger.Error().Err(err).Uint64("from", from).Msg("a note was dropped")
+	}
+}
+
+// receiveRevision takes a question of everywhere, or its answer.
+func (s *spread) receiveRevision(from uint64, data []byte) {
 	if len(data) != 9 {
 		return
 	}
