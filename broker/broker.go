@@ -34,7 +34,6 @@ import (
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/protocol"
-	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -104,7 +103,7 @@ func (b *Broker) start(ctx context.Context) error {
 	}
 	editor, err := topology.Open(ctx, c.Meta, topology.Options{
 		Node: c.Node, Place: b.groups.place, Prepare: b.groups.prepare, DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
-		Shared: c.Cluster != nil, Others: others,
+		Shared: c.Cluster != nil, Others: others, Old: c.old,
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},
 		VHostLimit: c.Caps.VHosts, ExchangeLimit: c.Caps.Exchanges, QueueLimit: c.Caps.Queues,
@@ -231,7 +230,7 @@ func (b *Broker) startGroups() error {
 	env := &session.Env{
 		Settings: c.Session, Node: c.Node, Editor: b.editor, Groups: &b.groups, Inboxes: inboxes, Registry: b.registry, Alarms: &b.alarms, Budgets: &b.budgets, Replies: session.NewReplies(c.Node),
 		Logger: c.area("connection"), Channels: c.area("channel"), Logins: c.area("user"), Numbers: numbers, Authority: authority, Nack: c.Nack,
-		Keys: b.keys, Tracer: c.Tracer, MayRoute: c.mayRoute(), Old: func() bool { return c.Upgrade.Format() < format.V3 },
+		Keys: b.keys, Tracer: c.Tracer, MayRoute: c.mayRoute(), Replicated: c.Cluster != nil, Old: c.old,
 	}
 	env.GlobalQoS = !b.editor.Forbidden["global_qos"]
 	if b.accountant != nil {

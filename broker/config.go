@@ -353,3 +353,6 @@ func empty(c *topology.Catalog) bool {
 	c.VHosts(func(*topology.VHost) bool { empty = false; return false })
 	return empty
 }
+
+// old tells that the upgrade to format.V3 is not finalised.
+func (c *Config) old() bool { return c.Upgrade.Format() < format.V3 }

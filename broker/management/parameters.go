@@ -37,6 +37,14 @@ func parameterObject(vhost, component, name string, value any) api.Object {
 // limitsName is the one parameter that the component of vhost limits has.
 const limitsName = "limits"
 
+// allLimits gives the limits of a vhost; none are an empty object.
+func allLimits(v *topology.VHost) map[string]int64 {
+	if v.Limits == nil {
+		return map[string]int64{}
+	}
+	return v.Limits
+}
+
 // parametersOf gives the parameters of a vhost that are of some components, those too that are stored as something else.
 func parametersOf(v *topology.VHost, wanted func(component string) bool) (list []api.Object) {
 	add := func(component, name string, value any) {
@@ -46,6 +54,8 @@ func parametersOf(v *topology.VHost, wanted func(component string) bool) (list [
 	}
 	if len(v.Limits) > 0 {
 		add(topology.ComponentLimits, limitsName, v.Limits)
+	} else if v.ListsLimits() {
+		add(topology.ComponentLimits, limitsName, []any{}) // how Erlang writes none
 	}
 	for _, p := range policiesOf(v, true) {
 		add(topology.ComponentOperator, p.Name, policyValue(p))
@@ -111,8 +121,10 @@ func (q *request) deleteParameter() (*api.Answer, error) {
 	case topology.ComponentPolicy, topology.ComponentOperator:
 		return api.Removed(q.Editor.DeletePolicy(q.Context(), vhost, name, component == topology.ComponentOperator, nil))
 	case topology.ComponentLimits:
-		had := name == limitsName && len(q.Catalog.VHost(vhost).Limits) > 0
-		return api.Removed(had, q.Editor.ReplaceVHostLimits(q.Context(), vhost, api.Object{}, nil))
+		if v := q.Catalog.VHost(vhost); v == nil || name != limitsName || !v.ListsLimits() {
+			return nil, api.ErrNotFound
+		}
+		return api.Removed(true, q.Editor.ReplaceVHostLimits(q.Context(), vhost, api.Object{}, nil))
 	}
 	return api.Removed(q.Editor.DeleteParameter(q.Context(), vhost, component, name, nil))
 }
@@ -144,8 +156,8 @@ func (q *request) deleteGlobal() (*api.Answer, error) {
 func (q *request) listVHostLimits(vhosts []*topology.VHost) (*api.Answer, error) {
 	all := []api.Object{}
 	for _, v := range vhosts {
-		if len(v.Limits) > 0 {
-			all = append(all, api.Object{"vhost": v.Name, "value": v.Limits})
+		if len(v.Limits) > 0 || v.ListsLimits() && q.Values["vhost"] == "" {
+			all = append(all, api.Object{"vhost": v.Name, "value": allLimits(v)})
 		}
 	}
 	return api.OK(api.ListOf(all))

@@ -50,25 +50,26 @@ type Groups interface {
 // Env is what all sessions of a node share.
 type Env struct {
 	Settings
-	Node      uint64
-	Old       func() bool // groups do not know yet what only the newest format has. Nil: they do
-	Editor    *topology.Editor
-	Authority *auth.Authority
-	Groups    Groups
-	Inboxes   *group.Inboxes
-	Logger    zerolog.Logger // of connections, as the next two are of what they say
-	Channels  zerolog.Logger
-	Logins    zerolog.Logger
-	Registry  *Registry
-	Alarms    *limits.Alarms
-	Budgets   *limits.Budgets
-	Replies   *Replies
-	Events    *events.Announcer // nil: nothing is told
-	Usage     *usage.Tally      // nil: nobody pays
-	Keys      *sealing.Keys     // of encrypted vhosts; nil: there are none
-	Tracer    trace.Tracer      // of spans; nil: there are none
-	Numbers   *atomic.Uint64    // of sessions; a session takes two
-	Nack      func() bool       // a message that wants a confirm is refused instead; nil is never, as it is outside of tests
+	Node       uint64
+	Replicated bool        // durable queues may change their leader
+	Old        func() bool // groups do not know yet what only the newest format has. Nil: they do
+	Editor     *topology.Editor
+	Authority  *auth.Authority
+	Groups     Groups
+	Inboxes    *group.Inboxes
+	Logger     zerolog.Logger // of connections, as the next two are of what they say
+	Channels   zerolog.Logger
+	Logins     zerolog.Logger
+	Registry   *Registry
+	Alarms     *limits.Alarms
+	Budgets    *limits.Budgets
+	Replies    *Replies
+	Events     *events.Announcer // nil: nothing is told
+	Usage      *usage.Tally      // nil: nobody pays
+	Keys       *sealing.Keys     // of encrypted vhosts; nil: there are none
+	Tracer     trace.Tracer      // of spans; nil: there are none
+	Numbers    *atomic.Uint64    // of sessions; a session takes two
+	Nack       func() bool       // a message that wants a confirm is refused instead; nil is never, as it is outside of tests
 	// MayRoute waits until the Catalog is known to be the newest; it gives false if that takes too long, or stop is closed. Nil: it
 	// always is.
 	MayRoute func(stop <-chan struct{}) bool

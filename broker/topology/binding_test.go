@@ -173,9 +173,12 @@ func TestAutoDeleteInACircle(t *testing.T) {
 	}
 }
 
+// unfinalised is a broker that writes the format of the first release, in which exchanges that are not durable end with it.
+func unfinalised(o *Options) { o.Old = func() bool { return true } }
+
 // TestABindingLastsIfBothEndsDo.
 func TestABindingLastsIfBothEndsDo(t *testing.T) {
-	w := newWorld(t)
+	w := newWorld(t, unfinalised)
 	transient := func(d *ExchangeDeclaration) { d.Durable = false }
 	w.exchange("lasting", "fanout")
 	w.exchange("lasting2", "fanout")

@@ -61,7 +61,8 @@ type VHostRecord struct {
 	Tracing          bool             `json:"tracing,omitempty"`
 	Protected        bool             `json:"protected,omitempty"`
 	Limits           map[string]int64 `json:"limits,omitempty"`
-	Keys             []VHostKey       `json:"keys,omitempty"` // of an encrypted vhost, the newest last; from format.V3 on
+	HadLimits        bool             `json:"had_limits,omitempty"` // they were removed one by one; from format.V3 on
+	Keys             []VHostKey       `json:"keys,omitempty"`       // of an encrypted vhost, the newest last; from format.V3 on
 
 	Encrypt *bool `json:"-"` // what somebody wants who makes or changes the vhost. nil: he does not say
 }
@@ -103,7 +104,12 @@ type ExchangeRecord struct {
 	Arguments  protocol.RawTable `json:"arguments,omitempty"`
 	User       string            `json:"user,omitempty"`   // who declared it
 	Behind     *MemoryRecord     `json:"memory,omitempty"` // if its type has a memory
+	// Kept: it is not durable, and outlives restarts all the same, as in RabbitMQ 4. From format.V3 on.
+	Kept bool `json:"kept,omitempty"`
 }
+
+// stored tells whether the exchange, and the queue behind it, are on the disk.
+func (x *ExchangeRecord) stored() bool { return x.Durable || x.Kept }
 
 // MemoryRecord is where the queue behind an exchange is.
 type MemoryRecord struct {

@@ -66,10 +66,11 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	k := key(sectionExchange, v.Name, d.Name)
 	record := ExchangeRecord{
 		Type: d.Type, Durable: d.Durable, AutoDelete: d.AutoDelete, Internal: d.Internal, Arguments: d.Arguments, User: user,
+		Kept: !d.Durable && e.finalised(),
 	}
 	if kind.Memory != matching.NoMemory {
 		q := &Queue{VHost: v.Name, Name: d.Name}
-		q.Durable, q.ID = d.Durable, randomID()
+		q.Durable, q.ID = record.stored(), randomID()
 		group, err := e.place(c, q, check.ExchangeName(v.Name, d.Name))
 		if err != nil {
 			return meta.Txn{}, err
@@ -82,8 +83,8 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	}, nil
 }
 
-// endures tells whether an exchange outlives the node that it is declared on. One with a queue behind it goes with that.
-func (e *Editor) endures(x *ExchangeRecord) bool { return x.Durable || e.Shared && x.Behind == nil }
+// endures tells whether an exchange outlives the node that it is declared on.
+func (e *Editor) endures(x *ExchangeRecord) bool { return x.stored() || e.Shared && x.Behind == nil }
 
 func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, by Actor) *protocol.Error {
 	if strings.HasPrefix(d.Name, reserved) {

@@ -68,7 +68,11 @@ type Options struct {
 	Others Others
 	// Forbidden are the deprecated features that are not permitted, by name.
 	Forbidden map[string]bool
+	// Old tells that the upgrade to format.V3 is not finalised. Nil: it is.
+	Old func() bool
 }
+
+func (o *Options) finalised() bool { return o.Old == nil || !o.Old() }
 
 // Editor changes the metadata, and shows the newest Catalog. It is safe for concurrent use.
 type Editor struct {

@@ -50,8 +50,14 @@ func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value a
 
 // ClearVHostLimit takes a limit away; one that is not set is fine.
 func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string, durable func(error)) error {
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { delete(r.Limits, limit) })
+	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) {
+		r.HadLimits = r.ListsLimits() && e.finalised()
+		delete(r.Limits, limit)
+	})
 }
+
+// ListsLimits tells whether the vhost has the parameter for limits. RabbitMQ leaves it empty when the last limit is removed.
+func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimits }
 
 // ReplaceVHostLimits sets all limits of a vhost; value is as JSON gave it.
 func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any, durable func(error)) error {
@@ -70,7 +76,7 @@ func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any
 		}
 		limits[name] = n
 	}
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Limits = limits })
+	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Limits, r.HadLimits = limits, false })
 }
 
 // changeVHost changes a vhost that is there.

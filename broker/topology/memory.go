@@ -15,7 +15,7 @@ func (x *Exchange) Unbound() bool { return x.outgoing.Len() == 0 }
 func (b *builder) remember(x *Exchange) {
 	record := x.Behind
 	q := &Queue{Name: x.Name, VHost: x.VHost, Revision: x.Revision, incoming: noEdges, hidden: true}
-	q.ID, q.Group, q.Durable, q.Type = record.ID, record.Group, x.Durable, "classic"
+	q.ID, q.Group, q.Durable, q.Type = record.ID, record.Group, x.stored(), "classic"
 	q.Config = b.share(x.memoryConfig())
 	q.Target = &matching.Target{Name: x.Name, Queue: q.ID, Group: q.Group, Local: true}
 	x.Memory = q
@@ -26,7 +26,7 @@ func (b *builder) remember(x *Exchange) {
 // memoryConfig is how the queue behind an exchange works.
 func (x *Exchange) memoryConfig() queue.Config {
 	c := queue.DefaultConfig()
-	c.Durable = x.Durable
+	c.Durable = x.stored()
 	if x.kind.Memory == matching.Remembers {
 		c.MaxLength, _ = matching.HistoryLength(x.Arguments) // checked when it was declared
 		return c

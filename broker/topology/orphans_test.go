@@ -283,10 +283,10 @@ func TestAnExchangeWhoseLastBindingGoesWithANode(t *testing.T) {
 	}
 }
 
-// TestAnExchangeOfACluster is of no node, durable or not, unless there is a queue behind it; its bindings go with their queues.
+// TestAnExchangeOfACluster whose upgrade is not finalised is of no node, durable or not, unless there is a queue behind it; its bindings go with their queues.
 func TestAnExchangeOfACluster(t *testing.T) {
 	for _, shared := range []bool{false, true} {
-		w := newWorld(t, func(o *Options) { o.Shared = shared })
+		w := newWorld(t, unfinalised, func(o *Options) { o.Shared = shared })
 		passing := func(d *ExchangeDeclaration) { d.Durable = false }
 		w.exchange("lasting", "fanout")
 		w.exchange("passing", "fanout", passing)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -200,6 +201,42 @@ func TestMetadataSurvives(t *testing.T) {
 			}
 		}
 		p.stop()
+	}
+}
+
+// TestExchangesThatAreNotDurableSurvive with their bindings, as in RabbitMQ 4.3, until they are deleted.
+func TestExchangesThatAreNotDurableSurvive(t *testing.T) {
+	dir, kinds := t.TempDir(), []string{"fanout", "x-recent-history", "x-delayed-message"}
+	p := run(t, dir)
+	ch := p.channel()
+	_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+	for _, kind := range kinds {
+		err = errors.Join(err, ch.ExchangeDeclare(kind, kind, false, false, false, false, amqp.Table{"x-delayed-type": "fanout"}), ch.QueueBind("q", "", kind, false, nil))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.kill()
+	p = run(t, dir)
+	ch = p.channel()
+	for _, kind := range kinds {
+		if err := ch.Publish(kind, "", false, false, amqp.Publishing{Headers: amqp.Table{"x-delay": int32(1)}}); err != nil {
+			t.Fatal(err)
+		}
+		within(t, patience, "a message comes through "+kind, func() bool {
+			_, there, _ := ch.Get("q", true)
+			return there
+		})
+		if err := ch.ExchangeDelete(kind, false, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.kill()
+	p = run(t, dir)
+	for _, kind := range kinds {
+		if p.channel().ExchangeDeclarePassive(kind, kind, false, false, false, false, nil) == nil {
+			t.Errorf("%s is back", kind)
+		}
 	}
 }
 

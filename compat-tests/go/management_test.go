@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -193,6 +194,12 @@ func TestManagementLimits(t *testing.T) {
 		t.Errorf("limits: %v", r)
 	}
 	m.must(changed, remove, "/vhost-limits/"+inPath+"/max-queues", nil)
+	if all, _ := m.get("/vhost-limits").([]any); !slices.ContainsFunc(all, func(row any) bool {
+		left, listed := follow(row, "value").(object)
+		return follow(row, "vhost") == vhost && listed && len(left) == 0
+	}) {
+		t.Errorf("a vhost whose last limit is gone is not listed: %v", all)
+	}
 	user, password := m.newUser("")
 	m.must(created, put, "/permissions/"+inPath+"/"+user, everything)
 	m.must(changed, put, "/user-limits/"+user+"/max-connections", object{"value": 1})

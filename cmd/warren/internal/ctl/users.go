@@ -73,7 +73,7 @@ var userCommands = []*command{
 			if err := c.userExists(c.args[0]); err != nil {
 				return output{}, err
 			}
-			return output{}, c.clearLimits("user-limits", c.args[0], c.args[1], append(topology.OwnLimits(), "max-connections", "max-channels")...)
+			return output{}, c.clearLimits(c.args[0], c.args[1])
 		}},
 	{name: "list_user_limits", group: usersGroup, tools: diagnostics, args: "[--user <username> | --global]", help: "Displays configured user limits",
 		banner: func(c *call) string {
@@ -296,28 +296,18 @@ func (c *call) listLimits(kind, of, name string) (output, error) {
 	return all, nil
 }
 
-// clearLimits removes one limit, or all that there can be.
-func (c *call) clearLimits(kind, name, which string, all ...string) error {
+// clearLimits removes one limit of a user, or all that there can be.
+func (c *call) clearLimits(name, which string) error {
+	all := append(topology.OwnLimits(), "max-connections", "max-channels")
 	if which != "all" {
 		all = []string{which}
 	}
 	for _, key := range all {
-		if err := ignoreMissing(c.client.remove(api(kind, name, key))); err != nil {
+		if err := ignoreMissing(c.client.remove(api("user-limits", name, key))); err != nil {
 			return asData(err)
 		}
 	}
 	return nil
-}
-
-// hasLimits tells whether one has any.
-func (c *call) hasLimits(kind, of, name string) (has bool, err error) {
-	var rows []object
-	err = c.client.get(api(kind), &rows)
-	for _, row := range rows {
-		limits, _ := row["value"].(object)
-		has = has || row[of] == name && len(limits) > 0
-	}
-	return has, err
 }
 
 // asData gives a refusal the exit code for what is wrong with what was asked.

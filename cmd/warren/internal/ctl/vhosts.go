@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -92,10 +91,11 @@ var vhostCommands = []*command{
 	{name: "clear_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Clears virtual host limits",
 		banner: func(c *call) string { return fmt.Sprintf("Clearing vhost %q limits ...", c.host()) },
 		run: func(c *call) (output, error) {
-			if has, err := c.hasLimits("vhost-limits", "vhost", c.host()); err != nil || !has {
-				return output{}, cmp.Or(err, fail(exitUnavailable, "Parameter does not exist"))
+			err := c.client.remove(api("parameters", topology.ComponentLimits, c.host(), "limits"))
+			if status(err) == http.StatusNotFound {
+				err = fail(exitUnavailable, "Parameter does not exist")
 			}
-			return output{}, c.clearLimits("vhost-limits", c.host(), "all", append(topology.OwnLimits(), "max-connections", "max-queues")...)
+			return output{}, err
 		}},
 	{name: "trace_on", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Starts tracing: messages are copied to amq.rabbitmq.trace",
 		banner: func(c *call) string { return fmt.Sprintf("Starting tracing for vhost %q ...", c.host()) },
