@@ -12,7 +12,9 @@ func (s *Set) applySettle(a *Settle) {
 	}
 	q := c.queue
 	n := s.release(c, a.From, a.To, func(r run) { s.settled(q, r) })
-	q.stats.Acked += uint64(n)
+	if !c.automatic {
+		q.stats.Acked += uint64(n)
+	}
 	s.afterRelease(c)
 }
 

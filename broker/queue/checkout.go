@@ -152,7 +152,7 @@ func (st *Stats) handedOver(c *consumer) *uint64 {
 		return &st.GotNoAck
 	case c.getter:
 		return &st.Got
-	case c.noAck:
+	case !c.manual():
 		return &st.DeliveredNoAck
 	}
 	return &st.Delivered

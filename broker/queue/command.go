@@ -97,6 +97,7 @@ type Attach struct {
 	Prefetch  uint32 // unacked messages at a time; 0: no limit
 	Window    uint32 // bytes on their way to the session at a time
 	NoAck     bool
+	Automatic bool // the session acknowledges in its client's place, what it has sent; not with NoAck. From format.V3 on
 	Exclusive bool
 	Priority  int64
 	TimeoutMs int64 // for an acknowledgement; 0: the queue's
@@ -309,7 +310,7 @@ func (c *Attach) append(dst []byte) []byte {
 	dst = le.AppendUint16(dst, c.Channel)
 	dst = le.AppendUint32(dst, c.Prefetch)
 	dst = le.AppendUint32(dst, c.Window)
-	dst = appendBool(appendBool(dst, c.NoAck), c.Exclusive)
+	dst = appendBool(appendAckMode(dst, c.NoAck, c.Automatic), c.Exclusive)
 	dst = le.AppendUint64(dst, uint64(c.Priority))
 	dst = le.AppendUint64(dst, uint64(c.TimeoutMs))
 	dst = appendString(dst, c.Tag)
@@ -336,10 +337,11 @@ func (r *reader) hashes() (hashes []uint32) {
 func (c *Attach) decode(r *reader) {
 	*c = Attach{
 		Queue: ID(r.uint64()), Consumer: r.uint32(), Request: r.uint32(), Channel: r.uint16(),
-		Prefetch: r.uint32(), Window: r.uint32(), NoAck: r.bool(), Exclusive: r.bool(),
-		Priority: r.int64(), TimeoutMs: r.int64(), Tag: r.string(), Arguments: append([]byte(nil), r.bytes()...),
-		From: StreamOffset{Kind: OffsetKind(r.uint8()), Value: r.int64()}, Filters: r.hashes(), Unfiltered: r.bool(),
+		Prefetch: r.uint32(), Window: r.uint32(),
 	}
+	c.NoAck, c.Automatic = r.ackMode()
+	c.Exclusive, c.Priority, c.TimeoutMs, c.Tag, c.Arguments = r.bool(), r.int64(), r.int64(), r.string(), append([]byte(nil), r.bytes()...)
+	c.From, c.Filters, c.Unfiltered = StreamOffset{Kind: OffsetKind(r.uint8()), Value: r.int64()}, r.hashes(), r.bool()
 }
 
 func (c *Detach) append(dst []byte) []byte {

@@ -21,7 +21,7 @@ func (s *Set) applyAttach(a *Attach) {
 	c := &consumer{
 		id: a.Consumer, session: ses, queue: q, channel: a.Channel, tag: a.Tag, arguments: a.Arguments,
 		priority: a.Priority, prefetch: a.Prefetch, window: int64(a.Window), timeout: a.TimeoutMs,
-		next: 1, noAck: a.NoAck, exclusive: exclusive, filters: a.Filters, unfiltered: a.Unfiltered,
+		next: 1, noAck: a.NoAck, automatic: a.Automatic, exclusive: exclusive, filters: a.Filters, unfiltered: a.Unfiltered,
 	}
 	if q.config.Type == Stream {
 		s.seek(q, c, a.From)

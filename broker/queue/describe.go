@@ -98,7 +98,7 @@ func (s *Set) Consumers(id ID, visit func(ConsumerInfo)) {
 		waiting := q.config.SingleActive && q.single != c
 		visit(ConsumerInfo{
 			Key: *c.key(), Queue: id, Channel: c.channel, Tag: c.tag, Arguments: c.arguments, Prefetch: c.prefetch,
-			Priority: c.priority, NoAck: c.noAck, Exclusive: c.exclusive, Active: !waiting, Waiting: waiting,
+			Priority: c.priority, NoAck: !c.manual(), Exclusive: c.exclusive, Active: !waiting, Waiting: waiting,
 			TimeoutMs: c.timeout, Unacked: c.unacked.Len(),
 		})
 	}

@@ -196,7 +196,8 @@ func (s *Set) readConsumer(r *reader, q *queue) *consumer {
 	c.arguments = append([]byte(nil), r.bytes()...)
 	c.priority, c.prefetch, c.window, c.timeout = r.int64(), r.uint32(), r.int64(), r.int64()
 	c.next = r.uint64()
-	c.noAck, c.exclusive, c.getter, c.gone, c.unfiltered = r.bool(), r.bool(), r.bool(), r.bool(), r.bool()
+	c.noAck, c.automatic = r.ackMode()
+	c.exclusive, c.getter, c.gone, c.unfiltered = r.bool(), r.bool(), r.bool(), r.bool()
 	c.cursor, c.filters = r.uint64(), r.hashes()
 	readLedger(r, &c.unacked, func() handed {
 		since := r.int64()

@@ -249,7 +249,7 @@ func (s *script) addConsumer(b *Batch, name string, a args, q ID, r uint32) {
 	case "attach":
 		b.Add(&Attach{
 			Queue: q, Consumer: c, Request: r, Channel: ch, Prefetch: uint32(a.number("prefetch", 0)),
-			Window: uint32(a.number("window", 1e6)), NoAck: a.has("no-ack"), Exclusive: a.has("exclusive"),
+			Window: uint32(a.number("window", 1e6)), NoAck: a.has("no-ack"), Automatic: a.has("automatic"), Exclusive: a.has("exclusive"),
 			Priority: a.number("priority", 0), TimeoutMs: a.number("timeout", 0), Tag: fmt.Sprint("c", c),
 			From:    a.offset(),
 			Filters: a.filters(), Unfiltered: a.has("unfiltered"),

@@ -38,6 +38,7 @@ type consumer struct {
 	unfiltered bool
 
 	noAck     bool
+	automatic bool // see Attach
 	exclusive bool
 	getter    bool // only ever gets
 	waiting   bool // stands in its level
@@ -53,6 +54,9 @@ type handed struct {
 // DeliveryOverhead is what a delivery counts for in a window beside its record: its frames.
 const DeliveryOverhead = 64
 
+// manual tells whether the client acknowledges.
+func (c *consumer) manual() bool { return !c.noAck && !c.automatic }
+
 // room is how many messages like r the consumer may have now.
 func (c *consumer) room(r *run) uint32 {
 	if c.window <= 0 {
@@ -60,7 +64,7 @@ func (c *consumer) room(r *run) uint32 {
 	}
 	each := int64(r.stride) + DeliveryOverhead
 	n := min(int64(r.count), (c.window+each-1)/each)
-	if c.prefetch > 0 && !c.noAck {
+	if c.prefetch > 0 && c.manual() {
 		n = min(n, int64(c.prefetch)-int64(c.unacked.Len()))
 	}
 	return uint32(max(n, 0))
@@ -71,7 +75,7 @@ func (c *consumer) open() bool {
 	if c.gone || c.window <= 0 {
 		return false
 	}
-	return c.noAck || c.prefetch == 0 || c.unacked.Len() < int(c.prefetch)
+	return !c.manual() || c.prefetch == 0 || c.unacked.Len() < int(c.prefetch)
 }
 
 // hold notes that r is in the consumer's hands, under the numbers from first on.

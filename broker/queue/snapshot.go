@@ -226,7 +226,8 @@ func (c *consumer) append(dst []byte) []byte {
 	dst = le.AppendUint64(dst, uint64(c.window))
 	dst = le.AppendUint64(dst, uint64(c.timeout))
 	dst = le.AppendUint64(dst, c.next)
-	for _, b := range []bool{c.noAck, c.exclusive, c.getter, c.gone, c.unfiltered} {
+	dst = appendAckMode(dst, c.noAck, c.automatic)
+	for _, b := range []bool{c.exclusive, c.getter, c.gone, c.unfiltered} {
 		dst = appendBool(dst, b)
 	}
 	dst = appendHashes(le.AppendUint64(dst, c.cursor), c.filters)

@@ -9,7 +9,7 @@ import "github.com/warrenmq/warren/store/format"
 func (c *consumer) patience(at format.Version) int64 {
 	q := c.queue
 	switch {
-	case q.config.Type != Quorum || c.noAck && !c.getter: // a getter says for each message whether it acknowledges
+	case q.config.Type != Quorum || !c.manual() && !c.getter: // a getter says for each message whether it acknowledges
 		return 0
 	case c.timeout > 0:
 		return bounded(c.timeout, at)

@@ -77,3 +77,18 @@ func (r *reader) int64() int64 { return int64(r.uint64()) }
 func (r *reader) bytes() []byte { return r.take(int(r.uint32())) }
 
 func (r *reader) string() string { return string(r.bytes()) }
+
+// ackAutomatic is the byte for Attach.Automatic, in the place of that for Attach.NoAck.
+const ackAutomatic = 2
+
+func appendAckMode(dst []byte, noAck, automatic bool) []byte {
+	if automatic {
+		return append(dst, ackAutomatic)
+	}
+	return appendBool(dst, noAck)
+}
+
+func (r *reader) ackMode() (noAck, automatic bool) {
+	mode := r.uint8()
+	return mode != 0 && mode != ackAutomatic, mode == ackAutomatic
+}

@@ -131,7 +131,7 @@ func (w *writer) closeSettling() {
 func (c *consumer) mayDefer(n int) bool {
 	c.deferred += n
 	limit := int(prefetch(uint16(c.prefetch), c.outlet.limit))
-	return !c.gone && (limit == 0 || c.unacked+c.deferred <= limit/2)
+	return !c.gone && (limit == 0 || c.noAck || c.unacked+c.deferred <= limit/2)
 }
 
 func settlement(id uint32, s *settling) queue.Command {

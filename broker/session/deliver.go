@@ -177,7 +177,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 			w.env.Events.Delivered(w.passing(o.number, &m), c.name, d.Redelivered)
 		}
 		if w.env.Tracer != nil {
-			w.spanDelivered(c, &m, d.Tag, e.NoAck)
+			w.spanDelivered(c, &m, d.Tag, c.noAck)
 		}
 		if len(d.Body) <= bodyShort {
 			w.out = c.prefix.Append(w.out, &d, w.frameMax)
@@ -215,7 +215,7 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 	first := o.next
 	o.next += uint64(e.Count)
 	c.seen = e.Number + uint64(e.Count) - 1
-	w.countOf(c, c.handedOver(e.NoAck), int(e.Count))
+	w.countOf(c, c.handedOver(c.noAck), int(e.Count))
 	if e.Redelivered {
 		w.countOf(c, stats.Redeliver, int(e.Count))
 	}
@@ -223,6 +223,10 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 		return
 	}
 	c.unacked += int(e.Count)
+	if c.noAck { // queue.Attach.Automatic
+		w.settle(c, e.Number, c.seen, &ack{method: protocol.BasicAckID})
+		return
+	}
 	o.sent += c.share(int(e.Count))
 	for done := uint64(0); done < uint64(e.Count); done += ledger.Width {
 		n := min(uint64(e.Count)-done, ledger.Width)

@@ -70,9 +70,11 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		w.resume(o.number)
 		w.attached(o, c, wish, e.Outcome)
 	})
+	// Where a leader may change, its queue keeps what is on the way to a client that acknowledges nothing.
+	automatic := c.noAck && w.env.Replicated && wish.queue.Lasting() && !w.env.Old()
 	w.propose(c.group, &queue.Attach{
 		Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, Prefetch: prefetch(wish.prefetch, wish.globalPrefetch),
-		Window: c.window, NoAck: c.noAck, Exclusive: wish.Exclusive, Priority: wish.priority,
+		Window: c.window, NoAck: c.noAck && !automatic, Automatic: automatic, Exclusive: wish.Exclusive, Priority: wish.priority,
 		TimeoutMs: wish.timeoutMs, Tag: c.tag, Arguments: wish.Arguments,
 		From: wish.stream.from, Filters: wish.stream.filters, Unfiltered: wish.stream.unfiltered,
 	})

@@ -7,8 +7,7 @@ import "github.com/warrenmq/warren/broker/queue"
 // a client takes in that time.
 //
 // The consumers of a connection begin with a share of windowsFirst. A window then follows the size of its messages: it holds as
-// many as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it as it is: it
-// also is what a consumer without acknowledgements loses with its leader.
+// many as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it as it is.
 const (
 	windowLeast  = 16 << 10
 	windowFirst  = 1 << 20

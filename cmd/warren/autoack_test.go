@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// loseAutomatic: a consumer without acknowledgements has no gap and nothing twice when the leader dies while messages flow.
+func loseAutomatic(t *testing.T, c *trio) func(*testing.T) {
+	name := c.at(t, victimNode).durable("acknowledged automatically")
+	g, publisher := c.at(t, 1), c.at(t, 0)
+	ds, err := g.Consume(name, "", true, false, false, false, nil)
+	g.must(err)
+	over, count := make(chan struct{}), make(chan int, 1)
+	go func() {
+		pace := time.NewTicker(time.Millisecond)
+		defer pace.Stop()
+		sent := 0
+		defer func() { count <- sent }()
+		for publisher.Publish("", name, false, false, amqp.Publishing{Body: fmt.Append(nil, sent)}) == nil {
+			sent++
+			select {
+			case <-pace.C:
+			case <-over:
+				return
+			}
+		}
+	}()
+	return func(t *testing.T) {
+		close(over)
+		for i := range <-count {
+			if d := g.in(t).next(ds); string(d.Body) != fmt.Sprint(i) || d.Redelivered {
+				t.Fatalf("%s comes, redelivered %v, not %d", d.Body, d.Redelivered, i)
+			}
+		}
+		g.in(t).must(g.Close())
+		c.at(t, 0).settles(name, 0)
+	}
+}
