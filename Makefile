@@ -17,8 +17,10 @@ MODULES := $(dir $(wildcard go.mod compat-tests/*/go.mod))
 
 # The race detector needs a C compiler, the release does not: Go says whether it has found one.
 RACE = $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
+# Else each test binary sleeps for a second before it ends.
+export GORACE ?= atexit_sleep_ms=0
 
-.PHONY: help build run test test-machine test-program test-long test-encrypted test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
+.PHONY: help build run test test-packages test-program test-long test-encrypted test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
 
 ## help: these words, with what they do
 help:
@@ -39,11 +41,11 @@ OTHERS   = $$($(GO) list ./... | grep -v -e /cmd/warren$$ -e /broker/queue$$)
 ## test: what every change has to pass, in minutes. What takes long is in test-long
 test: vet
 	@$(if $(RACE),,echo "no C compiler found: testing without the race detector")
-	$(GO) test $(RACE) -short -timeout 20m $(OTHERS)
-	@$(MAKE) --no-print-directory -j2 test-machine test-program
+	@$(MAKE) --no-print-directory -j2 test-program test-packages
 
 # These two leave each other room: the second mostly waits.
-test-machine:
+test-packages:
+	$(GO) test $(RACE) -short -timeout 20m $(OTHERS)
 	$(GO) test -short -timeout 20m $(MACHINE)
 
 test-program:

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,14 +36,22 @@ func newServer(t *testing.T) *server {
 	return s
 }
 
+// portsTried counts the ports that freeAddress has looked at.
+var portsTried atomic.Int64
+
+// freeAddress has a port below those that the system hands out: no other test gets it by chance while etcd is stopped.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	const first, count = 30000, 2000
+	for range count {
+		address := fmt.Sprint("127.0.0.1:", first+(997*os.Getpid()+int(portsTried.Add(1)))%count)
+		if l, err := net.Listen("tcp", address); err == nil {
+			l.Close()
+			return address
+		}
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Fatal("there is no free port")
+	return ""
 }
 
 func (s *server) start() {

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -54,18 +53,7 @@ func (c *trio) hold(nodes int) {
 	if testing.Short() && t.Name() != "TestClusterUnderFaults" {
 		t.Skip("long")
 	}
-	var held []net.Listener
-	for range portsOfNode * nodes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		held = append(held, l)
-		c.ports = append(c.ports, l.Addr().String())
-	}
-	for _, l := range held {
-		l.Close()
-	}
+	c.ports = append(c.ports, freePorts(t, portsOfNode*nodes)...)
 }
 
 func (c *trio) start() {

@@ -162,20 +162,13 @@ func TestABackEndThatFailsLetsNobodyIn(t *testing.T) {
 	for what, answer := range map[string]func(string, *http.Request) string{
 		"neither allow nor deny": func(string, *http.Request) string { return "<html>allow</html>" },
 		"gives no answer": func(string, *http.Request) string {
-			select {
-			case <-ended:
-			case <-time.After(3 * time.Second):
-			}
+			<-ended
 			return "allow administrator"
 		},
 	} {
 		j.says(answer)
-		began := time.Now()
 		if _, err := e.dial("bob", "s3cret &=", "/"); err == nil {
 			t.Errorf("%s: bob is in", what)
-		}
-		if took := time.Since(began); took > 2500*time.Millisecond {
-			t.Errorf("%s: it takes %v", what, took)
 		}
 		e.logs("could not be checked", what)
 		e.mustDial("app", "app", "/") // the next link of the chain

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -30,16 +32,22 @@ func refusal(t *testing.T, args ...string) string {
 	return string(said)
 }
 
-// freePorts gives addresses on which nobody listens.
+// portsTried counts the ports that freePorts has looked at.
+var portsTried atomic.Int64
+
+// freePorts gives addresses that nobody listens on. They lie below the ports that the system hands out, so that no other test gets
+// one by chance before it is used.
 func freePorts(t *testing.T, n int) (list []string) {
 	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
+	const first, count = 20000, 10000
+	for tries := 0; len(list) < n; tries++ {
+		address := fmt.Sprint("127.0.0.1:", first+(997*os.Getpid()+int(portsTried.Add(1)))%count)
+		if l, err := net.Listen("tcp", address); err == nil {
+			l.Close()
+			list = append(list, address)
+		} else if tries > count {
 			t.Fatal(err)
 		}
-		defer l.Close()
-		list = append(list, l.Addr().String())
 	}
 	return list
 }

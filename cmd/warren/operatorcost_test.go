@@ -50,12 +50,14 @@ func (p *process) measure(mu *sync.Mutex, now *round) (rate, p99, each float64) 
 	*now = round{began: time.Now(), processor: p.processorTime()}
 	mu.Unlock()
 	<-time.After(*pageRound)
+	eventually(p.t, "messages flow", func() bool { // one sync may take longer than a round
+		mu.Lock()
+		defer mu.Unlock()
+		return len(now.confirms) > 0
+	})
 	mu.Lock()
 	defer mu.Unlock()
 	took := slices.Sorted(slices.Values(now.confirms))
-	if len(took) == 0 {
-		p.t.Fatal("no messages flow")
-	}
 	processor := p.processorTime() - now.processor
 	return float64(len(took)) / time.Since(now.began).Seconds(), took[len(took)*99/100].Seconds() * 1000, processor.Seconds() * 1e6 / float64(len(took))
 }

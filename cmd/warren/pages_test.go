@@ -156,6 +156,7 @@ func TestPagesOfManyQueues(t *testing.T) {
 			}
 		}
 		every.Stop()
+		eventually(t, "messages flow", func() bool { return confirmed.Load() > before }) // one sync may take longer than a round
 		rates[with] = append(rates[with], float64(confirmed.Load()-before)/time.Since(began).Seconds())
 	}
 	close(done)
@@ -163,9 +164,6 @@ func TestPagesOfManyQueues(t *testing.T) {
 	t.Log("\n" + pageTable(took))
 	without, with := median(rates[0]), median(rates[1])
 	t.Logf("confirmed a second: %.0f without pages, %.0f with a page every %v: %.3f", without, with, *pageEvery, with/without)
-	if without == 0 || with == 0 {
-		t.Error("no messages flow")
-	}
 	p.stop()
 }
 
