@@ -16,10 +16,31 @@ const (
 	// After the leader has fallen silent, the first member waits until the others no longer refuse their votes.
 	silentFirstTicks = electionTicks + 2
 	silentTurnTicks  = 2
+	// A member asks once more: the others may have heard the leader for longer than it has.
+	retryTicks = 3
 )
 
-// followed is the last leader that a member has known.
-type followed struct{ node, term uint64 }
+// lostTicks is for how long messages of a leader that cannot be reached count as its last words: they may have waited in a buffer.
+const lostTicks = 4
+
+// followed is the last leader that a member has known, or the candidate that it has voted for since.
+type followed struct {
+	node, term uint64
+	lostUntil  uint64 // tick
+}
+
+// noteFollowed brings that up to date.
+func (m *member) noteFollowed() raft.BasicStatus {
+	now := m.raft.BasicStatus()
+	node := now.Lead
+	if node == raft.None && now.GetTerm() > m.followed.term && m.followed.node != raft.None {
+		node = now.GetVote()
+	}
+	if node != raft.None && (node != m.followed.node || now.GetTerm() != m.followed.term) {
+		m.followed = followed{node: node, term: now.GetTerm()}
+	}
+	return now
+}
 
 // turn is how many voters campaign before this one when a leader is gone.
 func (m *member) turn(leader uint64) (before int) {
@@ -33,15 +54,18 @@ func (m *member) turn(leader uint64) (before int) {
 
 // watchLeader campaigns when it is this member's turn after the leader has fallen silent. It is called at each tick.
 func (m *member) watchLeader() {
-	now := m.raft.BasicStatus()
-	if now.Lead != raft.None {
-		m.followed = followed{now.Lead, now.GetTerm()}
-	}
+	now := m.noteFollowed()
 	leader := m.followed.node
-	if leader == raft.None || m.followed.term != now.GetTerm() || !slices.Contains(m.log.conf.Voters, m.host.Node) {
+	if leader == raft.None || leader == m.host.Node || !slices.Contains(m.log.conf.Voters, m.host.Node) {
 		return
 	}
-	if m.worker.ticks == m.heard[leader]+uint64(silentFirstTicks+silentTurnTicks*m.turn(leader)) {
+	if m.followed.term < now.GetTerm() { // it has refused a candidate with a shorter log
+		m.followed.term = now.GetTerm()
+		m.campaign()
+		return
+	}
+	due := m.heard[leader] + uint64(silentFirstTicks+silentTurnTicks*m.turn(leader))
+	if m.worker.ticks == due || m.worker.ticks == due+retryTicks && now.RaftState == raft.StatePreCandidate {
 		m.campaign()
 	}
 }
@@ -70,14 +94,11 @@ func (m *member) lost(node uint64) {
 		m.raft.ReportUnreachable(node)
 		return
 	}
-	if m.raft.BasicStatus().Lead != node {
+	if m.noteFollowed(); m.followed.node != node {
 		return
 	}
-	if err := m.raft.ForgetLeader(); err != nil {
-		m.logger.Error().Err(err).Msg("the leader is not forgotten")
-		return
-	}
-	m.changed = true
+	m.followed.lostUntil = m.worker.ticks + lostTicks
+	m.forgetLost()
 	m.worker.goRoundFor(m)
 	term := m.raft.BasicStatus().GetTerm()
 	m.host.soon(lostFirst+lostTurn*time.Duration(m.turn(node)), func() {
@@ -92,6 +113,17 @@ func (m *member) lost(node uint64) {
 			m.worker.goRoundFor(m)
 		})
 	})
+}
+
+// forgetLost forgets a leader that was lost a moment ago. Until then the member refuses its vote to others.
+func (m *member) forgetLost() {
+	if m.worker.ticks >= m.followed.lostUntil || m.raft.BasicStatus().Lead != m.followed.node {
+		return
+	}
+	if err := m.raft.ForgetLeader(); err != nil {
+		m.logger.Error().Err(err).Msg("the leader is not forgotten")
+	}
+	m.changed = true
 }
 
 func afterAWhile(wait time.Duration, f func()) { time.AfterFunc(wait, f) }

@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -27,6 +29,46 @@ func TestAnotherLeadsSoon(t *testing.T) {
 				fault(p)
 				must(t, p.run(most))
 				if !p.stage.actors[2].member.leading && !p.stage.actors[3].member.leading {
+					t.Errorf("seed %d, after %d ticks:\n%s", seed, most, p.status())
+				}
+				must(t, p.stage.end())
+			}
+		})
+	}
+}
+
+// TestAnElectionThatFailsIsRepeatedSoon, and not left to raft's timeout.
+func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
+	const most = 4 // ticks
+	for name, fault := range map[string]func(*play) (gone uint64){
+		"the leader's last words come late": func(p *play) uint64 {
+			for range heartbeatTicks {
+				must(p.t, p.stage.actors[1].tick())
+			}
+			must(p.t, errors.Join(p.stage.lost(1), p.stage.carry(1, 2, 10), p.stage.carry(1, 3, 10)))
+			p.cut([]uint64{1}, true)
+			return 1
+		},
+		"the candidate dies": func(p *play) uint64 {
+			must(p.t, errors.Join(p.transfer(2), p.stage.carry(1, 2, 10), p.stage.carry(2, 1, 10), p.stage.carry(2, 3, 10)))
+			p.cut([]uint64{2}, true)
+			must(p.t, p.stage.lost(2))
+			return 2
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range 10 {
+				seeded(t, uint64(seed))
+				p := ledByTheFirst(t)
+				gone := fault(p)
+				for range most {
+					for _, id := range p.stage.ids() { // in turns: on a stage, timers have no lengths
+						must(t, p.stage.actors[id].tick())
+						_, err := p.carry(nil, 1<<20)
+						must(t, err)
+					}
+				}
+				if !slices.ContainsFunc(p.stage.ids(), func(id uint64) bool { return id != gone && p.stage.actors[id].member.leading }) {
 					t.Errorf("seed %d, after %d ticks:\n%s", seed, most, p.status())
 				}
 				must(t, p.stage.end())

@@ -173,6 +173,7 @@ func (w *worker) hear(r *round, s *step) {
 			m.applier.progress.written.Store(message.GetIndex())
 		}
 	}
+	m.forgetLost()
 	if len(s.changes) > 0 {
 		m.leadAlone()
 	}
