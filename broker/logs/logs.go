@@ -76,7 +76,7 @@ func New(levels Levels, outputs ...Output) *Book {
 	for i, o := range outputs {
 		w := o.Writer
 		if !o.JSON {
-			w = zerolog.ConsoleWriter{Out: w, NoColor: true, TimeFormat: timeFormat}
+			w = &text{console: zerolog.ConsoleWriter{Out: w, NoColor: true, TimeFormat: timeFormat}}
 		}
 		out := &output{LevelWriter: zerolog.MultiLevelWriter(zerolog.SyncWriter(w))}
 		out.level.Store(int32(o.Level))
