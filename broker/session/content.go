@@ -308,6 +308,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
+	r.published.add(route, len(m.Props)+len(m.Body))
 	if answers > 1 && c.confirm {
 		groups := answering(route, answers)
 		r.order(func(w *writer) { w.expect(c.number, number, groups) })

@@ -18,22 +18,23 @@ import (
 // reader is the half that reads the socket. owner: reader.run
 type reader struct {
 	*Session
-	in       buffer
-	channels map[uint16]*channel
-	closed   map[uint16]*closedChannel
-	lives    uint64   // channels opened so far
-	last     *channel // the channel of the frame before
-	orders   []order  // for the writer, posted at the end of the burst
-	acks     []ack    // of the order being gathered
-	settled  bool     // the groups have been told of all acks before
-	partial  []*channel
-	counted  []*channel  // published in this burst
-	sizes    stats.Sizes // of what was published in this burst
-	kept     int         // bytes kept for parked channels
-	bodies   bodies
-	deadline time.Time     // for the next bytes; zero: none
-	armed    bool          // the socket knows deadline
-	silence  time.Duration // in which it was read and nothing came
+	in        buffer
+	channels  map[uint16]*channel
+	closed    map[uint16]*closedChannel
+	lives     uint64   // channels opened so far
+	last      *channel // the channel of the frame before
+	orders    []order  // for the writer, posted at the end of the burst
+	acks      []ack    // of the order being gathered
+	settled   bool     // the groups have been told of all acks before
+	partial   []*channel
+	counted   []*channel  // published in this burst
+	sizes     stats.Sizes // of what was published in this burst
+	kept      int         // bytes kept for parked channels
+	bodies    bodies
+	published published
+	deadline  time.Time     // for the next bytes; zero: none
+	armed     bool          // the socket knows deadline
+	silence   time.Duration // in which it was read and nothing came
 
 	door      *dispatch.Door // of the publisher half
 	publisher *dispatch.Publisher
@@ -150,6 +151,9 @@ func (r *reader) handIn() error {
 	}
 	if r.bodies.claimed > 0 {
 		r.returnMemory()
+	}
+	if r.published.bytes >= yieldEvery {
+		r.yield()
 	}
 	return nil
 }
