@@ -1,0 +1,101 @@
+package session
+
+import (
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// deleteQueue removes a queue: its machine first, which knows whether the conditions hold, then its metadata. If its group has
+// no leader, and there are no conditions, the metadata goes alone: whoever leads the group next removes what it has of the queue.
+func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDelete) {
+	o := w.open(ch)
+	if o == nil {
+		return
+	}
+	conditions := q.Type != "stream" // which knows none
+	s := newSlot(o.number)
+	w.promise(s) // basic.cancel, for consumers of the channel, comes behind the answer
+	if !w.env.Replicated && !m.IfUnused && !m.IfEmpty && len(o.consumers) == 0 {
+		w.deleteAtOnce(o, s, q, m)
+		return
+	}
+	refuse := func(refusal *protocol.Error) {
+		w.keep(s, nil)
+		w.resume(o.number)
+		w.refuseMethod(o, refusal, m.ID())
+	}
+	request := w.request(func(e group.Event) {
+		switch e.Outcome {
+		case queue.NotEmpty:
+			refuse(protocol.PreconditionFailed("queue '%s' in vhost '%s' not empty", q.Name, q.VHost))
+		case queue.InUse:
+			refuse(protocol.PreconditionFailed("queue '%s' in vhost '%s' in use", q.Name, q.VHost))
+		case queue.Unavailable:
+			if conditions && (m.IfUnused || m.IfEmpty) {
+				refuse(w.unavailable(q.Name))
+				return
+			}
+			w.logger.Warn().Str("queue", q.Name).Str("vhost", q.VHost).Uint64("group", q.Group).Msg("a queue is deleted whose group has no leader: what is in it is not counted")
+			w.forgetQueue(o, s, q, m, 0, false)
+		default:
+			w.forgetQueue(o, s, q, m, uint32(e.Ready), true)
+		}
+	})
+	w.propose(q.Group, &queue.Delete{
+		Queue: queue.ID(q.ID), Request: request, IfUnused: conditions && m.IfUnused, IfEmpty: conditions && m.IfEmpty,
+	})
+}
+
+// forgetQueue removes the metadata of a queue, and answers in the place that was promised. gone says that its machine is; if not, it could not be asked.
+func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32, gone bool) {
+	if gone {
+		delete(w.exclusive, q.ID)
+		w.audit("queue.delete", q.Name, uint64(ready))
+	}
+	answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: ready})
+	go func() {
+		err := w.env.Editor.DeleteQueue(w.acting(), q.VHost, q.Name, q.ID, func(error) {
+			w.box.order(func(w *writer) { w.keep(s, answer) })
+		})
+		w.box.order(func(w *writer) {
+			switch {
+			case err != nil && !gone:
+				w.keep(s, nil)
+				w.refuseMethod(o, w.unavailable(q.Name), m.ID())
+			case err != nil:
+				w.keep(s, nil)
+				w.refuseMethod(o, asRefusal(err), m.ID())
+			case !gone:
+				w.audit("queue.delete", q.Name, 0)
+			}
+			w.resume(o.number)
+		})
+	}()
+}
+
+// deleteAtOnce removes machine and metadata side by side, and lets the channel go on before either is on the disk, as a declaration does.
+// It is for a deletion that the machine cannot refuse, and that reaches it before the change of the metadata does.
+func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
+	var lasting latch
+	request := w.request(func(e group.Event) {
+		delete(w.exclusive, q.ID)
+		w.audit("queue.delete", q.Name, e.Ready)
+		answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: uint32(e.Ready)})
+		lasting.then(func() { w.box.order(func(w *writer) { w.keep(s, answer) }) })
+	})
+	w.propose(q.Group, &queue.Delete{Queue: queue.ID(q.ID), Request: request})
+	w.flush()
+	go func() {
+		if err := w.env.Editor.DeleteQueue(w.acting(), q.VHost, q.Name, q.ID, lasting.done); err != nil {
+			w.box.order(func(w *writer) {
+				w.keep(s, nil)
+				w.refuseMethod(o, asRefusal(err), m.ID())
+				w.resume(o.number)
+			})
+			return
+		}
+		w.resume(o.number)
+	}()
+}

@@ -1,0 +1,39 @@
+package session
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestDeletionsDoNotWaitForEachOther, and are answered in order, each with its count.
+func TestDeletionsDoNotWaitForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, names := n.pipe(0), []string{"a", "b", "c"}
+		for i, name := range names {
+			p.send(1, &protocol.QueueDeclare{Queue: name, Durable: true})
+			want[*protocol.QueueDeclareOk](p)
+			p.floodTo(name, 1, i+1, 1)
+			synctest.Wait()
+		}
+		slow := make(chan struct{})
+		n.Counts(1, 0, func(queue.Counts, bool) { <-slow }) // the log applies nothing meanwhile
+		synctest.Wait()
+		for _, name := range names {
+			p.send(1, &protocol.QueueDelete{Queue: name})
+		}
+		synctest.Wait()
+		if n.editor.Catalog().VHost("/").Queue("c") != nil {
+			t.Error("the last deletion waits for the first")
+		}
+		close(slow)
+		for i, name := range names {
+			if got := want[*protocol.QueueDeleteOk](p).MessageCount; got != uint32(i+1) {
+				t.Errorf("%s had %d messages", name, got)
+			}
+		}
+	})
+}
