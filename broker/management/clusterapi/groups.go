@@ -245,8 +245,8 @@ func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 				state = "noproc"
 			}
 			list = append(list, api.Object{
-				"Node Name": names(node), "Raft State": state, "Membership": membership, "Last Log Index": m.Last, "Last Written": m.Written,
-				"Last Applied": m.Applied, "Commit Index": m.Committed, "Snapshot Index": m.Snapshot, "Term": m.Term, "Machine Version": 1,
+				"Node Name": names(node), "Raft State": state, "Membership": membership, "Last Log Index": max(m.Last, m.Written, m.Applied), "Last Written": m.Written,
+				"Last Applied": m.Applied, "Commit Index": max(m.Committed, m.Applied), "Snapshot Index": m.Snapshot, "Term": m.Term, "Machine Version": 1,
 				"Group Size": g.wanted.Size,
 			})
 		}
