@@ -5,14 +5,20 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
+
+// unfinalised keeps a broker in the format of the first release, in which an exchange may go with its node too.
+type unfinalised struct{ format.Done }
+
+func (unfinalised) Format() format.Version { return format.V2 }
 
 // TestANodeThatIsBackBeforeItsLeaseEnds: what went with its life before is gone, though the metadata still have it. So it can be declared anew, as
 // something else, and what lasts is there.
 func TestANodeThatIsBackBeforeItsLeaseEnds(t *testing.T) {
 	store := meta.NewMemory(nil, 0)
-	same := func(c *broker.Config) { c.Meta = store }
+	same := func(c *broker.Config) { c.Meta, c.Upgrade = store, unfinalised{} }
 	b := start(t, same)
 	c := connect(t, b)
 	c.channel(1)

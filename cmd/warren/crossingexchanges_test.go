@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -82,15 +84,21 @@ func rememberElsewhere(t *testing.T, c *trio) {
 // all.
 func endElsewhere(t *testing.T, c *trio) {
 	one, other := c.at(t, 0), c.at(t, 1)
-	name := one.durable("expires", "x-expires", 300)
-	kept := one.durable("kept", "x-expires", 300)
+	name := one.durable("expires", "x-expires", 2000)
+	kept := one.durable("kept", "x-expires", 2000)
 	_, err := other.Consume(kept, "keeper", false, true, false, false, nil)
 	other.must(err)
-	one.gone(name)
+	expires := func(name string) { // a passive declaration would count as use
+		within(t, clusterPatience, name+" expires", func() bool {
+			said, code := c.ctl(0, "list_queues", "name")
+			return code == 0 && !slices.Contains(strings.Split(said, "\n"), name)
+		})
+	}
+	expires(name)
 	_, err = c.at(t, 2).Consume(kept, "", false, false, false, false, nil)
 	refuses(t, "a second consumer", err, amqp.AccessRefused, "ACCESS_REFUSED - queue '"+kept+"' in vhost '/' in exclusive use")
 	other.must(other.Cancel("keeper", false))
-	one.gone(kept)
+	expires(kept)
 	c.vhost(t, 0, "ends")
 	var told []chan *amqp.Error
 	for node := range c.nodes {
