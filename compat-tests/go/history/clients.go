@@ -252,7 +252,7 @@ func (c *course) commit(ch *amqp.Channel, over <-chan struct{}) error {
 		select {
 		case <-over:
 			return errEnding
-		case <-time.After(5 * c.pace):
+		case <-time.After(5 * usual):
 		}
 		var list []uint64
 		exchange, key := c.target()

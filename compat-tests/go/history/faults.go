@@ -22,6 +22,7 @@ type fault struct {
 }
 
 var faults = []fault{
+	{name: "none", make: none},
 	{name: "kill", make: killOne},
 	{name: "freeze", make: freeze},
 	{name: "restart", make: restart},
@@ -57,6 +58,12 @@ func (c *cluster) back(n *node) error {
 		return err
 	}
 	return n.ready()
+}
+
+// none shows how long the machine and the loads make clients wait by themselves.
+func none(_ *cluster, r *rand.Rand) error {
+	time.Sleep(some(r, 6*time.Second))
+	return nil
 }
 
 func killOne(c *cluster, r *rand.Rand) error {
@@ -272,6 +279,7 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 			name += " beside damage"
 		}
 		began := time.Now()
+		w.disk.take()
 		watch := w.watch(name)
 		err := f.make(w.cluster, w.random)
 		for _, addr := range w.cluster.broken.Load().nodes {
@@ -281,7 +289,7 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 		if err == nil {
 			err = w.served()
 		}
-		w.judge.fault(name, began, watch())
+		w.judge.fault(name, began, watch(), w.disk.take())
 		if err != nil {
 			return fmt.Errorf("after %s: %w", f.name, err)
 		}

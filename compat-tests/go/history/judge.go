@@ -55,9 +55,9 @@ func (j *judge) breaks(rule, format string, values ...any) {
 }
 
 // fault notes one that is over.
-func (j *judge) fault(name string, began time.Time, longest wait) {
-	line := fmt.Sprintf("%8.1f s  %s  %-20s took %4.1f s, %.3f s without a confirm from %+.2f s on: %s at %s", began.Sub(j.began).Seconds(), began.Format("15:04:05.000"),
-		name, time.Since(began).Seconds(), longest.time.Seconds(), (longest.ended.Sub(began) - longest.time).Seconds(), longest.load, longest.node)
+func (j *judge) fault(name string, began time.Time, longest wait, sync time.Duration) {
+	line := fmt.Sprintf("%8.1f s  %s  %-20s took %4.1f s, %.3f s without a confirm from %+.2f s on: %s at %s; longest plain sync %.3f s", began.Sub(j.began).Seconds(), began.Format("15:04:05.000"),
+		name, time.Since(began).Seconds(), longest.time.Seconds(), (longest.ended.Sub(began) - longest.time).Seconds(), longest.load, longest.node, sync.Seconds())
 	fmt.Println(line)
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -19,6 +19,7 @@ type load struct {
 	consume   consuming
 	pace      time.Duration // between two messages
 	slow      time.Duration // a consumer takes this long for a message
+	pause     time.Duration // between two rounds of a script
 	wait      time.Duration // nothing comes before
 	priority  bool
 	delay     int32
@@ -26,6 +27,11 @@ type load struct {
 	small     bool
 	beside    func(*course, <-chan struct{}) // runs too
 	script    func(*course, <-chan struct{})
+}
+
+// lighten makes a load five times slower, without large bodies, and has its script pause between rounds.
+func (l *load) lighten() {
+	l.pace, l.slow, l.small, l.pause = 5*l.pace, 5*l.slow, true, 200*time.Millisecond
 }
 
 type queue struct {

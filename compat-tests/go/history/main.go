@@ -30,6 +30,7 @@ type options struct {
 	faults string
 	loads  string
 	keep   string
+	light  bool
 }
 
 func main() {
@@ -41,6 +42,7 @@ func main() {
 	flag.StringVar(&o.faults, "faults", "", "only these faults, with commas between them. Default: all but those that are known to break a rule")
 	flag.StringVar(&o.loads, "loads", "", "only these loads. Default: the same")
 	flag.StringVar(&o.keep, "dir", "", "where data and logs go, and stay. Default: a directory that is removed if no rule was broken")
+	flag.BoolVar(&o.light, "light", false, "the same loads, slower and with small bodies: for measuring waits on a machine that the full ones saturate")
 	flag.Parse()
 	broken, err := run(&o)
 	if err != nil {
@@ -71,9 +73,14 @@ func run(o *options) (broken int, err error) {
 	}
 	j := &judge{began: time.Now()}
 	w := &world{cluster: c, judge: j, random: rand.New(rand.NewPCG(o.seed, 1)), over: make(chan struct{})}
-	if err := w.begin(o.loads); err != nil {
+	if err := w.begin(o.loads, o.light); err != nil {
 		return 0, err
 	}
+	w.clients.Go(func() {
+		if err := w.disk.run(dir, w.over); err != nil {
+			fmt.Println("history: the disk is not measured:", err)
+		}
+	})
 	err = w.breakThings(o.faults, o.lasts)
 	if err != nil {
 		j.breaks("service", "%v", err)
@@ -96,17 +103,21 @@ type world struct {
 	cluster *cluster
 	judge   *judge
 	random  *rand.Rand
+	disk    diskProbe
 	courses []*course
 	over    chan struct{}
 	clients sync.WaitGroup
 }
 
 // begin starts the loads that were asked for.
-func (w *world) begin(names string) error {
+func (w *world) begin(names string, light bool) error {
 	chosen := strings.Split(names, ",")
 	for i, l := range allLoads() {
 		if names != "" && !slices.Contains(chosen, l.name) {
 			continue
+		}
+		if light {
+			l.lighten()
 		}
 		c := newCourse(l, w.judge, uint64(i))
 		c.cluster = w.cluster

@@ -54,7 +54,7 @@ func scripted(round func(*course, int) error) func(*course, <-chan struct{}) {
 			select {
 			case <-over:
 				return
-			case <-time.After(pauseTime):
+			case <-time.After(pauseTime + c.pause):
 			}
 			_ = round(c, i) // a connection that ends is part of it
 		}
@@ -144,6 +144,7 @@ var remade = scripted(func(c *course, _ int) error {
 	defer end()
 	name := c.queues[0].name
 	for !c.ending.Load() {
+		time.Sleep(c.pause)
 		if _, err := ch[0].QueueDelete(name, false, false, false); err != nil {
 			return err
 		}
@@ -165,6 +166,7 @@ var elsewhere = scripted(func(c *course, round int) error {
 	}
 	defer end()
 	for i := range 20 {
+		time.Sleep(c.pause)
 		name := fmt.Sprintf("%s.%d.%d", c.queues[0].name, round, i)
 		if _, err := ch[0].QueueDeclare(name, true, false, false, false, nil); err != nil {
 			return err
