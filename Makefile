@@ -250,9 +250,9 @@ compat-containers:
 compat: build
 	compat-tests/run
 
-## compat-projects: the tests that clients' own projects have, fetched from PyPI
+## compat-projects: the tests that clients' own projects have, fetched from PyPI and as Go modules
 compat-projects: build
-	compat-tests/run --only project-amqp,project-kombu
+	compat-tests/run --projects
 
 ## compat-cluster: the same against a node of a cluster that holds no queues: all it serves is on others
 compat-cluster: build

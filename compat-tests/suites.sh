@@ -15,6 +15,16 @@ installed() {
 	[[ -f $clients/$name.from ]] && cat "$@" | cmp -s - "$clients/$name.from"
 }
 
+needs_management() {
+	[[ -n $COMPAT_HTTP_URL ]] || { echo 'this suite needs COMPAT_HTTP_URL'; return 1; }
+}
+
+# rewrite PATTERN TEXT FILE... replaces an address in fetched code. It fails without a match: the tests would connect elsewhere.
+rewrite() {
+	grep -qE "$1" "${@:3}" || { echo "no $1 in ${*:3}"; return 1; }
+	sed -i -E "s#$1#$2#g" "${@:3}"
+}
+
 # --- Go
 
 amqp091=github.com/rabbitmq/amqp091-go
@@ -54,14 +64,18 @@ run_go_client() {
 		-run "$(client_tests $amqp091 | one_of)" -skip "$(management_tests | one_of)" $amqp091
 }
 
+# enter_module MODULE[@VERSION] changes to a copy of a module, which the suite may edit. The default version is that of go/go.mod.
+enter_module() {
+	local folder
+	folder=$(cd "$here/go" && go mod download -json "$1" | sed -n 's/.*"Dir": "\(.*\)",/\1/p') || { echo "$1 could not be fetched"; return 1; }
+	cd "$(mktemp -d "$tmp/module.XXXXXX")" && cp -r "${folder:?}/." . && chmod -R u+w .
+}
+
 # The tests that drop connections through the management API expect it at localhost:15672: they run from a copy of the
 # module that looks at COMPAT_HTTP_URL.
 run_go_recovery() {
-	[[ -n $COMPAT_HTTP_URL ]] || { echo 'go-recovery needs COMPAT_HTTP_URL'; return 1; }
-	cp -r "$(cd "$here/go" && go list -m -f '{{.Dir}}' $amqp091)" "$tmp/amqp091-go" || return
-	chmod -R u+w "$tmp/amqp091-go" && cd "$tmp/amqp091-go" || return
-	sed -i -e "s|\"http://localhost:15672/|\"$COMPAT_HTTP_URL/|" -e "s|\"http://localhost:\"+port+\"/|\"$COMPAT_HTTP_URL/|" \
-		internal/utils/http.go
+	needs_management && enter_module $amqp091 &&
+		rewrite 'http://localhost:(15672|"\+port\+")' "$COMPAT_HTTP_URL" internal/utils/http.go || return
 	bounded go test -tags integration -count=1 -v -run "$(management_tests | one_of)" .
 }
 
