@@ -128,6 +128,7 @@ HISTORY ?= 40s 80s
 ## check-history: one node and three under many kinds of load, broken at random; judged by what clients were told. HISTORY="30m 30m", SEED=N, ARGS=-light
 check-history: build
 	cd compat-tests/go && $(GO) vet ./history && $(GO) test ./history && $(GO) build -o $(CURDIR)/bin/ ./history
+	bin/history -warren bin/warren -nodes 3 -for 8s -light -faults etcd-tells-some
 	bin/history -warren bin/warren -nodes 1 -for $(firstword $(HISTORY)) $(if $(filter command%,$(origin SEED)),-seed $(SEED)) $(ARGS)
 	bin/history -warren bin/warren -nodes 3 -for $(lastword $(HISTORY)) $(if $(filter command%,$(origin SEED)),-seed $(SEED)) $(ARGS)
 

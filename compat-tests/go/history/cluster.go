@@ -22,7 +22,8 @@ import (
 type cluster struct {
 	binary, dir string
 	nodes       []*node
-	etcd        *node // nil: there is one node
+	etcd        *node        // nil: there is one node
+	served      func() error // waits until every load has a confirm
 	broken      atomic.Pointer[broken]
 }
 

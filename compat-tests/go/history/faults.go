@@ -146,13 +146,16 @@ func etcdAway(c *cluster, r *rand.Rand) error {
 	return nil
 }
 
-// etcdTellsSome has etcd go away while its last changes have not reached one of the nodes.
+// etcdTellsSome has etcd go away while its last changes have not reached one of the nodes. It stays away until all clients are served.
 func etcdTellsSome(c *cluster, r *rand.Rand) error {
 	n := c.nodes[r.IntN(len(c.nodes))] // it is not broken: its clients are to be served
 	n.metadata.set(held)
 	defer n.metadata.set(open)
-	time.Sleep(some(r, 300*time.Millisecond))
-	return etcdAway(c, r)
+	time.Sleep(200*time.Millisecond + some(r, 200*time.Millisecond))
+	c.etcd.signal(syscall.SIGSTOP)
+	defer c.etcd.signal(syscall.SIGCONT)
+	time.Sleep(2*time.Second + some(r, 4*time.Second))
+	return c.served()
 }
 
 func cutFromEtcd(c *cluster, r *rand.Rand) error {

@@ -73,6 +73,7 @@ func run(o *options) (broken int, err error) {
 	}
 	j := &judge{began: time.Now()}
 	w := &world{cluster: c, judge: j, random: rand.New(rand.NewPCG(o.seed, 1)), over: make(chan struct{})}
+	c.served = w.served
 	if err := w.begin(o.loads, o.light); err != nil {
 		return 0, err
 	}
