@@ -91,7 +91,7 @@ func (b *Batch) Add(c Command) {
 	b.close()
 	at := len(b.data)
 	b.data = append(b.data, byte(c.op()), commandVersion, 0, 0, 0, 0)
-	b.data = c.append(b.data)
+	b.data = appendFields(b.data, c)
 	le.PutUint32(b.data[at+2:], uint32(len(b.data)-at-commandHead))
 }
 

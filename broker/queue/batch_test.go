@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // commandsIn gives the ops of a batch, and for a publish the count and stride of its messages.
@@ -122,8 +123,8 @@ func TestConfigTravelsAsItsDifferences(t *testing.T) {
 	for _, in := range []Config{DefaultConfig(), full, {}} {
 		data := in.append(nil)
 		var out Config
-		r := &reader{data: data}
-		if out.decode(r); out != in || r.bad || len(r.data) > 0 {
+		r := codec.Reader(data)
+		if out.code(r); out != in || r.Bad || len(r.Data) > 0 {
 			t.Errorf("%+v became %+v", in, out)
 		}
 	}
@@ -131,10 +132,10 @@ func TestConfigTravelsAsItsDifferences(t *testing.T) {
 	if n := len(plain.append(nil)); n != 1 {
 		t.Errorf("a plain configuration takes %d bytes", n)
 	}
-	newer := append([]byte{2}, appendBytes([]byte{200}, []byte("of a later version"))...)
-	newer = append(newer, appendBytes([]byte{tagMaxLength}, le.AppendUint64(nil, 5))...)
+	newer := append([]byte{2, 200, 18, 0, 0, 0}, "of a later version"...)
+	newer = le.AppendUint64(append(newer, 8, 8, 0, 0, 0), 5) // MaxLength
 	var c Config
-	if c.decode(&reader{data: newer}); c.MaxLength != 5 {
+	if c.code(codec.Reader(newer)); c.MaxLength != 5 {
 		t.Errorf("behind an unknown tag: %+v", c)
 	}
 }

@@ -1,5 +1,7 @@
 package queue
 
+import "github.com/warrenmq/warren/broker/queue/codec"
+
 // Type is the kind of a queue.
 type Type uint8
 
@@ -81,38 +83,8 @@ func DefaultConfig() Config {
 }
 
 // Config travels as its differences from DefaultConfig: a count, then tag, length and value of each. A reader skips the
-// tags it does not know.
-const (
-	tagType = iota + 1
-	tagDurable
-	tagAutoDelete
-	tagExclusive
-	tagSingleActive
-	tagMessageTTL
-	tagExpires
-	tagMaxLength
-	tagMaxLengthBytes
-	tagOverflow
-	tagMaxPriority
-	tagDeliveryLimit
-	tagDeadLetter
-	tagDeadLetterExchange
-	tagDeadLetterKeySet
-	tagDeadLetterKey
-	tagAtLeastOnce
-	tagConsumerTimeout
-	tagRetry
-	tagRetryMin
-	tagRetryMax
-	tagDedup
-	tagDedupSize
-	tagDedupTTL
-	tagMaxAge
-	tagSegmentBytes
-	tagFilterSize
-	tagRelayExchange
-	tagsEnd
-)
+// tags it does not know, so a tag is never given again.
+const configFields = 28
 
 // field is one member of Config with its tag.
 type field struct {
@@ -123,36 +95,36 @@ type field struct {
 	text   *string
 }
 
-func (c *Config) fields() [tagsEnd - 1]field {
+func (c *Config) fields() [configFields]field {
 	return [...]field{
-		{tag: tagType, small: (*uint8)(&c.Type)},
-		{tag: tagDurable, flag: &c.Durable},
-		{tag: tagAutoDelete, flag: &c.AutoDelete},
-		{tag: tagExclusive, flag: &c.Exclusive},
-		{tag: tagSingleActive, flag: &c.SingleActive},
-		{tag: tagMessageTTL, number: &c.MessageTTLMs},
-		{tag: tagExpires, number: &c.ExpiresMs},
-		{tag: tagMaxLength, number: &c.MaxLength},
-		{tag: tagMaxLengthBytes, number: &c.MaxLengthBytes},
-		{tag: tagOverflow, small: (*uint8)(&c.Overflow)},
-		{tag: tagMaxPriority, small: &c.MaxPriority},
-		{tag: tagDeliveryLimit, number: &c.DeliveryLimit},
-		{tag: tagDeadLetter, flag: &c.DeadLetter},
-		{tag: tagDeadLetterExchange, text: &c.DeadLetterExchange},
-		{tag: tagDeadLetterKeySet, flag: &c.DeadLetterKeySet},
-		{tag: tagDeadLetterKey, text: &c.DeadLetterKey},
-		{tag: tagAtLeastOnce, flag: &c.AtLeastOnce},
-		{tag: tagConsumerTimeout, number: &c.ConsumerTimeoutMs},
-		{tag: tagRetry, small: (*uint8)(&c.Retry)},
-		{tag: tagRetryMin, number: &c.RetryMinMs},
-		{tag: tagRetryMax, number: &c.RetryMaxMs},
-		{tag: tagDedup, flag: &c.Dedup},
-		{tag: tagDedupSize, number: &c.DedupSize},
-		{tag: tagDedupTTL, number: &c.DedupTTLMs},
-		{tag: tagMaxAge, number: &c.MaxAgeMs},
-		{tag: tagSegmentBytes, number: &c.SegmentBytes},
-		{tag: tagFilterSize, number: &c.FilterSize},
-		{tag: tagRelayExchange, text: &c.RelayExchange},
+		{tag: 1, small: (*uint8)(&c.Type)},
+		{tag: 2, flag: &c.Durable},
+		{tag: 3, flag: &c.AutoDelete},
+		{tag: 4, flag: &c.Exclusive},
+		{tag: 5, flag: &c.SingleActive},
+		{tag: 6, number: &c.MessageTTLMs},
+		{tag: 7, number: &c.ExpiresMs},
+		{tag: 8, number: &c.MaxLength},
+		{tag: 9, number: &c.MaxLengthBytes},
+		{tag: 10, small: (*uint8)(&c.Overflow)},
+		{tag: 11, small: &c.MaxPriority},
+		{tag: 12, number: &c.DeliveryLimit},
+		{tag: 13, flag: &c.DeadLetter},
+		{tag: 14, text: &c.DeadLetterExchange},
+		{tag: 15, flag: &c.DeadLetterKeySet},
+		{tag: 16, text: &c.DeadLetterKey},
+		{tag: 17, flag: &c.AtLeastOnce},
+		{tag: 18, number: &c.ConsumerTimeoutMs},
+		{tag: 19, small: (*uint8)(&c.Retry)},
+		{tag: 20, number: &c.RetryMinMs},
+		{tag: 21, number: &c.RetryMaxMs},
+		{tag: 22, flag: &c.Dedup},
+		{tag: 23, number: &c.DedupSize},
+		{tag: 24, number: &c.DedupTTLMs},
+		{tag: 25, number: &c.MaxAgeMs},
+		{tag: 26, number: &c.SegmentBytes},
+		{tag: 27, number: &c.FilterSize},
+		{tag: 28, text: &c.RelayExchange},
 	}
 }
 
@@ -187,8 +159,10 @@ func (f *field) append(dst []byte) []byte {
 		return le.AppendUint64(dst, uint64(*f.number))
 	case f.small != nil:
 		return append(dst, *f.small)
+	case f.flag != nil && *f.flag:
+		return append(dst, 1)
 	case f.flag != nil:
-		return appendBool(dst, *f.flag)
+		return append(dst, 0)
 	default:
 		return append(dst, *f.text...)
 	}
@@ -222,13 +196,19 @@ func (c *Config) append(dst []byte) []byte {
 	return dst
 }
 
-func (c *Config) decode(r *reader) {
+func (c *Config) code(w *codec.Codec) {
+	if !w.Reading {
+		w.Data = c.append(w.Data)
+		return
+	}
 	*c = DefaultConfig()
 	fields := c.fields()
-	for n := r.uint8(); n > 0; n-- {
-		tag, value := r.uint8(), r.bytes()
+	var n, tag uint8
+	for codec.Int8(w, &n); n > 0; n-- {
+		codec.Int8(w, &tag)
+		value := w.Take(codec.Count(w, 0))
 		for _, f := range fields {
-			if f.tag == tag && !r.bad {
+			if f.tag == tag && !w.Bad {
 				f.set(value)
 			}
 		}

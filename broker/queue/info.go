@@ -36,9 +36,6 @@ func (s *Set) Ready(id ID, visit func(oplog.Span) bool) {
 	})
 }
 
-// Has tells whether a queue is here.
-func (s *Set) Has(id ID) bool { return s.live(id) != nil }
-
 // Origin is what a dead letter needs to know of the queue it comes from.
 type Origin struct {
 	ID     ID

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"maps"
 	"math/bits"
 	"slices"
 
@@ -267,4 +268,4 @@ func (s *Set) Jobs(id ID) []Job {
 }
 
 // Working gives the queues that have or had jobs, in order.
-func (s *Set) Working() []ID { return sortedKeys(s.jobs) }
+func (s *Set) Working() []ID { return slices.Sorted(maps.Keys(s.jobs)) }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // randomRuns makes runs as a log would: places that rise, shapes that change now and then.
@@ -129,11 +131,12 @@ func checkLane(t *testing.T, g *randomRuns, l *lane, list []run) {
 
 func reloadLane(t *testing.T, l *lane) lane {
 	t.Helper()
-	data := l.append(nil)
-	r := &reader{data: data}
+	written := codec.Writer(nil)
+	l.code(written)
+	r := codec.Reader(written.Data)
 	var again lane
-	again.read(r)
-	if r.bad || len(r.data) > 0 {
+	again.code(r)
+	if r.Bad || len(r.Data) > 0 {
 		t.Fatal("a lane cannot be read from what it wrote")
 	}
 	return again

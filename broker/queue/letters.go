@@ -84,25 +84,3 @@ func (p letters) makeRoom() {
 		delete(p, id)
 	}
 }
-
-func (p letters) append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(p)))
-	for _, id := range sortedKeys(p) {
-		dst = le.AppendUint64(dst, uint64(id))
-		dst = le.AppendUint64(dst, p[id].used)
-		dst = appendSpans(dst, p[id].spans)
-	}
-	return dst
-}
-
-func readLetters(r *reader) letters {
-	var p letters
-	for n := r.uint32(); n > 0 && !r.bad; n-- {
-		if p == nil {
-			p = letters{}
-		}
-		id := ID(r.uint64())
-		p[id] = &arrived{used: r.uint64(), Numbers: Numbers{readSpans(r)}}
-	}
-	return p
-}

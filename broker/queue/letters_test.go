@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // TestLettersAsASet compares with a map of all that have come.
@@ -61,7 +62,10 @@ func TestLettersAreBounded(t *testing.T) {
 	if newest := (message.Letter{Source: 100 + 2*sourcesMax - 1, Number: 1}); !q.letters.have(&newest) {
 		t.Error("the newest source is forgotten")
 	}
-	again := readLetters(&reader{data: q.letters.append(nil)})
+	written := codec.Writer(nil)
+	q.letters.code(written)
+	var again letters
+	again.code(codec.Reader(written.Data))
 	for id, a := range q.letters {
 		if b := again[id]; b == nil || b.used != a.used || !slices.Equal(a.spans, b.spans) {
 			t.Fatalf("source %d is not the same after a snapshot", id)

@@ -70,18 +70,3 @@ func (s *Numbers) remove(n uint64) bool {
 	}
 	return true
 }
-
-func appendSpans(dst []byte, spans []span) []byte {
-	dst = le.AppendUint32(dst, uint32(len(spans)))
-	for _, s := range spans {
-		dst = le.AppendUint64(le.AppendUint64(dst, s.first), s.last)
-	}
-	return dst
-}
-
-func readSpans(r *reader) (spans []span) {
-	for n := r.uint32(); n > 0 && !r.bad; n-- {
-		spans = append(spans, span{first: r.uint64(), last: r.uint64()})
-	}
-	return spans
-}

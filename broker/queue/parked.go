@@ -231,38 +231,3 @@ func (s *Set) eachEarly(visit func(*run)) {
 // Revision is how new the leader's metadata must be for it to say that there is no such queue: somebody who handed
 // messages in had metadata of that revision.
 func (s *Set) Revision() uint64 { return s.revision }
-
-func (s *Set) appendEarly(dst []byte) []byte {
-	dst = le.AppendUint64(dst, s.revision)
-	dst = le.AppendUint32(dst, uint32(len(s.parked.queues)))
-	s.Awaited(func(id ID) {
-		waiting := s.parked.queues[id]
-		dst = le.AppendUint32(le.AppendUint64(dst, uint64(id)), uint32(len(waiting)))
-		for i := range waiting {
-			e := &waiting[i]
-			dst = appendRuns(appendKey(dst, e.to), []run{e.run})
-			dst = le.AppendUint64(le.AppendUint64(le.AppendUint16(dst, e.channel), e.number), e.seq)
-			dst = appendBytes(dst, e.head)
-			if s.format >= format.V3 {
-				dst = appendSpans(dst, e.unsent.spans)
-			}
-		}
-	})
-	return dst
-}
-
-func (s *Set) readEarly(r *reader) {
-	s.revision = r.uint64()
-	for n := r.uint32(); n > 0 && !r.bad; n-- {
-		id := ID(r.uint64())
-		for m := r.uint32(); m > 0 && !r.bad; m-- {
-			e := parkedRun{to: SessionKey{Node: r.uint64(), Session: r.uint64()}, run: readRun(r)}
-			e.channel, e.number, e.seq = r.uint16(), r.uint64(), r.uint64()
-			e.head = append([]byte(nil), r.bytes()...)
-			if s.format >= format.V3 {
-				e.unsent.spans = readSpans(r)
-			}
-			s.parked.add(id, e)
-		}
-	}
-}

@@ -77,19 +77,3 @@ func (s *Set) publishedAgain(p *publish, number uint64, count uint32) uint64 {
 	}
 	return number
 }
-
-func (ses *session) appendRefusals(dst []byte) []byte {
-	dst = le.AppendUint32(appendBool(dst, ses.asksAgain), uint32(len(ses.refusals)))
-	for _, r := range ses.refusals {
-		dst = le.AppendUint16(le.AppendUint64(dst, r.seq), r.channel)
-		dst = le.AppendUint32(le.AppendUint64(dst, r.first), r.count)
-	}
-	return dst
-}
-
-func (ses *session) readRefusals(r *reader) {
-	ses.asksAgain = r.bool()
-	for n := r.uint32(); n > 0 && !r.bad; n-- {
-		ses.refusals = append(ses.refusals, refusal{seq: r.uint64(), channel: r.uint16(), first: r.uint64(), count: r.uint32()})
-	}
-}

@@ -1,6 +1,9 @@
 package queue
 
-import "github.com/warrenmq/warren/broker/message"
+import (
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/codec"
+)
 
 // each visits the commands of a batch as they are encoded, each with its head.
 func each(data []byte, visit func(op Op, command []byte) error) error {
@@ -23,8 +26,8 @@ func (s *Set) open(op Op, command []byte) (Command, error) {
 	if c == nil {
 		return nil, ErrCommand
 	}
-	s.reader = reader{data: command[commandHead:]}
-	if c.decode(&s.reader); s.reader.bad {
+	s.reader = *codec.Reader(command[commandHead:])
+	if c.code(&s.reader); s.reader.Bad {
 		return nil, ErrCommand
 	}
 	return c, nil

@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/warrenmq/warren/broker/queue/codec"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -42,8 +43,8 @@ type Set struct {
 	seq        uint64
 	liveChange oplogDebt
 
-	reader  reader  // scratch, as are these
-	publish publish // the commands that come with every burst
+	reader  codec.Codec // scratch, as are these
+	publish publish     // the commands that come with every burst
 	settles Settle
 	credits Credit
 	returns Return
@@ -136,9 +137,9 @@ func (s *Set) applyCommand(op Op, payload []byte, at uint32, again bool) error {
 	if c == nil {
 		return ErrCommand
 	}
-	s.reader = reader{data: payload}
-	c.decode(&s.reader)
-	if s.reader.bad {
+	s.reader = *codec.Reader(payload)
+	c.code(&s.reader)
+	if s.reader.Bad {
 		return ErrCommand
 	}
 	if raise, ok := c.(*Raise); ok {
@@ -148,70 +149,6 @@ func (s *Set) applyCommand(op Op, payload []byte, at uint32, again bool) error {
 		s.answerAgain(c)
 	} else {
 		s.applyOther(c)
-	}
-	return nil
-}
-
-func (s *Set) newCommand(op Op) Command {
-	switch op {
-	case OpSettle:
-		return &s.settles
-	case OpCredit:
-		return &s.credits
-	case OpReturn:
-		return &s.returns
-	case OpReject:
-		return new(Reject)
-	case OpGet:
-		return &s.gets
-	case OpAttach:
-		return new(Attach)
-	case OpDetach:
-		return new(Detach)
-	case OpDeclare:
-		return new(Declare)
-	case OpConfigure:
-		return new(Configure)
-	case OpDelete:
-		return new(Delete)
-	case OpPurge:
-		return new(Purge)
-	case OpDown:
-		return new(Down)
-	case OpTick:
-		return new(Tick)
-	case OpForwarded:
-		return new(Forwarded)
-	case OpLeave:
-		return new(Leave)
-	case OpAdjust:
-		return new(Adjust)
-	case OpKnows:
-		return new(Knows)
-	case OpRaise:
-		return new(Raise)
-	case OpHeard:
-		return new(Heard)
-	case OpUnsent:
-		return new(Unsent)
-	case OpIdentify:
-		return new(Identify)
-	case OpMeter:
-		return new(Meter)
-	case OpCharge:
-		return new(Charge)
-	case OpFiled:
-		return new(Filed)
-	case OpStartJob:
-		return new(StartJob)
-	case OpSetJob:
-		return new(SetJob)
-	case OpMove:
-		return new(Move)
-	case OpTakeBack:
-		return new(TakeBack)
-	case OpBegan:
-		return new(Began)
 	}
 	return nil
 }

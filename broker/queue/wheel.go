@@ -136,31 +136,3 @@ func (w *wheel) each(visit func(*run)) {
 		}
 	}
 }
-
-func (w *wheel) append(dst []byte) []byte {
-	dst = appendRuns(dst, w.near)
-	for _, slots := range w.levels {
-		dst = le.AppendUint32(dst, uint32(len(slots)))
-		for _, slot := range sortedSlots(slots) {
-			dst = slots[slot].append(le.AppendUint64(dst, uint64(slot)))
-		}
-	}
-	return dst
-}
-
-func (w *wheel) read(r *reader) {
-	w.near = readRuns(r)
-	for i := range w.levels {
-		for n := r.uint32(); n > 0 && !r.bad; n-- {
-			slot := r.int64()
-			w.slot(i, slot).read(r)
-		}
-	}
-	if r.bad {
-		return
-	}
-	w.each(func(one *run) {
-		w.count += int64(one.count)
-		w.bytes += one.bytes()
-	})
-}

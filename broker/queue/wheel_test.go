@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // TestWheelAgainstAList holds messages back for anything between a millisecond and years, and lets time pass in steps of
@@ -70,9 +72,11 @@ func checkWheel(t *testing.T, w *wheel, list []run, now int64) {
 
 func reloadWheel(t *testing.T, w *wheel) (again wheel) {
 	t.Helper()
-	r := &reader{data: w.append(nil)}
-	again.read(r)
-	if r.bad || len(r.data) > 0 || again.begins != w.begins {
+	written := codec.Writer(nil)
+	w.code(written)
+	r := codec.Reader(written.Data)
+	again.code(r)
+	if r.Bad || len(r.Data) > 0 || again.begins != w.begins {
 		t.Fatal("a wheel cannot be read from what it wrote")
 	}
 	return again

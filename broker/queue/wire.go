@@ -3,92 +3,306 @@ package queue
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
 // ErrCommand is returned for bytes that are not a command this version knows.
 var ErrCommand = errors.New("queue: not a command of a known version")
 
-// le appends little-endian integers and length-prefixed strings.
+// le is the byte order of everything that the machine reads and writes.
 var le = binary.LittleEndian
 
-func appendString(dst []byte, s string) []byte {
-	return append(le.AppendUint32(dst, uint32(len(s))), s...)
+// commands makes, for each Op, the command to read into. Those that come with every burst lie in the Set, and take no memory.
+var commands = [...]func(*Set) Command{
+	OpDeclare:   func(*Set) Command { return new(Declare) },
+	OpDelete:    func(*Set) Command { return new(Delete) },
+	OpPurge:     func(*Set) Command { return new(Purge) },
+	OpAttach:    func(*Set) Command { return new(Attach) },
+	OpDetach:    func(*Set) Command { return new(Detach) },
+	OpCredit:    func(s *Set) Command { return &s.credits },
+	OpSettle:    func(s *Set) Command { return &s.settles },
+	OpReturn:    func(s *Set) Command { return &s.returns },
+	OpReject:    func(*Set) Command { return new(Reject) },
+	OpGet:       func(s *Set) Command { return &s.gets },
+	OpDown:      func(*Set) Command { return new(Down) },
+	OpTick:      func(*Set) Command { return new(Tick) },
+	OpConfigure: func(*Set) Command { return new(Configure) },
+	OpForwarded: func(*Set) Command { return new(Forwarded) },
+	OpLeave:     func(*Set) Command { return new(Leave) },
+	OpAdjust:    func(*Set) Command { return new(Adjust) },
+	OpKnows:     func(*Set) Command { return new(Knows) },
+	OpRaise:     func(*Set) Command { return new(Raise) },
+	OpHeard:     func(*Set) Command { return new(Heard) },
+	OpUnsent:    func(*Set) Command { return new(Unsent) },
+	OpIdentify:  func(*Set) Command { return new(Identify) },
+	OpMeter:     func(*Set) Command { return new(Meter) },
+	OpCharge:    func(*Set) Command { return new(Charge) },
+	OpFiled:     func(*Set) Command { return new(Filed) },
+	OpStartJob:  func(*Set) Command { return new(StartJob) },
+	OpSetJob:    func(*Set) Command { return new(SetJob) },
+	OpMove:      func(*Set) Command { return new(Move) },
+	OpTakeBack:  func(*Set) Command { return new(TakeBack) },
+	OpBegan:     func(*Set) Command { return new(Began) },
 }
 
-func appendBytes(dst, b []byte) []byte {
-	return append(le.AppendUint32(dst, uint32(len(b))), b...)
-}
-
-func appendBool(dst []byte, b bool) []byte {
-	if b {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
-}
-
-// reader takes fields off the front of a command or snapshot; bad is set, for good, once bytes were missing.
-type reader struct {
-	data []byte
-	bad  bool
-}
-
-func (r *reader) take(n int) []byte {
-	if r.bad || n < 0 || len(r.data) < n {
-		r.bad = true
+// newCommand gives nil for a publish, and for what this version does not know.
+func (s *Set) newCommand(op Op) Command {
+	if int(op) >= len(commands) || commands[op] == nil {
 		return nil
 	}
-	b := r.data[:n:n]
-	r.data = r.data[n:]
-	return b
+	return commands[op](s)
 }
 
-func (r *reader) uint8() uint8 {
-	if b := r.take(1); b != nil {
-		return b[0]
+// appendFields appends the fields of a command. Those that come with every burst are named, since a call through the interface
+// takes memory for the Codec.
+func appendFields(dst []byte, c Command) []byte {
+	w := codec.Writer(dst)
+	switch c := c.(type) {
+	case *Settle:
+		c.code(w)
+	case *Credit:
+		c.code(w)
+	case *Return:
+		c.code(w)
+	case *Reject:
+		c.code(w)
+	case *Get:
+		c.code(w)
+	case *Heard:
+		c.code(w)
+	case *Knows:
+		c.code(w)
+	case *Forwarded:
+		c.code(w)
+	default:
+		onHeap := codec.Writer(dst)
+		c.code(onHeap)
+		return onHeap.Data
 	}
-	return 0
+	return w.Data
 }
 
-func (r *reader) bool() bool { return r.uint8() != 0 }
+func (*Declare) op() Op   { return OpDeclare }
+func (*Delete) op() Op    { return OpDelete }
+func (*Purge) op() Op     { return OpPurge }
+func (*Attach) op() Op    { return OpAttach }
+func (*Detach) op() Op    { return OpDetach }
+func (*Credit) op() Op    { return OpCredit }
+func (*Settle) op() Op    { return OpSettle }
+func (*Return) op() Op    { return OpReturn }
+func (*Reject) op() Op    { return OpReject }
+func (*Get) op() Op       { return OpGet }
+func (*Down) op() Op      { return OpDown }
+func (*Tick) op() Op      { return OpTick }
+func (*Configure) op() Op { return OpConfigure }
+func (*Forwarded) op() Op { return OpForwarded }
+func (*Leave) op() Op     { return OpLeave }
+func (*Adjust) op() Op    { return OpAdjust }
+func (*Knows) op() Op     { return OpKnows }
+func (*Raise) op() Op     { return OpRaise }
+func (*Heard) op() Op     { return OpHeard }
+func (*Unsent) op() Op    { return OpUnsent }
+func (*Identify) op() Op  { return OpIdentify }
+func (*Meter) op() Op     { return OpMeter }
+func (*Charge) op() Op    { return OpCharge }
+func (*Filed) op() Op     { return OpFiled }
+func (*StartJob) op() Op  { return OpStartJob }
+func (*SetJob) op() Op    { return OpSetJob }
+func (*Move) op() Op      { return OpMove }
+func (*TakeBack) op() Op  { return OpTakeBack }
+func (*Began) op() Op     { return OpBegan }
 
-func (r *reader) uint16() uint16 {
-	if b := r.take(2); b != nil {
-		return le.Uint16(b)
-	}
-	return 0
+// The fields of the commands, as they lie in logs and go between nodes: their order never changes.
+
+func (c *Detach) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Request) }
+func (c *Credit) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Bytes) }
+func (c *Reject) code(w *codec.Codec)   { (*Return)(c).code(w) }
+func (*Tick) code(*codec.Codec)         {}
+func (c *Adjust) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Prefetch) }
+func (c *Knows) code(w *codec.Codec)    { codec.Int64(w, &c.Revision) }
+func (c *Raise) code(w *codec.Codec)    { codec.Int32(w, &c.Format) }
+func (c *Heard) code(w *codec.Codec)    { codec.Int64(w, &c.Seq) }
+func (c *Unsent) code(w *codec.Codec)   { c.Numbers.code(w) }
+func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
+func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
+func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
+func (*Began) code(*codec.Codec)        {}
+
+func (c *Declare) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Request)
+	codec.String(w, &c.VHost, &c.Name)
+	c.Config.code(w)
 }
 
-func (r *reader) uint32() uint32 {
-	if b := r.take(4); b != nil {
-		return le.Uint32(b)
-	}
-	return 0
+func (c *Delete) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Request)
+	codec.Bool(w, &c.IfUnused, &c.IfEmpty)
 }
 
-func (r *reader) uint64() uint64 {
-	if b := r.take(8); b != nil {
-		return le.Uint64(b)
-	}
-	return 0
+func (c *Purge) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Request)
 }
 
-func (r *reader) int64() int64 { return int64(r.uint64()) }
-
-func (r *reader) bytes() []byte { return r.take(int(r.uint32())) }
-
-func (r *reader) string() string { return string(r.bytes()) }
+func (c *Attach) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Consumer, &c.Request)
+	codec.Int16(w, &c.Channel)
+	codec.Int32(w, &c.Prefetch, &c.Window)
+	codeAckMode(w, &c.NoAck, &c.Automatic)
+	codec.Bool(w, &c.Exclusive)
+	codec.Int64(w, &c.Priority, &c.TimeoutMs)
+	codec.String(w, &c.Tag)
+	codec.Bytes(w, &c.Arguments)
+	codec.Int8(w, &c.From.Kind)
+	codec.Int64(w, &c.From.Value)
+	codec.List(w, &c.Filters, func(hash *uint32) { codec.Int32(w, hash) })
+	codec.Bool(w, &c.Unfiltered)
+}
 
 // ackAutomatic is the byte for Attach.Automatic, in the place of that for Attach.NoAck.
 const ackAutomatic = 2
 
-func appendAckMode(dst []byte, noAck, automatic bool) []byte {
-	if automatic {
-		return append(dst, ackAutomatic)
+func codeAckMode(w *codec.Codec, noAck, automatic *bool) {
+	var mode uint8
+	if *automatic {
+		mode = ackAutomatic
+	} else if *noAck {
+		mode = 1
 	}
-	return appendBool(dst, noAck)
+	if codec.Int8(w, &mode); w.Reading {
+		*noAck, *automatic = mode != 0 && mode != ackAutomatic, mode == ackAutomatic
+	}
 }
 
-func (r *reader) ackMode() (noAck, automatic bool) {
-	mode := r.uint8()
-	return mode != 0 && mode != ackAutomatic, mode == ackAutomatic
+func (c *Settle) code(w *codec.Codec) {
+	codec.Int32(w, &c.Consumer)
+	codec.Int64(w, &c.From, &c.To)
+}
+
+func (c *Return) code(w *codec.Codec) {
+	codec.Int32(w, &c.Consumer)
+	codec.Int64(w, &c.From, &c.To)
+	codec.Int8(w, &c.Cause)
+}
+
+func (c *Get) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Consumer, &c.Request)
+	codec.Int16(w, &c.Channel)
+	codec.Bool(w, &c.NoAck)
+}
+
+// How sessions ended, in a Down. The first release takes whatever is not 0 for lost.
+const (
+	downLost     = 1
+	downOutlived = 2
+)
+
+func (c *Down) code(w *codec.Codec) {
+	codec.Int64(w, &c.Node, &c.First, &c.Last)
+	how := byte(0)
+	if c.Lost {
+		how = downLost
+	}
+	if c.Lost && c.Outlived {
+		how |= downOutlived
+	}
+	codec.Int8(w, &how)
+	if w.Reading {
+		c.Lost, c.Outlived = how != 0, how&downOutlived != 0
+	}
+	codec.Int32(w, &c.Request)
+}
+
+func (c *Configure) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	c.Config.code(w)
+}
+
+func (c *Forwarded) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int64(w, &c.From, &c.To)
+}
+
+func (c *Leave) code(w *codec.Codec) {
+	codec.Int16(w, &c.Channel)
+	codec.Int32(w, &c.Request)
+	codec.List(w, &c.Seen, func(seen *Seen) {
+		codec.Int32(w, &seen.Consumer)
+		codec.Int64(w, &seen.Number)
+	})
+}
+
+func (c *Filed) code(w *codec.Codec) {
+	codec.Int64(w, &c.Hour)
+	codec.Int64(w, &c.Revision)
+}
+
+func (c *StartJob) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Bytes(w, &c.Task)
+}
+
+func (c *SetJob) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int64(w, &c.Job)
+	codec.Int8(w, &c.State)
+	w.Require(c.State <= JobCancelled)
+}
+
+func (c *Move) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int64(w, &c.Job)
+	c.From.code(w)
+	c.To.code(w)
+	codec.Int64(w, &c.Looked)
+	c.Stayed.code(w)
+	codec.List(w, &c.Targets, func(t *Target) { t.code(w) })
+	codec.List(w, &c.Parts, func(p *Part) {
+		p.Place.code(w)
+		codec.Int32(w, &p.Stride, &p.Count, &p.To)
+		w.Require(int(p.To) < len(c.Targets))
+	})
+}
+
+func (c *TakeBack) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int64(w, &c.From, &c.To)
+}
+
+func (t *Target) code(w *codec.Codec) {
+	codec.List(w, &t.Queues, func(id *ID) { codec.Int64(w, id) })
+	codec.Bool(w, &t.Home, &t.Publish, &t.KeySet)
+	codec.String(w, &t.Exchange, &t.Key)
+}
+
+func (c *Stayed) code(w *codec.Codec) {
+	for why := range c {
+		codec.Int64(w, &c[why])
+	}
+}
+
+func (s *Numbers) code(w *codec.Codec) {
+	codec.List(w, &s.spans, func(one *span) { codec.Int64(w, &one.first, &one.last) })
+}
+
+func (a *Account) code(w *codec.Codec) { codec.String(w, &a.VHost, &a.User) }
+
+// codeAccounts codes of each account its names, how many numbers there are, and these. Those that a later version has added are skipped.
+func codeAccounts(w *codec.Codec, accounts *[]AccountUsage) {
+	codec.List(w, accounts, func(one *AccountUsage) {
+		one.Account.code(w)
+		numbers := one.numbers()
+		count := uint8(len(numbers))
+		codec.Int8(w, &count)
+		known := min(int(count), len(numbers))
+		codec.Int64(w, numbers[:known]...)
+		for range int(count) - known {
+			codec.Int64(w, new(int64))
+		}
+	})
 }

@@ -1,0 +1,70 @@
+package queue
+
+import (
+	"fmt"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// TestCommandsKeepTheirBytes: one description writes and reads a command, so a round trip does not notice a field that has moved. Logs
+// on disks would. A new command adds a line to the file; a line changes only when its command gets a new field.
+func TestCommandsKeepTheirBytes(t *testing.T) {
+	golden, err := os.ReadFile("testdata/commands.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for op := range Op(255) {
+		c := new(Set).newCommand(op)
+		if c == nil {
+			continue
+		}
+		fillFields(reflect.ValueOf(c).Elem(), new(int))
+		switch c := c.(type) {
+		case *Move:
+			c.Parts[0].To, c.Parts[1].To = 1, 0
+		case *Unsent:
+			c.Numbers.spans = []span{{1, 2}, {4, 5}}
+		}
+		var b Batch
+		b.Add(c)
+		if line := fmt.Sprintf("%s %x\n", reflect.TypeOf(c).Elem().Name(), b.Bytes()); !strings.Contains(string(golden), line) {
+			t.Errorf("not in the file: %s", line)
+		}
+		if read, err := new(Set).open(op, b.Bytes()); err != nil || !reflect.DeepEqual(read, c) {
+			t.Errorf("%+v is read as %+v, %v", c, read, err)
+		}
+		for n := commandHead; n < b.Len(); n++ {
+			if _, err := new(Set).open(op, b.Bytes()[:n]); err == nil {
+				t.Errorf("%T is read from %d of its %d bytes", c, n, b.Len())
+			}
+		}
+	}
+}
+
+// fillFields gives every exported field another value than its neighbours have.
+func fillFields(v reflect.Value, n *int) {
+	switch {
+	case !v.CanSet():
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			fillFields(v.Field(i), n)
+		}
+		return
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		fallthrough
+	case v.Kind() == reflect.Array:
+		for i := range v.Len() {
+			fillFields(v.Index(i), n)
+		}
+	case v.Kind() == reflect.Bool:
+		v.SetBool(*n%2 == 1)
+	case v.Kind() == reflect.String:
+		v.SetString(fmt.Sprint("s", *n))
+	default:
+		v.Set(reflect.ValueOf(*n + 1).Convert(v.Type()))
+	}
+	*n++
+}

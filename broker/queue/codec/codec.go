@@ -1,0 +1,173 @@
+// Package codec owns the bytes of single fields in commands and snapshots: integers are little-endian, and strings, lists and maps
+// have their length in front, in 4 bytes. It uses no reflection.
+//
+//  1. A type lists its fields once, in a function that hands their addresses to this package in the order of the bytes.
+//  2. Called with a Writer that function appends the fields, and changes none; called with a Reader it fills them.
+//  3. Whoever reads looks at Codec.Bad once, at the end.
+package codec
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+)
+
+// Codec writes fields, or reads them.
+type Codec struct {
+	Data    []byte // what was written, or is still to be read
+	Reading bool
+	Bad     bool // set, for good, once bytes were missing or senseless: what was read is of no use then
+}
+
+// Writer appends to dst.
+func Writer(dst []byte) *Codec { return &Codec{Data: dst} }
+
+// Reader takes fields off the front of data.
+func Reader(data []byte) *Codec { return &Codec{Data: data, Reading: true} }
+
+// Require marks what is read as bad unless it is sound.
+func (c *Codec) Require(sound bool) { c.Bad = c.Bad || !sound }
+
+// Take reads n bytes, which are borrowed; nil if there are fewer.
+func (c *Codec) Take(n int) []byte {
+	if c.Bad || n < 0 || len(c.Data) < n {
+		c.Bad = true
+		return nil
+	}
+	b := c.Data[:n:n]
+	c.Data = c.Data[n:]
+	return b
+}
+
+// Int8 codes an integer in one byte.
+func Int8[T ~uint8](c *Codec, v *T) {
+	if !c.Reading {
+		c.Data = append(c.Data, byte(*v))
+	} else if b := c.Take(1); b != nil {
+		*v = T(b[0])
+	}
+}
+
+// Int16 codes an integer in 2 bytes.
+func Int16(c *Codec, v *uint16) {
+	if !c.Reading {
+		c.Data = binary.LittleEndian.AppendUint16(c.Data, *v)
+	} else if b := c.Take(2); b != nil {
+		*v = binary.LittleEndian.Uint16(b)
+	}
+}
+
+// Int32 codes integers that are not negative in 4 bytes each.
+func Int32[T ~uint32 | ~int](c *Codec, values ...*T) {
+	for _, v := range values {
+		if !c.Reading {
+			c.Data = binary.LittleEndian.AppendUint32(c.Data, uint32(*v))
+		} else if b := c.Take(4); b != nil {
+			*v = T(binary.LittleEndian.Uint32(b))
+		}
+	}
+}
+
+// Int64 codes integers in 8 bytes each.
+func Int64[T ~uint64 | ~int64](c *Codec, values ...*T) {
+	for _, v := range values {
+		if !c.Reading {
+			c.Data = binary.LittleEndian.AppendUint64(c.Data, uint64(*v))
+		} else if b := c.Take(8); b != nil {
+			*v = T(binary.LittleEndian.Uint64(b))
+		}
+	}
+}
+
+// Bool codes booleans in one byte each. Whatever is not 0 is read as true.
+func Bool(c *Codec, values ...*bool) {
+	for _, v := range values {
+		var b uint8
+		if *v {
+			b = 1
+		}
+		if Int8(c, &b); c.Reading {
+			*v = b != 0
+		}
+	}
+}
+
+// Count codes a length: it writes n and gives it, or gives the one that it reads, 0 if it cannot.
+func Count(c *Codec, n int) int {
+	if Int32(c, &n); c.Reading && c.Bad {
+		return 0
+	}
+	return n
+}
+
+// String codes strings.
+func String(c *Codec, values ...*string) {
+	for _, v := range values {
+		if n := Count(c, len(*v)); c.Reading {
+			*v = string(c.Take(n))
+		} else {
+			c.Data = append(c.Data, *v...)
+		}
+	}
+}
+
+// Bytes codes bytes like a string. What is read is a copy, nil if it is empty.
+func Bytes(c *Codec, v *[]byte) {
+	if n := Count(c, len(*v)); c.Reading {
+		*v = append([]byte(nil), c.Take(n)...)
+	} else {
+		c.Data = append(c.Data, *v...)
+	}
+}
+
+// List codes a list, which is empty before it is read. It grows item by item, so a false count takes no memory.
+func List[T any](c *Codec, list *[]T, item func(*T)) {
+	for i := range Count(c, len(*list)) {
+		if c.Reading {
+			if c.Bad {
+				return
+			}
+			var zero T
+			*list = append(*list, zero)
+		}
+		item(&(*list)[i])
+	}
+}
+
+// Map codes a map in the order of its keys. One that is nil stays so if nothing is read into it.
+func Map[M ~map[K]V, K comparable, V any](c *Codec, m *M, order func(a, b K) int, pair func(*K, *V)) {
+	n := Count(c, len(*m))
+	if n == 0 {
+		return // as most maps of most queues are
+	}
+	var key K
+	var value, zero V
+	if !c.Reading {
+		for _, key = range slices.SortedFunc(maps.Keys(*m), order) {
+			value = (*m)[key]
+			pair(&key, &value)
+		}
+		return
+	}
+	for *m = (M{}); n > 0 && !c.Bad; n-- {
+		value = zero
+		pair(&key, &value)
+		(*m)[key] = value
+	}
+}
+
+// Optional codes whether a pointer is set, and then what it points to.
+func Optional[T any](c *Codec, p **T, fields func(*T)) {
+	set := *p != nil
+	if Bool(c, &set); set {
+		fields(Made(p))
+	}
+}
+
+// Made gives a pointer, which is first given something to point to if it is nil, as it is before it is read.
+func Made[T any](p **T) *T {
+	if *p == nil {
+		*p = new(T)
+	}
+	return *p
+}

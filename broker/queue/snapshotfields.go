@@ -1,0 +1,273 @@
+package queue
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/store/format"
+)
+
+// The fields of a snapshot, in the order of their bytes. Snapshot and Restore both go through these functions. A new field needs a new
+// format, and stands behind the question for it.
+
+// codeShared codes what belongs to no single queue. The oldest snapshots have nothing parked.
+func (s *Set) codeShared(w *codec.Codec, withParked bool) {
+	codec.Int64(w, &s.index)
+	codec.Int64(w, &s.now, &s.woken)
+	sessions := slices.Collect(maps.Values(s.sessions))
+	sortSessions(sessions)
+	codec.List(w, &sessions, func(ses **session) {
+		s.codeSessionKey(w, ses)
+		(*ses).code(w, s.format)
+	})
+	if withParked {
+		s.codeParked(w)
+	}
+	if s.format >= format.V3 {
+		s.meter.code(w)
+		codec.Map(w, &s.jobs, cmp.Compare, func(id *ID, jobs *[]*Job) {
+			codec.Int64(w, id)
+			codec.List(w, jobs, func(j **Job) { codec.Made(j).code(w) })
+		})
+	}
+}
+
+// codeSessionKey codes which session is meant. One that is read for the first time is made.
+func (s *Set) codeSessionKey(w *codec.Codec, ses **session) {
+	if !w.Reading {
+		(*ses).key.code(w)
+		return
+	}
+	var key SessionKey
+	key.code(w)
+	*ses = s.session(key)
+}
+
+func (k *SessionKey) code(w *codec.Codec) { codec.Int64(w, &k.Node, &k.Session) }
+
+func (ses *session) code(w *codec.Codec, at format.Version) {
+	codec.Int64(w, &ses.last)
+	if at < format.V3 {
+		return
+	}
+	codec.Bool(w, &ses.asksAgain)
+	codec.List(w, &ses.refusals, func(r *refusal) {
+		codec.Int64(w, &r.seq)
+		codec.Int16(w, &r.channel)
+		codec.Int64(w, &r.first)
+		codec.Int32(w, &r.count)
+	})
+	ses.unsent.code(w)
+	codec.Optional(w, &ses.payer, func(p *payer) { p.account.code(w) })
+}
+
+func (s *Set) codeParked(w *codec.Codec) {
+	codec.Int64(w, &s.revision)
+	queues := s.parked.queues // what is read goes through add, which counts it
+	codec.Map(w, &queues, cmp.Compare, func(id *ID, waiting *[]parkedRun) {
+		codec.Int64(w, id)
+		codec.List(w, waiting, func(e *parkedRun) {
+			e.to.code(w)
+			e.run.code(w)
+			codec.Int16(w, &e.channel)
+			codec.Int64(w, &e.number, &e.seq)
+			codec.Bytes(w, &e.head)
+			if s.format >= format.V3 {
+				e.unsent.code(w)
+			}
+			if w.Reading {
+				s.parked.add(*id, *e)
+			}
+		})
+	})
+}
+
+func (m *meter) code(w *codec.Codec) {
+	codec.Bool(w, &m.on)
+	codec.Int64(w, &m.ends)
+	codec.Int64(w, &m.filed)
+	open := m.now().Accounts
+	codeAccounts(w, &open)
+	if w.Reading {
+		m.open = map[Account]*Usage{}
+		for _, one := range open {
+			m.of(one.Account).Add(&one.Usage)
+		}
+	}
+	codec.List(w, &m.closed, func(h *HourUsage) {
+		codec.Int64(w, &h.Hour)
+		codeAccounts(w, &h.Accounts)
+	})
+}
+
+func (j *Job) code(w *codec.Codec) {
+	codec.Int64(w, &j.Number)
+	codec.Int8(w, &j.State)
+	codec.Bytes(w, &j.Task)
+	j.At.code(w)
+	codec.Int64(w, &j.Begun, &j.Ended, &j.Total, &j.Looked, &j.Moving, &j.Moved)
+	j.Stayed.code(w)
+	codec.Int64(w, &j.Last)
+}
+
+func (s *Set) codeQueue(w *codec.Codec, q *queue) {
+	codec.Int64(w, &q.id)
+	codec.String(w, &q.vhost, &q.name)
+	if w.Reading {
+		var config Config
+		config.code(w)
+		s.configure(q, config)
+	} else {
+		q.config.code(w)
+	}
+	codec.Bool(w, &q.everUsed, &q.deleted, &q.quiescing)
+	codec.Int64(w, &q.lastUsed, &q.armed)
+	codec.Int64(w, &q.outboxNext)
+	q.stats.code(w)
+	q.lanes.code(w)
+	q.returned.code(w)
+	codeLedger(w, &q.outbox, func(d *dead) { d.code(w, s.format) })
+	q.stream.code(w)
+	codec.Bool(w, &q.scanning)
+	q.waiting.code(w)
+	q.keyring.code(w)
+	q.producers.code(w, s.format)
+	q.letters.code(w)
+	codec.Int64(w, &q.overdue)
+	if s.format >= format.V3 {
+		q.reach.code(w)
+		codec.Optional(w, &q.former, func(former *Config) { former.code(w) })
+	}
+	one := func(c **consumer) { s.codeConsumer(w, codec.Made(c)) }
+	codec.List(w, &q.consumers, one)
+	codec.List(w, &q.detached, one)
+	q.codeTurns(w)
+}
+
+func (st *Stats) code(w *codec.Codec) {
+	codec.Int64(w, &st.Published, &st.Delivered, &st.DeliveredNoAck, &st.Got, &st.GotNoAck, &st.GotEmpty, &st.Redelivered)
+	codec.Int64(w, &st.Acked, &st.Dropped, &st.Expired, &st.DeadLettered)
+}
+
+func codeLedger[T any](w *codec.Codec, l *ledger.Ledger[T], item func(*T)) {
+	chunk := func(c *ledger.Chunk[T]) {
+		codec.Int64(w, &c.First, &c.Open)
+		item(&c.Item)
+	}
+	n := 0
+	l.Each(func(*ledger.Chunk[T]) { n++ })
+	if n = codec.Count(w, n); !w.Reading {
+		l.Each(chunk)
+		return
+	}
+	for ; n > 0 && !w.Bad; n-- {
+		var c ledger.Chunk[T]
+		chunk(&c)
+		l.Restore(c)
+	}
+}
+
+func (d *dead) code(w *codec.Codec, at format.Version) {
+	codec.Int8(w, &d.reason)
+	codec.Bool(w, &d.flagged)
+	d.run.code(w)
+	if at < format.V3 {
+		return
+	}
+	var m move // of job 0: they have died
+	if d.move != nil {
+		m = *d.move
+	}
+	if codec.Int64(w, &m.job); m.job == 0 {
+		return
+	}
+	if m.Target.code(w); w.Reading {
+		d.move = &move{m.job, m.Target}
+	}
+}
+
+func (e *keyring) code(w *codec.Codec) {
+	codec.Map(w, &e.keys, cmp.Compare, func(key *string, m *memory) {
+		codec.String(w, key)
+		codec.Int32(w, &m.holders)
+		codec.Int64(w, &m.until)
+	})
+	codec.Map(w, &e.places, Place.Compare, func(at *Place, key *string) {
+		at.code(w)
+		codec.String(w, key)
+	})
+	codec.List(w, &e.order, func(key *string) { codec.String(w, key) })
+}
+
+func (p *producers) code(w *codec.Codec, at format.Version) {
+	codec.Map(w, p, cmp.Compare, func(id *uint64, value **producer) {
+		one := codec.Made(value)
+		codec.Int64(w, id, &one.last, &one.used)
+		if at >= format.V3 {
+			one.refused.code(w)
+		}
+	})
+}
+
+func (p *letters) code(w *codec.Codec) {
+	codec.Map(w, p, cmp.Compare, func(id *ID, value **arrived) {
+		one := codec.Made(value)
+		codec.Int64(w, id)
+		codec.Int64(w, &one.used)
+		one.Numbers.code(w)
+	})
+}
+
+func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
+	s.codeSessionKey(w, &c.session)
+	codec.Int32(w, &c.id)
+	codec.Int16(w, &c.channel)
+	codec.String(w, &c.tag)
+	codec.Bytes(w, &c.arguments)
+	codec.Int64(w, &c.priority)
+	codec.Int32(w, &c.prefetch)
+	codec.Int64(w, &c.window, &c.timeout)
+	codec.Int64(w, &c.next)
+	codeAckMode(w, &c.noAck, &c.automatic)
+	codec.Bool(w, &c.exclusive, &c.getter, &c.gone, &c.unfiltered)
+	codec.Int64(w, &c.cursor)
+	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })
+	codeLedger(w, &c.unacked, func(h *handed) {
+		codec.Int64(w, &h.since)
+		h.run.code(w)
+	})
+	if s.format >= format.V3 {
+		c.reach.code(w)
+	}
+}
+
+// codeTurns codes who is served, and in which order: each consumer by its place among those of the queue, from 1; 0 is nobody.
+func (q *queue) codeTurns(w *codec.Codec) {
+	place := func(c **consumer) {
+		if !w.Reading {
+			codec.Count(w, slices.Index(q.consumers, *c)+1)
+		} else if n := codec.Count(w, 0); n > 0 && n <= len(q.consumers) {
+			*c = q.consumers[n-1]
+		}
+	}
+	place(&q.single)
+	place(&q.exclusive)
+	order := q.servingOrder()
+	codec.List(w, &order, func(c **consumer) {
+		if place(c); w.Reading && *c != nil {
+			q.enter(*c)
+		}
+	})
+}
+
+// servingOrder is who stands in the levels, in order.
+func (q *queue) servingOrder() []*consumer {
+	var order []*consumer
+	for i := range q.levels {
+		order = append(order, q.levels[i].waiting[q.levels[i].at:]...)
+	}
+	return order
+}
