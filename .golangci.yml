@@ -91,7 +91,7 @@ linters:
       rules:
         machines-do-not-perform:
           list-mode: lax
-          files: ["**/broker/queue/*.go", "**/broker/ledger/*.go", "!$test"]
+          files: ["**/broker/queue/*.go", "**/broker/queue/codec/*.go", "**/broker/queue/runs/*.go", "**/broker/ledger/*.go", "!$test"]
           deny:
             - {pkg: time, desc: "two members of a group have to compute the same"}
             - {pkg: sync, desc: "the group's log is the only caller"}
@@ -114,6 +114,10 @@ linters:
             - "**/broker/message/*.go"
             - "**/broker/ledger/*.go"
             - "**/broker/queue/*.go"
+            - "**/broker/queue/codec/*.go"
+            - "**/broker/queue/runs/*.go"
+            - "**/broker/erlang/*.go"
+            - "**/broker/topology/check/*.go"
             - "**/broker/matching/*.go"
             - "**/broker/pattern/*.go"
             - "**/broker/routing/*.go"
@@ -206,10 +210,17 @@ linters:
         broker-ledger:
           {list-mode: lax, files: ["**/broker/ledger/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+        broker-queue-codec:
+          {list-mode: lax, files: ["**/broker/queue/codec/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/queue/codec$]}
+        broker-queue-runs:
+          {list-mode: lax, files: ["**/broker/queue/runs/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/queue/codec$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/store/oplog$]}
         broker-queue:
           {list-mode: lax, files: ["**/broker/queue/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/ledger$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,
-             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/queue/codec$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/store/format$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-matching:
           {list-mode: lax, files: ["**/broker/matching/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
@@ -302,15 +313,15 @@ linters:
         broker-group:
           {list-mode: lax, files: ["**/broker/group/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/logs$,
-             github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/sealing$,
-             github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/usage$,
-             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/queue/runs$,
+             github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$,
+             github.com/warrenmq/warren/broker/usage$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/format$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-browse:
           {list-mode: lax, files: ["**/broker/browse/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/message$,
-             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/sealing$,
+             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-dispatch:
           {list-mode: lax, files: ["**/broker/dispatch/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/group$,
@@ -322,16 +333,16 @@ linters:
           {list-mode: lax, files: ["**/broker/forward/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$,
-             github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-jobs:
           {list-mode: lax, files: ["**/broker/jobs/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/jobs$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
-             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/routing$,
+             github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-peers:
           {list-mode: lax, files: ["**/broker/peers/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/peers$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
@@ -345,7 +356,8 @@ linters:
           {list-mode: lax, files: ["**/broker/link/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/attach$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/group$,
              github.com/warrenmq/warren/broker/link$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/peers$,
-             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
+             github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/topology$,
+             github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
              github.com/warrenmq/warren/store/oplog$]}
         broker-events:
           {list-mode: lax, files: ["**/broker/events/*.go"], deny: *others,

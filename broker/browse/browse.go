@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/sealing"
 )
 
@@ -39,7 +40,7 @@ type Search struct {
 	// Last is the entry of the newest message that is looked at. 0: there is no such bound.
 	Last uint64
 	// End is where to go on.
-	End queue.Place
+	End runs.Place
 	// Looked counts the messages that were looked at.
 	Looked int64
 	// Done tells that there are no more.
@@ -100,7 +101,7 @@ func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, name
 		if err != nil {
 			return err
 		}
-		if s.End, s.Done = (queue.Place{Index: at.Index, Offset: at.Offset + 1}), false; !going {
+		if s.End, s.Done = (runs.Place{Index: at.Index, Offset: at.Offset + 1}), false; !going {
 			return nil
 		}
 	}
@@ -130,33 +131,33 @@ func (s *Search) look(at *queue.Stretch, record []byte, timeMs, nowMs int64, vis
 }
 
 // Name writes a place for clients, who hand it back.
-func Name(p queue.Place) string { return fmt.Sprintf("%d-%d", p.Index, p.Offset) }
+func Name(p runs.Place) string { return fmt.Sprintf("%d-%d", p.Index, p.Offset) }
 
 // PlaceOf reads what Name wrote.
-func PlaceOf(name string) (p queue.Place, err error) {
+func PlaceOf(name string) (p runs.Place, err error) {
 	index, offset, _ := strings.Cut(name, "-")
 	p.Index, err = strconv.ParseUint(index, 10, 64)
 	at, wrong := strconv.ParseUint(offset, 10, 32)
 	p.Offset = uint32(at)
 	if err != nil || wrong != nil {
-		return queue.Place{}, fmt.Errorf("%q is no place in a queue: they look like 1234-56, and come from an answer", name)
+		return runs.Place{}, fmt.Errorf("%q is no place in a queue: they look like 1234-56, and come from an answer", name)
 	}
 	return p, nil
 }
 
 // SeekOffset begins at an offset of a stream, or at its oldest message if that is newer.
 func (s *Search) SeekOffset(ctx context.Context, offset uint64) error {
-	return s.seek(ctx, func(set *queue.Set) (queue.Place, bool) { return set.PlaceAt(s.Queue, offset) })
+	return s.seek(ctx, func(set *queue.Set) (runs.Place, bool) { return set.PlaceAt(s.Queue, offset) })
 }
 
 // SeekTime begins at the first message of a stream that came at a time, in milliseconds since the epoch, or later.
 func (s *Search) SeekTime(ctx context.Context, timeMs int64) error {
-	return s.seek(ctx, func(set *queue.Set) (queue.Place, bool) { return set.PlaceSince(s.Queue, timeMs) })
+	return s.seek(ctx, func(set *queue.Set) (runs.Place, bool) { return set.PlaceSince(s.Queue, timeMs) })
 }
 
-func (s *Search) seek(ctx context.Context, find func(*queue.Set) (queue.Place, bool)) error {
+func (s *Search) seek(ctx context.Context, find func(*queue.Set) (runs.Place, bool)) error {
 	type found struct {
-		at    queue.Place
+		at    runs.Place
 		there bool
 	}
 	f, err := asked(ctx, s, func(set *queue.Set) (f found) {

@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -21,7 +22,7 @@ type Heads struct {
 
 // head is the first message of a queue that was read from the disk.
 type head struct {
-	queue.Place
+	runs.Place
 	timestamp uint64
 }
 
@@ -42,7 +43,7 @@ func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) 
 	views, err := group.Asked(ctx, g, func(set *queue.Set) []group.View {
 		views := make([]group.View, len(ids))
 		for i, id := range ids {
-			views[i] = g.Look(set, id, queue.Place{}, 1)
+			views[i] = g.Look(set, id, runs.Place{}, 1)
 		}
 		return views
 	})
@@ -71,7 +72,7 @@ func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) 
 	return timestamps
 }
 
-func (h *Heads) remembered(id queue.ID, at queue.Place) (timestamp uint64, known bool) {
+func (h *Heads) remembered(id queue.ID, at runs.Place) (timestamp uint64, known bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	one, is := h.known.Get(id)

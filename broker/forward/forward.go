@@ -22,6 +22,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/oplog"
@@ -273,7 +274,7 @@ func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, wa
 				b.more = true
 				return false
 			}
-			data, err := f.group.Read(oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - queue.RecordGap})
+			data, err := f.group.Read(oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - runs.RecordGap})
 			if err != nil {
 				f.env.Logger.Error().Err(err).Uint64("entry", d.Index).Str("queue", b.from.Name).Msg("a dead letter cannot be read")
 				if !errors.Is(err, oplog.ErrDamaged) || !group.Serves(f.group.Damage()) {

@@ -5,6 +5,7 @@ import (
 	"container/heap"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -77,7 +78,7 @@ func carries(kind queue.Kind) bool { return kind == queue.Deliver || kind == que
 
 // span is where the records of a delivery lie, as the machine counts them.
 func span(e *queue.Effect) oplog.Span {
-	return oplog.Span{Index: e.Index, Offset: e.Offset - queue.RecordGap, Length: e.Stride * e.Count}
+	return oplog.Span{Index: e.Index, Offset: e.Offset - runs.RecordGap, Length: e.Stride * e.Count}
 }
 
 // pin keeps the bytes of an event that waits live in the log, and gives the event.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -48,8 +49,8 @@ func asked[T any](ctx context.Context, ask func(func(*queue.Set)) error, f func(
 // View is some messages of a queue, for somebody who only looks. Reading them takes nothing of the group's time.
 type View struct {
 	List  []Viewed
-	End   queue.Place // behind the last of them
-	More  bool        // others follow
+	End   runs.Place // behind the last of them
+	More  bool       // others follow
 	aside oplog.Reader
 }
 
@@ -65,7 +66,7 @@ const viewMax = 4 << 20
 
 // Look gives messages of a queue from a place on, in the order in which they came. Only on the goroutine that owns the machine, for which it
 // is some microseconds' work: what is on the disk is read by View.Each.
-func (g *Group) Look(s *queue.Set, id queue.ID, from queue.Place, most int) View {
+func (g *Group) Look(s *queue.Set, id queue.ID, from runs.Place, most int) View {
 	v := View{aside: g.log.Reader(), End: from}
 	list, more := s.Look(id, from, most)
 	v.More = more
@@ -102,7 +103,7 @@ func (g *Group) arrival(index uint64) int64 {
 func (s *Viewed) InMemory() bool { return s.records != nil }
 
 func (s *Viewed) span() oplog.Span {
-	return oplog.Span{Index: s.Index, Offset: s.Offset, Length: s.Stride*s.Count - queue.RecordGap}
+	return oplog.Span{Index: s.Index, Offset: s.Offset, Length: s.Stride*s.Count - runs.RecordGap}
 }
 
 // Each visits the messages one by one with their records, and the log time at which they came, 0 if nobody knows, until visit says no. What has
@@ -122,7 +123,7 @@ func (v *View) Each(visit func(m *queue.Stretch, record []byte, timeMs int64) bo
 		for records := one.records; one.Count > 0; one.Skip(1) {
 			m := one.Stretch
 			m.Count = 1
-			if !visit(&m, records[:one.Stride-queue.RecordGap], one.timeMs) {
+			if !visit(&m, records[:one.Stride-runs.RecordGap], one.timeMs) {
 				return err
 			}
 			if one.Count > 1 {

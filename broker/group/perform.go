@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -60,7 +61,7 @@ func dataOf(entries []oplog.Entry, index uint64) ([]byte, bool) {
 
 // records is where the records lie that an effect names.
 func records(e *queue.Effect) oplog.Span {
-	return oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - queue.RecordGap}
+	return oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - runs.RecordGap}
 }
 
 // unreadable ends a delivery whose bytes are not there. Who asked for one message is answered. A reader of a stream is cancelled: it

@@ -8,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/browse"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // Bounds on one step: so many messages are moved at most, and it looks for so long.
@@ -59,7 +60,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 		return true, err
 	}
 	if move.To, move.Looked = search.End, search.Looked; search.Done {
-		move.To = queue.Place{Index: o.job.Last + 1}
+		move.To = runs.Place{Index: o.job.Last + 1}
 	}
 	var b queue.Batch
 	b.Add(move)

@@ -5,6 +5,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -214,5 +215,5 @@ func sound(e *group.Event) bool {
 	if e.Kind != queue.Deliver && e.Kind != queue.Got {
 		return len(e.Data) == 0
 	}
-	return e.Count > 0 && e.Stride > queue.RecordGap && uint64(len(e.Data)) == uint64(e.Count)*uint64(e.Stride)-queue.RecordGap
+	return e.Count > 0 && e.Stride > runs.RecordGap && uint64(len(e.Data)) == uint64(e.Count)*uint64(e.Stride)-runs.RecordGap
 }

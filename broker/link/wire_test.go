@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -48,7 +49,7 @@ func TestWhatAnotherNodeSendsIsNotBelieved(t *testing.T) {
 		"an outcome of the route's": func(e *group.Event) { e.Kind, e.Outcome, e.Data = queue.Answer, queue.Unavailable, nil },
 		"an answer with records":    func(e *group.Event) { e.Kind = queue.Answer },
 	} {
-		e := group.Event{Effect: deliver, Group: 1, Data: make([]byte, 3*100-queue.RecordGap)}
+		e := group.Event{Effect: deliver, Group: 1, Data: make([]byte, 3*100-runs.RecordGap)}
 		if !sound(&e) {
 			t.Fatal("what is right is not")
 		}
@@ -81,7 +82,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(slices.Concat(proposeParts(1, 1, 0, &oplog.Batch{From: oplog.Origin{Node: 4, Session: 100, Seq: 1}, Data: someBatch()})...))
 	f.Add(appendTook(nil, 1, 1, key, 100))
 	f.Add(slices.Concat(eventParts(1, 1, key, []group.Event{{
-		Effect: queue.Effect{Kind: queue.Deliver, Consumer: 1, Number: 1, Count: 2, Stride: 50}, Data: make([]byte, 100-queue.RecordGap),
+		Effect: queue.Effect{Kind: queue.Deliver, Consumer: 1, Number: 1, Count: 2, Stride: 50}, Data: make([]byte, 100-runs.RecordGap),
 	}})...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var r reader

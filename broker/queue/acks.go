@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -11,7 +12,7 @@ func (s *Set) applySettle(a *Settle) {
 		return
 	}
 	q := c.queue
-	n := s.release(c, a.From, a.To, func(r run) { s.settled(q, r) })
+	n := s.release(c, a.From, a.To, func(r runs.Run) { s.settled(q, r) })
 	if !c.automatic {
 		q.stats.Acked += uint64(n)
 	}
@@ -19,18 +20,18 @@ func (s *Set) applySettle(a *Settle) {
 }
 
 // settled lets messages go that a consumer is done with. Those of a stream stay where they are.
-func (s *Set) settled(q *queue, r run) {
+func (s *Set) settled(q *queue, r runs.Run) {
 	q.depart(&r)
 	s.letGo(q, &r)
 }
 
 // release takes messages out of the consumer's hands and visits them.
-func (s *Set) release(c *consumer, from, to uint64, visit func(run)) int {
+func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	q := c.queue
 	return c.unacked.Take(from, to, func(chunk *ledger.Chunk[handed], taken uint64) {
-		openRuns(chunk.Item.run, taken, func(r run) {
-			q.unacked -= int64(r.count)
-			q.held -= r.bytes()
+		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+			q.unacked -= int64(r.Count)
+			q.held -= r.Bytes()
 			visit(r)
 		})
 	})
@@ -67,7 +68,7 @@ func (s *Set) curb(q *queue) {
 func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 	q := c.queue
 	if q.config.Type == Stream { // what was read is where it always was
-		s.release(c, from, to, func(r run) {
+		s.release(c, from, to, func(r runs.Run) {
 			if cause == CauseUndelivered {
 				s.discount(c, &r)
 			}
@@ -75,21 +76,21 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 		})
 		return
 	}
-	s.release(c, from, to, func(back run) {
+	s.release(c, from, to, func(back runs.Run) {
 		if cause == CauseUndelivered {
 			s.discount(c, &back)
 			s.giveBackUnseen(q, c, back, q.putBack)
 			return
 		}
-		back.flags |= runRedelivered
+		back.Flags |= runs.Redelivered
 		q.count(&back, failed(cause))
 		if q.exhausted(&back) {
 			s.deadLetter(q, back, DeliveryLimit)
 			return
 		}
 		if delay := q.retryDelay(&back, cause, s.format); delay > 0 {
-			back.due = s.now + delay
-			q.waiting.add(back, s.now)
+			back.Due = s.now + delay
+			q.waiting.Add(back, s.now)
 			return
 		}
 		q.putBack(back)
@@ -101,26 +102,26 @@ func failed(cause Cause) bool { return cause == CauseReject || cause == CauseClo
 
 // count notes a delivery that came back. A failure stays with the message, through dead-lettering from queue to queue, and
 // counts and shows when it is in a quorum queue.
-func (q *queue) count(r *run, failed bool) {
+func (q *queue) count(r *runs.Run, failed bool) {
 	if q.config.Type == Quorum {
-		r.acquired++
+		r.Acquired++
 	}
 	if failed {
-		r.deliveries++
+		r.Deliveries++
 	}
 }
 
 // failures is how many failed deliveries the session is told of.
-func (q *queue) failures(r *run) uint32 {
+func (q *queue) failures(r *runs.Run) uint32 {
 	if q.config.Type != Quorum {
 		return 0
 	}
-	return r.deliveries
+	return r.Deliveries
 }
 
 // exhausted tells whether a message has failed too often.
-func (q *queue) exhausted(r *run) bool {
-	return q.config.Type == Quorum && q.config.DeliveryLimit >= 0 && int64(r.deliveries) > q.config.DeliveryLimit
+func (q *queue) exhausted(r *runs.Run) bool {
+	return q.config.Type == Quorum && q.config.DeliveryLimit >= 0 && int64(r.Deliveries) > q.config.DeliveryLimit
 }
 
 func (s *Set) applyReject(a *Reject) {
@@ -134,10 +135,10 @@ func (s *Set) applyReject(a *Reject) {
 		s.afterRelease(c)
 		return
 	}
-	s.release(c, a.From, a.To, func(back run) {
-		back.acquired = 0 // the dead letter begins anew; only failures stay with it
+	s.release(c, a.From, a.To, func(back runs.Run) {
+		back.Acquired = 0 // the dead letter begins anew; only failures stay with it
 		if a.Cause == CauseReject {
-			back.deliveries++
+			back.Deliveries++
 		}
 		s.deadLetter(q, back, Rejected)
 	})

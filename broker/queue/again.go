@@ -1,6 +1,9 @@
 package queue
 
-import "github.com/warrenmq/warren/store/format"
+import (
+	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/format"
+)
 
 // A batch that comes again was applied before, and its answers may be lost. Publishes answer for themselves, see respond;
 // here is what the other commands say.
@@ -65,11 +68,11 @@ func (s *Set) getAgain(g *Get) {
 	}
 	number, _ := c.unacked.First()
 	held, _ := c.unacked.Front()
-	one := held.Item.part(uint32(number-held.First), 1)
+	one := held.Item.Part(uint32(number-held.First), 1)
 	s.emit(Effect{
 		Kind: Got, To: s.from, Queue: c.queue.id, Consumer: c.id, Channel: g.Channel, Request: g.Request,
-		Number: number, Count: 1, Index: one.index, Offset: one.offset, Stride: one.stride, Ready: uint64(c.queue.ready),
-		Redelivered: one.flags&runRedelivered != 0, Deliveries: c.queue.failures(&one), Acquired: one.acquired,
+		Number: number, Count: 1, Index: one.Index, Offset: one.Offset, Stride: one.Stride, Ready: uint64(c.queue.ready),
+		Redelivered: one.Flags&runs.Redelivered != 0, Deliveries: c.queue.failures(&one), Acquired: one.Acquired,
 	})
 }
 

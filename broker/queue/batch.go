@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // A publish command, after the command head:
@@ -118,8 +119,8 @@ func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.
 	}
 	message.Bind(m, targets)
 	n := m.Length()
-	b.grow(n + RecordGap)
-	b.open.note(uint32(n+RecordGap), m)
+	b.grow(n + runs.RecordGap)
+	b.open.note(uint32(n+runs.RecordGap), m)
 	b.data = le.AppendUint32(b.data, uint32(n))
 	b.data = message.AppendRecord(b.data, m)
 }

@@ -1,11 +1,18 @@
 package queue
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"os"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // TestCommandsKeepTheirBytes: one description writes and reads a command, so a round trip does not notice a field that has moved. Logs
@@ -67,4 +74,37 @@ func fillFields(v reflect.Value, n *int) {
 		v.Set(reflect.ValueOf(*n + 1).Convert(v.Type()))
 	}
 	*n++
+}
+
+// TestSnapshotsKeepTheirBytes applies a stored log, which begins in format 2 and goes over to 3. It has the form that testdata/replay
+// reads, and the checksums are those that it prints. Neither file ever changes.
+func TestSnapshotsKeepTheirBytes(t *testing.T) {
+	must := func(data []byte, err error) []byte {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	packed, err := gzip.NewReader(bytes.NewReader(must(os.ReadFile("testdata/log.gz"))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, s := codec.Reader(must(io.ReadAll(packed))), NewSet(func(uint64, int64) {})
+	var got strings.Builder
+	for index := uint64(1); len(log.Data) > 0; index++ {
+		e, err := oplog.ParseEntry(index, log.Take(codec.Count(log, 0)), nil)
+		if err == nil {
+			_, err = s.Apply(&e, nil)
+		}
+		if err != nil {
+			t.Fatalf("entry %d: %v", index, err)
+		}
+		if index%10 == 0 {
+			fmt.Fprintf(&got, "%d %08x\n", index, crc32.ChecksumIEEE(snapshot(t, s)))
+		}
+	}
+	if got.String() != string(must(os.ReadFile("testdata/log.sums"))) {
+		t.Errorf("the snapshots are not those of testdata/log.sums:\n%s", got.String())
+	}
 }

@@ -3,6 +3,8 @@ package queue
 import (
 	"cmp"
 	"slices"
+
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // checkout hands ready messages to consumers that have room, until one of both runs out. Each message is looked at when
@@ -14,8 +16,8 @@ func (s *Set) checkout(q *queue) {
 		if r == nil {
 			return
 		}
-		if s.over(r) && (r.index != s.index || from == fromReturned) {
-			s.deadLetter(q, q.takeFront(from, r.count), ExpiredTTL)
+		if s.over(r) && (r.Index != s.index || from == fromReturned) {
+			s.deadLetter(q, q.takeFront(from, r.Count), ExpiredTTL)
 			continue
 		}
 		c, alone := q.nextConsumer()
@@ -112,26 +114,26 @@ func (q *queue) level(priority int64) (at int, found bool) {
 }
 
 // deliver puts r, which has left the ready messages, into the hands of c.
-func (s *Set) deliver(q *queue, c *consumer, r run) {
+func (s *Set) deliver(q *queue, c *consumer, r runs.Run) {
 	first := c.next
-	c.next += uint64(r.count)
-	c.window -= int64(r.count) * (int64(r.stride) + DeliveryOverhead)
+	c.next += uint64(r.Count)
+	c.window -= int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)
 	s.emit(Effect{
 		Kind: Deliver, To: c.session.key, Queue: q.id, Consumer: c.id, Channel: c.channel, NoAck: c.noAck,
-		Number: first, Count: r.count, Index: r.index, Offset: r.offset, Stride: r.stride,
-		Redelivered: r.flags&runRedelivered != 0, Deliveries: q.failures(&r), Acquired: r.acquired,
+		Number: first, Count: r.Count, Index: r.Index, Offset: r.Offset, Stride: r.Stride,
+		Redelivered: r.Flags&runs.Redelivered != 0, Deliveries: q.failures(&r), Acquired: r.Acquired,
 	})
 	s.handOver(q, c, first, r)
 }
 
 // handOver moves r to the unacked messages, or lets it go if no acknowledgement will come.
-func (s *Set) handOver(q *queue, c *consumer, first uint64, r run) {
-	if r.flags&runRedelivered != 0 {
-		q.stats.Redelivered += uint64(r.count)
+func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
+	if r.Flags&runs.Redelivered != 0 {
+		q.stats.Redelivered += uint64(r.Count)
 	}
-	*q.stats.handedOver(c) += uint64(r.count)
+	*q.stats.handedOver(c) += uint64(r.Count)
 	s.countDelivered(c, &r)
-	if last := r.last(); last.after(c.reach) {
+	if last := r.Last(); last.After(c.reach) {
 		c.reach = last
 	}
 	if c.noAck {
@@ -140,8 +142,8 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r run) {
 		return
 	}
 	s.watch(q, c)
-	q.unacked += int64(r.count)
-	q.held += r.bytes()
+	q.unacked += int64(r.Count)
+	q.held += r.Bytes()
 	c.hold(first, r, s.now)
 }
 

@@ -1,6 +1,10 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/warrenmq/warren/broker/queue/runs"
+)
 
 func (s *Set) applyAttach(a *Attach) {
 	q := s.live(a.Queue)
@@ -121,7 +125,7 @@ func (s *Set) forget(c *consumer) {
 	}
 	delete(c.session.consumers, c.id)
 	q := c.queue
-	if c.reach.after(q.reach) {
+	if c.reach.After(q.reach) {
 		q.reach = c.reach
 	}
 	switch last := len(q.detached) - 1; {
@@ -200,8 +204,8 @@ func (s *Set) applyGet(g *Get) {
 	c.next++
 	s.emit(Effect{
 		Kind: Got, To: s.from, Queue: q.id, Consumer: c.id, Channel: g.Channel, Request: g.Request, NoAck: g.NoAck,
-		Number: number, Count: 1, Index: one.index, Offset: one.offset, Stride: one.stride, Ready: uint64(q.ready),
-		Redelivered: one.flags&runRedelivered != 0, Deliveries: q.failures(&one), Acquired: one.acquired,
+		Number: number, Count: 1, Index: one.Index, Offset: one.Offset, Stride: one.Stride, Ready: uint64(q.ready),
+		Redelivered: one.Flags&runs.Redelivered != 0, Deliveries: q.failures(&one), Acquired: one.Acquired,
 	})
 	c.noAck = g.NoAck
 	s.handOver(q, c, number, one)

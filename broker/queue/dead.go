@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -43,7 +44,7 @@ func (r Reason) String() string {
 
 // dead is messages in a queue's outbox.
 type dead struct {
-	run
+	runs.Run
 	reason Reason
 	// flagged: the next delivery says redelivered, as one delivery has failed already
 	flagged bool
@@ -51,32 +52,32 @@ type dead struct {
 }
 
 // deadLetter puts r, which is no longer counted anywhere, into the outbox for the dead-letter exchange, or drops it if there is none.
-func (s *Set) deadLetter(q *queue, r run, reason Reason) {
+func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 	if reason == ExpiredTTL {
-		q.stats.Expired += uint64(r.count)
+		q.stats.Expired += uint64(r.Count)
 	}
 	q.depart(&r)
 	if !q.config.DeadLetter {
-		q.stats.Dropped += uint64(r.count)
+		q.stats.Dropped += uint64(r.Count)
 		s.releaseBytes(&r)
 		return
 	}
-	q.stats.DeadLettered += uint64(r.count)
-	s.post(q, dead{run: r, reason: reason, flagged: r.deliveries > 0})
+	q.stats.DeadLettered += uint64(r.Count)
+	s.post(q, dead{Run: r, reason: reason, flagged: r.Deliveries > 0})
 }
 
 // post puts messages into the outbox.
 func (s *Set) post(q *queue, d dead) {
-	r := d.run
+	r := d.Run
 	if q.told != s.index { // once for all of an entry
 		q.told = s.index
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
 	}
-	q.outboxBytes += r.bytes()
-	for r.count > 0 {
-		d.run = r.take(min(r.count, ledger.Width))
-		q.outbox.Push(q.outboxNext, int(d.count), d)
-		q.outboxNext += uint64(d.count)
+	q.outboxBytes += r.Bytes()
+	for r.Count > 0 {
+		d.Run = r.Take(min(r.Count, ledger.Width))
+		q.outbox.Push(q.outboxNext, int(d.Count), d)
+		q.outboxNext += uint64(d.Count)
 	}
 }
 
@@ -126,8 +127,8 @@ func (s *Set) afterOutbox(q *queue) {
 // dropOutbox lets go of dead letters.
 func (s *Set) dropOutbox(q *queue, from, to uint64) {
 	q.outbox.Take(from, to, func(chunk *ledger.Chunk[dead], taken uint64) {
-		openRuns(chunk.Item.run, taken, func(r run) {
-			q.outboxBytes -= r.bytes()
+		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+			q.outboxBytes -= r.Bytes()
 			s.releaseBytes(&r)
 		})
 		s.leaveOutbox(q.id, chunk, taken, true)
@@ -171,19 +172,19 @@ func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 	}
 	stop := false
 	q.outbox.From(from, func(c *ledger.Chunk[dead]) bool {
-		openRuns(c.Item.run, c.Open, func(r run) {
-			number := c.First + uint64((r.offset-c.Item.offset)/r.stride)
+		openRuns(c.Item.Run, c.Open, func(r runs.Run) {
+			number := c.First + uint64((r.Offset-c.Item.Offset)/r.Stride)
 			if number < from {
-				skip := min(uint32(from-number), r.count)
-				r.take(skip)
+				skip := min(uint32(from-number), r.Count)
+				r.Take(skip)
 				number += uint64(skip)
 			}
-			if stop || r.count == 0 {
+			if stop || r.Count == 0 {
 				return
 			}
 			d := DeadLetter{
-				Number: number, Count: r.count, Index: r.index, Offset: r.offset, Stride: r.stride,
-				Reason: c.Item.reason, Flagged: c.Item.flagged, Deliveries: r.deliveries, Acquired: r.acquired,
+				Number: number, Count: r.Count, Index: r.Index, Offset: r.Offset, Stride: r.Stride,
+				Reason: c.Item.reason, Flagged: c.Item.flagged, Deliveries: r.Deliveries, Acquired: r.Acquired,
 			}
 			if c.Item.move != nil {
 				d.To = &c.Item.move.Target

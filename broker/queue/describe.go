@@ -37,15 +37,15 @@ func (s *Set) Info(id ID) (i Info, ok bool) {
 
 func (q *queue) counts() Counts {
 	return Counts{
-		Ready: uint64(q.ready + q.waiting.count + q.stream.count()), Unacked: uint64(q.unacked), Consumers: uint32(len(q.consumers)),
+		Ready: uint64(q.ready + q.waiting.Count + q.stream.Count()), Unacked: uint64(q.unacked), Consumers: uint32(len(q.consumers)),
 	}
 }
 
 func (q *queue) info() Info {
 	i := Info{
-		Counts: q.counts(), Returned: q.returned.count, Delayed: q.waiting.count, Dead: int64(q.outbox.Len()),
-		ReadyBytes: q.bytes + q.waiting.bytes + q.stream.bytes, UnackedBytes: q.held, DeadBytes: q.outboxBytes,
-		First: q.stream.first(), Segments: uint64(len(q.stream.segments)), Stats: q.stats,
+		Counts: q.counts(), Returned: q.returned.Count, Delayed: q.waiting.Count, Dead: int64(q.outbox.Len()),
+		ReadyBytes: q.bytes + q.waiting.Bytes + q.stream.Bytes, UnackedBytes: q.held, DeadBytes: q.outboxBytes,
+		First: q.stream.First(), Segments: uint64(q.stream.Segments()), Stats: q.stats,
 	}
 	for _, c := range q.consumers {
 		if c.open() {
@@ -58,11 +58,11 @@ func (q *queue) info() Info {
 	if c := q.exclusive; c != nil {
 		i.Exclusive, i.ExclusiveTag = c.key(), c.tag
 	}
-	if len(q.lanes.list) > 1 {
-		i.Priorities = make([]int64, len(q.lanes.list))
-		for p, lane := range q.lanes.list {
+	if len(q.lanes.List) > 1 {
+		i.Priorities = make([]int64, len(q.lanes.List))
+		for p, lane := range q.lanes.List {
 			if lane != nil {
-				i.Priorities[p] = lane.count
+				i.Priorities[p] = lane.Count
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 func (s *Set) EachStored(visit func(id ID, vhost string, messages, bytes int64)) {
 	for id, q := range s.queues {
 		if !q.deleted {
-			visit(id, q.vhost, q.ready+q.unacked+q.waiting.count+q.stream.count(), q.bytes+q.held+q.waiting.bytes+q.stream.bytes)
+			visit(id, q.vhost, q.ready+q.unacked+q.waiting.Count+q.stream.Count(), q.bytes+q.held+q.waiting.Bytes+q.stream.Bytes)
 		}
 	}
 }

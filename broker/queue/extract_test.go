@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // TestTakingOutOfTheMiddle of a queue whose runs are packed: what is not wanted stays, in its order, also after a restart.
@@ -24,14 +26,14 @@ func TestTakingOutOfTheMiddle(t *testing.T) {
 		w.apply(batchOf(SessionKey{}, 0, &b))
 	}
 	w.do(SessionKey{}, &StartJob{Queue: 1, Task: []byte("some")})
-	step := &Move{Queue: 1, Job: 1, To: Place{Index: 1000}, Targets: []Target{{Queues: []ID{2}}}}
+	step := &Move{Queue: 1, Job: 1, To: runs.Place{Index: 1000}, Targets: []Target{{Queues: []ID{2}}}}
 	var moved, kept []string
-	list, _ := w.set.Look(1, Place{}, 1<<30)
+	list, _ := w.set.Look(1, runs.Place{}, 1<<30)
 	at := 0
 	for _, one := range list {
 		for ; one.Count > 0; one.Skip(1) {
 			if wanted := at >= 500 && at < 2700 && (at%3 == 0 || at/each == 9); wanted {
-				step.Parts = append(step.Parts, Part{Place: one.Place, Stride: one.Stride, Count: 1})
+				step.Parts = append(step.Parts, runs.Part{Place: one.Place, Stride: one.Stride, Count: 1})
 				moved = append(moved, all[at])
 			} else {
 				kept = append(kept, all[at])
@@ -44,7 +46,7 @@ func TestTakingOutOfTheMiddle(t *testing.T) {
 	w.set = restored(t, snapshot(t, w.set), w.account)
 	w.check()
 	var left, gone []string
-	rest, _ := w.set.Look(1, Place{}, 1<<30)
+	rest, _ := w.set.Look(1, runs.Place{}, 1<<30)
 	for _, one := range rest {
 		left = append(left, w.names(one.Index, one.Offset, one.Stride, one.Count)...)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -23,7 +24,7 @@ type generator struct {
 	deep      bool // long backlogs: large bursts, little consumed
 	produced  [3]uint64
 	letters   [3]message.Letter // the newest, of three sources
-	look      func(id ID, from Place, most int) ([]Stretch, bool)
+	look      func(id ID, from runs.Place, most int) ([]Stretch, bool)
 }
 
 // player is a session.

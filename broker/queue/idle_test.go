@@ -1,6 +1,9 @@
 package queue
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 // What comes and goes without a message ever passing must leave nothing behind.
 
@@ -59,13 +62,14 @@ func TestQueuesKeepNoMemoryOfTheirBacklog(t *testing.T) {
 	w.do(SessionKey{1, 1}, &Attach{Queue: 1, Consumer: 1, Window: 1e6})
 	w.do(SessionKey{1, 1}, &Return{Consumer: 1, To: Everything, Cause: CauseNack}, &Settle{Consumer: 1, To: Everything})
 	q := w.set.queues[1]
-	kept := cap(q.returned.runs)
-	for _, l := range q.lanes.list {
+	room := func(of any, list string) int { return reflect.ValueOf(of).Elem().FieldByName(list).Cap() }
+	kept := room(&q.returned, "runs")
+	for _, l := range q.lanes.List {
 		if l != nil {
-			kept += cap(l.head) + cap(l.tail)
+			kept += room(l, "head") + room(l, "tail")
 		}
 	}
-	if c, _ := w.set.Counts(1); c.Ready+c.Unacked > 0 || kept > 3*runsKept {
+	if c, _ := w.set.Counts(1); c.Ready+c.Unacked > 0 || kept > 100 {
 		t.Errorf("an empty queue (%+v) keeps room for %d runs", c, kept)
 	}
 }

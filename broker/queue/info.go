@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -29,9 +30,9 @@ func (s *Set) Ready(id ID, visit func(oplog.Span) bool) {
 		return
 	}
 	more := true
-	q.lanes.within(0, Everything, func(r *run) {
-		for i := uint32(0); i < r.count && more; i++ {
-			more = visit(oplog.Span{Index: r.index, Offset: r.offset + i*r.stride, Length: r.stride - RecordGap})
+	q.lanes.Within(0, Everything, func(r *runs.Run) {
+		for i := uint32(0); i < r.Count && more; i++ {
+			more = visit(oplog.Span{Index: r.Index, Offset: r.Offset + i*r.Stride, Length: r.Stride - runs.RecordGap})
 		}
 	})
 }
@@ -97,14 +98,14 @@ func (s *Set) IDs() []ID {
 
 // Live visits the spans in the entries from <= index < to that some queue still needs.
 func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
-	some := func(r *run) { visit(r.span()) }
+	some := func(r *runs.Run) { visit(r.Span()) }
 	for _, q := range s.queues {
-		if q.ready+q.unacked+q.waiting.count+q.stream.count()+int64(q.outbox.Len()) > 0 {
+		if q.ready+q.unacked+q.waiting.Count+q.stream.Count()+int64(q.outbox.Len()) > 0 {
 			q.within(from, to, s.handsKeep(q), some)
 		}
 	}
-	s.eachEarly(func(r *run) {
-		if r.index >= from && r.index < to {
+	s.eachEarly(func(r *runs.Run) {
+		if r.Index >= from && r.Index < to {
 			some(r)
 		}
 	})
@@ -117,9 +118,9 @@ func (s *Set) Messages(id ID, visit func(oplog.Span)) {
 	if q == nil {
 		return
 	}
-	q.within(0, Everything, q.config.Type != Stream, func(r *run) {
-		for i := range r.count {
-			visit(oplog.Span{Index: r.index, Offset: r.offset + i*r.stride, Length: r.stride - RecordGap})
+	q.within(0, Everything, q.config.Type != Stream, func(r *runs.Run) {
+		for i := range r.Count {
+			visit(oplog.Span{Index: r.Index, Offset: r.Offset + i*r.Stride, Length: r.Stride - runs.RecordGap})
 		}
 	})
 }
@@ -131,20 +132,20 @@ func (s *Set) Keeps(delivery *Effect) bool {
 		return true
 	}
 	q := s.queues[delivery.Queue]
-	if q == nil || len(q.stream.segments) == 0 {
+	if q == nil || q.stream.Segments() == 0 {
 		return false
 	}
-	made := run{index: delivery.Index, offset: delivery.Offset}
-	return !made.before(q.stream.segments[0].firstRun())
+	made := runs.Run{Index: delivery.Index, Offset: delivery.Offset}
+	return !made.Before(q.stream.Oldest())
 }
 
 // Reckon calls account for everything that is alive, as after a Restore.
 func (s *Set) Reckon(account func(index uint64, bytes int64)) {
 	for _, id := range s.ids() {
 		q := s.queues[id]
-		q.within(0, Everything, s.handsKeep(q), func(r *run) { account(r.index, r.live()) })
+		q.within(0, Everything, s.handsKeep(q), func(r *runs.Run) { account(r.Index, r.Live()) })
 	}
-	s.eachEarly(func(r *run) { account(r.index, r.live()) })
+	s.eachEarly(func(r *runs.Run) { account(r.Index, r.Live()) })
 }
 
 // Holds tells whether any queue has messages.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -17,15 +18,15 @@ import (
 type Job struct {
 	Number       uint64 // among the jobs of its queue, from 1
 	State        JobState
-	Task         []byte // what is to be done, in the words of whoever does it
-	Begun, Ended int64  // log time in milliseconds; Ended is 0 until then
-	At           Place  // it has looked at what lies before
-	Last         uint64 // entry of the newest message that it takes
-	Total        int64  // messages that the queue had when it began
-	Looked       int64  // at so many of them
-	Moving       int64  // are on their way
-	Moved        int64  // are where they belong
-	Stayed       Stayed // were to be moved and could not
+	Task         []byte     // what is to be done, in the words of whoever does it
+	Begun, Ended int64      // log time in milliseconds; Ended is 0 until then
+	At           runs.Place // it has looked at what lies before
+	Last         uint64     // entry of the newest message that it takes
+	Total        int64      // messages that the queue had when it began
+	Looked       int64      // at so many of them
+	Moving       int64      // are on their way
+	Moved        int64      // are where they belong
+	Stayed       Stayed     // were to be moved and could not
 }
 
 // Stay is why a message stayed that was to be moved.
@@ -109,7 +110,7 @@ func (s *Set) applyStartJob(c *StartJob) {
 	if open >= jobsOpen {
 		return
 	}
-	j := &Job{Number: 1, Task: c.Task, Begun: s.now, Last: s.index, Total: q.ready + q.unacked + q.waiting.count}
+	j := &Job{Number: 1, Task: c.Task, Begun: s.now, Last: s.index, Total: q.ready + q.unacked + q.waiting.Count}
 	if n := len(jobs); n > 0 {
 		j.Number = jobs[n-1].Number + 1
 	}
@@ -170,8 +171,8 @@ func (s *Set) applyMove(c *Move) {
 		wanted += int64(c.Parts[i].Count)
 	}
 	for _, p := range q.extract(c.Parts) {
-		wanted -= int64(p.count)
-		s.send(q, j, p.run, &to[p.to])
+		wanted -= int64(p.Count)
+		s.send(q, j, p.Run, &to[p.to])
 	}
 	j.Stayed[StayHeld] += wanted
 	s.settle(q)
@@ -179,16 +180,16 @@ func (s *Set) applyMove(c *Move) {
 }
 
 // send puts r, which is no longer counted anywhere, into the outbox, or drops it if it is to go nowhere.
-func (s *Set) send(q *queue, j *Job, r run, to *move) {
+func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
 	q.depart(&r)
-	r.flags &^= runDedup
+	r.Flags &^= runs.Dedup
 	if len(to.Queues) == 0 {
-		j.Moved += int64(r.count)
+		j.Moved += int64(r.Count)
 		s.releaseBytes(&r)
 		return
 	}
-	j.Moving += int64(r.count)
-	s.post(q, dead{run: r, reason: Moved, move: to})
+	j.Moving += int64(r.Count)
+	s.post(q, dead{Run: r, reason: Moved, move: to})
 }
 
 // leaveOutbox notes that messages of a job are in the outbox no more: they have arrived, or come back.
@@ -224,8 +225,8 @@ func (s *Set) applyTakeBack(c *TakeBack) {
 		return
 	}
 	q.outbox.Take(c.From, c.To, func(chunk *ledger.Chunk[dead], taken uint64) {
-		openRuns(chunk.Item.run, taken, func(r run) {
-			q.outboxBytes -= r.bytes()
+		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
+			q.outboxBytes -= r.Bytes()
 			if q.deleted || chunk.Item.move == nil {
 				s.releaseBytes(&r)
 				return

@@ -1,5 +1,7 @@
 package queue
 
+import "github.com/warrenmq/warren/broker/queue/runs"
+
 // StartJob begins a job of a queue. From format.V3 on, as are these others.
 type StartJob struct {
 	Queue ID
@@ -17,11 +19,11 @@ type SetJob struct {
 type Move struct {
 	Queue    ID
 	Job      uint64
-	From, To Place
+	From, To runs.Place
 	Looked   int64  // so many
 	Stayed   Stayed // of them were to be moved and cannot be
 	Targets  []Target
-	Parts    []Part // in the order of the log
+	Parts    []runs.Part // in the order of the log
 }
 
 // Take adds messages to a step, which go to one of its targets.
@@ -33,7 +35,7 @@ func (c *Move) Take(s *Stretch, to uint32) {
 			return
 		}
 	}
-	c.Parts = append(c.Parts, Part{Place: s.Place, Stride: s.Stride, Count: s.Count, To: to})
+	c.Parts = append(c.Parts, runs.Part{Place: s.Place, Stride: s.Stride, Count: s.Count, To: to})
 }
 
 // TakeBack says that the messages From..To of a queue's outbox, which a job has put there, have nowhere to go any more.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -62,7 +63,7 @@ func (s *shop) Live(from, to uint64, visit func(oplog.Span)) {
 
 // deliver reads all messages of an effect at once and checks each: its body says its key, again and again.
 func (s *shop) deliver(e *Effect) {
-	data, err := s.log.Read(oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - RecordGap})
+	data, err := s.log.Read(oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - runs.RecordGap})
 	if err != nil {
 		s.t.Errorf("%d messages at %d of entry %d: %v", e.Count, e.Offset, e.Index, err)
 		return
@@ -70,7 +71,7 @@ func (s *shop) deliver(e *Effect) {
 	for i := range e.Count {
 		var m message.Message
 		at := i * e.Stride
-		if err := message.Parse(data[at:at+e.Stride-RecordGap], &m); err != nil {
+		if err := message.Parse(data[at:at+e.Stride-runs.RecordGap], &m); err != nil {
 			s.t.Errorf("message %d of %d at %d of entry %d: %v", i, e.Count, e.Offset, e.Index, err)
 			return
 		}

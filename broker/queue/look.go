@@ -1,24 +1,11 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
-	"sort"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
-
-// Place is where a message lies in the log of its group. It is the same for as long as the message is there, and no other message of the
-// group ever has it.
-type Place struct {
-	Index  uint64
-	Offset uint32
-}
-
-// Compare orders places as the log does.
-func (p Place) Compare(o Place) int {
-	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Offset, o.Offset))
-}
 
 // State says what a queue does with a message at the moment.
 type State uint8
@@ -35,7 +22,7 @@ func (s State) String() string { return [...]string{"ready", "unacked", "delayed
 
 // Stretch is messages of a queue that lie one after another in the log, and that the queue treats alike.
 type Stretch struct {
-	Place
+	runs.Place
 	Stride, Count uint32 // from one record to the next, and how many there are
 	State         State
 	Redelivered   bool   // the next delivery says so
@@ -52,7 +39,9 @@ type Stretch struct {
 }
 
 // End is the place behind the stretch.
-func (s *Stretch) End() Place { return Place{s.Index, s.Offset + s.Stride*s.Count} }
+func (s *Stretch) End() runs.Place {
+	return runs.Place{Index: s.Index, Offset: s.Offset + s.Stride*s.Count}
+}
 
 // Skip cuts off the first n messages.
 func (s *Stretch) Skip(n uint32) {
@@ -63,22 +52,24 @@ func (s *Stretch) Skip(n uint32) {
 
 // Look gives the messages of a queue from a place on, in the order in which they came, at most so many stretches of them. It changes
 // nothing. What has left the queue and is on its way elsewhere is not among them. more tells that others follow.
-func (s *Set) Look(id ID, from Place, most int) (list []Stretch, more bool) {
+func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool) {
 	q := s.live(id)
 	if q == nil {
 		return nil, false
 	}
 	l := &lowest{from: from, most: most}
 	if q.config.Type == Stream {
-		q.stream.look(l)
+		q.stream.Look(from.Index, func(r *runs.Run, offset uint64) bool {
+			return l.add(Stretch{Place: r.Place(), Stride: r.Stride, Count: r.Count, Number: offset, Came: r.Expires})
+		})
 		return l.end()
 	}
-	for p := q.lanes.top(); p >= 0; p = q.lanes.below(p) {
-		q.lanes.list[p].look(from.Index, func(r *run) bool { return l.add(r.stretch()) })
+	for p := q.lanes.Top(); p >= 0; p = q.lanes.Below(p) {
+		q.lanes.List[p].Look(from.Index, func(r *runs.Run) bool { return l.add(stretchOf(r)) })
 	}
-	q.returned.each(func(r *run) { l.add(r.stretch()) })
-	q.waiting.each(func(r *run) {
-		held := r.stretch()
+	q.returned.Each(func(r *runs.Run) { l.add(stretchOf(r)) })
+	q.waiting.Each(func(r *runs.Run) {
+		held := stretchOf(r)
 		held.State = StateDelayed
 		l.add(held)
 	})
@@ -89,97 +80,49 @@ func (s *Set) Look(id ID, from Place, most int) (list []Stretch, more bool) {
 }
 
 // PlaceAt gives the place of an offset in a stream, or of the oldest message if that is newer; ok is false if nothing has come there yet.
-func (s *Set) PlaceAt(id ID, offset uint64) (at Place, ok bool) {
+func (s *Set) PlaceAt(id ID, offset uint64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {
 		return at, false
 	}
-	r, ok := q.stream.at(max(offset, q.stream.first()))
-	return Place{r.index, r.offset}, ok
+	r, ok := q.stream.At(max(offset, q.stream.First()))
+	return r.Place(), ok
 }
 
 // PlaceSince gives the place of the first message of a stream that came at a log time or later; ok is false if there is none yet.
-func (s *Set) PlaceSince(id ID, timeMs int64) (at Place, ok bool) {
+func (s *Set) PlaceSince(id ID, timeMs int64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {
 		return at, false
 	}
-	return s.PlaceAt(id, q.stream.since(timeMs))
+	return s.PlaceAt(id, q.stream.Since(timeMs))
 }
 
-func (r *run) stretch() Stretch {
+func stretchOf(r *runs.Run) Stretch {
 	return Stretch{
-		Place: Place{r.index, r.offset}, Stride: r.stride, Count: r.count, Redelivered: r.flags&runRedelivered != 0,
-		Priority: r.priority, Deliveries: r.deliveries, Expires: r.expires, Due: r.due,
+		Place: r.Place(), Stride: r.Stride, Count: r.Count, Redelivered: r.Flags&runs.Redelivered != 0,
+		Priority: r.Priority, Deliveries: r.Deliveries, Expires: r.Expires, Due: r.Due,
 	}
-}
-
-// look visits the runs in the entries from index on, until visit says no. They lie in a lane as they do in the log.
-func (l *lane) look(index uint64, visit func(*run) bool) {
-	if !eachUntil(l.head[l.at:], visit) {
-		return
-	}
-	first := sort.Search(len(l.blocks), func(i int) bool { return l.blocks[i].last >= index })
-	var runs []run
-	for i := first; i < len(l.blocks); i++ {
-		if runs = unpack(l.blocks[i], runs[:0]); !eachUntil(runs, visit) {
-			return
-		}
-	}
-	eachUntil(l.tail, visit)
-}
-
-func eachUntil(runs []run, visit func(*run) bool) bool {
-	for i := range runs {
-		if !visit(&runs[i]) {
-			return false
-		}
-	}
-	return true
 }
 
 // look adds what the consumer has in its hands.
 func (c *consumer) look(l *lowest) {
 	c.unacked.Each(func(h *ledger.Chunk[handed]) {
-		openRuns(h.Item.run, h.Open, func(r run) {
-			held := r.stretch()
+		openRuns(h.Item.Run, h.Open, func(r runs.Run) {
+			held := stretchOf(&r)
 			held.State, held.Holder, held.Channel, held.Tag, held.Since = StateUnacked, *c.key(), c.channel, c.tag, h.Item.since
 			l.add(held)
 		})
 	})
 }
 
-// look adds what is in a stream, whoever reads it.
-func (t *stream) look(l *lowest) {
-	add := func(runs []run, offset uint64) bool {
-		return eachUntil(runs, func(r *run) bool {
-			one := Stretch{Place: Place{r.index, r.offset}, Stride: r.stride, Count: r.count, Number: offset, Came: r.expires}
-			offset += uint64(r.count)
-			return l.add(one)
-		})
-	}
-	var runs []run
-	for _, g := range t.segments {
-		for i := range g.blocks {
-			if b := &g.blocks[i]; b.last >= l.from.Index {
-				if runs = unpack(b.block, runs[:0]); !add(runs, b.offset) {
-					return
-				}
-			}
-		}
-		if !add(g.tail, g.tailAt) {
-			return
-		}
-	}
-}
-
 // lowest keeps the first stretches from a place on, whatever order they come in.
 type lowest struct {
-	from Place
+	from runs.Place
 	most int
 	list []Stretch
-	last Place // of those that are kept, if cut
-	cut  bool  // some were left out
+	last runs.Place // of those that are kept, if cut
+	cut  bool       // some were left out
 }
 
 // add takes a stretch. It tells whether one that lies further back could be taken too.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // look shows what Look gives, some at a time.
-func (s *script) look(id ID, from Place, most int) string {
+func (s *script) look(id ID, from runs.Place, most int) string {
 	var out strings.Builder
 	for more := true; more; {
 		var list []Stretch
@@ -42,7 +44,7 @@ func TestLookAtALongQueue(t *testing.T) {
 		w.apply(batchOf(SessionKey{}, 0, &b))
 	}
 	for _, most := range []int{1, 7, 1000} {
-		seen, from := 0, Place{}
+		seen, from := 0, runs.Place{}
 		for more := true; more; {
 			var list []Stretch
 			if list, more = w.set.Look(1, from, most); len(list) > most || len(list) == 0 {

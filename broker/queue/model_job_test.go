@@ -3,6 +3,8 @@ package queue
 import (
 	"reflect"
 	"slices"
+
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // work applies a command about jobs.
@@ -163,10 +165,10 @@ func (g *generator) move(id ID, j *Job) *Move {
 			continue
 		}
 		one.Skip(uint32(g.rng.IntN(int(one.Count))))
-		c.Parts = append(c.Parts, Part{Place: one.Place, Stride: one.Stride, Count: 1 + uint32(g.rng.IntN(int(one.Count))), To: uint32(g.rng.IntN(3))})
+		c.Parts = append(c.Parts, runs.Part{Place: one.Place, Stride: one.Stride, Count: 1 + uint32(g.rng.IntN(int(one.Count))), To: uint32(g.rng.IntN(3))})
 	}
 	if !more {
-		c.To = Place{Index: j.Last + 1}
+		c.To = runs.Place{Index: j.Last + 1}
 	}
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -20,9 +21,9 @@ type model struct {
 	from     SessionKey
 	seq      uint64
 	arrived  int
-	early    map[ID][]modelEarly    // by the queue that they wait for
-	waited   *modelEarly            // what is put into its queue now
-	at       func(p *Part) []string // the messages that lie there
+	early    map[ID][]modelEarly         // by the queue that they wait for
+	waited   *modelEarly                 // what is put into its queue now
+	at       func(p *runs.Part) []string // the messages that lie there
 	seen     sights
 	bill     modelBill
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -14,7 +15,7 @@ import (
 
 // parkedRun is messages that wait for their queue to be declared: one run, as it would be enqueued.
 type parkedRun struct {
-	run
+	runs.Run
 	to      SessionKey
 	channel uint16
 	number  uint64  // of the first message; 0: they are not answered for
@@ -73,11 +74,11 @@ func (w *parkedRuns) answered(e *parkedRun) bool {
 
 // hold lets a run wait for a queue that is not here; the leader hears of the first one. all is what became of it in its
 // other queues, which is told anew: only one queue that messages wait for answers for them, at first the first; see passOn.
-func (s *Set) hold(p *publish, id ID, number uint64, r run, all fate) fate {
-	head, err := message.HeadOf(p.records[r.offset-p.at:])
+func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate {
+	head, err := message.HeadOf(p.records[r.Offset-p.at:])
 	pieces := uint32(1)
 	if p.confirm && s.format >= format.V3 && s.missing(p) > 1 {
-		pieces = r.count // each message is answered for by itself
+		pieces = r.Count // each message is answered for by itself
 	}
 	if err != nil || s.parked.count+int(pieces) > parkedMost {
 		return refused
@@ -93,8 +94,8 @@ func (s *Set) hold(p *publish, id ID, number uint64, r run, all fate) fate {
 	if ses := s.sessions[s.from]; ses != nil {
 		e.unsent = ses.unsent
 	}
-	for each := r.count / pieces; r.count > 0; {
-		e.run = r.take(each)
+	for each := r.Count / pieces; r.Count > 0; {
+		e.Run = r.Take(each)
 		s.parked.add(id, e)
 		if e.number != 0 {
 			e.number += uint64(each)
@@ -112,8 +113,8 @@ func (w *parkedRuns) separate() {
 	*w = parkedRuns{}
 	for id, waiting := range all {
 		for _, e := range waiting {
-			for rest := e.run; rest.count > 0; {
-				e.run = rest.take(1)
+			for rest := e.Run; rest.Count > 0; {
+				e.Run = rest.Take(1)
 				w.add(id, e)
 				if e.number != 0 {
 					e.number++
@@ -136,16 +137,16 @@ func (s *Set) missing(p *publish) (n int) {
 // passOn leaves the answer for a message that has arrived in one queue to another one that it waits for, and that may refuse it. It tells
 // whether there is one.
 func (s *Set) passOn(e *parkedRun) bool {
-	if e.number == 0 || e.count != 1 || s.format < format.V3 {
+	if e.number == 0 || e.Count != 1 || s.format < format.V3 {
 		return false
 	}
 	var next *parkedRun
 	to := ID(0)
 	for id, waiting := range s.parked.queues {
 		at, found := slices.BinarySearchFunc(waiting, e, func(a parkedRun, b *parkedRun) int {
-			return Place{a.index, a.offset}.Compare(Place{b.index, b.offset})
+			return runs.Place{Index: a.Index, Offset: a.Offset}.Compare(runs.Place{Index: b.Index, Offset: b.Offset})
 		})
-		if found && waiting[at].count == 1 && waiting[at].number == 0 && (next == nil || id < to) {
+		if found && waiting[at].Count == 1 && waiting[at].number == 0 && (next == nil || id < to) {
 			next, to = &waiting[at], id
 		}
 	}
@@ -171,7 +172,7 @@ func (s *Set) arrive(q *queue) {
 		if message.ParseHead(e.head, &h) == nil { // as when it came
 			s.from, s.seq = e.to, e.seq
 			p := publish{confirm: e.number != 0, channel: e.channel, targets: le.AppendUint64(nil, uint64(q.id)), waited: e}
-			s.publishRun(&p, e.number, &h, e.run)
+			s.publishRun(&p, e.number, &h, e.Run)
 		}
 		s.leaves(e)
 	}
@@ -185,7 +186,7 @@ func (s *Set) turnBack(id ID) {
 	for i := range waiting {
 		e := &waiting[i]
 		if e.number != 0 && !s.passOn(e) {
-			s.emit(Effect{Kind: Confirm, To: e.to, Channel: e.channel, Number: e.number, Count: e.count})
+			s.emit(Effect{Kind: Confirm, To: e.to, Channel: e.channel, Number: e.number, Count: e.Count})
 		}
 		s.leaves(e)
 	}
@@ -193,7 +194,7 @@ func (s *Set) turnBack(id ID) {
 
 // leaves is the end of what has waited and is answered for.
 func (s *Set) leaves(e *parkedRun) {
-	s.releaseBytes(&e.run)
+	s.releaseBytes(&e.Run)
 	if s.parked.answered(e) {
 		s.emit(Effect{Kind: Applied, To: e.to, Number: e.seq})
 	}
@@ -204,7 +205,7 @@ func (s *Set) awaits(channel uint16, number uint64) bool {
 	for _, waiting := range s.parked.queues {
 		for i := range waiting {
 			e := &waiting[i]
-			if e.to == s.from && e.channel == channel && e.number != 0 && number >= e.number && number-e.number < uint64(e.count) {
+			if e.to == s.from && e.channel == channel && e.number != 0 && number >= e.number && number-e.number < uint64(e.Count) {
 				return true
 			}
 		}
@@ -220,10 +221,10 @@ func (s *Set) Awaited(visit func(ID)) {
 }
 
 // eachEarly visits the runs that wait.
-func (s *Set) eachEarly(visit func(*run)) {
+func (s *Set) eachEarly(visit func(*runs.Run)) {
 	s.Awaited(func(id ID) {
 		for i := range s.parked.queues[id] {
-			visit(&s.parked.queues[id][i].run)
+			visit(&s.parked.queues[id][i].Run)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -29,17 +30,17 @@ func (s *Set) publishAll(p *publish) error {
 	if stride, err := readHead(p.records, &h); err != nil || stride != p.stride {
 		return ErrCommand
 	}
-	s.publishRun(p, p.number, &h, run{index: s.index, offset: p.at + RecordGap, stride: p.stride, count: p.count})
+	s.publishRun(p, p.number, &h, runs.Run{Index: s.index, Offset: p.at + runs.RecordGap, Stride: p.stride, Count: p.count})
 	return nil
 }
 
 // readHead reads the head of the record at the front of records, and tells how far away the next one is.
 func readHead(records []byte, h *message.Head) (stride uint32, err error) {
-	if len(records) < RecordGap || uint64(len(records)) < RecordGap+uint64(le.Uint32(records)) {
+	if len(records) < runs.RecordGap || uint64(len(records)) < runs.RecordGap+uint64(le.Uint32(records)) {
 		return 0, ErrCommand
 	}
-	stride = RecordGap + le.Uint32(records)
-	if err := message.ParseHead(records[RecordGap:stride], h); err != nil {
+	stride = runs.RecordGap + le.Uint32(records)
+	if err := message.ParseHead(records[runs.RecordGap:stride], h); err != nil {
 		return 0, ErrCommand
 	}
 	if uint64(h.Size)+uint64(h.Properties) > uint64(stride) {
@@ -51,7 +52,7 @@ func readHead(records []byte, h *message.Head) (stride uint32, err error) {
 // publishEach goes through records that differ, joining those neighbours that do not.
 func (s *Set) publishEach(p *publish) error {
 	var first, h message.Head
-	var r run
+	var r runs.Run
 	number := p.number
 	at, count := p.at, uint32(0)
 	for rest := p.records; len(rest) > 0; count++ {
@@ -59,11 +60,11 @@ func (s *Set) publishEach(p *publish) error {
 		if err != nil {
 			return err
 		}
-		if r.count > 0 && r.stride == stride && alike(&first, &h) {
-			r.count++
+		if r.Count > 0 && r.Stride == stride && alike(&first, &h) {
+			r.Count++
 		} else {
 			number = s.publishRun(p, number, &first, r)
-			first, r = h, run{index: s.index, offset: at + RecordGap, stride: stride, count: 1}
+			first, r = h, runs.Run{Index: s.index, Offset: at + runs.RecordGap, Stride: stride, Count: 1}
 		}
 		at += stride
 		rest = rest[stride:]
@@ -82,14 +83,14 @@ func alike(a, b *message.Head) bool {
 }
 
 // publishRun puts one run into all targets and answers for it. It gives the number of the message after it.
-func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r run) uint64 {
-	if r.count == 0 {
+func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r runs.Run) uint64 {
+	if r.Count == 0 {
 		return number
 	}
 	if p.again {
-		return s.publishedAgain(p, number, r.count)
+		return s.publishedAgain(p, number, r.Count)
 	}
-	if s.mayRefuse(p, h, r.count) {
+	if s.mayRefuse(p, h, r.Count) {
 		return s.publishSingly(p, number, h, r)
 	}
 	s.countPublished(p, h, &r)
@@ -107,7 +108,7 @@ func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r run) uint
 			s.settle(q)
 		}
 	}
-	return s.respond(p, number, r.count, all)
+	return s.respond(p, number, r.Count, all)
 }
 
 // fate is what became of messages in all their queues together.
@@ -143,10 +144,10 @@ func (s *Set) respond(p *publish, number uint64, count uint32, all fate) uint64 
 }
 
 // enqueue makes r ready in q.
-func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r run) {
-	q.stats.Published += uint64(r.count)
+func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
+	q.stats.Published += uint64(r.Count)
 	switch {
-	case q.deleted || q.repeated(h, r.index, s.unsent(p, h)):
+	case q.deleted || q.repeated(h, r.Index, s.unsent(p, h)):
 		return
 	case q.config.Type == Relay:
 		s.relay(q, h, r)
@@ -155,24 +156,24 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r run) {
 		s.record(q, h, r)
 		return
 	case h.Flags&message.FlagDedup != 0 && q.config.Dedup:
-		r.flags |= runDedup
-		q.keyring.hold(string(h.Dedup), Place{r.index, r.offset})
+		r.Flags |= runs.Dedup
+		q.keyring.hold(string(h.Dedup), r.Place())
 	}
-	r.size = q.size(h)
-	r.priority = q.lane(h)
+	r.Size = q.size(h)
+	r.Priority = q.lane(h)
 	if h.Flags&message.FlagPersistent != 0 {
-		r.flags |= runPersistent
+		r.Flags |= runs.Persistent
 	}
 	if h.Flags&message.FlagRedelivered != 0 {
-		r.flags |= runRedelivered
+		r.Flags |= runs.Redelivered
 	}
 	if h.Flags&message.FlagCounts != 0 {
-		r.deliveries = h.Deliveries
-		if r.deliveries > 0 {
-			r.flags |= runRedelivered
+		r.Deliveries = h.Deliveries
+		if r.Deliveries > 0 {
+			r.Flags |= runs.Redelivered
 		}
 	}
-	r.expires = s.deadline(q, h)
+	r.Expires = s.deadline(q, h)
 	s.retainBytes(&r)
 	q.add(r)
 }
@@ -242,9 +243,9 @@ func (q *queue) full(h *message.Head, count uint32) bool {
 }
 
 // publishSingly is publishRun message by message, for queues whose limit depends on the message before.
-func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r run) uint64 {
-	for r.count > 0 {
-		one := r.take(1)
+func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.Run) uint64 {
+	for r.Count > 0 {
+		one := r.Take(1)
 		all := s.judge(p, h)
 		if all != refused {
 			s.countPublished(p, h, &one)
@@ -284,7 +285,7 @@ func (s *Set) passesOn(q *queue, h *message.Head) bool {
 }
 
 // refuseFull refuses a message for a full queue, and dead-letters it if the policy says so.
-func (s *Set) refuseFull(q *queue, h *message.Head, one run) {
+func (s *Set) refuseFull(q *queue, h *message.Head, one runs.Run) {
 	if s.passesOn(q, h) {
 		q.note(&h.Letter, s.index)
 	}
@@ -292,8 +293,8 @@ func (s *Set) refuseFull(q *queue, h *message.Head, one run) {
 	if q.config.Overflow != RejectPublishDLX && !q.duplicate(h) {
 		return
 	}
-	one.size = q.size(h)
-	one.priority = q.lane(h)
+	one.Size = q.size(h)
+	one.Priority = q.lane(h)
 	s.retainBytes(&one)
 	s.deadLetter(q, one, MaxLength)
 }

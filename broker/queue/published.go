@@ -1,6 +1,9 @@
 package queue
 
-import "github.com/warrenmq/warren/store/oplog"
+import (
+	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/oplog"
+)
 
 // Published visits the messages that an entry brought, once for each queue they went to. It is for whoever has lost the
 // machine: what was settled since, or never taken, is among them.
@@ -28,14 +31,14 @@ func Published(e *oplog.Entry, visit func(to ID, record oplog.Span)) error {
 
 func (p *publish) each(index uint64, visit func(ID, oplog.Span)) error {
 	for rest, at := p.records, p.at; len(rest) > 0; {
-		if len(rest) < RecordGap || uint64(len(rest)) < RecordGap+uint64(le.Uint32(rest)) {
+		if len(rest) < runs.RecordGap || uint64(len(rest)) < runs.RecordGap+uint64(le.Uint32(rest)) {
 			return ErrCommand
 		}
 		length := le.Uint32(rest)
 		for i := range len(p.targets) / 8 {
-			visit(p.target(i), oplog.Span{Index: index, Offset: at + RecordGap, Length: length})
+			visit(p.target(i), oplog.Span{Index: index, Offset: at + runs.RecordGap, Length: length})
 		}
-		rest, at = rest[RecordGap+length:], at+RecordGap+length
+		rest, at = rest[runs.RecordGap+length:], at+runs.RecordGap+length
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // queue is one queue's state. owner: Set
@@ -12,16 +13,16 @@ type queue struct {
 	name   string
 	config *Config // shared with other queues: it is never changed
 
-	lanes    lanes   // never delivered
-	returned returns // delivered before, and put back
-	ready    int64   // messages in lanes and returned
-	bytes    int64   // of these
+	lanes    runs.Lanes   // never delivered
+	returned runs.Returns // delivered before, and put back
+	ready    int64        // messages in lanes and returned
+	bytes    int64        // of these
 	unacked  int64
 	held     int64 // bytes of unacked
 
 	consumers   []*consumer // in the order they came
 	detached    []*consumer // holders: detached ones, and those that only get
-	reach       Place       // of the last message in the log that consumers were given who are gone
+	reach       runs.Place  // of the last message in the log that consumers were given who are gone
 	levels      []level     // those that may be served now, highest priority first
 	single      *consumer   // of a queue with a single active consumer
 	exclusive   *consumer
@@ -30,9 +31,9 @@ type queue struct {
 	scanning    bool  // some reader of the stream has more to pass over
 	deleted     bool  // lives on only until its outbox is empty
 	lastUsed    int64 // log time of the last sign of use, for expiry
-	stream      stream
-	waiting     wheel   // held back until their time
-	keyring     keyring // for deduplication
+	stream      runs.Stream
+	waiting     runs.Wheel // held back until their time
+	keyring     keyring    // for deduplication
 	producers   producers
 	letters     letters // that came out of other queues' outboxes
 	overdue     int64   // when a consumer may have been too slow, at the earliest; 0: no such limit
@@ -86,8 +87,8 @@ func (s *Set) configure(q *queue, config Config) {
 	if old != nil {
 		s.keepExchange(q, old)
 	}
-	if q.lanes.list == nil {
-		q.lanes = newLanes(q.priorities())
+	if q.lanes.List == nil {
+		q.lanes = runs.NewLanes(q.priorities())
 	}
 }
 
@@ -118,79 +119,79 @@ func (q *queue) lane(h *message.Head) uint8 {
 			priority = quorumDefaultPriority
 		}
 	}
-	return min(priority, uint8(len(q.lanes.list)-1))
+	return min(priority, uint8(len(q.lanes.List)-1))
 }
 
 // add makes r ready, behind all others of its priority.
-func (q *queue) add(r run) {
-	q.ready += int64(r.count)
-	q.bytes += r.bytes()
-	q.lanes.push(r)
+func (q *queue) add(r runs.Run) {
+	q.ready += int64(r.Count)
+	q.bytes += r.Bytes()
+	q.lanes.Push(r)
 }
 
 // putBack makes r ready again: at its old place, or behind what came back before.
-func (q *queue) putBack(r run) {
-	q.ready += int64(r.count)
-	q.bytes += r.bytes()
+func (q *queue) putBack(r runs.Run) {
+	q.ready += int64(r.Count)
+	q.bytes += r.Bytes()
 	if q.config.Type == Quorum {
-		q.returned.append(r)
+		q.returned.Append(r)
 		return
 	}
-	q.returned.insert(r)
+	q.returned.Insert(r)
 }
 
 // front is the run to be delivered next, and where it is: a lane's number, or fromReturned.
-func (q *queue) front() (r *run, from int) {
-	top := q.lanes.top()
-	if back := q.returned.front(); back != nil && (q.config.Type == Quorum || int(back.priority) >= top) {
+func (q *queue) front() (r *runs.Run, from int) {
+	top := q.lanes.Top()
+	if back := q.returned.Front(); back != nil && (q.config.Type == Quorum || int(back.Priority) >= top) {
 		return back, fromReturned
 	}
 	if top < 0 {
 		return nil, 0
 	}
-	return q.lanes.list[top].front(), top
+	return q.lanes.List[top].Front(), top
 }
 
 const fromReturned = -1
 
 // takeFront removes the first n messages of the run that front gave.
-func (q *queue) takeFront(from int, n uint32) run {
-	var r run
+func (q *queue) takeFront(from int, n uint32) runs.Run {
+	var r runs.Run
 	if from == fromReturned {
-		r = q.returned.take(n)
+		r = q.returned.Take(n)
 	} else {
-		r = q.lanes.take(from, n)
+		r = q.lanes.Take(from, n)
 	}
 	q.ready -= int64(n)
-	q.bytes -= r.bytes()
+	q.bytes -= r.Bytes()
 	return r
 }
 
 // takeAll empties the ready messages and visits them.
-func (q *queue) takeAll(visit func(*run)) {
-	q.stream.within(0, Everything, visit)
-	q.stream = stream{next: q.stream.next}
-	q.returned.each(visit)
-	q.returned = returns{}
-	q.lanes.within(0, Everything, visit)
-	q.lanes = newLanes(len(q.lanes.list))
-	q.waiting.each(visit)
-	q.waiting = wheel{}
+func (q *queue) takeAll(visit func(*runs.Run)) {
+	q.stream.Within(0, Everything, visit)
+	q.stream = runs.Stream{Next: q.stream.Next}
+	q.returned.Each(visit)
+	q.returned = runs.Returns{}
+	q.lanes.Within(0, Everything, visit)
+	q.lanes = runs.NewLanes(len(q.lanes.List))
+	q.waiting.Each(visit)
+	q.waiting = runs.Wheel{}
 	q.ready, q.bytes = 0, 0
 }
 
 // within visits the runs in the entries from <= index < to that the queue has: ready, unacked if that is said, and dead. What the readers of a
 // stream have in their hands is in the stream too, as long as retention has not dropped it.
-func (q *queue) within(from, to uint64, unacked bool, visit func(*run)) {
-	some := func(r *run) {
-		if r.index >= from && r.index < to {
+func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
+	some := func(r *runs.Run) {
+		if r.Index >= from && r.Index < to {
 			visit(r)
 		}
 	}
-	q.stream.within(from, to, visit)
-	q.lanes.within(from, to, visit)
-	q.returned.each(some)
-	q.waiting.each(some)
+	q.stream.Within(from, to, visit)
+	q.lanes.Within(from, to, visit)
+	q.returned.Each(some)
+	q.waiting.Each(some)
 	q.eachDead(some)
 	if !unacked {
 		return
@@ -204,6 +205,6 @@ func (q *queue) within(from, to uint64, unacked bool, visit func(*run)) {
 }
 
 // eachDead visits the dead letters.
-func (q *queue) eachDead(visit func(*run)) {
-	q.outbox.Each(func(c *ledger.Chunk[dead]) { openRuns(c.Item.run, c.Open, func(r run) { visit(&r) }) })
+func (q *queue) eachDead(visit func(*runs.Run)) {
+	q.outbox.Each(func(c *ledger.Chunk[dead]) { openRuns(c.Item.Run, c.Open, func(r runs.Run) { visit(&r) }) })
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -33,10 +34,10 @@ func (s *Set) raise(to format.Version) error {
 // forgetReach forgets what snapshots did not have before: members that were restored from one have to compute the same.
 func (s *Set) forgetReach() {
 	for _, q := range s.queues {
-		q.reach = Place{}
+		q.reach = runs.Place{}
 		for _, list := range [...][]*consumer{q.consumers, q.detached} {
 			for _, c := range list {
-				c.reach = Place{}
+				c.reach = runs.Place{}
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -57,8 +58,8 @@ type duel struct {
 func newDuel(t testing.TB, seed uint64) *duel {
 	d := &duel{world: newWorld(t), model: newModel(), generator: newGenerator(seed)}
 	d.generator.model = d.model
-	d.look = func(id ID, from Place, most int) ([]Stretch, bool) { return d.set.Look(id, from, most) }
-	d.model.at = func(p *Part) []string { return d.keys(p.Index, p.Offset, p.Stride, p.Count) }
+	d.look = func(id ID, from runs.Place, most int) ([]Stretch, bool) { return d.set.Look(id, from, most) }
+	d.model.at = func(p *runs.Part) []string { return d.keys(p.Index, p.Offset, p.Stride, p.Count) }
 	d.raise = seed % 30 // in a third of the runs never
 	if seed%3 == 0 {
 		d.raise = Everything
@@ -201,7 +202,7 @@ func (d *duel) keys(index uint64, offset, stride, count uint32) []string {
 	for i := range count {
 		var m message.Message
 		at := offset + i*stride
-		if err := message.Parse(d.entries[index][at:at+stride-RecordGap], &m); err != nil {
+		if err := message.Parse(d.entries[index][at:at+stride-runs.RecordGap], &m); err != nil {
 			d.fail("entry %d at %d: %v", index, at, err)
 		}
 		keys = append(keys, string(m.RoutingKey))

@@ -1,25 +1,27 @@
 package queue
 
 import (
-	"github.com/warrenmq/warren/store/format"
 	"slices"
 
+	"github.com/warrenmq/warren/store/format"
+
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // A relay is the queue behind an exchange that needs a memory: one whose messages wait for their time, or one that lets
 // a key pass once. What has waited, and what may pass, goes through the outbox to the exchange's bindings.
 
 // relay takes messages into a relay. Where it remembers keys, a message's delay is how long its key is remembered.
-func (s *Set) relay(q *queue, h *message.Head, r run) {
+func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 	delay := int64(0)
 	if h.Flags&message.FlagDelay != 0 {
 		delay = int64(min(h.Delay, ttlMax))
 	}
-	r.size = h.Size
+	r.Size = h.Size
 	if q.config.Dedup {
 		if h.Flags&message.FlagDedup != 0 && !s.fresh(q, string(h.Dedup), delay) {
-			q.stats.Dropped += uint64(r.count)
+			q.stats.Dropped += uint64(r.Count)
 			return
 		}
 		delay = 0
@@ -29,17 +31,17 @@ func (s *Set) relay(q *queue, h *message.Head, r run) {
 		s.deadLetter(q, r, Due)
 		return
 	}
-	r.due = s.now + delay + 1 // it came within the millisecond that now began, and is not to leave early
-	q.waiting.add(r, s.now)
+	r.Due = s.now + delay + 1 // it came within the millisecond that now began, and is not to leave early
+	q.waiting.Add(r, s.now)
 }
 
 // releaseDue lets go what has waited long enough: on its way from a relay, back into a quorum queue.
 func (s *Set) releaseDue(q *queue) {
-	if q.waiting.count == 0 {
+	if q.waiting.Count == 0 {
 		return
 	}
-	q.waiting.due(s.now, func(r run) {
-		r.due = 0
+	q.waiting.Due(s.now, func(r runs.Run) {
+		r.Due = 0
 		if q.config.Type == Relay {
 			s.deadLetter(q, r, Due)
 			return
@@ -49,7 +51,7 @@ func (s *Set) releaseDue(q *queue) {
 }
 
 // retryDelay is how long a message that came back is held, 0 if it is not.
-func (q *queue) retryDelay(r *run, cause Cause, at format.Version) int64 {
+func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	c := q.config
 	held := c.Type == Quorum && c.RetryMinMs > 0
 	switch c.Retry {
@@ -64,7 +66,7 @@ func (q *queue) retryDelay(r *run, cause Cause, at format.Version) int64 {
 	if !held {
 		return 0
 	}
-	times := int64(max(1, r.deliveries))
+	times := int64(max(1, r.Deliveries))
 	delay := c.RetryMinMs * times
 	if at >= format.V3 {
 		delay = min(c.RetryMinMs, ttlMax/times) * times
@@ -79,8 +81,8 @@ func (q *queue) retryDelay(r *run, cause Cause, at format.Version) int64 {
 // size or a time knows it for so long.
 type keyring struct {
 	keys   map[string]memory
-	places map[Place]string // of messages that hold their key
-	order  []string         // keys by age, for a cache with a size
+	places map[runs.Place]string // of messages that hold their key
+	order  []string              // keys by age, for a cache with a size
 }
 
 // memory is what is known of a key: how many messages hold it, and until when it is remembered beyond that (0: not).
@@ -139,12 +141,12 @@ func (q *queue) duplicate(h *message.Head) bool {
 }
 
 // hold notes that a message holds its key.
-func (e *keyring) hold(key string, at Place) {
+func (e *keyring) hold(key string, at runs.Place) {
 	if e.keys == nil {
 		e.keys = map[string]memory{}
 	}
 	if e.places == nil {
-		e.places = map[Place]string{}
+		e.places = map[runs.Place]string{}
 	}
 	m := e.keys[key]
 	m.holders++
@@ -153,12 +155,12 @@ func (e *keyring) hold(key string, at Place) {
 }
 
 // depart notes that messages have left the queue, with their keys.
-func (q *queue) depart(r *run) {
-	if r.flags&runDedup == 0 {
+func (q *queue) depart(r *runs.Run) {
+	if r.Flags&runs.Dedup == 0 {
 		return
 	}
-	for i := range r.count {
-		at := Place{r.index, r.offset + i*r.stride}
+	for i := range r.Count {
+		at := runs.Place{Index: r.Index, Offset: r.Offset + i*r.Stride}
 		key, held := q.keyring.places[at]
 		if !held {
 			continue

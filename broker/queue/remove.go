@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -87,8 +88,8 @@ func (s *Set) applyPurge(p *Purge) {
 		s.answer(p.Request, NoQueue, 0)
 		return
 	}
-	dropped := q.ready + q.waiting.count
-	q.takeAll(func(r *run) {
+	dropped := q.ready + q.waiting.Count
+	q.takeAll(func(r *runs.Run) {
 		q.depart(r)
 		s.releaseBytes(r)
 	})
@@ -109,7 +110,7 @@ func (s *Set) remove(q *queue, why Outcome) {
 	q.consumers, q.detached, q.levels, q.single, q.exclusive, q.quiescing = nil, nil, nil, nil, nil, false
 	q.takeAll(s.releaseBytes)
 	for _, c := range holders {
-		s.release(c, 0, Everything, func(r run) { s.letGo(q, &r) })
+		s.release(c, 0, Everything, func(r runs.Run) { s.letGo(q, &r) })
 		s.forget(c)
 	}
 	if why != Done {

@@ -2,9 +2,9 @@ package queue
 
 import (
 	"math/bits"
-	"sort"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // Last is the number of the last batch of a session that was applied; 0 if the session is not known.
@@ -67,9 +67,9 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 				skip = int(min(next-first, uint64(count)))
 			}
 			if skip < count {
-				r := chunk.Item.part(uint32(from+skip), uint32(count-skip))
-				bytes += int64(r.count) * (int64(r.stride) + DeliveryOverhead)
-				out = append(out, c.delivery(first+uint64(skip), r, &chunk.Item.run))
+				r := chunk.Item.Part(uint32(from+skip), uint32(count-skip))
+				bytes += int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)
+				out = append(out, c.delivery(first+uint64(skip), r, &chunk.Item.Run))
 			}
 		}
 	})
@@ -78,50 +78,19 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 }
 
 // delivery describes a delivery that was made before, of messages in one run.
-func (c *consumer) delivery(number uint64, r run, of *run) Effect {
+func (c *consumer) delivery(number uint64, r runs.Run, of *runs.Run) Effect {
 	e := Effect{
 		Kind: Deliver, To: c.session.key, Queue: c.queue.id, Consumer: c.id, Channel: c.channel, NoAck: c.noAck,
-		Number: number, Count: r.count, Index: r.index, Offset: r.offset, Stride: r.stride,
+		Number: number, Count: r.Count, Index: r.Index, Offset: r.Offset, Stride: r.Stride,
 	}
 	if c.queue.config.Type == Stream {
-		if e.Stream = true; r.due > 0 {
-			e.Ready = uint64(of.due-1) + uint64((r.offset-of.offset)/r.stride)
+		if e.Stream = true; r.Due > 0 {
+			e.Ready = uint64(of.Due-1) + uint64((r.Offset-of.Offset)/r.Stride)
 		} else {
-			e.Ready = c.queue.stream.offsetOf(&r)
+			e.Ready = c.queue.stream.OffsetOf(&r)
 		}
 		return e
 	}
-	e.Redelivered, e.Deliveries, e.Acquired = r.flags&runRedelivered != 0, c.queue.failures(&r), r.acquired
+	e.Redelivered, e.Deliveries, e.Acquired = r.Flags&runs.Redelivered != 0, c.queue.failures(&r), r.Acquired
 	return e
-}
-
-// offsetOf finds the offset of the first message of a run by its place in the log.
-func (t *stream) offsetOf(r *run) uint64 {
-	i := sort.Search(len(t.segments), func(i int) bool { return r.before(t.segments[i].firstRun()) }) - 1
-	if i < 0 {
-		return t.first()
-	}
-	g := t.segments[i]
-	b := sort.Search(len(g.blocks), func(i int) bool { return g.blocks[i].block.first > r.index })
-	for at := max(b-2, 0); at <= len(g.blocks); at++ {
-		runs, offset := g.tail, g.tailAt
-		if at < len(g.blocks) {
-			runs, offset = unpack(g.blocks[at].block, nil), g.blocks[at].offset
-		}
-		for j := range runs {
-			if runs[j].index == r.index && r.offset >= runs[j].offset && r.offset < runs[j].offset+runs[j].stride*runs[j].count {
-				return offset + uint64((r.offset-runs[j].offset)/runs[j].stride)
-			}
-			offset += uint64(runs[j].count)
-		}
-	}
-	return g.first
-}
-
-// firstRun is the oldest run of a segment.
-func (g *segment) firstRun() *run {
-	if len(g.blocks) > 0 {
-		return &unpack(g.blocks[0].block, nil)[0]
-	}
-	return &g.tail[0]
 }

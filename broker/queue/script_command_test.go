@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // The commands of a script, with their arguments and what these are if they are not given:
@@ -94,7 +95,7 @@ func (a args) number(key string, otherwise int64) int64 {
 	if count, more, found := strings.Cut(text, "d"); found {
 		m := args{s: a.s, set: map[string]string{"size": "100"}}.message("m")
 		times, _ = strconv.ParseInt(count, 10, 64)
-		times *= int64(m.Length()) + RecordGap + DeliveryOverhead
+		times *= int64(m.Length()) + runs.RecordGap + DeliveryOverhead
 		text = cmp.Or(more, "0")
 	}
 	n, err := strconv.ParseInt(text, 10, 64)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -53,7 +54,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "outbox":
 		return s.outbox(ID(a.number("q", 1)), uint64(a.number("from", 0)))
 	case "look":
-		return s.look(ID(a.number("q", 1)), Place{uint64(a.number("from", 0)), 0}, int(a.number("most", 100)))
+		return s.look(ID(a.number("q", 1)), runs.Place{Index: uint64(a.number("from", 0))}, int(a.number("most", 100)))
 	case "pending":
 		return s.pending()
 	case "sessions":
@@ -121,9 +122,9 @@ func (s *script) pending() string {
 func (s *script) alive() string {
 	total := uint32(0)
 	for _, q := range s.set.queues {
-		q.within(0, Everything, s.set.handsKeep(q), func(r *run) { total += r.count })
+		q.within(0, Everything, s.set.handsKeep(q), func(r *runs.Run) { total += r.Count })
 	}
-	s.set.eachEarly(func(r *run) { total += r.count })
+	s.set.eachEarly(func(r *runs.Run) { total += r.Count })
 	return fmt.Sprintf("%d in %d entries\n", total, len(s.live))
 }
 

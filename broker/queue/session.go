@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // session is what a group knows of an AMQP connection. owner: Set
@@ -31,7 +32,7 @@ type consumer struct {
 	timeout   int64 // milliseconds for an acknowledgement; 0: the queue's
 	next      uint64
 	unacked   ledger.Ledger[handed]
-	reach     Place // of the last message in the log that it was given
+	reach     runs.Place // of the last message in the log that it was given
 
 	cursor     uint64   // of a stream's reader: offset of the next message
 	filters    []uint32 // hashes of the values it takes
@@ -47,7 +48,7 @@ type consumer struct {
 
 // handed is messages in a consumer's hands.
 type handed struct {
-	run
+	runs.Run
 	since int64 // log time
 }
 
@@ -58,12 +59,12 @@ const DeliveryOverhead = 64
 func (c *consumer) manual() bool { return !c.noAck && !c.automatic }
 
 // room is how many messages like r the consumer may have now.
-func (c *consumer) room(r *run) uint32 {
+func (c *consumer) room(r *runs.Run) uint32 {
 	if c.window <= 0 {
 		return 0
 	}
-	each := int64(r.stride) + DeliveryOverhead
-	n := min(int64(r.count), (c.window+each-1)/each)
+	each := int64(r.Stride) + DeliveryOverhead
+	n := min(int64(r.Count), (c.window+each-1)/each)
 	if c.prefetch > 0 && c.manual() {
 		n = min(n, int64(c.prefetch)-int64(c.unacked.Len()))
 	}
@@ -79,29 +80,29 @@ func (c *consumer) open() bool {
 }
 
 // hold notes that r is in the consumer's hands, under the numbers from first on.
-func (c *consumer) hold(first uint64, r run, now int64) {
-	for r.count > 0 {
-		part := r.take(min(r.count, ledger.Width))
-		n := uint64(part.count)
-		c.unacked.Push(first, int(n), handed{run: part, since: now})
+func (c *consumer) hold(first uint64, r runs.Run, now int64) {
+	for r.Count > 0 {
+		part := r.Take(min(r.Count, ledger.Width))
+		n := uint64(part.Count)
+		c.unacked.Push(first, int(n), handed{Run: part, since: now})
 		first += n
 	}
 }
 
 // eachUnacked visits what is in the consumer's hands.
-func (c *consumer) eachUnacked(visit func(*run)) {
-	c.unacked.Each(func(h *ledger.Chunk[handed]) { openRuns(h.Item.run, h.Open, func(r run) { visit(&r) }) })
+func (c *consumer) eachUnacked(visit func(*runs.Run)) {
+	c.unacked.Each(func(h *ledger.Chunk[handed]) { openRuns(h.Item.Run, h.Open, func(r runs.Run) { visit(&r) }) })
 }
 
 // openRuns visits the messages of r whose bits are set in open, as few runs as possible. They are values so that settling
 // does not allocate.
-func openRuns(r run, open uint64, visit func(run)) {
+func openRuns(r runs.Run, open uint64, visit func(runs.Run)) {
 	for skip := uint32(0); open != 0; {
 		zeros := uint32(bits.TrailingZeros64(open))
 		open >>= zeros
 		skip += zeros
 		n := uint32(bits.TrailingZeros64(^open))
-		visit(r.part(skip, n))
+		visit(r.Part(skip, n))
 		if n == 64 {
 			return
 		}

@@ -9,6 +9,8 @@
 //  3. Every command ends in settle for the queues it touched: checkout hands ready messages to consumers with room, what is
 //     too old expires, what is over a length limit is dropped, and the next moment of interest is noted.
 //  4. Effects say what the leader must now do. What bytes of the log came to life or died goes to the account function.
+//
+// What is said to the machine stands in command.go, its bytes in wire.go; how messages lie in memory is package runs.
 package queue
 
 import (
@@ -16,6 +18,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -220,8 +223,8 @@ func (s *Set) answerFor(consumer, request uint32, outcome Outcome, ready uint64)
 }
 
 // retainBytes notes that r keeps its bytes alive; releaseBytes that it no longer does.
-func (s *Set) retainBytes(r *run)  { s.changeLive(r.index, r.live()) }
-func (s *Set) releaseBytes(r *run) { s.changeLive(r.index, -r.live()) }
+func (s *Set) retainBytes(r *runs.Run)  { s.changeLive(r.Index, r.Live()) }
+func (s *Set) releaseBytes(r *runs.Run) { s.changeLive(r.Index, -r.Live()) }
 
 func (s *Set) changeLive(index uint64, bytes int64) {
 	if s.liveChange.index != index {
@@ -245,7 +248,7 @@ func (s *Set) settle(q *queue) {
 	}
 	if q.config.Type == Stream {
 		s.feed(q)
-		q.stream.trim(q.config.MaxLengthBytes, q.config.MaxAgeMs, s.now, s.releaseBytes)
+		q.stream.Trim(q.config.MaxLengthBytes, q.config.MaxAgeMs, s.now, s.releaseBytes)
 		s.arm(q)
 		return
 	}

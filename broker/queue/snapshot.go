@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -98,17 +99,17 @@ func (s *Set) Restore(from io.Reader) error {
 // adopt takes in a queue that was read, and works out what a snapshot does not say.
 func (s *Set) adopt(q *queue) {
 	s.queues[q.id] = q
-	q.ready, q.bytes = q.returned.count, q.returned.bytes
-	for p := q.lanes.top(); p >= 0; p = q.lanes.below(p) {
-		q.ready += q.lanes.list[p].count
-		q.bytes += q.lanes.list[p].bytes
+	q.ready, q.bytes = q.returned.Count, q.returned.Bytes
+	for p := q.lanes.Top(); p >= 0; p = q.lanes.Below(p) {
+		q.ready += q.lanes.List[p].Count
+		q.bytes += q.lanes.List[p].Bytes
 	}
-	q.eachDead(func(one *run) { q.outboxBytes += one.bytes() })
+	q.eachDead(func(one *runs.Run) { q.outboxBytes += one.Bytes() })
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		c.queue, c.session.consumers[c.id] = q, c
-		c.eachUnacked(func(one *run) {
-			q.unacked += int64(one.count)
-			q.held += one.bytes()
+		c.eachUnacked(func(one *runs.Run) {
+			q.unacked += int64(one.Count)
+			q.held += one.Bytes()
 		})
 	}
 	if at := q.armed; at != 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -71,7 +72,7 @@ func (s *Set) codeParked(w *codec.Codec) {
 		codec.Int64(w, id)
 		codec.List(w, waiting, func(e *parkedRun) {
 			e.to.code(w)
-			e.run.code(w)
+			e.Run.Code(w)
 			codec.Int16(w, &e.channel)
 			codec.Int64(w, &e.number, &e.seq)
 			codec.Bytes(w, &e.head)
@@ -107,7 +108,7 @@ func (j *Job) code(w *codec.Codec) {
 	codec.Int64(w, &j.Number)
 	codec.Int8(w, &j.State)
 	codec.Bytes(w, &j.Task)
-	j.At.code(w)
+	j.At.Code(w)
 	codec.Int64(w, &j.Begun, &j.Ended, &j.Total, &j.Looked, &j.Moving, &j.Moved)
 	j.Stayed.code(w)
 	codec.Int64(w, &j.Last)
@@ -127,18 +128,18 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 	codec.Int64(w, &q.lastUsed, &q.armed)
 	codec.Int64(w, &q.outboxNext)
 	q.stats.code(w)
-	q.lanes.code(w)
-	q.returned.code(w)
+	q.lanes.Code(w)
+	q.returned.Code(w)
 	codeLedger(w, &q.outbox, func(d *dead) { d.code(w, s.format) })
-	q.stream.code(w)
+	q.stream.Code(w)
 	codec.Bool(w, &q.scanning)
-	q.waiting.code(w)
+	q.waiting.Code(w)
 	q.keyring.code(w)
 	q.producers.code(w, s.format)
 	q.letters.code(w)
 	codec.Int64(w, &q.overdue)
 	if s.format >= format.V3 {
-		q.reach.code(w)
+		q.reach.Code(w)
 		codec.Optional(w, &q.former, func(former *Config) { former.code(w) })
 	}
 	one := func(c **consumer) { s.codeConsumer(w, codec.Made(c)) }
@@ -173,7 +174,7 @@ func codeLedger[T any](w *codec.Codec, l *ledger.Ledger[T], item func(*T)) {
 func (d *dead) code(w *codec.Codec, at format.Version) {
 	codec.Int8(w, &d.reason)
 	codec.Bool(w, &d.flagged)
-	d.run.code(w)
+	d.Run.Code(w)
 	if at < format.V3 {
 		return
 	}
@@ -195,8 +196,8 @@ func (e *keyring) code(w *codec.Codec) {
 		codec.Int32(w, &m.holders)
 		codec.Int64(w, &m.until)
 	})
-	codec.Map(w, &e.places, Place.Compare, func(at *Place, key *string) {
-		at.code(w)
+	codec.Map(w, &e.places, runs.Place.Compare, func(at *runs.Place, key *string) {
+		at.Code(w)
 		codec.String(w, key)
 	})
 	codec.List(w, &e.order, func(key *string) { codec.String(w, key) })
@@ -237,10 +238,10 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })
 	codeLedger(w, &c.unacked, func(h *handed) {
 		codec.Int64(w, &h.since)
-		h.run.code(w)
+		h.Run.Code(w)
 	})
 	if s.format >= format.V3 {
-		c.reach.code(w)
+		c.reach.Code(w)
 	}
 }
 

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -58,28 +59,28 @@ func (q *queue) outlives(at format.Version) int64 {
 func (s *Set) expire(q *queue) {
 	if q.config.Type != Quorum {
 		for r, from := q.front(); r != nil && s.over(r); r, from = q.front() {
-			s.deadLetter(q, q.takeFront(from, r.count), ExpiredTTL)
+			s.deadLetter(q, q.takeFront(from, r.Count), ExpiredTTL)
 		}
 		return
 	}
 	for {
-		r := q.returned.front()
+		r := q.returned.Front()
 		if r == nil || !s.over(r) {
 			break
 		}
-		s.deadLetter(q, q.takeFront(fromReturned, r.count), ExpiredTTL)
+		s.deadLetter(q, q.takeFront(fromReturned, r.Count), ExpiredTTL)
 	}
-	for p := q.lanes.top(); p >= 0; {
-		if r := q.lanes.list[p].front(); s.over(r) {
-			s.deadLetter(q, q.takeFront(p, r.count), ExpiredTTL)
-			p = q.lanes.below(p + 1)
+	for p := q.lanes.Top(); p >= 0; {
+		if r := q.lanes.List[p].Front(); s.over(r) {
+			s.deadLetter(q, q.takeFront(p, r.Count), ExpiredTTL)
+			p = q.lanes.Below(p + 1)
 		} else {
-			p = q.lanes.below(p)
+			p = q.lanes.Below(p)
 		}
 	}
 }
 
-func (s *Set) over(r *run) bool { return r.expires != 0 && r.expires <= s.now }
+func (s *Set) over(r *runs.Run) bool { return r.Expires != 0 && r.Expires <= s.now }
 
 // limit drops messages off the head until the queue is within its limits again. One that has waited too long behind others
 // expires when it comes to the head.
@@ -95,19 +96,19 @@ func (s *Set) limit(q *queue) {
 			return
 		}
 		if s.over(r) {
-			s.deadLetter(q, q.takeFront(from, r.count), ExpiredTTL)
+			s.deadLetter(q, q.takeFront(from, r.Count), ExpiredTTL)
 			continue
 		}
 		if c.MaxLength != None {
 			excess = q.limited() - c.MaxLength
 		}
 		if over := q.limitedBytes() - c.MaxLengthBytes; c.MaxLengthBytes != None && over > 0 {
-			excess = max(excess, (over+max(int64(r.size), 1)-1)/max(int64(r.size), 1))
+			excess = max(excess, (over+max(int64(r.Size), 1)-1)/max(int64(r.Size), 1))
 		}
 		if excess <= 0 {
 			return
 		}
-		s.deadLetter(q, q.takeFront(from, uint32(min(excess, int64(r.count)))), MaxLength)
+		s.deadLetter(q, q.takeFront(from, uint32(min(excess, int64(r.Count)))), MaxLength)
 	}
 }
 
@@ -115,16 +116,16 @@ func (s *Set) limit(q *queue) {
 // target.
 func (q *queue) limited() int64 {
 	if q.config.AtLeastOnce {
-		return q.ready + q.waiting.count + int64(q.outbox.Len())
+		return q.ready + q.waiting.Count + int64(q.outbox.Len())
 	}
-	return q.ready + q.waiting.count
+	return q.ready + q.waiting.Count
 }
 
 func (q *queue) limitedBytes() int64 {
 	if q.config.AtLeastOnce {
-		return q.bytes + q.waiting.bytes + q.outboxBytes
+		return q.bytes + q.waiting.Bytes + q.outboxBytes
 	}
-	return q.bytes + q.waiting.bytes
+	return q.bytes + q.waiting.Bytes
 }
 
 // arm sees to it that the queue is looked at when something in it becomes due.
@@ -148,22 +149,22 @@ func (q *queue) due(version format.Version) int64 {
 	}
 	if q.config.Type != Quorum {
 		if r, _ := q.front(); r != nil {
-			sooner(r.expires)
+			sooner(r.Expires)
 		}
 	} else {
-		if r := q.returned.front(); r != nil {
-			sooner(r.expires)
+		if r := q.returned.Front(); r != nil {
+			sooner(r.Expires)
 		}
-		for p := q.lanes.top(); p >= 0; p = q.lanes.below(p) {
-			sooner(q.lanes.list[p].front().expires)
+		for p := q.lanes.Top(); p >= 0; p = q.lanes.Below(p) {
+			sooner(q.lanes.List[p].Front().Expires)
 		}
 	}
 	sooner(q.outlives(version))
-	if len(q.stream.segments) > 1 && q.config.MaxAgeMs != None {
+	if q.stream.Segments() > 1 && q.config.MaxAgeMs != None {
 		// in every format: the first release never gets past a sum that overflows
-		sooner(q.stream.segments[0].newest + min(q.config.MaxAgeMs, ttlMax))
+		sooner(q.stream.FirstSegmentEnd() + min(q.config.MaxAgeMs, ttlMax))
 	}
-	sooner(q.waiting.next())
+	sooner(q.waiting.Next())
 	sooner(q.overdue)
 	return at
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // What users publish to vhosts, and what is delivered to them, is counted by the hour where it is decided: so what is sent again, after a
@@ -126,7 +127,7 @@ func (s *Set) usageOf(ses *session) *Usage {
 }
 
 // countPublished counts messages that are about to be put into their queues, unless another group does, or all queues have them already.
-func (s *Set) countPublished(p *publish, h *message.Head, r *run) {
+func (s *Set) countPublished(p *publish, h *message.Head, r *runs.Run) {
 	if !s.meter.on || p.elsewhere || p.waited != nil || s.knownAlready(p, h) {
 		return
 	}
@@ -135,8 +136,8 @@ func (s *Set) countPublished(p *publish, h *message.Head, r *run) {
 		ses = s.sessions[s.from]
 	}
 	if usage := s.usageOf(ses); usage != nil {
-		usage.Published += int64(r.count)
-		usage.PublishedBytes += r.octets()
+		usage.Published += int64(r.Count)
+		usage.PublishedBytes += octets(r)
 	}
 }
 
@@ -154,30 +155,30 @@ func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 }
 
 // countDelivered counts messages that a consumer is given.
-func (s *Set) countDelivered(c *consumer, r *run) {
+func (s *Set) countDelivered(c *consumer, r *runs.Run) {
 	if !s.meter.on {
 		return
 	}
 	if usage := s.usageOf(c.session); usage != nil {
-		usage.Delivered += int64(r.count)
-		usage.DeliveredBytes += r.octets()
+		usage.Delivered += int64(r.Count)
+		usage.DeliveredBytes += octets(r)
 	}
 }
 
 // discount undoes countDelivered for messages that never left the session.
-func (s *Set) discount(c *consumer, r *run) {
+func (s *Set) discount(c *consumer, r *runs.Run) {
 	if !s.meter.on {
 		return
 	}
 	if usage := s.usageOf(c.session); usage != nil {
-		usage.Delivered -= int64(r.count)
-		usage.DeliveredBytes -= r.octets()
+		usage.Delivered -= int64(r.Count)
+		usage.DeliveredBytes -= octets(r)
 	}
 }
 
 // octets is what the messages of a run count for in Usage.
-func (r *run) octets() int64 {
-	return int64(r.count) * (int64(r.stride) - RecordGap - message.FixedSize)
+func octets(r *runs.Run) int64 {
+	return int64(r.Count) * (int64(r.Stride) - runs.RecordGap - message.FixedSize)
 }
 
 // Usage gives the hours that are not filed, the open one last, and the revision of the metadata that have those before.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
 // ErrCommand is returned for bytes that are not a command this version knows.
@@ -55,14 +56,14 @@ func (s *Set) newCommand(op Op) Command {
 }
 
 // appendFields appends the fields of a command. Those that come with every burst are named, since a call through the interface
-// takes memory for the Codec.
+// takes memory for the Codec. The two that may come with every message are written without it, in half the time.
 func appendFields(dst []byte, c Command) []byte {
 	w := codec.Writer(dst)
 	switch c := c.(type) {
 	case *Settle:
-		c.code(w)
+		return le.AppendUint64(le.AppendUint64(le.AppendUint32(dst, c.Consumer), c.From), c.To)
 	case *Credit:
-		c.code(w)
+		return le.AppendUint32(le.AppendUint32(dst, c.Consumer), c.Bytes)
 	case *Return:
 		c.code(w)
 	case *Reject:
@@ -257,13 +258,13 @@ func (c *SetJob) code(w *codec.Codec) {
 func (c *Move) code(w *codec.Codec) {
 	codec.Int64(w, &c.Queue)
 	codec.Int64(w, &c.Job)
-	c.From.code(w)
-	c.To.code(w)
+	c.From.Code(w)
+	c.To.Code(w)
 	codec.Int64(w, &c.Looked)
 	c.Stayed.code(w)
 	codec.List(w, &c.Targets, func(t *Target) { t.code(w) })
-	codec.List(w, &c.Parts, func(p *Part) {
-		p.Place.code(w)
+	codec.List(w, &c.Parts, func(p *runs.Part) {
+		p.Place.Code(w)
 		codec.Int32(w, &p.Stride, &p.Count, &p.To)
 		w.Require(int(p.To) < len(c.Targets))
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -90,7 +91,7 @@ func (w *world) names(index uint64, offset, stride, count uint32) []string {
 	for i := range count {
 		var m message.Message
 		at := offset + i*stride
-		if err := message.Parse(data[at:at+stride-RecordGap], &m); err != nil {
+		if err := message.Parse(data[at:at+stride-runs.RecordGap], &m); err != nil {
 			w.t.Fatalf("entry %d at %d: %v", index, at, err)
 		}
 		name, _, _ := strings.Cut(string(m.Body), ":")
@@ -157,42 +158,42 @@ func consistent(s *Set, live map[uint64]int64) error {
 
 func (q *queue) consistent(s *Set) error {
 	var ready, size, unacked, held, outbox int64
-	sum := func(count, bytes *int64) func(*run) {
-		return func(r *run) { *count += int64(r.count); *bytes += r.bytes() }
+	sum := func(count, bytes *int64) func(*runs.Run) {
+		return func(r *runs.Run) { *count += int64(r.Count); *bytes += r.Bytes() }
 	}
-	for i, l := range q.lanes.list {
-		filled := q.lanes.filled[i>>6]&(1<<(i&63)) != 0
+	for i, l := range q.lanes.List {
+		filled := q.lanes.Below(i+1) == i
 		if l == nil || !filled {
-			if filled || l != nil && l.count != 0 {
+			if filled || l != nil && l.Count != 0 {
 				return fmt.Errorf("lane %d is marked as filled %v, and is not", i, filled)
 			}
 			continue
 		}
 		var count, bytes int64
-		l.each(sum(&count, &bytes))
-		if count != l.count || bytes != l.bytes || count == 0 {
-			return fmt.Errorf("lane %d holds %d (%d bytes), says %d (%d)", i, count, bytes, l.count, l.bytes)
+		l.Each(sum(&count, &bytes))
+		if count != l.Count || bytes != l.Bytes || count == 0 {
+			return fmt.Errorf("lane %d holds %d (%d bytes), says %d (%d)", i, count, bytes, l.Count, l.Bytes)
 		}
 		ready, size = ready+count, size+bytes
 	}
-	q.returned.each(sum(&ready, &size))
+	q.returned.Each(sum(&ready, &size))
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		unacked += int64(c.unacked.Len())
-		c.eachUnacked(func(r *run) { held += r.bytes() })
+		c.eachUnacked(func(r *runs.Run) { held += r.Bytes() })
 	}
-	q.eachDead(func(r *run) { outbox += r.bytes() })
+	q.eachDead(func(r *runs.Run) { outbox += r.Bytes() })
 	if ready != q.ready || size != q.bytes || unacked != q.unacked || held != q.held || outbox != q.outboxBytes {
 		return fmt.Errorf("has %d ready (%d bytes), %d unacked (%d bytes), %d dead bytes; says %d (%d), %d (%d), %d",
 			ready, size, unacked, held, outbox, q.ready, q.bytes, q.unacked, q.held, q.outboxBytes)
 	}
 	var waiting, waitingBytes, streamed, streamedBytes int64
-	q.waiting.each(sum(&waiting, &waitingBytes))
-	q.stream.within(0, Everything, sum(&streamed, &streamedBytes))
-	if waiting != q.waiting.count || waitingBytes != q.waiting.bytes {
-		return fmt.Errorf("%d wait (%d bytes), says %d (%d)", waiting, waitingBytes, q.waiting.count, q.waiting.bytes)
+	q.waiting.Each(sum(&waiting, &waitingBytes))
+	q.stream.Within(0, Everything, sum(&streamed, &streamedBytes))
+	if waiting != q.waiting.Count || waitingBytes != q.waiting.Bytes {
+		return fmt.Errorf("%d wait (%d bytes), says %d (%d)", waiting, waitingBytes, q.waiting.Count, q.waiting.Bytes)
 	}
-	if streamed != q.stream.count() || streamedBytes != q.stream.bytes {
-		return fmt.Errorf("%d in the stream (%d bytes), says %d (%d)", streamed, streamedBytes, q.stream.count(), q.stream.bytes)
+	if streamed != q.stream.Count() || streamedBytes != q.stream.Bytes {
+		return fmt.Errorf("%d in the stream (%d bytes), says %d (%d)", streamed, streamedBytes, q.stream.Count(), q.stream.Bytes)
 	}
 	due := q.due(s.format)
 	if !q.deleted && due != 0 && (q.armed == 0 || q.armed > due) {

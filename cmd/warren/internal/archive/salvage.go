@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/entries"
@@ -78,13 +79,13 @@ func (r *Result) salvage(log *entries.Store, names *topology.Catalog, visit func
 
 // records cuts what is left of a packed entry into messages, each behind its length.
 func (r *Result) records(rest []byte, show func([]byte)) {
-	for len(rest) >= queue.RecordGap {
-		end := queue.RecordGap + uint64(binary.LittleEndian.Uint32(rest))
+	for len(rest) >= runs.RecordGap {
+		end := runs.RecordGap + uint64(binary.LittleEndian.Uint32(rest))
 		if end > uint64(len(rest)) {
 			r.Missed++
 			return
 		}
-		show(rest[queue.RecordGap:end])
+		show(rest[runs.RecordGap:end])
 		rest = rest[end:]
 	}
 }

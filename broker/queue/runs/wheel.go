@@ -1,40 +1,40 @@
-package queue
+package runs
 
 import (
 	"slices"
 )
 
-// wheel is messages that wait for their time, however far away: what is due within a second or so stands ready in order,
+// Wheel is messages that wait for their time, however far away: what is due within a second or so stands ready in order,
 // the rest lies packed in slots that grow wider with the distance. So a million waiting messages cost some bytes each, and
-// years of delay cost nothing more than seconds. The time stands in a run's due.
-type wheel struct {
-	near   []run // due soonest, in order
-	levels [len(wheelWidths)]map[int64]*lane
+// years of delay cost nothing more than seconds. The time stands in a run's Due.
+type Wheel struct {
+	near   []Run // due soonest, in order
+	levels [len(wheelWidths)]map[int64]*Lane
 	begins int64 // when the first of the slots begins; 0: there are none
-	count  int64
-	bytes  int64
+	Count  int64
+	Bytes  int64
 }
 
 // wheelWidths are the widths of the slots of each level, in milliseconds: second, minute, hour, day.
 var wheelWidths = [...]int64{1000, 60_000, 3_600_000, 86_400_000}
 
-// add puts a run in.
-func (w *wheel) add(r run, now int64) {
-	w.count += int64(r.count)
-	w.bytes += r.bytes()
+// Add puts a run in.
+func (w *Wheel) Add(r Run, now int64) {
+	w.Count += int64(r.Count)
+	w.Bytes += r.Bytes()
 	w.place(r, now)
 }
 
 // place finds the finest level on which the run's slot is not the one of the present, or lies ahead by less than one slot
 // of the next level.
-func (w *wheel) place(r run, now int64) {
+func (w *Wheel) place(r Run, now int64) {
 	for i, width := range wheelWidths {
-		slot := r.due / width
+		slot := r.Due / width
 		if slot <= now/width {
 			w.insert(r)
 			return
 		}
-		if i+1 < len(wheelWidths) && r.due/wheelWidths[i+1] > now/wheelWidths[i+1] {
+		if i+1 < len(wheelWidths) && r.Due/wheelWidths[i+1] > now/wheelWidths[i+1] {
 			continue
 		}
 		w.slot(i, slot).push(r)
@@ -42,13 +42,13 @@ func (w *wheel) place(r run, now int64) {
 	}
 }
 
-func (w *wheel) slot(level int, slot int64) *lane {
+func (w *Wheel) slot(level int, slot int64) *Lane {
 	if w.levels[level] == nil {
-		w.levels[level] = map[int64]*lane{}
+		w.levels[level] = map[int64]*Lane{}
 	}
 	l := w.levels[level][slot]
 	if l == nil {
-		l = &lane{}
+		l = &Lane{}
 		w.levels[level][slot] = l
 		if begins := slot * wheelWidths[level]; w.begins == 0 || begins < w.begins {
 			w.begins = begins
@@ -58,9 +58,9 @@ func (w *wheel) slot(level int, slot int64) *lane {
 }
 
 // insert puts a run among those that are due soonest, behind those of the same time.
-func (w *wheel) insert(r run) {
-	i, _ := slices.BinarySearchFunc(w.near, r.due+1, func(have run, t int64) int {
-		if have.due < t {
+func (w *Wheel) insert(r Run) {
+	i, _ := slices.BinarySearchFunc(w.near, r.Due+1, func(have Run, t int64) int {
+		if have.Due < t {
 			return -1
 		}
 		return 1
@@ -68,13 +68,13 @@ func (w *wheel) insert(r run) {
 	w.near = slices.Insert(w.near, i, r)
 }
 
-// due takes out what is due, soonest first.
-func (w *wheel) due(now int64, visit func(run)) {
+// Due takes out what is due, soonest first.
+func (w *Wheel) Due(now int64, visit func(Run)) {
 	w.turn(now)
 	n := 0
-	for n < len(w.near) && w.near[n].due <= now {
-		w.count -= int64(w.near[n].count)
-		w.bytes -= w.near[n].bytes()
+	for n < len(w.near) && w.near[n].Due <= now {
+		w.Count -= int64(w.near[n].Count)
+		w.Bytes -= w.near[n].Bytes()
 		n++
 	}
 	if n == 0 {
@@ -88,7 +88,7 @@ func (w *wheel) due(now int64, visit func(run)) {
 }
 
 // turn moves what has come nearer to finer slots, from the widest down.
-func (w *wheel) turn(now int64) {
+func (w *Wheel) turn(now int64) {
 	if w.begins == 0 || w.begins > now {
 		return
 	}
@@ -103,12 +103,12 @@ func (w *wheel) turn(now int64) {
 			}
 			l := w.levels[i][slot]
 			delete(w.levels[i], slot)
-			l.each(func(r *run) { w.place(*r, now) })
+			l.Each(func(r *Run) { w.place(*r, now) })
 		}
 	}
 }
 
-func sortedSlots(slots map[int64]*lane) []int64 {
+func sortedSlots(slots map[int64]*Lane) []int64 {
 	list := make([]int64, 0, len(slots))
 	for slot := range slots {
 		list = append(list, slot)
@@ -117,22 +117,22 @@ func sortedSlots(slots map[int64]*lane) []int64 {
 	return list
 }
 
-// next is when the wheel wants to be looked at, 0 if nothing waits.
-func (w *wheel) next() int64 {
+// Next is when the wheel wants to be looked at, 0 if nothing waits.
+func (w *Wheel) Next() int64 {
 	if len(w.near) > 0 {
-		return w.near[0].due
+		return w.near[0].Due
 	}
 	return w.begins
 }
 
-// each visits every run.
-func (w *wheel) each(visit func(*run)) {
+// Each visits every run.
+func (w *Wheel) Each(visit func(*Run)) {
 	for i := range w.near {
 		visit(&w.near[i])
 	}
 	for _, slots := range w.levels {
 		for _, slot := range sortedSlots(slots) {
-			slots[slot].each(visit)
+			slots[slot].Each(visit)
 		}
 	}
 }

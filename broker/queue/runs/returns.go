@@ -1,31 +1,31 @@
-package queue
+package runs
 
 import "sort"
 
-// returns is the messages that came back, in the order in which they are delivered again. Like a lane it is consumed at
+// Returns is the messages that came back, in the order in which they are delivered again. Like a lane it is consumed at
 // the front; unlike a lane a run may be put anywhere.
-type returns struct {
-	runs  []run
+type Returns struct {
+	runs  []Run
 	at    int // runs[:at] is free
-	count int64
-	bytes int64
+	Count int64
+	Bytes int64
 }
 
-// front is the next run, nil if there is none.
-func (t *returns) front() *run {
+// Front is the next run, nil if there is none.
+func (t *Returns) Front() *Run {
 	if t.at == len(t.runs) {
 		return nil
 	}
 	return &t.runs[t.at]
 }
 
-// take removes the first n messages, which all belong to the front run.
-func (t *returns) take(n uint32) run {
+// Take removes the first n messages, which all belong to the front run.
+func (t *Returns) Take(n uint32) Run {
 	r := &t.runs[t.at]
-	front := r.take(n)
-	t.count -= int64(n)
-	t.bytes -= front.bytes()
-	if r.count == 0 {
+	front := r.Take(n)
+	t.Count -= int64(n)
+	t.Bytes -= front.Bytes()
+	if r.Count == 0 {
 		t.at++
 		if t.at == len(t.runs) {
 			t.runs, t.at = emptied(t.runs), 0
@@ -34,26 +34,26 @@ func (t *returns) take(n uint32) run {
 	return front
 }
 
-// append puts r behind everything else: quorum queues deliver in the order of return.
-func (t *returns) append(r run) {
-	t.count += int64(r.count)
-	t.bytes += r.bytes()
+// Append puts r behind everything else: quorum queues deliver in the order of return.
+func (t *Returns) Append(r Run) {
+	t.Count += int64(r.Count)
+	t.Bytes += r.Bytes()
 	if n := len(t.runs); n > t.at && t.runs[n-1].join(&r) {
 		return
 	}
 	t.runs = append(t.runs, r)
 }
 
-// insert puts r at its place in the log, messages of higher priority first: classic queues deliver in the first order.
-func (t *returns) insert(r run) {
-	t.count += int64(r.count)
-	t.bytes += r.bytes()
+// Insert puts r at its place in the log, messages of higher priority first: classic queues deliver in the first order.
+func (t *Returns) Insert(r Run) {
+	t.Count += int64(r.Count)
+	t.Bytes += r.Bytes()
 	live := t.runs[t.at:]
 	i := sort.Search(len(live), func(i int) bool {
-		if live[i].priority != r.priority {
-			return live[i].priority < r.priority
+		if live[i].Priority != r.Priority {
+			return live[i].Priority < r.Priority
 		}
-		return r.before(&live[i])
+		return r.Before(&live[i])
 	})
 	if i > 0 && live[i-1].join(&r) {
 		if i < len(live) && live[i-1].join(&live[i]) {
@@ -69,11 +69,11 @@ func (t *returns) insert(r run) {
 }
 
 // place makes room at position i behind t.at, moving the shorter side.
-func (t *returns) place(i int, r run) {
+func (t *Returns) place(i int, r Run) {
 	live := len(t.runs) - t.at
 	if i < live-i {
 		if t.at == 0 {
-			grown := make([]run, 2*live+16)
+			grown := make([]Run, 2*live+16)
 			t.at = len(grown) - live
 			copy(grown[t.at:], t.runs)
 			t.runs = grown
@@ -83,18 +83,18 @@ func (t *returns) place(i int, r run) {
 		t.runs[t.at+i] = r
 		return
 	}
-	t.runs = append(t.runs, run{})
+	t.runs = append(t.runs, Run{})
 	copy(t.runs[t.at+i+1:], t.runs[t.at+i:])
 	t.runs[t.at+i] = r
 }
 
 // cut removes position i behind t.at, whose messages have been joined to the run before.
-func (t *returns) cut(i int) {
+func (t *Returns) cut(i int) {
 	t.runs = append(t.runs[:t.at+i], t.runs[t.at+i+1:]...)
 }
 
-// each visits every run in order.
-func (t *returns) each(visit func(*run)) {
+// Each visits every run in order.
+func (t *Returns) Each(visit func(*Run)) {
 	for i := t.at; i < len(t.runs); i++ {
 		visit(&t.runs[i])
 	}

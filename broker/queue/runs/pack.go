@@ -1,4 +1,4 @@
-package queue
+package runs
 
 import "encoding/binary"
 
@@ -20,11 +20,11 @@ const (
 const packScratch = 4096
 
 // pack encodes runs.
-func pack(runs []run) block {
-	b := block{runs: len(runs), first: runs[0].index, last: runs[0].index}
+func pack(runs []Run) block {
+	b := block{runs: len(runs), first: runs[0].Index, last: runs[0].Index}
 	var scratch [packScratch]byte
 	dst := scratch[:0]
-	var prev run
+	var prev Run
 	for i := 0; i < len(runs); {
 		if n := same(prev, runs[i:]); i > 0 && n > 1 {
 			dst = binary.AppendUvarint(append(dst, packSame), uint64(n))
@@ -35,16 +35,16 @@ func pack(runs []run) block {
 			prev = runs[i]
 			i++
 		}
-		b.first, b.last = min(b.first, prev.index), max(b.last, prev.index)
+		b.first, b.last = min(b.first, prev.Index), max(b.last, prev.Index)
 	}
 	b.data = append(make([]byte, 0, len(dst)), dst...)
 	return b
 }
 
 // same counts the runs that differ from the one before only in an index that rises by one.
-func same(prev run, runs []run) int {
+func same(prev Run, runs []Run) int {
 	for n := range runs {
-		prev.index++
+		prev.Index++
 		if runs[n] != prev {
 			return n
 		}
@@ -52,60 +52,60 @@ func same(prev run, runs []run) int {
 	return len(runs)
 }
 
-func packOne(dst []byte, prev, r *run) []byte {
+func packOne(dst []byte, prev, r *Run) []byte {
 	at := len(dst)
 	dst = append(dst, 0)
 	var common byte
-	switch r.index {
-	case prev.index + 1:
+	switch r.Index {
+	case prev.Index + 1:
 		common |= packIndexNext
-	case prev.index:
+	case prev.Index:
 		common |= packIndexSame
 	default:
-		dst = binary.AppendVarint(dst, int64(r.index-prev.index))
+		dst = binary.AppendVarint(dst, int64(r.Index-prev.Index))
 	}
-	if r.offset == prev.offset {
+	if r.Offset == prev.Offset {
 		common |= packOffset
 	} else {
-		dst = binary.AppendUvarint(dst, uint64(r.offset))
+		dst = binary.AppendUvarint(dst, uint64(r.Offset))
 	}
-	if r.stride == prev.stride && r.count == prev.count && r.size == prev.size {
+	if r.Stride == prev.Stride && r.Count == prev.Count && r.Size == prev.Size {
 		common |= packShape
 	} else {
-		dst = binary.AppendUvarint(dst, uint64(r.stride))
-		dst = binary.AppendUvarint(dst, uint64(r.count))
-		dst = binary.AppendUvarint(dst, uint64(r.size))
+		dst = binary.AppendUvarint(dst, uint64(r.Stride))
+		dst = binary.AppendUvarint(dst, uint64(r.Count))
+		dst = binary.AppendUvarint(dst, uint64(r.Size))
 	}
-	if r.expires == prev.expires {
+	if r.Expires == prev.Expires {
 		common |= packExpires
 	} else {
-		dst = binary.AppendVarint(dst, r.expires-prev.expires)
+		dst = binary.AppendVarint(dst, r.Expires-prev.Expires)
 	}
-	if r.priority == prev.priority && r.flags == prev.flags {
+	if r.Priority == prev.Priority && r.Flags == prev.Flags {
 		common |= packFlags
 	} else {
-		dst = append(dst, r.priority, r.flags)
+		dst = append(dst, r.Priority, r.Flags)
 	}
-	if r.deliveries == 0 && r.acquired == 0 && r.due == 0 {
+	if r.Deliveries == 0 && r.Acquired == 0 && r.Due == 0 {
 		common |= packCounts
 	} else {
-		dst = binary.AppendUvarint(dst, uint64(r.deliveries))
-		dst = binary.AppendUvarint(dst, uint64(r.acquired))
-		dst = binary.AppendVarint(dst, r.due-prev.due)
+		dst = binary.AppendUvarint(dst, uint64(r.Deliveries))
+		dst = binary.AppendUvarint(dst, uint64(r.Acquired))
+		dst = binary.AppendVarint(dst, r.Due-prev.Due)
 	}
 	dst[at] = common
 	return dst
 }
 
 // unpack appends the runs of b to dst.
-func unpack(b block, dst []run) []run {
+func unpack(b block, dst []Run) []Run {
 	u := unpacker{data: b.data}
-	var prev run
+	var prev Run
 	for n := 0; n < b.runs; {
 		if u.data[0] == packSame {
 			u.data = u.data[1:]
 			for k := u.uvarint(); k > 0; k-- {
-				prev.index++
+				prev.Index++
 				dst = append(dst, prev)
 				n++
 			}
@@ -133,33 +133,33 @@ func (u *unpacker) varint() int64 {
 	return v
 }
 
-func (u *unpacker) one(prev run) run {
+func (u *unpacker) one(prev Run) Run {
 	r := prev
 	common := u.data[0]
 	u.data = u.data[1:]
 	switch {
 	case common&packIndexNext != 0:
-		r.index = prev.index + 1
+		r.Index = prev.Index + 1
 	case common&packIndexSame == 0:
-		r.index = prev.index + uint64(u.varint())
+		r.Index = prev.Index + uint64(u.varint())
 	}
 	if common&packOffset == 0 {
-		r.offset = uint32(u.uvarint())
+		r.Offset = uint32(u.uvarint())
 	}
 	if common&packShape == 0 {
-		r.stride, r.count, r.size = uint32(u.uvarint()), uint32(u.uvarint()), uint32(u.uvarint())
+		r.Stride, r.Count, r.Size = uint32(u.uvarint()), uint32(u.uvarint()), uint32(u.uvarint())
 	}
 	if common&packExpires == 0 {
-		r.expires = prev.expires + u.varint()
+		r.Expires = prev.Expires + u.varint()
 	}
 	if common&packFlags == 0 {
-		r.priority, r.flags = u.data[0], u.data[1]
+		r.Priority, r.Flags = u.data[0], u.data[1]
 		u.data = u.data[2:]
 	}
-	r.deliveries, r.acquired, r.due = 0, 0, 0
+	r.Deliveries, r.Acquired, r.Due = 0, 0, 0
 	if common&packCounts == 0 {
-		r.deliveries, r.acquired = uint32(u.uvarint()), uint32(u.uvarint())
-		r.due = prev.due + u.varint()
+		r.Deliveries, r.Acquired = uint32(u.uvarint()), uint32(u.uvarint())
+		r.Due = prev.Due + u.varint()
 	}
 	return r
 }

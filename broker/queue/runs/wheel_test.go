@@ -1,4 +1,4 @@
-package queue
+package runs
 
 import (
 	"math/rand/v2"
@@ -15,20 +15,20 @@ func TestWheelAgainstAList(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		spans := []int64{5, 900, 70_000, 4_000_000, 90_000_000, 5 * 365 * 86_400_000}
 		now := 1_700_000_000_000 + rng.Int64N(86_400_000)
-		var w wheel
-		var list []run
+		var w Wheel
+		var list []Run
 		for step := range 1500 {
 			for range rng.IntN(4) {
-				r := run{index: uint64(step), offset: uint32(rng.IntN(1000)), stride: 40, count: 1 + uint32(rng.IntN(3)), size: 16}
-				r.due = now + 1 + rng.Int64N(spans[rng.IntN(len(spans))])
+				r := Run{Index: uint64(step), Offset: uint32(rng.IntN(1000)), Stride: 40, Count: 1 + uint32(rng.IntN(3)), Size: 16}
+				r.Due = now + 1 + rng.Int64N(spans[rng.IntN(len(spans))])
 				if rng.IntN(3) == 0 && len(list) > 0 { // at the time of another
-					r.due = list[rng.IntN(len(list))].due
+					r.Due = list[rng.IntN(len(list))].Due
 				}
-				if r.due <= now {
+				if r.Due <= now {
 					continue
 				}
-				w.add(r, now)
-				at := slices.IndexFunc(list, func(o run) bool { return o.due > r.due })
+				w.Add(r, now)
+				at := slices.IndexFunc(list, func(o Run) bool { return o.Due > r.Due })
 				if at < 0 {
 					at = len(list)
 				}
@@ -36,13 +36,13 @@ func TestWheelAgainstAList(t *testing.T) {
 			}
 			checkWheel(t, &w, list, now)
 			now += rng.Int64N(spans[rng.IntN(len(spans)-1)])
-			if next := w.next(); next > now && rng.IntN(2) == 0 {
+			if next := w.Next(); next > now && rng.IntN(2) == 0 {
 				now = next
 			}
-			var got []run
-			w.due(now, func(r run) { got = append(got, r) })
+			var got []Run
+			w.Due(now, func(r Run) { got = append(got, r) })
 			n := 0
-			for n < len(list) && list[n].due <= now {
+			for n < len(list) && list[n].Due <= now {
 				n++
 			}
 			if !slices.Equal(singles(got), singles(list[:n])) {
@@ -56,26 +56,26 @@ func TestWheelAgainstAList(t *testing.T) {
 	}
 }
 
-func checkWheel(t *testing.T, w *wheel, list []run, now int64) {
+func checkWheel(t *testing.T, w *Wheel, list []Run, now int64) {
 	t.Helper()
 	count, bytes := int64(0), int64(0)
 	for i := range list {
-		count, bytes = count+int64(list[i].count), bytes+list[i].bytes()
+		count, bytes = count+int64(list[i].Count), bytes+list[i].Bytes()
 	}
-	if w.count != count || w.bytes != bytes || len(singles(collect(w.each))) != int(count) {
-		t.Fatalf("%d wait (%d bytes), says %d (%d)", count, bytes, w.count, w.bytes)
+	if w.Count != count || w.Bytes != bytes || len(singles(collect(w.Each))) != int(count) {
+		t.Fatalf("%d wait (%d bytes), says %d (%d)", count, bytes, w.Count, w.Bytes)
 	}
-	if next := w.next(); len(list) > 0 && (next <= now || next > list[0].due) || len(list) == 0 && next != 0 {
-		t.Fatalf("at %d it wants to be looked at at %d, %d wait, the first until %d", now, next, len(list), list[0].due)
+	if next := w.Next(); len(list) > 0 && (next <= now || next > list[0].Due) || len(list) == 0 && next != 0 {
+		t.Fatalf("at %d it wants to be looked at at %d, %d wait, the first until %d", now, next, len(list), list[0].Due)
 	}
 }
 
-func reloadWheel(t *testing.T, w *wheel) (again wheel) {
+func reloadWheel(t *testing.T, w *Wheel) (again Wheel) {
 	t.Helper()
 	written := codec.Writer(nil)
-	w.code(written)
+	w.Code(written)
 	r := codec.Reader(written.Data)
-	again.code(r)
+	again.Code(r)
 	if r.Bad || len(r.Data) > 0 || again.begins != w.begins {
 		t.Fatal("a wheel cannot be read from what it wrote")
 	}

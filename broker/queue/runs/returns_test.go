@@ -1,4 +1,4 @@
-package queue
+package runs
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 )
 
 // placed puts messages into the order in which a classic queue delivers them.
-func placed(a, b run) int {
-	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.index, b.index), cmp.Compare(a.offset, b.offset))
+func placed(a, b Run) int {
+	return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
 }
 
 // TestReturnsAgainstAList gives runs back in any order, in pieces, and takes them again.
@@ -17,13 +17,13 @@ func TestReturnsAgainstAList(t *testing.T) {
 	for seed := range uint64(60) {
 		g := newRandomRuns(seed, []int{0, 5, 60}[seed%3])
 		sorted := seed%2 == 0
-		var held, list []run // single messages that are out, and that came back
-		var r returns
+		var held, list []Run // single messages that are out, and that came back
+		var r Returns
 		for step := range 400 {
 			for range g.rng.IntN(4) {
 				one := g.next()
-				one.count = min(one.count, 20)
-				held = append(held, singles([]run{one})...)
+				one.Count = min(one.Count, 20)
+				held = append(held, singles([]Run{one})...)
 			}
 			for range g.rng.IntN(6) {
 				if len(held) == 0 {
@@ -34,11 +34,11 @@ func TestReturnsAgainstAList(t *testing.T) {
 			list = takeSome(t, g.rng, &r, list)
 			bytes := int64(0)
 			for i := range list {
-				bytes += list[i].bytes()
+				bytes += list[i].Bytes()
 			}
-			if got := singles(collect(r.each)); !slices.Equal(got, list) || r.count != int64(len(list)) || r.bytes != bytes {
+			if got := singles(collect(r.Each)); !slices.Equal(got, list) || r.Count != int64(len(list)) || r.Bytes != bytes {
 				t.Fatalf("seed %d, step %d: holds %d messages (says %d, %d bytes), should be %d (%d bytes), or in another order",
-					seed, step, len(got), r.count, r.bytes, len(list), bytes)
+					seed, step, len(got), r.Count, r.Bytes, len(list), bytes)
 			}
 		}
 	}
@@ -48,21 +48,21 @@ func TestReturnsAgainstAList(t *testing.T) {
 func TestReturnsBecomeOneRunAgain(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	for range 50 {
-		whole := run{index: 5, offset: 63, stride: 40, count: 200, size: 16}
-		pieces := singles([]run{whole})
+		whole := Run{Index: 5, Offset: 63, Stride: 40, Count: 200, Size: 16}
+		pieces := singles([]Run{whole})
 		rng.Shuffle(len(pieces), func(i, j int) { pieces[i], pieces[j] = pieces[j], pieces[i] })
-		var r returns
+		var r Returns
 		for _, p := range pieces {
-			r.insert(p)
+			r.Insert(p)
 		}
-		if got := collect(r.each); len(got) != 1 || got[0] != whole {
+		if got := collect(r.Each); len(got) != 1 || got[0] != whole {
 			t.Fatalf("%d runs instead of one", len(got))
 		}
 	}
 }
 
 // giveBack returns a stretch of held messages that are one run.
-func giveBack(rng *rand.Rand, r *returns, held *[]run, list []run, sorted bool) []run {
+func giveBack(rng *rand.Rand, r *Returns, held *[]Run, list []Run, sorted bool) []Run {
 	from := rng.IntN(len(*held))
 	back, to := (*held)[from], from+1
 	for to < len(*held) && rng.IntN(3) > 0 && back.join(&(*held)[to]) {
@@ -70,26 +70,26 @@ func giveBack(rng *rand.Rand, r *returns, held *[]run, list []run, sorted bool) 
 	}
 	*held = slices.Delete(*held, from, to)
 	if !sorted {
-		r.append(back)
-		return append(list, singles([]run{back})...)
+		r.Append(back)
+		return append(list, singles([]Run{back})...)
 	}
-	r.insert(back)
-	list = append(list, singles([]run{back})...)
+	r.Insert(back)
+	list = append(list, singles([]Run{back})...)
 	slices.SortFunc(list, placed)
 	return list
 }
 
-func takeSome(t *testing.T, rng *rand.Rand, r *returns, list []run) []run {
+func takeSome(t *testing.T, rng *rand.Rand, r *Returns, list []Run) []Run {
 	t.Helper()
 	for rng.IntN(3) > 0 && len(list) > 0 {
-		n := 1 + uint32(rng.IntN(int(r.front().count)))
-		if got := singles([]run{r.take(n)}); !slices.Equal(got, list[:n]) {
+		n := 1 + uint32(rng.IntN(int(r.Front().Count)))
+		if got := singles([]Run{r.Take(n)}); !slices.Equal(got, list[:n]) {
 			t.Fatalf("took %+v instead of %+v", got, list[:n])
 		}
 		list = list[n:]
 	}
-	if (r.front() == nil) != (len(list) == 0) {
-		t.Fatalf("front is %v of %d", r.front(), len(list))
+	if (r.Front() == nil) != (len(list) == 0) {
+		t.Fatalf("front is %v of %d", r.Front(), len(list))
 	}
 	return list
 }
@@ -99,17 +99,17 @@ func BenchmarkReturnEverything(b *testing.B) {
 	const messages = 100000
 	for name, shuffled := range map[string]bool{"in order": false, "in any order": true} {
 		b.Run(name, func(b *testing.B) {
-			runs := make([]run, messages)
+			runs := make([]Run, messages)
 			for i := range runs {
-				runs[i] = run{index: uint64(i), offset: 63, stride: 40, count: 1, size: 16}
+				runs[i] = Run{Index: uint64(i), Offset: 63, Stride: 40, Count: 1, Size: 16}
 			}
 			if shuffled {
 				rand.New(rand.NewPCG(1, 1)).Shuffle(messages, func(i, j int) { runs[i], runs[j] = runs[j], runs[i] })
 			}
 			for b.Loop() {
-				var r returns
+				var r Returns
 				for i := range runs {
-					r.insert(runs[i])
+					r.Insert(runs[i])
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/messages, "ns/message")

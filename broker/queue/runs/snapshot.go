@@ -1,4 +1,4 @@
-package queue
+package runs
 
 import (
 	"cmp"
@@ -8,19 +8,19 @@ import (
 
 // How runs lie in snapshots: packed, as in memory. Counts and sums that follow from the runs are not written.
 
-// code writes or reads a place.
-func (p *Place) code(w *codec.Codec) {
+// Code writes or reads a place.
+func (p *Place) Code(w *codec.Codec) {
 	codec.Int64(w, &p.Index)
 	codec.Int32(w, &p.Offset)
 }
 
-// code writes or reads a run, as a block of one.
-func (r *run) code(w *codec.Codec) {
+// Code writes or reads a run, as a block of one.
+func (r *Run) Code(w *codec.Codec) {
 	if !w.Reading {
-		codeRuns(w, &[]run{*r}, 0)
+		codeRuns(w, &[]Run{*r}, 0)
 		return
 	}
-	var list []run
+	var list []Run
 	codeRuns(w, &list, 0)
 	if w.Require(len(list) == 1); !w.Bad {
 		*r = list[0]
@@ -28,7 +28,7 @@ func (r *run) code(w *codec.Codec) {
 }
 
 // codeRuns codes a list as one block, without the runs at its front that were consumed.
-func codeRuns(w *codec.Codec, list *[]run, consumed int) {
+func codeRuns(w *codec.Codec, list *[]Run, consumed int) {
 	var b block
 	if len(*list) > consumed {
 		b = pack((*list)[consumed:])
@@ -45,52 +45,52 @@ func (b *block) code(w *codec.Codec) {
 	}
 }
 
-// code writes the lanes, or reads them into new ones with as many priorities.
-func (l *lanes) code(w *codec.Codec) {
+// Code writes the lanes, or reads them into new ones with as many priorities.
+func (l *Lanes) Code(w *codec.Codec) {
 	for i := range l.filled {
 		codec.Int64(w, &l.filled[i])
 	}
-	for p := range l.list {
+	for p := range l.List {
 		if l.filled[p>>6]&(1<<(p&63)) != 0 {
-			l.lane(p).code(w)
+			l.Lane(p).code(w)
 		}
 	}
 }
 
-func (l *lane) code(w *codec.Codec) {
+func (l *Lane) code(w *codec.Codec) {
 	codeRuns(w, &l.head, l.at)
 	codec.List(w, &l.blocks, func(b *block) { b.code(w) })
 	codeRuns(w, &l.tail, 0)
 	if w.Reading && !w.Bad {
-		l.each(addTo(&l.count, &l.bytes))
+		l.Each(addTo(&l.Count, &l.Bytes))
 	}
 }
 
-// code writes what came back, or reads it into the zero value.
-func (t *returns) code(w *codec.Codec) {
+// Code writes what came back, or reads it into the zero value.
+func (t *Returns) Code(w *codec.Codec) {
 	if codeRuns(w, &t.runs, t.at); w.Reading {
-		t.each(addTo(&t.count, &t.bytes))
+		t.Each(addTo(&t.Count, &t.Bytes))
 	}
 }
 
-// code writes the wheel, or reads it into the zero value.
-func (w *wheel) code(c *codec.Codec) {
+// Code writes the wheel, or reads it into the zero value.
+func (w *Wheel) Code(c *codec.Codec) {
 	codeRuns(c, &w.near, 0)
 	for level := range w.levels {
-		codec.Map(c, &w.levels[level], cmp.Compare, func(slot *int64, l **lane) {
+		codec.Map(c, &w.levels[level], cmp.Compare, func(slot *int64, l **Lane) {
 			codec.Int64(c, slot)
 			*l = w.slot(level, *slot)
 			(*l).code(c)
 		})
 	}
 	if c.Reading && !c.Bad {
-		w.each(addTo(&w.count, &w.bytes))
+		w.Each(addTo(&w.Count, &w.Bytes))
 	}
 }
 
-// code writes the stream, or reads it into the zero value.
-func (t *stream) code(w *codec.Codec) {
-	codec.Int64(w, &t.next)
+// Code writes the stream, or reads it into the zero value.
+func (t *Stream) Code(w *codec.Codec) {
+	codec.Int64(w, &t.Next)
 	codec.List(w, &t.segments, func(item **segment) {
 		g := codec.Made(item)
 		codec.Int64(w, &g.first, &g.count)
@@ -102,15 +102,15 @@ func (t *stream) code(w *codec.Codec) {
 			b.block.code(w)
 		})
 		if codeRuns(w, &g.tail, 0); w.Reading {
-			t.bytes += g.bytes
+			t.Bytes += g.bytes
 		}
 	})
 }
 
 // addTo gives a visitor that adds up messages and their bytes.
-func addTo(count, bytes *int64) func(*run) {
-	return func(r *run) {
-		*count += int64(r.count)
-		*bytes += r.bytes()
+func addTo(count, bytes *int64) func(*Run) {
+	return func(r *Run) {
+		*count += int64(r.Count)
+		*bytes += r.Bytes()
 	}
 }

@@ -1,19 +1,22 @@
-package queue
+package runs
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
-// lane is a FIFO of runs that were never delivered: a decoded head, blocks of packed runs, a decoded tail.
+// Lane is a FIFO of runs that were never delivered: a decoded head, blocks of packed runs, a decoded tail.
 //
 // Only the head is looked at. A run that does not fit the head goes to the tail, and a full tail becomes a block; so a
 // backlog of any length costs a few bytes a run.
-type lane struct {
-	head   []run
+type Lane struct {
+	head   []Run
 	at     int // head[:at] has been consumed
 	blocks []block
-	tail   []run
+	tail   []Run
 
-	count int64 // messages
-	bytes int64
+	Count int64 // messages
+	Bytes int64
 }
 
 // block is packed runs.
@@ -30,9 +33,9 @@ const (
 )
 
 // push appends r, joined to the last run where it goes on from it.
-func (l *lane) push(r run) {
-	l.count += int64(r.count)
-	l.bytes += r.bytes()
+func (l *Lane) push(r Run) {
+	l.Count += int64(r.Count)
+	l.Bytes += r.Bytes()
 	if len(l.blocks) == 0 && len(l.tail) == 0 {
 		l.pushHead(r)
 		return
@@ -47,7 +50,7 @@ func (l *lane) push(r run) {
 	l.tail = extended(l.tail, r)
 }
 
-func (l *lane) pushHead(r run) {
+func (l *Lane) pushHead(r Run) {
 	if n := len(l.head); n > l.at && l.head[n-1].join(&r) {
 		return
 	}
@@ -63,7 +66,7 @@ func (l *lane) pushHead(r run) {
 }
 
 // extended is append, but for growing in few steps: some runs, what an empty lane keeps, what a lane may need.
-func extended(runs []run, r run) []run {
+func extended(runs []Run, r Run) []Run {
 	switch n := len(runs); {
 	case n < cap(runs):
 	case n == 0:
@@ -76,8 +79,8 @@ func extended(runs []run, r run) []run {
 	return append(runs, r)
 }
 
-// front is the oldest run, nil if there is none. It may be looked at until the next push or drop.
-func (l *lane) front() *run {
+// Front is the oldest run, nil if there is none. It may be looked at until the next push or drop.
+func (l *Lane) Front() *Run {
 	if l.at == len(l.head) && !l.refill() {
 		return nil
 	}
@@ -85,30 +88,30 @@ func (l *lane) front() *run {
 }
 
 // take removes the n oldest messages, which all belong to the front run.
-func (l *lane) take(n uint32) run {
+func (l *Lane) take(n uint32) Run {
 	r := &l.head[l.at]
-	front := r.take(n)
-	l.count -= int64(n)
-	l.bytes -= front.bytes()
-	if r.count > 0 {
+	front := r.Take(n)
+	l.Count -= int64(n)
+	l.Bytes -= front.Bytes()
+	if r.Count > 0 {
 		return front
 	}
 	l.at++
-	if l.count == 0 {
+	if l.Count == 0 {
 		l.head, l.tail, l.at = emptied(l.head), emptied(l.tail), 0
 	}
 	return front
 }
 
 // emptied gives an empty list, with the memory of the old one unless that is large: many queues have had a backlog once.
-func emptied(runs []run) []run {
+func emptied(runs []Run) []Run {
 	if cap(runs) > runsKept {
 		return nil
 	}
 	return runs[:0]
 }
 
-func (l *lane) refill() bool {
+func (l *Lane) refill() bool {
 	l.head, l.at = l.head[:0], 0
 	switch {
 	case len(l.blocks) > 0:
@@ -126,12 +129,12 @@ func (l *lane) refill() bool {
 	return true
 }
 
-// each visits every run, oldest first.
-func (l *lane) each(visit func(*run)) {
+// Each visits every run, oldest first.
+func (l *Lane) Each(visit func(*Run)) {
 	for i := l.at; i < len(l.head); i++ {
 		visit(&l.head[i])
 	}
-	var runs []run
+	var runs []Run
 	for i := range l.blocks {
 		runs = unpack(l.blocks[i], runs[:0])
 		for j := range runs {
@@ -144,21 +147,38 @@ func (l *lane) each(visit func(*run)) {
 }
 
 // within visits the runs that lie in the entries from <= index < to.
-func (l *lane) within(from, to uint64, visit func(*run)) {
-	some := func(runs []run) {
-		for i := range runs {
-			if runs[i].index >= from && runs[i].index < to {
-				visit(&runs[i])
-			}
-		}
-	}
-	some(l.head[l.at:])
-	var runs []run
+func (l *Lane) within(from, to uint64, visit func(*Run)) {
+	visitWithin(l.head[l.at:], from, to, visit)
+	var runs []Run
 	for i := range l.blocks {
 		if l.blocks[i].first < to && l.blocks[i].last >= from {
 			runs = unpack(l.blocks[i], runs[:0])
-			some(runs)
+			visitWithin(runs, from, to, visit)
 		}
 	}
-	some(l.tail)
+	visitWithin(l.tail, from, to, visit)
+}
+
+// Look visits the runs in the entries from index on, until visit says no. They lie in a lane as they do in the log.
+func (l *Lane) Look(index uint64, visit func(*Run) bool) {
+	if !eachUntil(l.head[l.at:], visit) {
+		return
+	}
+	first := sort.Search(len(l.blocks), func(i int) bool { return l.blocks[i].last >= index })
+	var runs []Run
+	for i := first; i < len(l.blocks); i++ {
+		if runs = unpack(l.blocks[i], runs[:0]); !eachUntil(runs, visit) {
+			return
+		}
+	}
+	eachUntil(l.tail, visit)
+}
+
+func eachUntil(runs []Run, visit func(*Run) bool) bool {
+	for i := range runs {
+		if !visit(&runs[i]) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,0 +1,138 @@
+package runs
+
+import (
+	"slices"
+	"sort"
+)
+
+// Part is messages that are to be taken out of a queue, wherever in it they are: neighbours in the log, as queue.Set.Look has shown them.
+type Part struct {
+	Place
+	Stride, Count uint32
+	To            uint32 // which of the targets they go to
+}
+
+// Extract takes the messages of parts out, and hands them to take with their Part.To. parts are in the order of the log, at least one.
+func (l *Lanes) Extract(parts []Part, take func(Run, uint32)) {
+	for p := l.Top(); p >= 0; p = l.Below(p) {
+		if l.List[p].extract(parts, take); l.List[p].Count == 0 {
+			l.filled[p>>6] &^= 1 << (p & 63)
+		}
+	}
+}
+
+// extract takes messages out of a lane.
+func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
+	first, last := parts[0].Index, parts[len(parts)-1].Index
+	taken := func(r Run, to uint32) {
+		l.Count -= int64(r.Count)
+		l.Bytes -= r.Bytes()
+		take(r, to)
+	}
+	l.head, l.at = without(l.head[l.at:], parts, taken), 0
+	blocks := l.blocks[:0]
+	for _, b := range l.blocks {
+		if b.first <= last && b.last >= first {
+			rest := without(unpack(b, nil), parts, taken)
+			if len(rest) == 0 {
+				continue
+			}
+			b = pack(rest)
+		}
+		blocks = append(blocks, b)
+	}
+	clear(l.blocks[len(blocks):])
+	if l.blocks = blocks; len(blocks) == 0 {
+		l.blocks = nil
+	}
+	if l.tail = without(l.tail, parts, taken); l.Count == 0 {
+		l.head, l.tail = emptied(l.head), emptied(l.tail)
+	}
+}
+
+// Extract takes messages out of those that came back.
+func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
+	t.runs = without(t.runs[t.at:], parts, func(r Run, to uint32) {
+		t.Count -= int64(r.Count)
+		t.Bytes -= r.Bytes()
+		take(r, to)
+	})
+	if t.at = 0; len(t.runs) == 0 {
+		t.runs = emptied(t.runs)
+	}
+}
+
+// Insert puts r among the runs of the lane, as they lie in the log.
+func (l *Lane) Insert(r Run) {
+	head, in := inserted(l.head[l.at:], r)
+	if in {
+		l.head, l.at = head, 0
+	}
+	for i := 0; i < len(l.blocks) && !in; i++ {
+		if l.blocks[i].last >= r.Index {
+			var runs []Run
+			if runs, in = inserted(unpack(l.blocks[i], nil), r); in {
+				l.blocks[i] = pack(runs)
+			}
+		}
+	}
+	if !in {
+		l.tail, in = inserted(l.tail, r)
+	}
+	if !in { // nothing lies behind it
+		l.push(r)
+		return
+	}
+	l.Count += int64(r.Count)
+	l.Bytes += r.Bytes()
+}
+
+// inserted puts r before the first run that lies behind it; in is false if there is none.
+func inserted(runs []Run, r Run) (all []Run, in bool) {
+	i := sort.Search(len(runs), func(i int) bool { return r.Before(&runs[i]) })
+	if i == len(runs) {
+		return runs, false
+	}
+	return slices.Insert(runs, i, r), true
+}
+
+// without gives runs without some of their messages, which are taken. If there are none, these are the same runs.
+func without(runs []Run, parts []Part, take func(Run, uint32)) []Run {
+	first, last := parts[0].Index, parts[len(parts)-1].Index
+	inside := func(r Run) bool { return r.Index >= first && r.Index <= last }
+	if !slices.ContainsFunc(runs, inside) {
+		return runs
+	}
+	rest := make([]Run, 0, len(runs))
+	for _, r := range runs {
+		if !inside(r) {
+			rest = append(rest, r)
+			continue
+		}
+		cut(r, parts, take, func(kept Run) { rest = append(rest, kept) })
+	}
+	return rest
+}
+
+// cut divides a run into what is wanted of it and what is not.
+func cut(r Run, parts []Part, take func(Run, uint32), keep func(Run)) {
+	behind := func(i int) bool {
+		p := &parts[i]
+		return p.Index > r.Index || p.Index == r.Index && p.Offset+p.Stride*p.Count > r.Offset
+	}
+	for i := sort.Search(len(parts), behind); i < len(parts) && parts[i].Index == r.Index && r.Count > 0; i++ {
+		p := &parts[i]
+		if p.Offset > r.Offset {
+			before := min(r.Count, (p.Offset-r.Offset+r.Stride-1)/r.Stride)
+			keep(r.Take(before))
+		}
+		if end := p.Offset + p.Stride*p.Count; r.Count > 0 && end > r.Offset {
+			if n := min(r.Count, (end-r.Offset)/r.Stride); n > 0 {
+				take(r.Take(n), p.To)
+			}
+		}
+	}
+	if r.Count > 0 {
+		keep(r)
+	}
+}
