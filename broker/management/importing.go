@@ -242,7 +242,7 @@ func (q *request) importTopicPermission(_ api.Object, w []string) error {
 }
 
 func (q *request) importParameter(o api.Object, w []string) error {
-	if topology.Moves(w[1]) {
+	if check.Moves(w[1]) {
 		q.Logger.Warn().Str("vhost", w[0]).Str("component", w[1]).Str("name", w[2]).Msg("the definitions have a parameter that is kept and moves nothing: Warren has no shovels and no federation")
 	}
 	_, err := q.setParameter(w[0], w[1], w[2], o["value"])

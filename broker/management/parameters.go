@@ -89,7 +89,7 @@ func (q *request) getParameter(v *topology.VHost) (*api.Answer, error) {
 }
 
 func (q *request) putParameter(body api.Object) (*api.Answer, error) {
-	if topology.Moves(q.Values["component"]) { // as a RabbitMQ without its plugin: nobody shall wait for a shovel
+	if check.Moves(q.Values["component"]) { // as a RabbitMQ without its plugin: nobody shall wait for a shovel
 		return nil, check.NoComponent(q.Values["component"])
 	}
 	return api.Created(q.setParameter(q.Values["vhost"], q.Values["component"], q.Values["name"], body["value"]))

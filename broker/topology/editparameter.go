@@ -149,10 +149,6 @@ func (e *Editor) DeleteGlobal(ctx context.Context, name string, durable func(err
 	return existed, err
 }
 
-// Moves tells that parameters of a component are for what Warren does not do: they are kept where definitions have them, and do
-// nothing.
-func Moves(component string) bool { _, is := check.ParameterChecks[component]; return is }
-
 // PutParameter sets a runtime parameter of a component; value is as JSON gave it.
 func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string, value any, durable func(error)) (created bool, err error) {
 	if refusal := check.Parameter(component, name, value); refusal != nil {

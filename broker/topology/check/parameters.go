@@ -10,8 +10,8 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// ParameterChecks are the components that a parameter may belong to, with what is wrong with a value.
-var ParameterChecks = map[string]func(name string, value map[string]any) string{
+// parameterChecks are the components that a parameter may belong to, with what is wrong with a value.
+var parameterChecks = map[string]func(name string, value map[string]any) string{
 	"shovel":                  wrongShovel,
 	"federation-upstream":     wrongUpstream,
 	"federation-upstream-set": nil,
@@ -19,7 +19,7 @@ var ParameterChecks = map[string]func(name string, value map[string]any) string{
 
 // Parameter refuses a runtime parameter that its component cannot have; value is as JSON gave it.
 func Parameter(component, name string, value any) *protocol.Error {
-	wrong, known := ParameterChecks[component]
+	wrong, known := parameterChecks[component]
 	if !known {
 		return NoComponent(component)
 	}
@@ -98,3 +98,7 @@ func unknownTerms(name string, value map[string]any, known func(key string) bool
 var shovelKeys = []string{
 	"add-forward-headers", "add-timestamp-header", "publish-properties", "ack-mode", "prefetch-count", "reconnect-delay", "delete-after", "predeclared",
 }
+
+// Moves tells that parameters of a component are for what Warren does not do: they are kept where definitions have them, and do
+// nothing.
+func Moves(component string) bool { _, is := parameterChecks[component]; return is }
