@@ -11,16 +11,18 @@ import (
 // Who is asked to be the leader and does not answer is asked again later. Nobody is asked without a pause: two that take each other for the
 // leader would be asked without end. Whoever begins to lead says so, and is asked at once.
 const (
-	answerTime = time.Second
-	askPause   = 20 * time.Millisecond
-	askTurns   = 50            // and after so many of them, or once the breaker is open,
-	restPause  = 10 * askPause // a longer one
+	answerTime      = time.Second
+	answerDoublings = 3 // each time that it runs out: an answer takes an entry, which may be slow
+	askPause        = 20 * time.Millisecond
+	askTurns        = 50            // and after so many of them, or once the breaker is open,
+	restPause       = 10 * askPause // a longer one
 )
 
 // search is the search for a leader.
 type search struct {
 	on      bool
 	turn    int            // how often somebody was looked for
+	late    int            // how often no answer came in time
 	hint    uint64         // who is said to lead; 0: nobody knows
 	resting bool           // nobody is asked until the pause is over
 	wanted  bool           // and then somebody is
@@ -28,7 +30,7 @@ type search struct {
 	number  [Timers]uint64 // of the newest timer of each kind
 }
 
-func (s *search) end() { s.on, s.wanted, s.turn = false, false, 0 }
+func (s *search) end() { s.on, s.wanted, s.turn, s.late = false, false, 0, 0 }
 
 // Facts is what a Client has to know to find a leader.
 type Facts struct {
@@ -86,7 +88,7 @@ func (c *Client) Search(f Facts) {
 	c.epoch++
 	c.leader = to
 	c.do(Action{Kind: Ask, Node: to, Epoch: c.epoch, Sessions: c.resumptions()})
-	c.wait(Answer, answerTime)
+	c.wait(Answer, answerTime<<min(s.late, answerDoublings))
 }
 
 // candidate is who is asked next.
@@ -140,6 +142,9 @@ func (c *Client) TimeOut(timer Timer, number uint64) {
 			c.look()
 		}
 	case Answer:
+		if c.search.on {
+			c.search.late++
+		}
 		c.look()
 	case Patience:
 		c.openBreaker()

@@ -60,23 +60,24 @@ type Group struct {
 	log     oplog.Log
 	logger  zerolog.Logger
 
-	set      *queue.Set
-	format   format.Version // of the set, as was told
-	leading  bool
-	current  bool               // leading, and the queues have been reconciled with the Catalog
-	terms    int                // how often it began or ceased to lead
-	sure     atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
-	asking   []func(*queue.Set) // until then
-	found    bool               // it had messages when it began to lead, and none has been delivered since
-	effects  []queue.Effect
-	debts    []debt // changes of live bytes, told to the log when the effects have been performed
-	outgo    outgoing
-	backlog  backlog
-	timer    *time.Timer
-	leaving  int                          // queues that ended and whose metadata is not gone yet
-	ended    bool                         // the last command has ended a queue: its answer waits for that
-	doubtful atomic.Bool                  // messages may wait for queues that the metadata do not have
-	held     map[queue.SessionKey][]Event // what is said behind such answers
+	set       *queue.Set
+	format    format.Version // of the set, as was told
+	leading   bool
+	current   bool               // leading, and the queues have been reconciled with the Catalog
+	terms     int                // how often it began or ceased to lead
+	sure      atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
+	asking    []func(*queue.Set) // until then
+	verifying verifying
+	found     bool // it had messages when it began to lead, and none has been delivered since
+	effects   []queue.Effect
+	debts     []debt // changes of live bytes, told to the log when the effects have been performed
+	outgo     outgoing
+	backlog   backlog
+	timer     *time.Timer
+	leaving   int                          // queues that ended and whose metadata is not gone yet
+	ended     bool                         // the last command has ended a queue: its answer waits for that
+	doubtful  atomic.Bool                  // messages may wait for queues that the metadata do not have
+	held      map[queue.SessionKey][]Event // what is said behind such answers
 }
 
 // flightBytes is what all sessions together may have under way to a group before those wait that have most of it. Whoever acknowledges
@@ -181,6 +182,7 @@ func (g *Group) apply(entries []oplog.Entry) {
 	if g.leading {
 		g.perform(entries)
 		g.becomeCurrent()
+		g.verifying.applied(entries)
 	}
 	for _, d := range g.debts {
 		g.log.Account(d.index, d.bytes)
@@ -208,6 +210,7 @@ func (g *Group) becomeCurrent() {
 func (g *Group) lead(leading bool) {
 	g.leading, g.current = leading, false
 	g.terms++
+	g.verifying.waiting = nil
 	g.sure.Store(leading && g.hooks.CaughtUp == nil)
 	g.logger.Debug().Bool("leading", leading).Msg("leadership")
 	if leading {

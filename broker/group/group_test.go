@@ -26,18 +26,27 @@ type host struct {
 	machine oplog.Machine
 	cold    atomic.Bool // what was written has left the memory
 	lost    atomic.Bool // and the disk
+	deposed atomic.Bool // another member leads, and this one does not know: nothing is committed
 }
 
 func (h *host) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
 	h.machine = m
 	log, err := h.DirectHost.Open(group, members, m)
-	return &coldLog{Log: log, cold: &h.cold, lost: &h.lost}, err
+	return &coldLog{Log: log, cold: &h.cold, lost: &h.lost, deposed: &h.deposed}, err
 }
 
 type coldLog struct {
 	oplog.Log
-	cold *atomic.Bool
-	lost *atomic.Bool
+	cold    *atomic.Bool
+	lost    *atomic.Bool
+	deposed *atomic.Bool
+}
+
+func (l *coldLog) Propose(b oplog.Batch) error {
+	if l.deposed.Load() {
+		return nil
+	}
+	return l.Log.Propose(b)
 }
 
 func (l *coldLog) Read(s oplog.Span) ([]byte, error) {

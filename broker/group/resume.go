@@ -32,28 +32,37 @@ type ResumingSession struct {
 // called on the log's goroutine with the number of each session's last batch that was applied; if it gives false, nothing is
 // said.
 func (g *Group) Resume(callers []ResumingSession, ready func(last []uint64) bool) error {
-	return g.Ask(func(s *queue.Set) {
-		if !g.leading {
-			return
+	return g.Ask(func(*queue.Set) { g.resume(callers, ready) })
+}
+
+// Attach is Resume for sessions that come from another leader. It first verifies that this member still leads: by the machine of one
+// that was replaced, they would take themselves for forgotten, and end without the true leader hearing of it.
+func (g *Group) Attach(callers []ResumingSession, ready func(last []uint64) bool) error {
+	return g.Ask(func(*queue.Set) { g.verifyLead(func() { g.resume(callers, ready) }) })
+}
+
+func (g *Group) resume(callers []ResumingSession, ready func(last []uint64) bool) {
+	s := g.set
+	if !g.leading {
+		return
+	}
+	last := make([]uint64, len(callers))
+	for i := range callers {
+		last[i] = s.Last(callers[i].Key)
+	}
+	if !ready(last) {
+		return
+	}
+	for i := range callers {
+		behind := g.dropBehind(callers[i].Key)
+		for _, e := range g.readable(s, s.Resume(callers[i].Key, callers[i].Seen, nil)) {
+			g.say(Event{Effect: e, Group: g.ID}, nil)
 		}
-		last := make([]uint64, len(callers))
-		for i := range callers {
-			last[i] = s.Last(callers[i].Key)
+		for _, e := range behind {
+			g.say(Event{Effect: e, Group: g.ID}, nil)
 		}
-		if !ready(last) {
-			return
-		}
-		for i := range callers {
-			behind := g.dropBehind(callers[i].Key)
-			for _, e := range g.readable(s, s.Resume(callers[i].Key, callers[i].Seen, nil)) {
-				g.say(Event{Effect: e, Group: g.ID}, nil)
-			}
-			for _, e := range behind {
-				g.say(Event{Effect: e, Group: g.ID}, nil)
-			}
-		}
-		g.outgo.send(g.inboxes)
-	})
+	}
+	g.outgo.send(g.inboxes)
 }
 
 // readable cancels the readers of streams that would be given again what is no longer there, in place of what they would be told.

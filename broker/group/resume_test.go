@@ -149,3 +149,23 @@ func TestWhatIsDamagedTakesNoRoom(t *testing.T) {
 		w.want(fmt.Sprintf("%v 2 of more to 1", queue.Deliver))
 	}
 }
+
+// TestADeposedLeaderAttachesNobody, though it still applies what was committed before. Sessions would end, and their consumers hold messages for ever.
+func TestADeposedLeaderAttachesNobody(t *testing.T) {
+	w := newWorld(t)
+	attached := make(chan bool, 2)
+	attach := func(deposed bool) {
+		w.host.deposed.Store(deposed)
+		w.must(w.group.Attach([]ResumingSession{{Key: me}}, func([]uint64) bool { attached <- deposed; return true }))
+		w.onMachine(func(*queue.Set) {})
+		w.host.deposed.Store(false)
+	}
+	attach(false)
+	<-attached
+	attach(true)
+	w.propose(&queue.Credit{})
+	w.onMachine(func(*queue.Set) { w.host.machine.Lead(false); w.host.machine.Lead(true) })
+	if attach(false); <-attached {
+		t.Error("a member that does not lead has told a session how far it has come")
+	}
+}

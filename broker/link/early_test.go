@@ -83,6 +83,7 @@ func TestMessagesBeforeTheirQueue(t *testing.T) {
 	for what, happens := range map[string]func(w *world, s *session){
 		"the batch comes twice": func(w *world, s *session) {
 			w.network.cut(1, 4)
+			w.attachAtOnce()
 			w.proposed(s, 2, 2)
 		},
 		"another leads, who declares the queue": func(w *world, _ *session) { w.log.lead(2, 1) },

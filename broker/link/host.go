@@ -119,7 +119,7 @@ func (h *host) carry(a *attach.Action) bool {
 
 // attach lets a node in, once what its sessions have not seen can be said again.
 func (h *host) attach(local *group.Group, node, epoch uint64, sessions []group.ResumingSession) bool {
-	return local.Resume(sessions, func(last []uint64) (wanted bool) {
+	return local.Attach(sessions, func(last []uint64) (wanted bool) {
 		h.step(func(s *attach.Server) { wanted = s.Attach(node, epoch, sessions, last) })
 		return wanted && h.links.sent(h.group, node, appendAttached(nil, h.group, epoch, last))
 	}) == nil

@@ -148,7 +148,7 @@ func (r *route) ask(a *attach.Action) bool {
 		return r.sent(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions}))
 	}
 	local, epoch := r.links.Local(r.group), a.Epoch
-	return local != nil && !r.links.past(r.group, era) && local.Resume(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil
+	return local != nil && !r.links.past(r.group, era) && local.Attach(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil
 }
 
 // resume asks the leader for what some consumers lack.

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -140,6 +141,19 @@ func (w *world) last(s *session) {
 	w.inboxes[s.key.Node].Remove(s.key.Session)
 }
 
+// attachAtOnce commits the entry by which a leader verifies that it leads, ahead of what is held. A leader of the first release waits for none.
+func (w *world) attachAtOnce() {
+	w.t.Helper()
+	w.log.until("the leader to be asked", func() bool {
+		at := slices.IndexFunc(w.log.waiting, func(b oplog.Batch) bool { return b.From.Node == 0 && b.From.Session != 0 })
+		if at >= 0 {
+			w.log.waiting = slices.Concat(w.log.waiting[at:at+1], w.log.waiting[:at], w.log.waiting[at+1:])
+			w.log.commitSome(1)
+		}
+		return at >= 0
+	})
+}
+
 // proposed waits until a batch of a session has been proposed so many times, and is not committed.
 func (w *world) proposed(s *session, seq uint64, times int) {
 	w.t.Helper()
@@ -166,6 +180,7 @@ func TestABatchThatOneLeaderIsGivenTwiceIsAnsweredOnce(t *testing.T) {
 	s.publish(id, 2, 2)
 	w.proposed(s, 2, 1)
 	w.network.cut(1, 4)
+	w.attachAtOnce()
 	w.proposed(s, 2, 2)
 	w.log.hold(false)
 	s.until("a confirm", func() bool { return s.confirmed[2] > 0 })
