@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -75,6 +76,22 @@ func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAMemberThatThawsIsProbedOnce, however many heartbeats it answers: reading its entries for each would stall all groups of the leader.
+func TestAMemberThatThawsIsProbedOnce(t *testing.T) {
+	p := ledByTheFirst(t)
+	p.cut([]uint64{3}, true)
+	must(t, errors.Join(p.stage.lost(3), p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 missed")}), p.run(1)))
+	p.cut([]uint64{3}, false)
+	for range 40 {
+		must(t, errors.Join(p.stage.actors[1].tick(), p.stage.carry(1, 2, 100), p.stage.carry(2, 1, 100)))
+	}
+	must(t, errors.Join(p.stage.carry(1, 3, 100), p.stage.carry(3, 1, 100)))
+	if times := bytes.Count(bytes.Join(p.stage.link(1, 3).messages, nil), []byte("missed")); times != 1 {
+		t.Errorf("the entry is sent %d times", times)
+	}
+	must(t, p.stage.end())
 }
 
 // ledByTheFirst is a group of three members.

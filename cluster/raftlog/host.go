@@ -62,6 +62,8 @@ type Host struct {
 	running sync.WaitGroup
 	closed  chan struct{}
 
+	opening sync.Mutex // one group at a time. Reading one takes long, and messages for the others must not wait for it
+
 	mu        sync.Mutex
 	open      map[uint64]*member
 	streams   map[uint64][]sending // that wait, of nodes that one is on its way to
@@ -130,15 +132,17 @@ func (h *Host) nudge() {
 // Open opens the log of a group and starts to drive its machine, as oplog.Host says. The error is oplog.ErrDamaged if what is stored of the
 // group is not what was written: then this group cannot be opened, and others can.
 func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplog.Log, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.open[group] != nil {
+	h.opening.Lock()
+	defer h.opening.Unlock()
+	if _, err := h.member(group); err == nil {
 		return nil, fmt.Errorf("group %d is open already", group)
 	}
 	m, err := openMember(h, h.workers[group%uint64(len(h.workers))], group, members, machine)
 	if err != nil {
 		return nil, fmt.Errorf("group %d: %w", group, damage(err))
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	h.open[group] = m
 	h.many.Store(int64(len(h.open)))
 	if h.driven == nil {
@@ -151,6 +155,8 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 // Drop removes everything of a group that is not open from the disk, but for the promises it gave (entries.Store.DropTo). It
 // is for what is left of a member that the group no longer has: one that it has would be missed.
 func (h *Host) Drop(group uint64) error {
+	h.opening.Lock()
+	defer h.opening.Unlock()
 	if _, err := h.member(group); err == nil {
 		return fmt.Errorf("group %d is open", group)
 	}

@@ -33,6 +33,12 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 			return false // what an earlier member of that number had promised is not known to this one
 		}
 		m.tellStranger(r, from)
+	case raftpb.MsgHeartbeatResp:
+		// Raft answers each with entries, read from the disk if the member is behind. One that was frozen sends hundreds at once.
+		if m.nextBeat[from] > m.worker.ticks {
+			return false
+		}
+		m.nextBeat[from] = m.worker.ticks + 1
 	case raftpb.MsgHeartbeat:
 		if m.log.blank() { // nor has it what the leader may think that it has
 			message.Commit = proto.Uint64(min(message.GetCommit(), m.log.last))

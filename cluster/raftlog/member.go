@@ -53,6 +53,7 @@ type member struct {
 	dismissed bool              // others say that this node is no member any more
 	forgetful bool              // it does not have what it has promised
 	heard     map[uint64]uint64 // at which tick other members were last heard
+	nextBeat  map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
 	excused   map[uint64]uint64 // until which tick members may close that the group would do without
 	leaves    map[uint64]uint64 // until which tick members count as such that give up their copies
 	changed   bool              // since view was made
@@ -74,7 +75,8 @@ type member struct {
 func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplog.Machine) (*member, error) {
 	m := &member{
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
-		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, gone: make(chan struct{}),
+		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{},
+		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)
 	s.PartBytes = h.PartBytes
