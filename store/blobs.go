@@ -65,6 +65,9 @@ func (d *disk) List(dir string) ([]string, error) {
 // Open implements vfs.FS.
 func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.Open(name, opts...)
+	if err == nil && strings.HasSuffix(name, ".sst") {
+		return &tableFile{File: f, name: name, bad: &d.bad}, nil
+	}
 	if !strings.HasSuffix(name, blobEnding) {
 		return f, err
 	}

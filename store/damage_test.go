@@ -421,7 +421,7 @@ func TestASectorThatCannotBeRead(t *testing.T) {
 		must(t, s.Close())
 	}
 	var met error
-	l := listener(func(err error) { met = err }, &failure{fatal: func(err error) { t.Errorf("it ends the process: %v", err) }})
+	l := listener(func(err error) { met = err }, &failure{fatal: func(err error) { t.Errorf("it ends the process: %v", err) }}, &badBlocks{})
 	if l.BackgroundError(fmt.Errorf("compacting: %w", &os.PathError{Op: "read", Path: "x.sst", Err: syscall.EIO})); !errors.Is(met, ErrDamaged) {
 		t.Errorf("what puts the files in order meets %v", met)
 	}

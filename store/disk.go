@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. It adds five things. Two are in blobs.go and anew.go.
+// disk is the file system as Pebble sees it. It adds six things. Three are in blobs.go, anew.go and badblocks.go.
 //
 // A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
@@ -28,6 +28,7 @@ type disk struct {
 	written written
 	blobs   blobs
 	anew    anew
+	bad     badBlocks
 }
 
 // written counts what went to the disk.

@@ -67,7 +67,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		TargetFileSizes:             [7]int64{fileBytes, 2 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes},
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, compactions },
 		Logger:                      chat{r, d.failure},
-		EventListener:               listener(heard, d.failure),
+		EventListener:               listener(heard, d.failure, &d.bad),
 	}
 	d.listen(p.EventListener, r.say)
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return compression })
@@ -96,7 +96,7 @@ func hears(r *reports, stuck func(error)) func(error) {
 
 // listener hears what Pebble does in the background. What cannot be read because it is damaged does not end the process:
 // what is whole goes on being served. Everything else does.
-func listener(damaged func(error), f *failure) *pebble.EventListener {
+func listener(damaged func(error), f *failure, bad *badBlocks) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			switch err = Explain(err); {
@@ -108,7 +108,9 @@ func listener(damaged func(error), f *failure) *pebble.EventListener {
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			damaged(fmt.Errorf("%w: file %s: %s", ErrDamaged, info.Path, oneLine(info.Details)))
+			err := fmt.Errorf("%w: file %s: %s", ErrDamaged, info.Path, oneLine(info.Details))
+			bad.note(info.Path, err)
+			damaged(err)
 		},
 	}
 }
