@@ -370,6 +370,7 @@ func (g *generator) attach(p *player) *Attach {
 		Window: pick[uint32](g, 0, 100, 1000, 1e6, 1e6), NoAck: g.chance(25), Exclusive: g.chance(5),
 		Tag: pick(g, "", "tag"),
 	}
+	a.Automatic = g.model.format >= format.V3 && !a.NoAck && g.chance(15)
 	if g.chance(20) {
 		a.Arguments = []byte("a raw table")
 	}

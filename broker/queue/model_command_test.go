@@ -226,7 +226,12 @@ func (m *model) command(c Command) {
 	case *Get:
 		m.get(c)
 	case *Settle:
-		m.letGo(c.Consumer, c.From, c.To, true, func(q *modelQueue, _ *modelMessage) { q.stats.Acked++ })
+		by := m.consumer(c.Consumer)
+		m.letGo(c.Consumer, c.From, c.To, true, func(q *modelQueue, _ *modelMessage) {
+			if !by.automatic {
+				q.stats.Acked++
+			}
+		})
 	case *Return:
 		by := m.consumer(c.Consumer)
 		if c.Cause == CauseUndelivered {

@@ -23,7 +23,7 @@ func (m *model) attach(c *Attach) {
 		return
 	}
 	con := &modelConsumer{
-		key: m.from, id: c.Consumer, q: q, attached: true, noAck: c.NoAck, exclusive: c.Exclusive && q.c.Type == Classic, channel: c.Channel,
+		key: m.from, id: c.Consumer, q: q, attached: true, noAck: c.NoAck, automatic: c.Automatic, exclusive: c.Exclusive && q.c.Type == Classic, channel: c.Channel,
 		prefetch: int(c.Prefetch), window: int64(c.Window), priority: c.Priority, next: 1, timeout: c.TimeoutMs,
 	}
 	if q.c.Type == Stream {

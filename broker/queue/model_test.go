@@ -92,6 +92,7 @@ type modelConsumer struct {
 	attached  bool
 	getter    bool
 	noAck     bool
+	automatic bool
 	exclusive bool
 	channel   uint16
 	prefetch  int
@@ -267,7 +268,7 @@ func (q *modelQueue) priorityOf(m *message.Message) int {
 }
 
 func (c *modelConsumer) room() bool {
-	return c.attached && c.window > 0 && (c.noAck || c.prefetch == 0 || len(c.unacked) < c.prefetch)
+	return c.attached && c.window > 0 && (c.noAck || c.automatic || c.prefetch == 0 || len(c.unacked) < c.prefetch)
 }
 
 // comeForward puts a consumer that has room at the end of the line, if it is not in it.
@@ -351,7 +352,7 @@ func (c *modelConsumer) hand(msg *modelMessage, now int64) {
 		st.GotNoAck++
 	case c.getter:
 		st.Got++
-	case c.noAck:
+	case c.noAck || c.automatic:
 		st.DeliveredNoAck++
 	default:
 		st.Delivered++
