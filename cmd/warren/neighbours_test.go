@@ -143,6 +143,9 @@ func (n *neighbours) quiet(t *testing.T) float64 {
 
 // TestWhatFloodsCostOthers prints how much longer the messages of one tenant take while another does ten times what it may.
 func TestWhatFloodsCostOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a measurement that takes the whole machine")
+	}
 	s := newSigner(t)
 	s.server()
 	dir := t.TempDir()
