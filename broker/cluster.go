@@ -168,7 +168,7 @@ func ownerOf(id uint64) uint64 {
 // connect makes the way to all groups, and to the other brokers if there are any.
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
-		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf,
+		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf, Leader: ownerOf,
 		Ended: b.sessionEnded, Revision: func() int64 { return b.editor.Catalog().Revision }, Newest: func() int64 { return b.editor.Catalog().Newest },
 		Upgrade: b.config.Upgrade, Describe: b.describe, Owner: ownerOf, Leads: b.groups.led, Logger: b.config.area("queue"),
 	}

@@ -101,7 +101,7 @@ func (s *script) tellClient(w words) (said []group.Event) {
 		}
 		return said
 	case "search":
-		c.Search(Facts{Here: w.d.HasArg("here"), Members: w.numbers("members")})
+		c.Search(Facts{Here: w.d.HasArg("here"), Members: w.numbers("members"), Leader: w.number("leader", 0)})
 	case "attached":
 		c.Attached(node, epoch, w.numbers("last"))
 	case "refused":

@@ -36,6 +36,7 @@ func (s *search) end() { s.on, s.wanted, s.turn, s.late = false, false, 0, 0 }
 type Facts struct {
 	Here    bool     // the group is led on this node
 	Members []uint64 // the nodes that hold it
+	Leader  uint64   // whom this node's member follows; 0: nobody, or there is none
 }
 
 // seek looks for the leader until the Client is attached to it.
@@ -100,6 +101,9 @@ func (c *Client) candidate(f Facts) uint64 {
 		return c.Node
 	}
 	others := slices.DeleteFunc(slices.Clone(f.Members), func(node uint64) bool { return node == c.Node })
+	if c.search.turn == 0 && slices.Contains(others, f.Leader) { // any other may be frozen, and would be waited for
+		return f.Leader
+	}
 	if len(others) == 0 {
 		return 0
 	}

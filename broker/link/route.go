@@ -110,7 +110,7 @@ func (r *route) carry(a *attach.Action) bool {
 	case attach.Release:
 		r.sent(a, appendGone(nil, r.group, a.Epoch, a.Session)) // a way that is lost is forgotten there as a whole
 	case attach.Search:
-		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group)}
+		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group), Leader: r.links.Leader(r.group)}
 		r.step(func(c *attach.Client) { c.Search(facts) })
 	case attach.Watch:
 		if r.links.Inboxes.Room(a.Session, r) {
