@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -29,6 +31,8 @@ type peer struct {
 	stop      context.CancelFunc
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
+	attempts  atomic.Int64  // to connect, since a lane was last opened
+	back      chan struct{} // one place: the peer has connected to this node
 }
 
 // A lane rests for retryPause after a connection that failed, and longer after each further one, up to retryPauseMax.
@@ -38,7 +42,7 @@ const (
 )
 
 func newPeer(t *Transport, node uint64, address string) *peer {
-	p := &peer{transport: t, node: node, address: address}
+	p := &peer{transport: t, node: node, address: address, back: make(chan struct{}, 1)}
 	p.ctx, p.stop = context.WithCancel(metadata.NewOutgoingContext(t.ctx, metadata.Pairs(
 		headerNode, strconv.FormatUint(t.Node, 10), headerCluster, t.Cluster, headerTo, strconv.FormatUint(node, 10), headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10),
 	)))
@@ -52,9 +56,9 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(secure),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallSendMsgSize(receiveMax)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
-		grpc.WithContextDialer(t.dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
+		grpc.WithContextDialer(p.dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1.5, Jitter: 0.2, MaxDelay: retryPauseMax},
+			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1, Jitter: 0.2, MaxDelay: retryPause},
 			MinConnectTimeout: 2 * time.Second,
 		}),
 	)
@@ -63,6 +67,26 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 	}
 	p.conn = conn
 	return p
+}
+
+// dial connects after a pause that grows with each failure and ends when the peer is back. gRPC's own pause is kept short instead of being reset:
+// ResetConnectBackoff reads a map without its lock.
+func (p *peer) dial(ctx context.Context, address string) (net.Conn, error) {
+	failures := p.attempts.Add(1) - 1
+	select {
+	case <-time.After(min(time.Duration(failures)*retryPause, retryPauseMax-retryPause)):
+	case <-p.back:
+	case <-ctx.Done():
+	}
+	return p.transport.dial(ctx, address)
+}
+
+// hurry ends the pause before the next attempt to connect.
+func (p *peer) hurry() {
+	select {
+	case p.back <- struct{}{}:
+	default:
+	}
 }
 
 func (p *peer) close() {
@@ -148,6 +172,7 @@ func (p *peer) send(lane Lane) error {
 	if err := p.transport.understands(p.node, taken); err != nil {
 		return err
 	}
+	p.attempts.Store(0)
 	out := &p.lanes[lane]
 	out.set(true)
 	p.transport.Handler.Found(p.node, lane)

@@ -60,7 +60,7 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 		return err
 	}
 	if p, err := t.peer(from); err == nil {
-		p.conn.ResetConnectBackoff() // the peer is back, and waits for answers
+		p.hurry() // the peer is back, and waits for answers
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	var beating sync.WaitGroup
