@@ -149,7 +149,7 @@ func TestWeightsOfConsistentHashing(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()
 	c := connect(t)
-	x, q := c.exchange("x-consistent-hash", nil), c.queue(nil)
+	x, q := c.pluginExchange("x-consistent-hash", nil), c.queue(nil)
 	for key, words := range map[string]string{
 		"a": "must be an integer", "": "must be an integer", "1.5": "must be an integer", "0": "must be greater than 0", "-1": "must be greater than 0",
 		"10001": "must not exceed 10000", "999999999999999999999": "must not exceed 10000", "-999999999999999999999": "must be greater than 0",
