@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -228,6 +229,25 @@ func (g *groups) tick() {
 	for _, opened := range *g.open.Load() {
 		opened.Tick()
 	}
+}
+
+// settle waits until every group has applied what it was given.
+func (g *groups) settle(ctx context.Context) error {
+	open := *g.open.Load()
+	applied := make(chan struct{}, len(open))
+	for _, opened := range open {
+		if err := opened.Barrier(func() { applied <- struct{}{} }); err != nil {
+			return err
+		}
+	}
+	for range open {
+		select {
+		case <-applied:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func (g *groups) close() error {

@@ -24,10 +24,7 @@ func TestAQueueThatIsDeclaredAgainIsUsed(t *testing.T) {
 		expect[*protocol.BasicAck](c, 1)
 	}
 	publish()
-	passes := func(ms int64) {
-		now.Add(ms)
-		b.Tick()
-	}
+	passes := func(ms int64) { advance(t, b, now, ms) }
 	for range 3 {
 		passes(600)
 		c.queue(1, declare)
@@ -49,4 +46,14 @@ func TestAQueueThatIsDeclaredAgainIsUsed(t *testing.T) {
 	}
 	passes(1001)
 	eventually(t, "nobody uses it, and it goes", func() bool { return b.Editor().Catalog().VHost("/").Queue("q") == nil })
+}
+
+// advance moves a broker's clock.
+func advance(t *testing.T, b *broker.Broker, now *atomic.Int64, ms int64) {
+	t.Helper()
+	if err := b.Settle(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	now.Add(ms)
+	b.Tick()
 }

@@ -45,8 +45,7 @@ func TestADeadLetterIsDelayed(t *testing.T) {
 	if _, body, _ := c.get(1, "again", true); body != "at once" {
 		t.Errorf("%q arrives before its time", body)
 	}
-	now.Add(5001)
-	b.Tick()
+	advance(t, b, now, 5001)
 	eventually(t, "the other arrives in its time", func() bool { _, body, _ := c.get(1, "again", true); return body == "late" })
 }
 
@@ -73,11 +72,9 @@ func TestADelayedMessageIsRememberedForItsTime(t *testing.T) {
 		c.publish(1, message{exchange: "later", body: body, properties: withHeaders(protocol.Field{Key: "x-delay", Value: int32(1000)},
 			protocol.Field{Key: "x-deduplication-header", Value: "k"}, protocol.Field{Key: "x-cache-ttl", Value: int32(5000)})})
 		c.count(1, "q")
-		now.Add(1001)
-		b.Tick()
+		advance(t, b, now, 1001)
 		eventually(t, body+" arrives", func() bool { _, got, _ := c.get(1, "q", true); return got == body })
-		now.Add(5001)
-		b.Tick()
+		advance(t, b, now, 5001)
 	}
 }
 

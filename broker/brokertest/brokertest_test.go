@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/brokertest"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // patience is how long a test waits for what should happen at once.
@@ -267,13 +268,34 @@ func TestTimeStandsStill(t *testing.T) {
 		t.Fatal("the message does not expire")
 	}
 	clock.Advance(time.Hour)
+	awaitExpiry(t, ch, "fleeting")
+}
+
+func awaitExpiry(t *testing.T, ch *amqp.Channel, queue string) {
+	t.Helper()
+	var err error
 	for deadline := time.Now().Add(patience); err == nil && time.Now().Before(deadline); {
-		_, err = ch.QueueDeclarePassive("fleeting", true, false, false, false, nil)
+		_, err = ch.QueueDeclarePassive(queue, true, false, false, false, nil)
 	}
 	var refusal *amqp.Error
 	if !errors.As(err, &refusal) || refusal.Code != amqp.NotFound {
 		t.Errorf("the queue has not expired: %v", err)
 	}
+}
+
+// TestWhatWasAnsweredHappenedBeforeTheClockMoves: a declaration is answered before its queue's log has it.
+func TestWhatWasAnsweredHappenedBeforeTheClockMoves(t *testing.T) {
+	clock := brokertest.NewClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
+	slowly := func(c *broker.Config) {
+		c.Log = oplog.DirectHost{Clock: func() int64 {
+			time.Sleep(5 * time.Millisecond) // a log that waits for a processor
+			return clock.Now().UnixMilli()
+		}}
+	}
+	b := brokertest.Start(t, brokertest.WithClock(clock), brokertest.WithConfig(slowly))
+	ch := channel(t, dial(t, b), "fleeting", amqp.Table{"x-expires": 1000})
+	clock.Advance(time.Second)
+	awaitExpiry(t, ch, "fleeting")
 }
 
 // TestSilentClientsDoNotHoldTheTest: the cleanup cuts them.

@@ -1,6 +1,7 @@
 package brokertest
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -22,13 +23,19 @@ func (c *Clock) Now() time.Time {
 	return c.now
 }
 
-// Advance moves the clock on. What is due in a queue by then, such as a message's expiration, happens before anything that
+// Advance moves the clock on. Whatever clients have been answered so far has happened at the earlier time.
+// What is due in a queue by the new time, such as a message's expiration, happens before anything that
 // a client asks of that queue afterwards. What follows from it elsewhere, dead letters on their way and the end of an
 // expired queue, is under way when Advance returns, and to be waited for.
 func (c *Clock) Advance(d time.Duration) {
 	c.mu.Lock()
-	c.now = c.now.Add(d)
 	brokers := c.brokers
+	c.mu.Unlock()
+	for _, b := range brokers {
+		b.settle()
+	}
+	c.mu.Lock()
+	c.now = c.now.Add(d)
 	c.mu.Unlock()
 	for _, b := range brokers {
 		if !b.closed.Load() {
@@ -44,3 +51,12 @@ func (c *Clock) follow(b *Broker) {
 }
 
 func (c *Clock) milliseconds() int64 { return c.Now().UnixMilli() }
+
+// settle waits until no command is on its way to the broker's queues.
+func (b *Broker) settle() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	if err := b.broker.Settle(ctx); err != nil && !b.closed.Load() {
+		b.t.Errorf("waiting for the broker before its clock is moved: %v", err)
+	}
+}

@@ -24,6 +24,11 @@ func (g *Group) verifyLead(f func()) {
 	}
 }
 
+// Barrier calls done once everything that was proposed before is applied. It never does if this member ceases to lead meanwhile.
+func (g *Group) Barrier(done func()) error {
+	return g.Ask(func(*queue.Set) { g.verifyLead(done) })
+}
+
 // applied runs what has waited for these entries.
 func (v *verifying) applied(entries []oplog.Entry) {
 	if len(v.waiting) == 0 {
