@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,31 +10,35 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Copies is on how many nodes a queue is to lie that is about to be declared: what its arguments say, or else its policies; 0
-// if they say nothing.
+// Copies is on how many nodes a queue is to lie that is about to be declared; 0 if nothing says so. As in RabbitMQ, a quorum queue's argument
+// goes before its policies, and a stream's policies before its argument.
 func (q *Queue) Copies(c *Catalog) int64 {
-	argument, key := "x-quorum-initial-group-size", "target-group-size"
 	switch q.Type {
 	case "quorum":
+		if n, ok := check.ArgumentInteger(q.Table, "x-quorum-initial-group-size"); ok {
+			return n
+		}
+		target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
+		return max(target, q.copiesByPolicy(c, "target-group-size"))
 	case "stream":
-		argument, key = "x-initial-cluster-size", "initial-cluster-size"
-	default:
-		return 0
+		n, _ := check.ArgumentInteger(q.Table, "x-initial-cluster-size")
+		return cmp.Or(q.copiesByPolicy(c, "initial-cluster-size"), n)
 	}
-	if n, ok := check.ArgumentInteger(q.Table, argument); ok {
-		return n
-	}
+	return 0
+}
+
+// copiesByPolicy is the greater of what the queue's policy and its operator policy say under a key.
+func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 	v := c.VHost(q.VHost)
 	if v == nil {
 		return 0
 	}
-	said, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
 	for _, policies := range [][]*Policy{v.policies, v.operators} {
 		if n, ok := first(policies, func(p *Policy) bool { return p.forQueue(q) }).number(key); ok {
-			said = max(said, n)
+			most = max(most, n)
 		}
 	}
-	return max(said, 0)
+	return most
 }
 
 // noGroup is the error that there is no group yet in which a queue can be.

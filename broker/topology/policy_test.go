@@ -111,7 +111,7 @@ func TestOnHowManyNodesAQueueLies(t *testing.T) {
 		{"t", "quorum", "", nil, 5}, {"t1", "quorum", argument, uint8(1), 1}, {"t9", "quorum", target, int16(9), 9}, {"t3", "quorum", target, int16(3), 5},
 		{"tt", "quorum", "", nil, 7}, {"tl", "quorum", "", nil, 5}, {"tt1", "quorum", argument, int32(1), 1},
 		{"t-stream", "stream", "", nil, 0}, {"t-classic", "classic", "", nil, 0},
-		{"s", "stream", "", nil, 1}, {"s3", "stream", stream, int32(3), 3}, {"s-classic", "classic", "", nil, 0}, {"s-quorum", "quorum", "", nil, 0},
+		{"s", "stream", "", nil, 1}, {"s3", "stream", stream, int32(3), 1}, {"x3", "stream", stream, int32(3), 3}, {"s-classic", "classic", "", nil, 0}, {"s-quorum", "quorum", "", nil, 0},
 	} {
 		pairs := []any{"x-queue-type", c.kind}
 		if c.argument != "" {
