@@ -6,7 +6,8 @@
 //
 // Keys in the metadata store: known/UUID and name/NUMBER for nodes that belong to the cluster, alive/NUMBER for those that
 // live, mark/NUMBER for how far nodes have come (marks.go), drained/NUMBER for those that are to be spared until somebody says
-// otherwise, leaving/NUMBER for those that are about to end, group/NUMBER for groups, size/NUMBER for sizes of groups that queues
+// otherwise, vacated/NUMBER for those that are to give their members away,
+// leaving/NUMBER for those that are about to end, group/NUMBER for groups, size/NUMBER for sizes of groups that queues
 // have asked for, controller for the node that decides, format for the format that is in force; without it that is format.V2.
 package membership
 
@@ -65,6 +66,7 @@ type View struct {
 	Alive      map[uint64]bool
 	Lives      map[uint64]uint64 // of those, which one it is
 	Drained    map[uint64]bool   // that are to lead nothing and to have no clients, whether they live or not
+	Vacated    map[uint64]bool   // that hold only what no other node can take
 	Leaving    map[uint64]bool   // that live, and are about to end
 	Groups     map[uint64]Group
 	Sizes      map[int]bool // that queues have asked for
@@ -92,6 +94,7 @@ const (
 	knownPrefix   = "known/"
 	alivePrefix   = "alive/"
 	drainedPrefix = "drained/"
+	vacatedPrefix = "vacated/"
 	leavingPrefix = "leaving/"
 	groupPrefix   = "group/"
 	sizePrefix    = "size/"
@@ -143,7 +146,7 @@ func (r *Registry) changed(e meta.Event) {
 
 func (r *Registry) read() (*View, error) {
 	v := &View{
-		Nodes: map[uint64]Node{}, Alive: map[uint64]bool{}, Lives: map[uint64]uint64{}, Drained: map[uint64]bool{}, Leaving: map[uint64]bool{},
+		Nodes: map[uint64]Node{}, Alive: map[uint64]bool{}, Lives: map[uint64]uint64{}, Drained: map[uint64]bool{}, Vacated: map[uint64]bool{}, Leaving: map[uint64]bool{},
 		Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, revisions: map[string]int64{},
 	}
 	for key, kv := range r.pairs {
@@ -185,12 +188,12 @@ func (v *View) take(key string, value []byte) error {
 		}
 		v.Marks[id], err = strconv.ParseUint(string(value), 10, 64)
 		return err
-	case drainedPrefix, leavingPrefix:
+	case drainedPrefix, vacatedPrefix, leavingPrefix:
 		id, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil {
 			return err
 		}
-		map[string]map[uint64]bool{drainedPrefix: v.Drained, leavingPrefix: v.Leaving}[prefix+"/"][id] = true
+		map[string]map[uint64]bool{drainedPrefix: v.Drained, vacatedPrefix: v.Vacated, leavingPrefix: v.Leaving}[prefix+"/"][id] = true
 	case groupPrefix:
 		id, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil {
@@ -274,8 +277,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 				return n, fmt.Errorf("group %d is nowhere but on the node that was called %s before, in another data directory: give this one another name; if that directory is lost for good, give_up_group helps", groups[0], n.Name)
 			}
 			t.Guards = append(t.Guards, meta.Guard{Key: knownPrefix + old.UUID, Revision: v.revisions[knownPrefix+old.UUID]})
-			t.Ops = append(t.Ops, meta.Op{Key: knownPrefix + old.UUID, Delete: true},
-				meta.Op{Key: drainedPrefix + strconv.FormatUint(old.ID, 10), Delete: true}, meta.Op{Key: markKey(old.ID), Delete: true})
+			t.Ops = append(t.Ops, removal(&old)...)
 		}
 		if _, err = r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {
 			return n, err

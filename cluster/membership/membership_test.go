@@ -134,3 +134,27 @@ func TestANodeThatLostItsDirectory(t *testing.T) {
 		t.Errorf("a group that only it held: %v", err)
 	}
 }
+
+// breaking is a store whose connection breaks under the next requests.
+type breaking struct {
+	meta.Store
+	breaks int
+}
+
+func (b *breaking) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
+	if b.breaks--; b.breaks >= 0 {
+		return 0, meta.ErrUnavailable
+	}
+	return b.Store.Commit(ctx, t, durable)
+}
+
+// TestADrainOutlastsABrokenConnection, but not an outage.
+func TestADrainOutlastsABrokenConnection(t *testing.T) {
+	store := &breaking{Store: meta.NewMemory(nil, 0), breaks: 1}
+	r := open(t, store)
+	must(t, r.Drain(t.Context(), 1, true))
+	store.breaks = 100
+	if err := r.Drain(t.Context(), 1, false); !errors.Is(err, meta.ErrUnavailable) || !r.View().Drained[1] {
+		t.Errorf("%v; drained: %v", err, r.View().Drained)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -26,7 +27,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	number := strconv.FormatUint(id, 10)
 	_, err := r.store.Commit(ctx, meta.Txn{
 		Guards: []meta.Guard{{Key: knownPrefix + n.UUID, Revision: v.revisions[knownPrefix+n.UUID]}, {Key: alivePrefix + number}},
-		Ops:    []meta.Op{{Key: knownPrefix + n.UUID, Delete: true}, {Key: drainedPrefix + number, Delete: true}, {Key: markKey(id), Delete: true}},
+		Ops:    removal(&n),
 	}, nil)
 	if errors.Is(err, meta.ErrConflict) {
 		return fmt.Errorf("node %s has just started", n.Name)
@@ -34,13 +35,41 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	return err
 }
 
+// removal deletes what is known of a node.
+func removal(n *Node) (ops []meta.Op) {
+	number := strconv.FormatUint(n.ID, 10)
+	for _, key := range []string{knownPrefix + n.UUID, drainedPrefix + number, vacatedPrefix + number, markKey(n.ID)} {
+		ops = append(ops, meta.Op{Key: key, Delete: true})
+	}
+	return ops
+}
+
 // Drain notes that a node is to lead nothing and to have no clients, or that it is as others again.
 func (r *Registry) Drain(ctx context.Context, id uint64, on bool) error {
-	op := meta.Op{Key: drainedPrefix + strconv.FormatUint(id, 10), Value: []byte("1")}
+	return r.setFlag(ctx, drainedPrefix, id, on)
+}
+
+// Vacate notes that a node is to give its members to other nodes, or that it takes its share again.
+func (r *Registry) Vacate(ctx context.Context, id uint64, on bool) error {
+	if on && r.View().Format < format.V3 {
+		return errors.New("the upgrade is not finalised: run rabbitmqctl enable_feature_flag all first")
+	}
+	return r.setFlag(ctx, vacatedPrefix, id, on)
+}
+
+// flagAttempts is how often setFlag writes: twice does no harm, and a connection to etcd may break under a request.
+const flagAttempts = 3
+
+func (r *Registry) setFlag(ctx context.Context, prefix string, id uint64, on bool) (err error) {
+	op := meta.Op{Key: prefix + strconv.FormatUint(id, 10), Value: []byte("1")}
 	if !on {
 		op.Value, op.Delete = nil, true
 	}
-	_, err := r.store.Commit(ctx, meta.Txn{Ops: []meta.Op{op}}, nil)
+	for range flagAttempts {
+		if _, err = r.store.Commit(ctx, meta.Txn{Ops: []meta.Op{op}}, nil); !errors.Is(err, meta.ErrUnavailable) {
+			break
+		}
+	}
 	return err
 }
 

@@ -28,7 +28,7 @@ func (a *assignment) relieve(load map[uint64]int, move func(from, to uint64) boo
 	byLoad := slices.SortedFunc(slices.Values(a.nodes), func(x, y uint64) int { return cmp.Or(cmp.Compare(load[y], load[x]), cmp.Compare(x, y)) })
 	least, all := map[string]uint64{}, uint64(0) // that can take something, in each zone and in all
 	for _, node := range byLoad {
-		if a.view.Alive[node] && !a.view.Drained[node] {
+		if a.view.Alive[node] && !a.view.Drained[node] && !a.view.Vacated[node] {
 			least[a.view.Nodes[node].Zone], all = node, node
 		}
 	}

@@ -37,8 +37,8 @@ type Wishes struct {
 }
 
 // Assign gives the groups that are to change, and how. A member that belongs to the cluster stays, whether it lives or not:
-// one that was forgotten is replaced, and one that is drained if nobody else has what it has. Zones are spread over before
-// nodes, and nodes evenly, by the groups of each size and by all.
+// one that was forgotten is replaced, one that is vacated if another node can take its place, and one that is drained if nobody else has what it has.
+// Zones are spread over before nodes, and nodes evenly, by the groups of each size and by all.
 func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	w.Size, w.PerNode = Round(cmp.Or(w.Size, DefaultSize)), cmp.Or(w.PerNode, 2)
 	a := newAssignment(v, w.Size)
@@ -157,7 +157,23 @@ func (a *assignment) mend(id uint64) {
 	if len(members) == 0 || len(members) < len(g.Members) && len(members) < want {
 		members = g.Members
 	}
-	a.put(id, size, members)
+	a.put(id, size, a.vacate(&g, members, size))
+}
+
+// vacate replaces one member on a vacated node. A group never gets fewer members for it, and its only copy moves only from a node that lives.
+func (a *assignment) vacate(g *membership.Group, members []uint64, size int) []uint64 {
+	at := slices.IndexFunc(members, func(node uint64) bool { return a.view.Vacated[node] })
+	if at < 0 || g.From != 0 || len(members) == 1 && !a.view.Alive[members[0]] {
+		return members
+	}
+	others := slices.Delete(slices.Clone(members), at, at+1)
+	next := a.best(others, size)
+	if next == 0 || a.view.Vacated[next] {
+		return members
+	}
+	a.take(members[at], size, -1)
+	a.take(next, size, 1)
+	return append(others, next)
 }
 
 // abandons tells whether a node that is drained is the only one that has a group, and can still give it away.
@@ -188,15 +204,7 @@ func (a *assignment) without(members []uint64, size int) []uint64 {
 // fill adds members that live and are not drained, those in zones without one and with the least to do first.
 func (a *assignment) fill(members []uint64, size, count int) []uint64 {
 	for len(members) < count {
-		best := uint64(0)
-		for _, id := range a.nodes {
-			if slices.Contains(members, id) || !a.view.Alive[id] || a.view.Drained[id] {
-				continue
-			}
-			if best == 0 || a.before(members, size, id, best) {
-				best = id
-			}
-		}
+		best := a.best(members, size)
 		if best == 0 {
 			return members
 		}
@@ -206,8 +214,24 @@ func (a *assignment) fill(members []uint64, size, count int) []uint64 {
 	return members
 }
 
+// best gives the node that is to be a group's next member, 0 if there is none.
+func (a *assignment) best(members []uint64, size int) (best uint64) {
+	for _, id := range a.nodes {
+		if slices.Contains(members, id) || !a.view.Alive[id] || a.view.Drained[id] {
+			continue
+		}
+		if best == 0 || a.before(members, size, id, best) {
+			best = id
+		}
+	}
+	return best
+}
+
 // before tells whether x is the better addition.
 func (a *assignment) before(members []uint64, size int, x, y uint64) bool {
+	if a.view.Vacated[x] != a.view.Vacated[y] {
+		return a.view.Vacated[y]
+	}
 	return cmp.Or(cmp.Compare(a.inZone(members, x), a.inZone(members, y)),
 		cmp.Compare(a.sized[size][x], a.sized[size][y]), cmp.Compare(a.load[x], a.load[y])) < 0
 }

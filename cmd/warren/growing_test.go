@@ -52,6 +52,23 @@ func (g *growing) add() {
 	g.nodes[i].ready()
 }
 
+// shrinkAndGrow moves all replicas off the second node, and lets it take its share again.
+func (g *growing) shrinkAndGrow() {
+	holds := func() bool {
+		said, _ := g.ctl(0, "list_groups")
+		return strings.Contains(said, "n2")
+	}
+	if said, code := g.tool(0, "rabbitmq-queues", "shrink", "n2"); code != 0 || strings.Contains(said, "error") {
+		g.t.Fatal(said)
+	}
+	within(g.t, clusterPatience, "the node has closed its members", func() bool { return !holds() })
+	if said, code := g.tool(0, "rabbitmq-queues", "grow", "n2", "all"); code != 0 {
+		g.t.Fatal(said)
+	}
+	within(g.t, clusterPatience, "the node has members again", holds)
+	g.sound(5, 10)
+}
+
 // remove takes the last node out for good.
 func (g *growing) remove() {
 	g.t.Helper()
@@ -87,6 +104,7 @@ func TestABrokerBecomesAClusterAndShrinks(t *testing.T) {
 		g.add()
 		g.sound(5, 10)
 	})
+	g.step("a node gives its replicas away, and gets some again", g.shrinkAndGrow)
 	g.step("a node is drained", func() {
 		if said, code := g.tool(4, "rabbitmq-upgrade", "drain"); code != 0 {
 			t.Fatal(said)

@@ -38,6 +38,8 @@ type Cluster struct {
 	Forget func(ctx context.Context, node uint64) error
 	// Drain notes that this node is to be spared, or no longer, and carries it out.
 	Drain func(ctx context.Context, on bool) error
+	// Vacate has a node give its members to others, or take its share again. It returns when that is decided; the data follow.
+	Vacate func(ctx context.Context, node uint64, on bool) error
 	// Transfer makes another member the leader of a group, for good.
 	Transfer func(ctx context.Context, group, to uint64) error
 	// Renew lets a group begin anew without those that are lost: with what the survivor has, or, if that is 0, with nothing.

@@ -180,6 +180,16 @@ func (g *groupView) status() string {
 	return "ok"
 }
 
+// moving tells whether the group's voters are not yet the nodes that are to hold it.
+func (g *groupView) moving() bool {
+	for node, m := range g.members {
+		if m.voter != slices.Contains(g.wanted.Members, node) {
+			return true
+		}
+	}
+	return false
+}
+
 // critical tells whether the group could not go on without a node.
 func (g *groupView) critical(node uint64) bool {
 	if m := g.members[node]; m == nil || !m.serves() {
@@ -215,6 +225,7 @@ func (q *request) listGroups() (*api.Answer, error) {
 		}
 		list = append(list, api.Object{
 			"group": g.id, "leader": names(g.leader), "size": g.wanted.Size, "term": g.term, "queues": queues[g.id], "status": g.status(), "members": members,
+			"moving":     g.moving(),
 			"refused_on": g.named(names, g.refused),
 		})
 	}

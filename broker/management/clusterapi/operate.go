@@ -113,7 +113,7 @@ func (q *request) rebalance() (*api.Answer, error) {
 }
 
 // replicas says how members of quorum queues come and go here.
-const replicas = "queues share groups, whose members the cluster places by itself: see drain, forget_cluster_node, and docs/cluster.md"
+const replicas = "queues share groups, whose members the cluster places by itself: rabbitmq-queues shrink moves them off a node, and grow back"
 
 // replica reads the node that a replica shall be on, and tells whether it holds the queue.
 func (q *request) replica() (holds bool, err error) {
@@ -165,19 +165,31 @@ func queueOf(kind string) func(*request) (*topology.Queue, error) {
 	}
 }
 
-// growReplicas has no second node to put replicas on, or the cluster has done so already.
+// growReplicas lets a node take its share of members, which it does by itself unless it was shrunk.
 func (q *request) growReplicas(_ api.Object) (*api.Answer, error) {
-	if !q.Nodes.Single() {
-		return nil, api.BadRequest(replicas)
+	if err := q.vacate(false); err != nil {
+		return nil, err
 	}
 	return api.OK([]any{})
 }
 
+// shrinkReplicas moves a node's members to other nodes.
 func (q *request) shrinkReplicas() (*api.Answer, error) {
-	if !q.Nodes.Single() {
-		return nil, api.BadRequest(replicas)
+	if err := q.vacate(true); err != nil {
+		return nil, err
 	}
 	return &api.Answer{Status: http.StatusAccepted}, nil
+}
+
+func (q *request) vacate(on bool) error {
+	if q.Nodes.Single() {
+		return nil
+	}
+	n, err := q.NodeOf(q.Request)
+	if err != nil {
+		return api.Missing(fmt.Sprintf("there is no node %s in the cluster", q.Values["node"]))
+	}
+	return api.Wrong(q.Nodes.Vacate(q.Context(), n.ID, on))
 }
 
 // features are the feature flags of RabbitMQ that clients ask about. All are on.

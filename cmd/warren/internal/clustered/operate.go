@@ -22,7 +22,7 @@ import (
 func (n *Node) shown() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Expiry: n.expiry,
-		Forget: n.forget, Drain: n.drain, Transfer: n.transfer, Rebalance: n.rebalance, Renew: n.renew,
+		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, Transfer: n.transfer, Rebalance: n.rebalance, Renew: n.renew,
 	}
 }
 
@@ -124,6 +124,25 @@ func (n *Node) drain(ctx context.Context, on bool) error {
 		return errNotServing
 	}
 	return b.ResumeListeners(ctx)
+}
+
+// vacate notes whether a node is to give its members away, and waits until the controller has placed the groups accordingly.
+func (n *Node) vacate(ctx context.Context, id uint64, on bool) error {
+	ctx, cancel := context.WithTimeout(ctx, giveAwayTime)
+	defer cancel()
+	if err := n.registry.Vacate(ctx, id, on); err != nil {
+		return err
+	}
+	for {
+		if v := n.registry.View(); v.Vacated[id] == on && len(placement.Assign(v, placement.Wishes{Size: n.Size})) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(handOverEvery):
+		case <-ctx.Done():
+			return errors.New("the request is noted, but the groups have not been placed anew yet: see list_groups")
+		}
+	}
 }
 
 // giveAwayTime bounds giveAway, which looks as often as handOver.

@@ -171,6 +171,7 @@ type groupOf struct {
 	Term    uint64 `json:"term"`
 	Queues  int    `json:"queues"`
 	Status  string `json:"status"`
+	Moving  bool   `json:"moving"`
 	Members []struct {
 		Node  string `json:"node"`
 		State string `json:"state"`

@@ -42,7 +42,7 @@ var commands []*command
 
 // The table is put together here and not where it is declared: a command may call others.
 func init() {
-	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, clusterCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
+	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
 		definitionCommands, usageCommands, listCommands(), pluginCommands)
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }
@@ -156,17 +156,12 @@ func nearest(tool, word string) string {
 var elsewhere = map[string]string{
 	"erlang_version": "there is no Erlang in it",
 	"eval":           "there is no Erlang in it", "eval_file": "there is no Erlang in it", "exec": "there is no Elixir in it",
-	"start_app": "a broker runs as long as its process does", "stop_app": "use stop", "reset": "stop the broker and remove its data directory",
-	"force_reset": "stop the broker and remove its data directory", "join_cluster": "a node joins with warren cluster join, before its first start",
-	"force_boot":                   "a node starts by itself as soon as most of its etcd does; if most of that is lost for good: warren cluster recover",
+	"stop_app": "use stop", "reset": "stop the broker and remove its data directory",
+	"force_reset":                  "stop the broker and remove its data directory",
 	"force_standalone_khepri_boot": "see warren cluster recover",
-	"grow":                         "the cluster places the members of groups by itself, on every node that joins",
-	"shrink":                       "drain the node, stop it, and forget_cluster_node: others take the place of its members",
-	"add_member":                   "queues share groups, whose members the cluster places by itself", "delete_member": "queues share groups, whose members the cluster places by itself",
-	"erlang_cookie_hash": "there is no Erlang in it", "erlang_cookie_sources": "there is no Erlang in it", "maybe_stuck": "there is no Erlang in it",
+	"erlang_cookie_hash":           "there is no Erlang in it", "erlang_cookie_sources": "there is no Erlang in it", "maybe_stuck": "there is no Erlang in it",
 	"observer": "there is no Erlang in it", "remote_shell": "there is no Erlang in it", "runtime_thread_stats": "there is no Erlang in it",
-	"resolver_info": "there is no Erlang in it", "command_line_arguments": "there is no Erlang in it", "grow_to_count": "the cluster places the members of groups by itself",
-	"add_replica": "streams share groups, whose members the cluster places by itself", "delete_replica": "streams share groups, whose members the cluster places by itself",
+	"resolver_info": "there is no Erlang in it", "command_line_arguments": "there is no Erlang in it", "grow_to_count": "queues grow by themselves to the size that they were declared with",
 	"change_cluster_node_type":           "every node keeps its data on its disk",
 	"set_channel_interceptor_priorities": "there are no interceptors",
 }

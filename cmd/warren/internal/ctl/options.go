@@ -26,7 +26,7 @@ var (
 		"skip-if-unchanged": "skip-if-unchanged", "silent-wait": "silent-wait", "dry-run": "dry-run", "no-space-check": "no-space-check", "wait": "wait",
 		"implicitly-enabled": "implicitly-enabled", "force": "force", "table-headers": "table-headers",
 		"across-all-vhosts": "across-all-vhosts", "no-wait": "no-wait", "home": "home", "encrypted": "encrypted", "by-source": "by-source", "tracking": "tracking",
-		"watch": "watch", "proxy-protocol": "proxy-protocol",
+		"watch": "watch", "errors-only": "errors-only", "disc": "disc", "ram": "ram", "proxy-protocol": "proxy-protocol",
 	}
 	values = map[string]string{
 		"n": "node", "node": "node", "p": "vhost", "vhost": "vhost", "t": "timeout", "timeout": "timeout", "formatter": "formatter",
@@ -37,7 +37,7 @@ var (
 		"protected-from-deletion": "protected-from-deletion", "address": "address", "address-family": "address-family", "within": "within", "vhost-pattern": "vhost-pattern", "queue-pattern": "queue-pattern",
 		"from": "from", "to": "to", "group-by": "group-by", "d": "duration", "duration": "duration", "pattern": "pattern",
 		"file": "file", "reload": "reload", "zone": "zone", "certificate": "certificate", "interface": "interface", "peers": "peers",
-		"preferred-leader-node": "preferred-leader-node", "cipher": "cipher", "hash": "hash", "iterations": "iterations",
+		"preferred-leader-node": "preferred-leader-node", "membership": "membership", "cipher": "cipher", "hash": "hash", "iterations": "iterations",
 	}
 )
 
