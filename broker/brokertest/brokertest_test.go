@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -288,7 +289,9 @@ func TestWhatWasAnsweredHappenedBeforeTheClockMoves(t *testing.T) {
 	clock := brokertest.NewClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
 	slowly := func(c *broker.Config) {
 		c.Log = oplog.DirectHost{Clock: func() int64 {
-			time.Sleep(5 * time.Millisecond) // a log that waits for a processor
+			for range 20_000 { // a log that waits for a processor
+				runtime.Gosched()
+			}
 			return clock.Now().UnixMilli()
 		}}
 	}
