@@ -15,6 +15,7 @@ type buffer struct {
 }
 
 const (
+	bufferFirst = 512 // until it is full once: enough for a connection that only waits
 	bufferMin   = 4 << 10
 	bufferMax   = 256 << 10
 	bufferSmall = 64 // reads after which a buffer that is too large shrinks
@@ -45,6 +46,8 @@ func (b *buffer) makeRoom() {
 	left := b.w - b.r
 	switch {
 	case b.data == nil:
+		b.resize(bufferFirst)
+	case b.w == len(b.data) && len(b.data) < bufferMin:
 		b.resize(bufferMin)
 	case left == len(b.data): // one frame is larger than the buffer
 		b.resize(2 * len(b.data))
@@ -73,7 +76,7 @@ func (b *buffer) drop() {
 func (b *buffer) note(n int) {
 	switch {
 	case b.w == len(b.data) && len(b.data) < bufferMax && b.r == 0 && n > len(b.data)/2 && 2*len(b.data) <= b.pool.Left():
-		b.resize(2 * len(b.data))
+		b.resize(max(2*len(b.data), bufferMin))
 	case n < len(b.data)/8:
 		b.small++
 	default:

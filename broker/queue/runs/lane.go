@@ -65,12 +65,13 @@ func (l *Lane) pushHead(r Run) {
 	l.head = extended(l.head, r)
 }
 
-// extended is append, but for growing in few steps: some runs, what an empty lane keeps, what a lane may need.
+// extended is append, but for growing in few steps: one run, some, what an empty lane keeps, what a lane may need.
 func extended(runs []Run, r Run) []Run {
 	switch n := len(runs); {
 	case n < cap(runs):
-	case n == 0:
-		runs = slices.Grow(runs, runsKept/4)
+	case n == 0: // many queues never hold more
+	case n < runsKept/4:
+		runs = slices.Grow(runs, runsKept/4-n)
 	case n < runsKept:
 		runs = slices.Grow(runs, runsKept-n)
 	default:

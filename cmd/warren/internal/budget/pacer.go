@@ -10,7 +10,7 @@ import (
 
 // Go's collector runs when as much was allocated as lives. In a broker little lives, and for whatever passes through it memory is
 // allocated: under load it would collect fifty times a second (docs/performance.md). So it gets more room the more is allocated,
-// within a part of the budget, and at rest none.
+// within a part of the budget, and at rest less than Go would give it.
 const (
 	// collections is how often in a second the collector is to run, as long as there is room.
 	collections = 4
@@ -21,9 +21,17 @@ const (
 	liveLeast = 4 << 20
 )
 
+// heap is what the collector's room depends on, in bytes.
+type heap struct {
+	live      uint64
+	scanned   uint64 // what has pointers: a collection costs by that, not by bodies and memtables
+	perSecond uint64 // allocated
+}
+
 // gcPercent is how much may be allocated until the collector runs, in percent of what lives.
-func gcPercent(live, perSecond, most uint64) int {
-	return int(max(100, 100*min(perSecond/collections, most)/max(live, liveLeast)))
+func (h heap) gcPercent(most uint64) int {
+	room := max(min(h.perSecond/collections, most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
+	return int(100 * room / max(h.live, liveLeast))
 }
 
 // Pacer gives Go's collector its room, once a second.
@@ -54,7 +62,7 @@ func (c *Pacer) run() {
 	defer close(c.stopped)
 	usual := debug.SetGCPercent(100)
 	defer debug.SetGCPercent(usual)
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(samples)
 	set, before := 100, samples[1].Value.Uint64()
 	tick := time.NewTicker(time.Second)
@@ -67,7 +75,7 @@ func (c *Pacer) run() {
 		}
 		metrics.Read(samples)
 		live, all := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-		want := gcPercent(live, all-before, c.most.Load())
+		want := heap{live: live, scanned: samples[2].Value.Uint64(), perSecond: all - before}.gcPercent(c.most.Load())
 		before = all
 		if want > set+set/8 || want < set-set/8 { // to set it stops everybody for a moment
 			set = want

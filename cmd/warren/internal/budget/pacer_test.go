@@ -5,23 +5,25 @@ import (
 	"testing"
 )
 
-// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, as far as the budget goes, and at rest for as
-// much as lives, which is what Go gives it.
+// TestTheCollectorHasRoomUnderLoad: for what is allocated in a quarter of a second, as far as the budget goes, and at rest for half
+// of what it has to scan, or a quarter of what lives.
 func TestTheCollectorHasRoomUnderLoad(t *testing.T) {
 	for _, c := range []struct {
-		live, perSecond, most uint64
-		percent               int
+		heap
+		most    uint64
+		percent int
 	}{
-		{40 << 20, 0, collectorMost, 100},
-		{40 << 20, 80 << 20, collectorMost, 100},
-		{20 << 20, 160 << 20, collectorMost, 200},
-		{32 << 20, 64 << 30, collectorMost, 200},
-		{1 << 20, 64 << 30, collectorMost, 1600},
-		{400 << 20, 64 << 30, collectorMost, 100},
-		{64 << 20, 64 << 30, 32 << 20, 100},
+		{heap{live: 2 << 20}, collectorMost, 100},
+		{heap{live: 80 << 20, scanned: 4 << 20}, collectorMost, 25},
+		{heap{live: 40 << 20, perSecond: 80 << 20}, collectorMost, 50},
+		{heap{live: 20 << 20, perSecond: 160 << 20}, collectorMost, 200},
+		{heap{live: 32 << 20, perSecond: 64 << 30}, collectorMost, 200},
+		{heap{live: 1 << 20, perSecond: 64 << 30}, collectorMost, 1600},
+		{heap{live: 400 << 20, scanned: 500 << 20, perSecond: 64 << 30}, collectorMost, 50},
+		{heap{live: 64 << 20, perSecond: 64 << 30}, 32 << 20, 50},
 	} {
-		if got := gcPercent(c.live, c.perSecond, c.most); got != c.percent {
-			t.Errorf("%d bytes live, %d are allocated in a second, %d are allowed: %d %%, not %d", c.live, c.perSecond, c.most, got, c.percent)
+		if got := c.gcPercent(c.most); got != c.percent {
+			t.Errorf("%+v: %d %%", c, got)
 		}
 	}
 	for budget, most := range map[uint64]uint64{0: collectorMost, 256 << 20: 32 << 20, 1 << 40: collectorMost} {
