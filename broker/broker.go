@@ -58,6 +58,7 @@ type Broker struct {
 	metrics    *metrics.Server
 	sessions   sync.WaitGroup
 	closing    atomic.Bool
+	started    atomic.Bool                  // it has begun to listen
 	drained    atomic.Bool                  // it is alone, and in maintenance mode
 	operators  atomic.Pointer[http.Handler] // of other nodes
 
@@ -146,6 +147,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.listen(ctx); err != nil {
 		return err
 	}
+	b.started.Store(true)
 	if err := b.startHTTP(ctx); err != nil {
 		return err
 	}
@@ -271,6 +273,7 @@ func (b *Broker) startGroups() error {
 	return b.groups.begin(opening{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
 		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
 		DeadLetters: b.groups.deadLetters, Work: b.groups.workers.Wake, Delivered: delivered, Upgrade: c.Upgrade, Metered: c.Usage.On,
+		Serving: func() bool { return b.started.Load() && !b.closing.Load() },
 	}})
 }
 

@@ -48,6 +48,26 @@ func TestAQueueThatIsDeclaredAgainIsUsed(t *testing.T) {
 	eventually(t, "nobody uses it, and it goes", func() bool { return b.Editor().Catalog().VHost("/").Queue("q") == nil })
 }
 
+// TestAQueueDoesNotExpireWhileTheBrokerStops, which waits for clients that do not answer: nobody could use the queue.
+func TestAQueueDoesNotExpireWhileTheBrokerStops(t *testing.T) {
+	now := &atomic.Int64{}
+	now.Store(1_800_000_000_000)
+	b := start(t, func(c *broker.Config) { c.Clock = now.Load })
+	c := connect(t, b)
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.Table{{Key: "x-expires", Value: int32(60_000)}}.Raw()})
+	closed := make(chan error)
+	go func() { closed <- b.Close() }()
+	expect[*protocol.ConnectionClose](c, 0)
+	for range 20 {
+		advance(t, b, now, 60_000)
+	}
+	c.send(0, &protocol.ConnectionCloseOk{})
+	if err := <-closed; err != nil || b.Editor().Catalog().VHost("/").Queue("q") == nil {
+		t.Errorf("the queue is gone, or: %v", err)
+	}
+}
+
 // advance moves a broker's clock.
 func advance(t *testing.T, b *broker.Broker, now *atomic.Int64, ms int64) {
 	t.Helper()

@@ -39,6 +39,8 @@ type Hooks struct {
 	Work func(g *Group, id queue.ID)
 	// Delivered tells of the first delivery of a group that had messages when it began to lead. Nil: nobody wants to know.
 	Delivered func()
+	// Serving tells, on any goroutine, that the broker is neither starting nor stopping. Nil: it never is.
+	Serving func() bool
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64
 	// Upgrade says which format is in force. Nil: the newest.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -186,9 +187,12 @@ func (g *Group) wakeAt(at int64) {
 	g.timer = time.AfterFunc(wait, g.Tick)
 }
 
-// Tick lets the machine do what is due by now.
+// Tick lets the machine do what is due by now. While no client can connect, a queue that is unused gets a new lease instead of expiring.
 func (g *Group) Tick() {
 	var b queue.Batch
+	if g.hooks.Serving != nil && !g.hooks.Serving() && g.hooks.Upgrade.Format() >= format.V3 {
+		b.Add(&queue.Began{})
+	}
 	b.Add(&queue.Tick{})
 	if err := g.Propose(oplog.Batch{Data: b.Bytes()}); err != nil {
 		g.logger.Debug().Err(err).Msg("no tick")

@@ -235,8 +235,8 @@ type Forwarded struct {
 	From, To uint64
 }
 
-// Began is the first that a group's new leader says, in front of everything else in its entry: nobody could use the queues before. From
-// format.V3 on.
+// Began is the first that a group's new leader says, in front of everything else in its entry: nobody could use the queues before. A broker that
+// starts or stops says it with each Tick. From format.V3 on.
 type Began struct{}
 
 // Everything is the highest delivery number, for ranges.
