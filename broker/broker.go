@@ -390,9 +390,9 @@ func (b *Broker) Raise() {
 	}
 }
 
-// Settle waits until the queues of a broker that is alone have carried out all commands given to them so far. Call it before moving a clock by hand:
+// AwaitApplied waits until the queues of a broker that is alone have carried out all commands given to them so far. Call it before moving a clock by hand:
 // a command takes its time when it reaches the log, which may be after the client was answered.
-func (b *Broker) Settle(ctx context.Context) error { return b.groups.settle(ctx) }
+func (b *Broker) AwaitApplied(ctx context.Context) error { return b.groups.awaitApplied(ctx) }
 
 // Tick lets all groups look at the clock. It is for clocks that are moved by hand: what is due is done before any command
 // that comes later.

@@ -231,8 +231,8 @@ func (g *groups) tick() {
 	}
 }
 
-// settle waits until every group has applied what it was given.
-func (g *groups) settle(ctx context.Context) error {
+// awaitApplied waits until every group has applied what it was given.
+func (g *groups) awaitApplied(ctx context.Context) error {
 	open := *g.open.Load()
 	applied := make(chan struct{}, len(open))
 	for _, opened := range open {

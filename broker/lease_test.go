@@ -71,7 +71,7 @@ func TestAQueueDoesNotExpireWhileTheBrokerStops(t *testing.T) {
 // advance moves a broker's clock.
 func advance(t *testing.T, b *broker.Broker, now *atomic.Int64, ms int64) {
 	t.Helper()
-	if err := b.Settle(t.Context()); err != nil {
+	if err := b.AwaitApplied(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	now.Add(ms)

@@ -32,7 +32,7 @@ func (c *Clock) Advance(d time.Duration) {
 	brokers := c.brokers
 	c.mu.Unlock()
 	for _, b := range brokers {
-		b.settle()
+		b.awaitApplied()
 	}
 	c.mu.Lock()
 	c.now = c.now.Add(d)
@@ -52,11 +52,11 @@ func (c *Clock) follow(b *Broker) {
 
 func (c *Clock) milliseconds() int64 { return c.Now().UnixMilli() }
 
-// settle waits until no command is on its way to the broker's queues.
-func (b *Broker) settle() {
+// awaitApplied waits until no command is on its way to the broker's queues.
+func (b *Broker) awaitApplied() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := b.broker.Settle(ctx); err != nil && !b.closed.Load() {
+	if err := b.broker.AwaitApplied(ctx); err != nil && !b.closed.Load() {
 		b.t.Errorf("waiting for the broker before its clock is moved: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ type Hooks struct {
 	Work func(g *Group, id queue.ID)
 	// Delivered tells of the first delivery of a group that had messages when it began to lead. Nil: nobody wants to know.
 	Delivered func()
-	// Serving tells, on any goroutine, that the broker is neither starting nor stopping. Nil: it never is.
+	// Serving tells, on any goroutine, that the broker is neither starting nor stopping. Nil: it always serves.
 	Serving func() bool
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64

@@ -86,7 +86,7 @@ func (b *timed) restart(jump time.Duration) {
 
 // pass lets time pass.
 func (b *timed) pass(d time.Duration) {
-	b.must(b.broker.Settle(b.t.Context()))
+	b.must(b.broker.AwaitApplied(b.t.Context()))
 	b.now.Add(d.Milliseconds())
 	b.broker.Tick()
 }
