@@ -175,6 +175,9 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	if err == nil {
 		err = d.blobs.lookFor(o.FS, dir, known)
 	}
+	if err == nil && !o.ReadOnly {
+		err = markFormat(d, dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the data directory %s: %w", dir, err)
 	}

@@ -112,6 +112,23 @@ func checkFormat(fs vfs.FS, dir string, names []string) error {
 	return nil
 }
 
+// markFormat says in which format a database is that is about to be made. Without a marker Pebble begins with its oldest format and
+// passes through all others, with two syncs for each.
+func markFormat(fs vfs.FS, dir string) error {
+	manifest, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
+	if err != nil || manifest != "" {
+		return err
+	}
+	marker, value, err := atomicfs.LocateMarker(fs, dir, formatMarker)
+	if err != nil {
+		return err
+	}
+	if value == "" {
+		err = marker.Move(formatVersion.String())
+	}
+	return errors.Join(err, marker.Close())
+}
+
 // wayOut is what can be done about a directory that has lost what cannot be made again.
 const wayOut = "put it back, or start with a backup; to begin with nothing, move everything out of the directory"
 

@@ -125,7 +125,7 @@ func TestACrashWhileADirectoryIsMade(t *testing.T) {
 	s, err := Open("data", Options{FS: counting})
 	must(t, err)
 	must(t, s.Close())
-	if len(left) < 10 {
+	if len(left) < 5 {
 		t.Fatalf("%d steps", len(left))
 	}
 	for i, fs := range left {
@@ -164,5 +164,24 @@ func TestTheMarkOfWhatIsSyncedAloneIsNoDirectory(t *testing.T) {
 	makeFile(t, fs, path.Join("data", keys.SyncedFile))
 	if _, err := Open("data", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
+	}
+}
+
+// TestANewDirectoryBeginsInItsFormat, and does not sync its way through those before. So does one that a crash has left with the marker alone.
+func TestANewDirectoryBeginsInItsFormat(t *testing.T) {
+	for _, crashed := range []bool{false, true} {
+		fs := vfs.NewMem()
+		if crashed {
+			must(t, fs.MkdirAll("data", 0o700))
+			must(t, markFormat(fs, "data"))
+		}
+		s := openAt(t, fs)
+		if got := s.DB.FormatMajorVersion(); got != formatVersion {
+			t.Errorf("the format is %s", got)
+		}
+		if syncs, _ := s.Written(); syncs > 12 {
+			t.Errorf("%d syncs", syncs)
+		}
+		must(t, s.Close())
 	}
 }
