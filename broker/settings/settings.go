@@ -49,8 +49,10 @@ func (s *Setting) Flag() string {
 	if s.Open() {
 		return ""
 	}
-	return strings.NewReplacer(".", "-", "_", "-").Replace(s.Name)
+	return dashes.Replace(s.Name)
 }
+
+var dashes = strings.NewReplacer(".", "-", "_", "-")
 
 // Variables are the setting's names in the environment, the most particular last.
 func (s *Setting) Variables() []string {
