@@ -2,7 +2,7 @@ package limits
 
 import (
 	"os"
-	"strings"
+	"strconv"
 	"syscall"
 )
 
@@ -18,11 +18,17 @@ func OpenFiles() (files, sockets int) {
 		return 0, 0
 	}
 	for _, name := range names {
-		if to, err := os.Readlink("/proc/self/fd/" + name); err == nil && strings.HasPrefix(to, "socket:") {
+		if fd, err := strconv.Atoi(name); err == nil && isSocket(fd) {
 			sockets++
 		}
 	}
 	return len(names), sockets
+}
+
+// isSocket asks the file itself: to look up its name in /proc takes several times as long.
+func isSocket(fd int) bool {
+	var stat syscall.Stat_t
+	return syscall.Fstat(fd, &stat) == nil && stat.Mode&syscall.S_IFMT == syscall.S_IFSOCK
 }
 
 // OpenFilesMax is how many files the process may open.

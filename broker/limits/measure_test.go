@@ -43,3 +43,23 @@ func TestDiskSpaceIsCountedInItsBlocks(t *testing.T) {
 		t.Error(free, total)
 	}
 }
+
+// TestSocketsAreCountedAmongOpenFiles, and other files are not taken for them.
+func TestSocketsAreCountedAmongOpenFiles(t *testing.T) {
+	OpenFiles() // the runtime opens its own files when they are first needed
+	filesBefore, socketsBefore := OpenFiles()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(pair[0])
+	defer syscall.Close(pair[1])
+	file, err := os.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if files, sockets := OpenFiles(); files-filesBefore != 3 || sockets-socketsBefore != 2 {
+		t.Errorf("%d files more, and %d sockets", files-filesBefore, sockets-socketsBefore)
+	}
+}
