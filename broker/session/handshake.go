@@ -12,6 +12,7 @@ import (
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // handshake leads the connection from the protocol header to connection.open-ok. The whole of it has one deadline.
@@ -48,9 +49,14 @@ func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	return errOver
 }
 
+// handshakeBytes is room for what the broker says in one step of the handshake.
+const handshakeBytes = 1 << 10
+
 // write sends a method at once: until the connection is open the writer has nothing to say.
 func (r *reader) write(channel uint16, m protocol.Method) {
-	if _, err := r.conn.Write(protocol.AppendMethodFrame(nil, channel, m)); err != nil {
+	out := scratch.Get(handshakeBytes)
+	defer scratch.Put(out)
+	if _, err := r.conn.Write(protocol.AppendMethodFrame(out[:0], channel, m)); err != nil {
 		r.logger.Debug().Err(err).Msg("writing failed")
 	}
 }
@@ -114,7 +120,7 @@ func (r *reader) borne(err error) error {
 
 func (r *reader) start() error {
 	r.write(0, &protocol.ConnectionStart{
-		VersionMajor: 0, VersionMinor: 9, ServerProperties: r.serverProperties().Raw(),
+		VersionMajor: 0, VersionMinor: 9, ServerProperties: protocol.AppendTable(make([]byte, 0, handshakeBytes/2), r.serverProperties()),
 		Mechanisms: r.env.Authority.Mechanisms(r.secured() != nil), Locales: "en_US",
 	})
 	m, err := r.next()
@@ -174,14 +180,18 @@ func unexpected(state string, m protocol.Method) *protocol.Error {
 	}
 }
 
-func (r *reader) serverProperties() protocol.Table {
-	capabilities := protocol.Table{}
+// capabilities are what the broker tells every client that it can do.
+var capabilities = func() (all protocol.Table) {
 	for _, name := range []string{
 		"publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify", "connection.blocked",
 		"consumer_priorities", "authentication_failure_close", "per_consumer_qos", "direct_reply_to",
 	} {
-		capabilities = append(capabilities, protocol.Field{Key: name, Value: true})
+		all = append(all, protocol.Field{Key: name, Value: true})
 	}
+	return all
+}()
+
+func (r *reader) serverProperties() protocol.Table {
 	return protocol.Table{
 		{Key: "capabilities", Value: capabilities},
 		{Key: "cluster_name", Value: r.env.Editor.Catalog().ClusterName(r.env.ClusterName)},

@@ -18,10 +18,16 @@ import (
 type rates struct {
 	turn  int64 // of the Catalog that they are from
 	known bool
-	of    [topology.Rates][]*limits.Rate
-	any   bool // messages that this half passes on are limited
+	of    *ratesByKind // never changed, but replaced
+	any   bool         // messages that this half passes on are limited
 	sizes []bound
 }
+
+// ratesByKind are limits by what they limit.
+type ratesByKind [topology.Rates][]*limits.Rate
+
+// noRates are those of all connections that nothing limits.
+var noRates ratesByKind
 
 // restingMax bounds the frames kept for channels of a connection that has had to rest; then it is not read from.
 const restingMax = 64 << 10
@@ -39,21 +45,32 @@ func (p *rates) heed(s *Session, passing []topology.Rate) (changed bool) {
 		return false
 	}
 	p.known, p.turn, p.sizes = true, c.Turn, s.boundsHere(c)
-	for what := range topology.Rates {
-		if p.of[what] = p.of[what][:0]; s.local && !what.Stored() {
-			continue
-		}
-		for _, k := range []limits.Key{{What: what, Of: limits.OfUser, Name: s.principal.Name()}, {What: what, Of: limits.OfVHost, Name: s.vhost}} {
-			if rate := s.env.Registry.Rates.Of(c, k); rate != nil {
-				p.of[what] = append(p.of[what], rate)
-			}
-		}
-		if own := s.own[what]; own != nil {
-			p.of[what] = append(p.of[what], own)
-		}
-	}
+	p.of = s.ratesHere(c)
 	p.any = slices.ContainsFunc(passing, func(what topology.Rate) bool { return len(p.of[what]) > 0 })
 	return true
+}
+
+// ratesHere gives the limits of the connection, its user and its vhost.
+func (s *Session) ratesHere(c *topology.Catalog) *ratesByKind {
+	found := &noRates
+	add := func(what topology.Rate, rate *limits.Rate) {
+		if rate == nil {
+			return
+		}
+		if found == &noRates {
+			found = &ratesByKind{}
+		}
+		found[what] = append(found[what], rate)
+	}
+	for what := range topology.Rates {
+		if s.local && !what.Stored() {
+			continue
+		}
+		add(what, s.env.Registry.Rates.Of(c, limits.Key{What: what, Of: limits.OfUser, Name: s.principal.Name()}))
+		add(what, s.env.Registry.Rates.Of(c, limits.Key{What: what, Of: limits.OfVHost, Name: s.vhost}))
+		add(what, s.own[what])
+	}
+	return found
 }
 
 // limitOwn gives a connection the limits that each has.

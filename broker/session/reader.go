@@ -58,19 +58,25 @@ type reader struct {
 var errOver = errors.New("session: over")
 
 func (r *reader) init(s *Session) {
-	r.Session = s
+	r.Session, r.rates.of = s, &noRates
 	r.in.pool = &s.env.Budgets.Buffers
 	r.channels, r.closed, r.settled = map[uint16]*channel{}, map[uint16]*closedChannel{}, true
 	r.door = dispatch.NewDoor(s.publisherKey(), s.env.Groups)
 }
 
-// run reads until the connection ends.
+// run reads until the connection ends. The functions from Serve down to more leave what is rare to others, so that their frames are small: Go
+// halves the stack of a reader that waits only if it uses less than a quarter. BenchmarkIdleConnection in broker shows it.
 func (r *reader) run() {
 	defer r.returnAllMemory()
 	err := r.handshake()
 	if err == nil {
 		err = r.loop()
 	}
+	r.end(err)
+}
+
+// end closes the socket, after the reading has ended with err.
+func (r *reader) end(err error) {
 	if err != nil && !errors.Is(err, errOver) && !errors.Is(err, errInterrupted) && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		r.logger.Warn().Err(err).Msg("connection lost")
 	}
@@ -218,8 +224,7 @@ func (r *reader) more() error {
 		}
 		began := time.Now()
 		if r.stalls(began) {
-			r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
-			r.endBurst()
+			r.refuseStalled()
 			return nil
 		}
 		r.armDeadline(began)
@@ -239,15 +244,29 @@ func (r *reader) more() error {
 			return err
 		}
 		r.armed = false // the deadline has passed, or was moved to wake us: it must be set anew
-		r.silence += time.Since(began)
-		if r.heartbeat > 0 && r.silence >= silentIntervals*r.heartbeat {
-			r.logger.Warn().Dur("heartbeat", r.heartbeat).Msg("missed heartbeats from client")
+		if r.silentTooLong(began) {
 			return errOver
 		}
 		if r.resumeChannels() {
 			return nil
 		}
 	}
+}
+
+// refuseStalled ends a connection that holds the memory of a message and does not send the rest.
+func (r *reader) refuseStalled() {
+	r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
+	r.endBurst()
+}
+
+// silentTooLong counts the time since began as silence, and tells whether the client is given up for that.
+func (r *reader) silentTooLong(began time.Time) bool {
+	r.silence += time.Since(began)
+	if r.heartbeat == 0 || r.silence < silentIntervals*r.heartbeat {
+		return false
+	}
+	r.logger.Warn().Dur("heartbeat", r.heartbeat).Msg("missed heartbeats from client")
+	return true
 }
 
 // armDeadline says until when something must come. It is early by a part of an interval at most: then it is set anew.

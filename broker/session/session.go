@@ -169,16 +169,25 @@ func (s *Session) Serve() {
 	if !s.env.Registry.arrive(s) {
 		return
 	}
+	defer s.env.Registry.forget(s)
+	s.startWriter()
+	s.awaitWriter(s.guard(s.reader.run))
+}
+
+// startWriter lets the groups find the writer, and runs it.
+func (s *Session) startWriter() {
 	s.env.Inboxes.Add(s.id, &s.writer)
 	s.env.Inboxes.Add(s.id+1, &s.writer)
-	defer s.env.Registry.forget(s)
 	go func() {
 		defer close(s.written)
 		if s.guard(s.writer.run) {
 			s.depart()
 		}
 	}()
-	fine := s.guard(s.reader.run)
+}
+
+// awaitWriter has the session taken apart once the reader has ended, without a bug if fine, and waits for that.
+func (s *Session) awaitWriter(fine bool) {
 	s.reader.stopExpiry()
 	s.writer.box.order(func(w *writer) { w.teardown(nil) })
 	if !fine {
@@ -296,29 +305,31 @@ type clientProperties struct {
 	blocked          bool // connection.blocked
 	authFailureClose bool // authentication_failure_close
 	name             string
-	producer         string // x-producer-id: it numbers its messages, so that they may come twice
-	table            protocol.Table
+	producer         string            // x-producer-id: it numbers its messages, so that they may come twice
+	table            protocol.RawTable // decoded it would take three times the memory
 }
 
+// readClientProperties copies what it keeps of raw.
 func readClientProperties(raw protocol.RawTable) clientProperties {
-	p := clientProperties{table: raw.Decode()}
-	if value, ok := p.table.Get("connection_name"); ok {
-		p.name, _ = value.(string)
+	var abilities protocol.RawTable
+	if value, _ := raw.Lookup("capabilities"); value.Tag == 'F' {
+		abilities = value.Data
 	}
-	if value, ok := p.table.Get("x-producer-id"); ok {
-		p.producer, _ = value.(string)
+	can := func(key string) bool {
+		value, _ := abilities.Lookup(key)
+		does, _ := value.Bool()
+		return does
 	}
-	value, _ := p.table.Get("capabilities")
-	capabilities, _ := value.(protocol.Table)
-	for name, into := range map[string]*bool{
-		"consumer_cancel_notify":       &p.cancelNotify,
-		"connection.blocked":           &p.blocked,
-		"authentication_failure_close": &p.authFailureClose,
-	} {
-		value, _ := capabilities.Get(name)
-		*into, _ = value.(bool)
+	text := func(key string) string {
+		if value, _ := raw.Lookup(key); value.Tag == 'S' {
+			return string(value.Data)
+		}
+		return ""
 	}
-	return p
+	return clientProperties{
+		cancelNotify: can("consumer_cancel_notify"), blocked: can("connection.blocked"), authFailureClose: can("authentication_failure_close"),
+		name: text("connection_name"), producer: text("x-producer-id"), table: slices.Clone(raw),
+	}
 }
 
 // Abort cuts the connection, whatever its halves wait for.

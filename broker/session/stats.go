@@ -185,7 +185,7 @@ type Info struct {
 	Name                  string // both its addresses
 	User, VHost           string
 	Mechanism             string // it logged in with
-	Client                protocol.Table
+	Client                protocol.RawTable
 	Local, Peer           net.Addr
 	TLS                   *tls.ConnectionState // nil without TLS
 	FrameMax              uint32
@@ -214,6 +214,33 @@ func (s *Session) Info() Info {
 	i.Channels = len(s.tallies)
 	s.mu.Unlock()
 	return i
+}
+
+// Traffic is what is noted of every connection every few seconds.
+type Traffic struct {
+	ID                  uint64
+	VHost               string
+	OctetsIn, OctetsOut uint64
+	Channels            []ChannelCounts // those that have counted anything, in no order
+}
+
+// ChannelCounts is what a channel has counted.
+type ChannelCounts struct {
+	Number uint16
+	Counts stats.Counts
+}
+
+// Traffic gives the counters of an open connection. It costs a fraction of Info and Channels.
+func (s *Session) Traffic() Traffic {
+	all := Traffic{ID: s.id, VHost: s.entered, OctetsIn: s.conn.in.Load(), OctetsOut: s.conn.out.Load()}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for number, t := range s.tallies {
+		if counts := t.Load(); counts != (stats.Counts{}) {
+			all.Channels = append(all.Channels, ChannelCounts{number, counts})
+		}
+	}
+	return all
 }
 
 // secure is the state of a TLS connection, nil for others.

@@ -75,14 +75,14 @@ func (s *Session) tellOpened() {
 	s.tell("connection.created", "", func() protocol.Table {
 		return append(s.wire(), field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("type", "network"),
 			field("user", s.principal.Name()), field("vhost", s.vhost), field("frame_max", int64(s.frameMax)),
-			field("channel_max", int64(s.channelMax)), field("connected_at", s.began.UnixMilli()), field("client_properties", topology.Terms(s.client.table)))
+			field("channel_max", int64(s.channelMax)), field("connected_at", s.began.UnixMilli()), field("client_properties", topology.Terms(s.client.table.Decode())))
 	})
 }
 
 func (s *Session) tellClosed() {
 	s.tell("connection.closed", "", func() protocol.Table {
 		return protocol.Table{
-			field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("client_properties", topology.Terms(s.client.table)),
+			field("name", s.name), field("pid", s.name), field("node", s.env.Events.Name), field("client_properties", topology.Terms(s.client.table.Decode())),
 		}
 	})
 }

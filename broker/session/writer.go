@@ -24,11 +24,11 @@ type writer struct {
 	consumers  map[uint32]*consumer
 	numbers    uint32 // consumers and requests given out
 	requests   map[uint32]func(group.Event)
-	touched    []*writerChannel // with confirms to be sent
-	counted    []*writerChannel // with counts to be shown
-	byType     [stats.QueueTypes]stats.Counts
-	typed      uint8             // the types of byType with counts to be shown, a bit each
-	seen       *topology.Catalog // what tracing is true of
+	touched    []*writerChannel                // with confirms to be sent
+	counted    []*writerChannel                // with counts to be shown
+	byType     *[stats.QueueTypes]stats.Counts // nil until it has had a consumer
+	typed      uint8                           // the types of byType with counts to be shown, a bit each
+	seen       *topology.Catalog               // what tracing is true of
 	tracing    bool
 	creditDue  []*consumer // that are granted more at the end of the round
 	exclusive  map[uint64]struct{}
@@ -59,7 +59,7 @@ const outMax = 64 << 10
 const outKept = 1 << 10
 
 func (w *writer) init(s *Session) {
-	w.Session = s
+	w.Session, w.rates.of = s, &noRates
 	w.box.init()
 	w.box.pool = &s.env.Budgets.Deliveries
 	w.channels = map[uint16]*writerChannel{}

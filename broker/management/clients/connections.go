@@ -64,13 +64,14 @@ func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
 	i := c.Info()
 	host, port := cluster.HostPort(i.Local)
 	peerHost, peerPort := cluster.HostPort(i.Peer)
-	name, _ := i.Client.Get("connection_name")
+	client := i.Client.Decode()
+	name, _ := client.Get("connection_name")
 	o := api.Object{
 		"name": i.Name, "node": s.Node, "user": i.User, "user_who_performed_action": i.User, "vhost": i.VHost,
 		"protocol": "AMQP 0-9-1", "type": "network", "state": connectionState(&i), "auth_mechanism": i.Mechanism,
 		"host": host, "port": port, "peer_host": peerHost, "peer_port": peerPort, "timeout": int(i.Heartbeat / time.Second),
 		"frame_max": i.FrameMax, "channel_max": i.ChannelMax, "channels": i.Channels,
-		"client_properties": fields.Object(i.Client), "connected_at": i.ConnectedAt.UnixMilli(),
+		"client_properties": fields.Object(client), "connected_at": i.ConnectedAt.UnixMilli(),
 		"recv_cnt": i.PacketsIn, "send_cnt": i.PacketsOut, "send_pend": 0,
 		"reductions": 0, "reductions_details": api.Object{"rate": api.Float(0)}, "garbage_collection": Garbage(),
 		"ssl": i.TLS != nil, "ssl_protocol": nil, "ssl_key_exchange": nil, "ssl_cipher": nil, "ssl_hash": nil,

@@ -116,7 +116,8 @@ func (s *Sampler) Sample(ctx context.Context) {
 		})
 	}
 	board := s.self.Registry.Board
-	octets := s.octetsByVHost()
+	traffic := s.traffic()
+	octets := octetsByVHost(traffic)
 	s.vhostCounts.Sample(now, func(record func(string, []int64)) {
 		board.VHosts(func(name string, c stats.Counts) {
 			c.Add(octets[name])
@@ -136,20 +137,25 @@ func (s *Sampler) Sample(ctx context.Context) {
 		buckets, _ := board.Confirms.Load()
 		record(thisNode, buckets[:])
 	})
-	s.sampleConnections(now)
+	s.sampleConnections(now, traffic)
 	s.sampleNode(now)
 }
 
-// octetsByVHost adds up the bytes of the open connections.
-func (s *Sampler) octetsByVHost() map[string]stats.Counts {
+// traffic gives the counters of the open connections.
+func (s *Sampler) traffic() (all []session.Traffic) {
+	s.self.Registry.Each(func(open *session.Session) { all = append(all, open.Traffic()) })
+	return all
+}
+
+// octetsByVHost adds up the bytes of connections.
+func octetsByVHost(traffic []session.Traffic) map[string]stats.Counts {
 	sums := map[string]stats.Counts{}
-	s.self.Registry.Each(func(open *session.Session) {
-		i := open.Info()
-		c := sums[i.VHost]
-		c[stats.OctetsIn] += i.OctetsIn
-		c[stats.OctetsOut] += i.OctetsOut
-		sums[i.VHost] = c
-	})
+	for _, t := range traffic {
+		c := sums[t.VHost]
+		c[stats.OctetsIn] += t.OctetsIn
+		c[stats.OctetsOut] += t.OctetsOut
+		sums[t.VHost] = c
+	}
 	return sums
 }
 
@@ -238,22 +244,19 @@ func (s *Sampler) sampleQueues(now int64, all []queueNumber) map[string]*[length
 	return byVHost
 }
 
-func (s *Sampler) sampleConnections(now int64) {
+func (s *Sampler) sampleConnections(now int64, traffic []session.Traffic) {
+	values := make([]int64, 0, stats.Kinds)
 	s.connections.Sample(now, func(record func(uint64, []int64)) {
-		s.self.Registry.Each(func(open *session.Session) {
-			i := open.Info()
-			record(i.ID, []int64{int64(i.OctetsIn), int64(i.OctetsOut)})
-		})
+		for _, t := range traffic {
+			record(t.ID, append(values, int64(t.OctetsIn), int64(t.OctetsOut)))
+		}
 	})
 	s.channels.Sample(now, func(record func(channelKey, []int64)) {
-		s.self.Registry.Each(func(open *session.Session) {
-			id := open.Info().ID
-			for _, ch := range open.Channels() {
-				if ch.Counts != (stats.Counts{}) {
-					record(channelKey{id, ch.Number}, counted(nil, &ch.Counts))
-				}
+		for _, t := range traffic {
+			for i := range t.Channels {
+				record(channelKey{t.ID, t.Channels[i].Number}, counted(values, &t.Channels[i].Counts))
 			}
-		})
+		}
 	})
 }
 

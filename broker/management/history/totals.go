@@ -105,7 +105,7 @@ func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 
 // vhostsHere gives the numbers of vhosts.
 func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
-	octets, ages := s.octetsByVHost(), AgesOf(asked.Query)
+	octets, ages := octetsByVHost(s.traffic()), AgesOf(asked.Query)
 	return api.Objects(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
 }
 
