@@ -75,6 +75,21 @@ func (t *Returns) Code(w *codec.Codec) {
 
 // Code writes the wheel, or reads it into the zero value.
 func (w *Wheel) Code(c *codec.Codec) {
+	if !c.Reading {
+		cmp.Or(w.slots, &noSlots).code(c)
+		return
+	}
+	read := &slots{}
+	if read.code(c); !c.Bad && !read.empty() {
+		w.slots = read
+		w.Each(addTo(&w.Count, &w.Bytes))
+	}
+}
+
+// noSlots is written for a wheel that has none. It is never changed.
+var noSlots slots
+
+func (w *slots) code(c *codec.Codec) {
 	codeRuns(c, &w.near, 0)
 	for level := range w.levels {
 		codec.Map(c, &w.levels[level], cmp.Compare, func(slot *int64, l **Lane) {
@@ -82,9 +97,6 @@ func (w *Wheel) Code(c *codec.Codec) {
 			*l = w.slot(level, *slot)
 			(*l).code(c)
 		})
-	}
-	if c.Reading && !c.Bad {
-		w.Each(addTo(&w.Count, &w.Bytes))
 	}
 }
 

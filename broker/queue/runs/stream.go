@@ -12,12 +12,14 @@ type Stream struct {
 	segments []*segment
 	Next     uint64 // offset of the next message
 	Bytes    int64
+	decoded  *decodedBlock // the one that was read last; nil: none was
+}
 
-	decoded struct { // the block that was read last
-		segment *segment
-		block   int
-		runs    []Run
-	}
+// decodedBlock is a block of a segment, unpacked.
+type decodedBlock struct {
+	segment *segment
+	block   int
+	runs    []Run
 }
 
 // segment is a stretch of a stream.
@@ -109,6 +111,9 @@ func (t *Stream) runs(g *segment, offset uint64) (runs []Run, begin uint64) {
 		return g.tail, g.tailAt
 	}
 	i := sort.Search(len(g.blocks), func(i int) bool { return g.blocks[i].offset > offset }) - 1
+	if t.decoded == nil {
+		t.decoded = &decodedBlock{}
+	}
 	if t.decoded.segment != g || t.decoded.block != i {
 		t.decoded.runs = unpack(g.blocks[i].block, t.decoded.runs[:0])
 		t.decoded.segment, t.decoded.block = g, i
@@ -164,7 +169,7 @@ func (t *Stream) Trim(maxBytes, maxAge, now int64, visit func(*Run)) {
 		t.Bytes -= g.bytes
 		t.segments[0] = nil
 		t.segments = t.segments[1:]
-		t.decoded.segment = nil
+		t.decoded = nil
 	}
 }
 

@@ -8,11 +8,16 @@ import (
 // the rest lies packed in slots that grow wider with the distance. So a million waiting messages cost some bytes each, and
 // years of delay cost nothing more than seconds. The time stands in a run's Due.
 type Wheel struct {
+	*slots // nil until something has waited: in most queues nothing ever does
+	Count  int64
+	Bytes  int64
+}
+
+// slots are where the runs of a Wheel lie.
+type slots struct {
 	near   []Run // due soonest, in order
 	levels [len(wheelWidths)]map[int64]*Lane
 	begins int64 // when the first of the slots begins; 0: there are none
-	Count  int64
-	Bytes  int64
 }
 
 // wheelWidths are the widths of the slots of each level, in milliseconds: second, minute, hour, day.
@@ -20,6 +25,9 @@ var wheelWidths = [...]int64{1000, 60_000, 3_600_000, 86_400_000}
 
 // Add puts a run in.
 func (w *Wheel) Add(r Run, now int64) {
+	if w.slots == nil {
+		w.slots = &slots{}
+	}
 	w.Count += int64(r.Count)
 	w.Bytes += r.Bytes()
 	w.place(r, now)
@@ -27,7 +35,7 @@ func (w *Wheel) Add(r Run, now int64) {
 
 // place finds the finest level on which the run's slot is not the one of the present, or lies ahead by less than one slot
 // of the next level.
-func (w *Wheel) place(r Run, now int64) {
+func (w *slots) place(r Run, now int64) {
 	for i, width := range wheelWidths {
 		slot := r.Due / width
 		if slot <= now/width {
@@ -42,7 +50,7 @@ func (w *Wheel) place(r Run, now int64) {
 	}
 }
 
-func (w *Wheel) slot(level int, slot int64) *Lane {
+func (w *slots) slot(level int, slot int64) *Lane {
 	if w.levels[level] == nil {
 		w.levels[level] = map[int64]*Lane{}
 	}
@@ -57,8 +65,13 @@ func (w *Wheel) slot(level int, slot int64) *Lane {
 	return l
 }
 
+// empty tells whether there is neither a run nor a slot.
+func (w *slots) empty() bool {
+	return len(w.near) == 0 && !slices.ContainsFunc(w.levels[:], func(level map[int64]*Lane) bool { return len(level) > 0 })
+}
+
 // insert puts a run among those that are due soonest, behind those of the same time.
-func (w *Wheel) insert(r Run) {
+func (w *slots) insert(r Run) {
 	i, _ := slices.BinarySearchFunc(w.near, r.Due+1, func(have Run, t int64) int {
 		if have.Due < t {
 			return -1
@@ -70,6 +83,9 @@ func (w *Wheel) insert(r Run) {
 
 // Due takes out what is due, soonest first.
 func (w *Wheel) Due(now int64, visit func(Run)) {
+	if w.slots == nil {
+		return
+	}
 	w.turn(now)
 	n := 0
 	for n < len(w.near) && w.near[n].Due <= now {
@@ -88,7 +104,7 @@ func (w *Wheel) Due(now int64, visit func(Run)) {
 }
 
 // turn moves what has come nearer to finer slots, from the widest down.
-func (w *Wheel) turn(now int64) {
+func (w *slots) turn(now int64) {
 	if w.begins == 0 || w.begins > now {
 		return
 	}
@@ -108,9 +124,9 @@ func (w *Wheel) turn(now int64) {
 	}
 }
 
-func sortedSlots(slots map[int64]*Lane) []int64 {
-	list := make([]int64, 0, len(slots))
-	for slot := range slots {
+func sortedSlots(level map[int64]*Lane) []int64 {
+	list := make([]int64, 0, len(level))
+	for slot := range level {
 		list = append(list, slot)
 	}
 	slices.Sort(list)
@@ -119,6 +135,9 @@ func sortedSlots(slots map[int64]*Lane) []int64 {
 
 // Next is when the wheel wants to be looked at, 0 if nothing waits.
 func (w *Wheel) Next() int64 {
+	if w.slots == nil {
+		return 0
+	}
 	if len(w.near) > 0 {
 		return w.near[0].Due
 	}
@@ -127,12 +146,15 @@ func (w *Wheel) Next() int64 {
 
 // Each visits every run.
 func (w *Wheel) Each(visit func(*Run)) {
+	if w.slots == nil {
+		return
+	}
 	for i := range w.near {
 		visit(&w.near[i])
 	}
-	for _, slots := range w.levels {
-		for _, slot := range sortedSlots(slots) {
-			slots[slot].Each(visit)
+	for _, level := range w.levels {
+		for _, slot := range sortedSlots(level) {
+			level[slot].Each(visit)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func reloadWheel(t *testing.T, w *Wheel) (again Wheel) {
 	w.Code(written)
 	r := codec.Reader(written.Data)
 	again.Code(r)
-	if r.Bad || len(r.Data) > 0 || again.begins != w.begins {
+	if r.Bad || len(r.Data) > 0 || again.Next() != w.Next() || again.slots != nil && again.begins != w.begins {
 		t.Fatal("a wheel cannot be read from what it wrote")
 	}
 	return again
