@@ -2,7 +2,10 @@ package broker_test
 
 import (
 	"runtime"
+	"strconv"
 	"testing"
+
+	"github.com/warrenmq/warren/protocol"
 )
 
 // BenchmarkConnection makes a connection with a channel, and closes it.
@@ -39,6 +42,26 @@ func BenchmarkIdleConnection(b *testing.B) {
 	}
 	b.ReportMetric(float64(heap)/connections, "heap-B/connection")
 	b.ReportMetric(float64(stacks)/connections, "stack-B/connection")
+}
+
+// BenchmarkIdleQueue reports what a durable queue holds, in the metadata and in its group.
+func BenchmarkIdleQueue(b *testing.B) {
+	const queues = 5000
+	c := connect(b, start(b))
+	c.channel(1)
+	var heap int64
+	declared := 0
+	for b.Loop() {
+		c.wait(patience)
+		before, _ := held()
+		for range queues {
+			declared++
+			c.queue(1, protocol.QueueDeclare{Queue: "queue-" + strconv.Itoa(declared), Durable: true})
+		}
+		after, _ := held()
+		heap += after - before
+	}
+	b.ReportMetric(float64(heap)/float64(declared), "heap-B/queue")
 }
 
 // held gives the bytes of the heap that live, and those of stacks once they have shrunk.

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/benbjohnson/immutable"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -219,12 +221,29 @@ func (b *builder) putQueue(v *VHost, kv parsedKV) error {
 	default:
 		b.orphanEdges(v, before.incoming)
 	}
-	q.Table = q.Arguments.Decode()
+	b.shareDeclared(q)
 	q.Target = &matching.Target{Name: q.Name, Queue: q.ID, Group: q.Group, Local: q.Owner.Node == 0 || q.Owner.Node == b.node}
 	b.applyPolicy(q, v)
 	b.setQueue(v, q)
 	b.change.Queues = append(b.change.Queues, QueueChange{Before: before, After: q})
 	return nil
+}
+
+// declared is what many queues have alike.
+type declared struct {
+	queueType, user string
+	arguments       protocol.RawTable
+	table           protocol.Table
+}
+
+// shareDeclared decodes a queue's arguments, and keeps them in memory once for all that are declared alike one after the other.
+func (b *builder) shareDeclared(q *Queue) {
+	d := b.next.declared
+	if d == nil || d.queueType != q.Type || d.user != q.User || !bytes.Equal(d.arguments, q.Arguments) {
+		d = &declared{q.Type, q.User, q.Arguments, q.Arguments.Decode()}
+		b.next.declared = d
+	}
+	q.Type, q.User, q.Arguments, q.Table = d.queueType, d.user, d.arguments, d.table
 }
 
 func (b *builder) setQueue(v *VHost, q *Queue) {

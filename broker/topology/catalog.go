@@ -34,6 +34,7 @@ type Catalog struct {
 
 	consumerTimeoutMs int64         // of quorum queues that say nothing
 	shared            *queue.Config // of the queue that was configured last
+	declared          *declared     // of the queue that came last
 }
 
 // VHost is a virtual host and what is in it.
@@ -123,7 +124,7 @@ type Queue struct {
 	VHost    string
 	Revision int64
 	QueueRecord
-	Table    protocol.Table // Arguments, decoded
+	Table    protocol.Table // Arguments, decoded; queues that are declared alike share both
 	Policy   *Policy
 	Operator *Policy
 	Config   *queue.Config // arguments and policies merged; queues that are configured alike share it

@@ -297,3 +297,18 @@ func TestQueueConfigFromArguments(t *testing.T) {
 		t.Errorf("%+v %+v", q, q.Target)
 	}
 }
+
+// TestQueuesDeclaredAlikeShareTheirArguments, and those that are not keep their own.
+func TestQueuesDeclaredAlikeShareTheirArguments(t *testing.T) {
+	w := newWorld(t)
+	first, second := w.queue("a", with("x-max-length", int32(1))), w.queue("b", with("x-max-length", int32(1)))
+	other := w.queue("c", with("x-max-length", int32(2)))
+	if &first.Table[0] != &second.Table[0] || &first.Arguments[0] != &second.Arguments[0] {
+		t.Error("each has its own arguments")
+	}
+	for q, length := range map[*Queue]int32{first: 1, second: 1, other: 2} {
+		if got, _ := q.Table.Get("x-max-length"); got != length {
+			t.Errorf("%s has the length %v", q.Name, got)
+		}
+	}
+}
