@@ -80,6 +80,9 @@ func (s *series) push(now int64, values []int64, width int) {
 		}
 	}
 	s.times = append(s.times, now)
+	if n := len(s.values); n+width > cap(s.values) { // append would double it, and most series stay short
+		s.values = append(make([]int64, 0, n+max(width, n/4)), s.values...)
+	}
 	s.values = append(s.values, values...)
 }
 

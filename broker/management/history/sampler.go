@@ -55,6 +55,9 @@ const (
 	lengths // how many there are
 )
 
+// queueWidth is how many numbers a queue has: its lengths, and the kinds of counts up to the last that queues know.
+const queueWidth = lengths + int(stats.Ack) + 1
+
 const (
 	octetsIn = iota
 	octetsOut
@@ -73,7 +76,7 @@ func New(self *cluster.Self, before func(context.Context)) *Sampler {
 	s := &Sampler{
 		self: self, before: before, total: stats.NewTable[string](kinds+lengths+len(churnNames), true), vhostCounts: stats.NewTable[string](kinds, true),
 		vhostLengths: stats.NewTable[string](lengths, true), exchanges: stats.NewTable[[2]string](2, false),
-		queues: stats.NewTable[uint64](lengths+kinds, false), connections: stats.NewTable[uint64](octets, false),
+		queues: stats.NewTable[uint64](queueWidth, false), connections: stats.NewTable[uint64](octets, false),
 		channels: stats.NewTable[channelKey](kinds, false), node: stats.NewTable[string](len(nodeNumbers), true),
 		confirms: stats.NewTable[string](stats.LatencyBuckets, true),
 	}
@@ -190,18 +193,18 @@ var churnNames = []string{
 // queueNumber is the numbers of one queue.
 type queueNumber struct {
 	of     *topology.Queue
-	values [lengths + int(stats.Kinds)]int64
+	values [queueWidth]int64
 }
 
 // queueNumbers asks the groups for the numbers of all queues. Those in which nothing ever happened are left out.
-func (s *Sampler) queueNumbers(ctx context.Context) (all []queueNumber, whole bool) {
-	whole = cluster.AskParts(ctx, s.self, s.self.AllQueues(), numbersIn, func(part []queueNumber) { all = append(all, part...) })
-	return all, whole
+func (s *Sampler) queueNumbers(ctx context.Context) (parts [][]queueNumber, whole bool) {
+	whole = cluster.AskParts(ctx, s.self, s.self.AllQueues(), numbersIn, func(part []queueNumber) { parts = append(parts, part) })
+	return parts, whole
 }
 
 // numbersIn gives the numbers of queues of a machine.
 func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
-	for _, q := range queues {
+	for i, q := range queues {
 		c, st, ok := set.Stats(queue.ID(q.ID))
 		if !ok || c == (queue.Counts{Consumers: c.Consumers}) && st == (queue.Stats{}) {
 			continue
@@ -210,7 +213,12 @@ func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
 		n.values[lengthReady], n.values[lengthUnacked] = int64(c.Ready), int64(c.Unacked)
 		n.values[lengthAll] = int64(c.Ready + c.Unacked)
 		counts := QueueCounts(&st)
-		counted(n.values[:lengths], &counts)
+		for kind, count := range counts[:queueWidth-lengths] {
+			n.values[lengths+kind] = int64(count)
+		}
+		if list == nil {
+			list = make([]queueNumber, 0, len(queues)-i)
+		}
 		list = append(list, n)
 	}
 	return list
@@ -225,23 +233,28 @@ func QueueCounts(st *queue.Stats) stats.Counts {
 }
 
 // sampleQueues notes the queues in which something happened, and adds up the lengths by vhost.
-func (s *Sampler) sampleQueues(now int64, all []queueNumber) map[string]*[lengths]int64 {
+func (s *Sampler) sampleQueues(now int64, parts [][]queueNumber) map[string]*[lengths]int64 {
 	byVHost := map[string]*[lengths]int64{}
 	s.queues.Sample(now, func(record func(uint64, []int64)) {
-		for i := range all {
-			n := &all[i]
-			record(n.of.ID, n.values[:])
-			sum := byVHost[n.of.VHost]
-			if sum == nil {
-				sum = &[lengths]int64{}
-				byVHost[n.of.VHost] = sum
-			}
-			for j := range sum {
-				sum[j] += n.values[j]
+		for _, part := range parts {
+			for i := range part {
+				record(part[i].of.ID, part[i].values[:])
+				part[i].addLengths(byVHost)
 			}
 		}
 	})
 	return byVHost
+}
+
+func (n *queueNumber) addLengths(byVHost map[string]*[lengths]int64) {
+	sum := byVHost[n.of.VHost]
+	if sum == nil {
+		sum = &[lengths]int64{}
+		byVHost[n.of.VHost] = sum
+	}
+	for i := range sum {
+		sum[i] += n.values[i]
+	}
 }
 
 func (s *Sampler) sampleConnections(now int64, traffic []session.Traffic) {
