@@ -19,7 +19,7 @@ var (
 // group reads what stands behind an opening parenthesis.
 func (r *reader) group() part {
 	if look := r.token(lookForm); look != nil {
-		return r.choose(r.lookAround(look), nothing, never)
+		return r.choose(r.lookAround(look, false), nothing, never)
 	}
 	if name := r.token(namedForm); name != nil {
 		r.names[name[1]+name[2]] = r.captures + 1
@@ -92,17 +92,25 @@ func (r *reader) flagged(anew bool, set, unset string, own bool) part {
 	return group
 }
 
-// lookAround reads the rest of what began as lookForm.
-func (r *reader) lookAround(opening []string) test {
-	within, op := r.either(r.body(false)), opAhead
+// lookAround reads the rest of what began as lookForm. As in PCRE, verbs reach out of it unless it is negative or a condition.
+func (r *reader) lookAround(opening []string, condition bool) test {
+	branches, op, negative := r.body(false), opAhead, opening[2] == "!"
 	if opening[1] == "<" {
 		op = opBehind
 	}
 	return func(yes, no int) int {
-		if opening[2] == "!" {
+		if negative {
 			yes, no = no, yes
 		}
-		return r.add(instruction{op: op, within: r.apart(within), next: yes, other: no})
+		i := instruction{op: op, confines: negative || condition, next: yes, other: no}
+		if op == opBehind && r.refers {
+			if within, fixed := r.backwards(branches); fixed {
+				i.op, i.within = opAhead, within
+				return r.add(i)
+			}
+		}
+		i.within = r.apart(r.either(branches))
+		return r.add(i)
 	}
 }
 
@@ -120,7 +128,7 @@ func (r *reader) conditional() part {
 // condition gives nil if none stands next.
 func (r *reader) condition() test {
 	if look := r.token(lookForm); look != nil {
-		return r.lookAround(look)
+		return r.lookAround(look, true)
 	}
 	switch found := r.token(conditionForm); {
 	case found == nil:

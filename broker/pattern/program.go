@@ -28,6 +28,7 @@ const (
 	opEnd                 // of a routine
 	opAhead               // within follows here
 	opBehind              // within ends here
+	opBack                // edge characters back
 	opAtomic              // the first way in which within matches, and no other
 	opSave                // a group begins or ends here
 	opReference           // what a group holds stands here again
@@ -48,6 +49,7 @@ const (
 type instruction struct {
 	op          op
 	folding     bool // upper and lower case are the same
+	confines    bool // verbs in within hold there alone
 	next, other int
 	edge        int // twice the number of a group, and one more for its end
 	atom        *syntax.Inst

@@ -133,6 +133,8 @@ func (s *search) step(t *thread, i *instruction) bool {
 	switch i.op {
 	case opSave:
 		t.held = &hold{i.edge, t.at, t.held}
+	case opBack:
+		return s.stepBack(t, i.edge)
 	case opReference:
 		return s.repeats(t, i)
 	case opIfHeld:
@@ -192,13 +194,14 @@ func (s *search) ask(t *thread, i *instruction) bool {
 	end, found := s.run(i.within, from, to, seen)
 	for ; !found && i.op == opBehind && from.at > 0 && s.steps > 0; s.steps-- {
 		_, size := utf8.DecodeLastRuneInString(s.name[:from.at])
-		from.at -= size
+		from.at, s.pruned, s.next = from.at-size, false, next
 		end, found = s.run(i.within, from, to, seen)
 	}
 	s.depth--
 	s.caller = caller
-	if i.op != opAtomic { // verbs in look-around hold there alone
-		s.pruned, s.accepted, s.next = false, false, next
+	s.accepted = s.accepted && i.op == opAtomic
+	if i.confines || i.op == opBehind {
+		s.pruned, s.next = false, next
 	}
 	if found {
 		t.held = end.held

@@ -1,6 +1,10 @@
 package pattern
 
-import "strings"
+import (
+	"regexp/syntax"
+	"strings"
+	"unicode/utf8"
+)
 
 // Verbs, such as (*PRUNE), control backtracking. A thread passes them; when the search comes back to one, it gives up other threads too.
 // With them it matters how a thread came to its place, as with references to groups.
@@ -56,6 +60,45 @@ func (r *reader) writeBranch(p part, next int) int {
 	start := r.write(p, next)
 	r.branch = outer
 	return r.add(instruction{op: opBranch, edge: own, next: start})
+}
+
+// backwards writes a look-behind as PCRE searches it: each branch from as far back as it is long, so that verbs are passed where they are there.
+// It tells whether all branches have one length each.
+func (r *reader) backwards(branches []part) (within routine, fixed bool) {
+	fixed = true
+	list := make([]part, len(branches))
+	for n, branch := range branches {
+		list[n] = func(next int) int {
+			start := branch(next)
+			length, known := r.length(start, next)
+			fixed = fixed && known
+			return r.add(instruction{op: opBack, edge: length, next: start})
+		}
+	}
+	within = r.apart(r.either(list))
+	return within, fixed
+}
+
+// length counts the characters between two instructions, if only one way leads there.
+func (r *reader) length(from, to int) (characters int, known bool) {
+	for ; from != to; from = max(r.code[from].next, r.code[from].other) { // one of them is nowhere
+		switch i := &r.code[from]; {
+		case from == nowhere, i.op == opSplit, i.op == opAtomic, i.op == opReference, i.op == opCall, i.op == opAccept, i.other != nowhere && i.next != nowhere:
+			return 0, false
+		case i.op == opAtom && i.atom.Op != syntax.InstEmptyWidth:
+			characters++
+		}
+	}
+	return characters, true
+}
+
+// stepBack takes a thread back over characters, if there are as many.
+func (s *search) stepBack(t *thread, characters int) bool {
+	for ; characters > 0 && t.at > 0; characters-- {
+		_, size := utf8.DecodeLastRuneInString(s.name[:t.at])
+		t.at -= size
+	}
+	return characters == 0
 }
 
 // backOver takes the search back over the verb that a thread has passed, and gives the threads that are left.
