@@ -60,6 +60,7 @@ type Broker struct {
 	closing    atomic.Bool
 	started    atomic.Bool                  // it has begun to listen
 	drained    atomic.Bool                  // it is alone, and in maintenance mode
+	targets    atomic.Pointer[targets]      // nil: nobody has asked
 	operators  atomic.Pointer[http.Handler] // of other nodes
 
 	mu        sync.Mutex // guards what follows

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -116,6 +117,26 @@ func (b *Broker) nodes() *cluster.Cluster {
 		return list
 	}
 	return &nodes
+}
+
+// targets are what the quorum queues of a Catalog are to grow to, by their groups.
+type targets struct {
+	revision int64
+	copies   map[uint64]int64
+}
+
+// TargetSizes gives, for each group with quorum queues, how many members the policies in force ask for; least if that is more.
+func (b *Broker) TargetSizes(least int) map[uint64]int {
+	catalog, known := b.editor.Catalog(), b.targets.Load()
+	if known == nil || known.revision != catalog.Revision {
+		known = &targets{catalog.Revision, catalog.TargetCopies()}
+		b.targets.Store(known)
+	}
+	sizes := map[uint64]int{}
+	for group, copies := range known.copies {
+		sizes[group] = max(least, int(min(copies, math.MaxInt32)))
+	}
+	return sizes
 }
 
 // places is where the groups are that the broker begins with.

@@ -18,13 +18,29 @@ func (q *Queue) Copies(c *Catalog) int64 {
 		if n, ok := check.ArgumentInteger(q.Table, "x-quorum-initial-group-size"); ok {
 			return n
 		}
-		target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
-		return max(target, q.copiesByPolicy(c, "target-group-size"))
+		return q.targetCopies(c)
 	case "stream":
 		n, _ := check.ArgumentInteger(q.Table, "x-initial-cluster-size")
 		return cmp.Or(q.copiesByPolicy(c, "initial-cluster-size"), n)
 	}
 	return 0
+}
+
+func (q *Queue) targetCopies(c *Catalog) int64 {
+	target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
+	return max(target, q.copiesByPolicy(c, "target-group-size"))
+}
+
+// TargetCopies gives, for each group with quorum queues, the most replicas that one of these is to grow to; 0 if nothing says so.
+func (c *Catalog) TargetCopies() map[uint64]int64 {
+	targets := map[uint64]int64{}
+	c.Machines(func(q *Queue) bool {
+		if q.Type == "quorum" {
+			targets[q.Group] = max(targets[q.Group], q.targetCopies(c))
+		}
+		return true
+	})
+	return targets
 }
 
 // copiesByPolicy is the greater of what the queue's policy and its operator policy say under a key.

@@ -54,6 +54,9 @@ type Group struct {
 	Prefer uint64 `json:"prefer,omitempty"`
 	// From is the node that was its only member, as long as the members may not have everything yet; 0: they have.
 	From uint64 `json:"from,omitempty"`
+	// Added are members that stay beyond Size, and Barred nodes that get no member: an operator has said so. Since format.V3.
+	Added  []uint64 `json:"added,omitempty"`
+	Barred []uint64 `json:"barred,omitempty"`
 	// Era is how often the group has begun anew because most of its members were lost, and Kept the node with whose copy it did
 	// so the last time; 0: it began with nothing, with the nodes in First.
 	Era  uint64 `json:"era,omitempty"`

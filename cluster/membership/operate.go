@@ -49,10 +49,13 @@ func (r *Registry) Drain(ctx context.Context, id uint64, on bool) error {
 	return r.setFlag(ctx, drainedPrefix, id, on)
 }
 
+// ErrNotFinalised is returned for what older nodes would not understand.
+var ErrNotFinalised = errors.New("the upgrade is not finalised: run rabbitmqctl enable_feature_flag all first")
+
 // Vacate notes that a node is to give its members to other nodes, or that it takes its share again.
 func (r *Registry) Vacate(ctx context.Context, id uint64, on bool) error {
 	if on && r.View().Format < format.V3 {
-		return errors.New("the upgrade is not finalised: run rabbitmqctl enable_feature_flag all first")
+		return ErrNotFinalised
 	}
 	return r.setFlag(ctx, vacatedPrefix, id, on)
 }
@@ -103,6 +106,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 		first = []uint64{survivor}
 	}
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
+	g.Added, g.Barred = nil, nil
 	g.Era++
 	t := meta.Txn{}
 	for _, id := range lost {
@@ -148,6 +152,22 @@ func (r *Registry) Await(ctx context.Context, is func(*View) bool) (*View, error
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// Changed tells whether a group was written since another View.
+func (v *View) Changed(since *View, group uint64) bool {
+	key := groupPrefix + strconv.FormatUint(group, 10)
+	return v.revisions[key] != since.revisions[key]
+}
+
+// Living counts those of some nodes that live.
+func (v *View) Living(nodes []uint64) (count int) {
+	for _, id := range nodes {
+		if v.Alive[id] {
+			count++
+		}
+	}
+	return count
 }
 
 // Spared tells whether a node is to lead nothing.

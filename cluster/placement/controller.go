@@ -26,7 +26,7 @@ type Controller struct {
 	Registry *membership.Registry
 	Self     membership.Node
 	Host     Host
-	Wishes   Wishes
+	Wishes   func() Wishes // what groups are placed by now
 	// Arrange is called, one call at a time, so that this node opens the groups it is to hold and closes those it has left.
 	Arrange func(*membership.View)
 	// Forgotten is called when the node does not belong to the cluster any more.
@@ -142,7 +142,7 @@ func (c *Controller) decide(ctx context.Context, v *membership.View) error {
 	if v.Controller != c.Self.ID {
 		return nil
 	}
-	wishes := c.Wishes
+	wishes := c.Wishes()
 	wishes.Even = c.settled(v)
 	changed := Assign(v, wishes)
 	if len(changed) == 0 {

@@ -50,7 +50,8 @@ func (a *assignment) move(size int, from, to uint64) bool {
 	for _, id := range a.ids {
 		g := a.view.Groups[id]
 		at := slices.Index(g.Members, from)
-		if at < 0 || a.sizeOf(&g) != size || g.From != 0 || slices.Contains(g.Members, to) {
+		if at < 0 || a.sizeOf(&g) != size || g.From != 0 || slices.Contains(g.Members, to) ||
+			slices.Contains(g.Added, from) || slices.Contains(g.Barred, to) {
 			continue
 		}
 		members := slices.Clone(g.Members)

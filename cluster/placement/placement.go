@@ -34,6 +34,8 @@ type Wishes struct {
 	Size    int  // members of a group of which nobody has said how many. Default DefaultSize
 	PerNode int  // groups of that size for each node that holds some. Default 2. Of other sizes there is one for each node
 	Even    bool // where nothing else is to change, one member moves to a node that has less to do
+	// Targets are how many members groups grow to, whatever their size. What they gain so stays, as if an operator had added it.
+	Targets map[uint64]int
 }
 
 // Assign gives the groups that are to change, and how. A member that belongs to the cluster stays, whether it lives or not:
@@ -41,7 +43,7 @@ type Wishes struct {
 // Zones are spread over before nodes, and nodes evenly, by the groups of each size and by all.
 func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	w.Size, w.PerNode = Round(cmp.Or(w.Size, DefaultSize)), cmp.Or(w.PerNode, 2)
-	a := newAssignment(v, w.Size)
+	a := newAssignment(v, w)
 	if len(a.nodes) == 0 {
 		return nil
 	}
@@ -61,13 +63,13 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 // Anew gives the nodes on which a group can begin anew of which nothing is left: as many of those that live as it is to have
 // members, an odd number.
 func Anew(v *membership.View, w Wishes, group uint64) []uint64 {
-	a := newAssignment(v, Round(cmp.Or(w.Size, DefaultSize)))
+	a := newAssignment(v, w)
 	g := v.Groups[group]
 	size := a.sizeOf(&g)
 	for _, node := range g.Members {
 		a.take(node, size, -1)
 	}
-	members := a.fill(nil, size, size)
+	members := a.fill(nil, nil, size, size)
 	return members[:max(Reachable(size, len(members)), 0)]
 }
 
@@ -77,15 +79,16 @@ type assignment struct {
 	nodes   []uint64 // that hold groups
 	ids     []uint64 // of the groups there are
 	size    int      // of groups of which nobody has said
+	targets map[uint64]int
 	load    map[uint64]int
 	sized   map[int]map[uint64]int // load, by the size of groups
 	count   map[int]int            // groups of a size
 	changed map[uint64]membership.Group
 }
 
-func newAssignment(v *membership.View, size int) *assignment {
+func newAssignment(v *membership.View, w Wishes) *assignment {
 	a := &assignment{
-		view: v, size: size, ids: slices.Sorted(maps.Keys(v.Groups)), load: map[uint64]int{}, sized: map[int]map[uint64]int{},
+		view: v, size: Round(cmp.Or(w.Size, DefaultSize)), targets: w.Targets, ids: slices.Sorted(maps.Keys(v.Groups)), load: map[uint64]int{}, sized: map[int]map[uint64]int{},
 		count: map[int]int{}, changed: map[uint64]membership.Group{},
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Nodes)) {
@@ -125,7 +128,7 @@ func (a *assignment) add(size, count int) {
 		next++
 	}
 	for ; a.count[size] < count; a.count[size]++ {
-		members := a.fill(nil, size, a.reachable(size))
+		members := a.fill(nil, nil, size, a.reachable(size))
 		if len(members) < a.reachable(size) {
 			return // not enough of them live: a group that begins must not begin crippled
 		}
@@ -144,30 +147,44 @@ func (a *assignment) mend(id uint64) {
 		most = 2 // two are no majority more than one, but they have the messages twice
 	}
 	members := slices.DeleteFunc(slices.Clone(g.Members), func(node uint64) bool { return !slices.Contains(a.nodes, node) })
-	for len(members) > most {
+	for len(members) > most && len(among(g.Added, members)) == 0 {
 		members = a.without(members, size)
 	}
 	if want == 1 && a.abandons(&g, members) {
-		if others := a.fill(nil, size, 1); len(others) > 0 {
+		if others := a.fill(nil, g.Barred, size, 1); len(others) > 0 {
 			a.take(members[0], size, -1)
 			members = others
 		}
 	}
-	members = a.fill(members, size, want)
+	members = a.fill(members, g.Barred, size, want)
 	if len(members) == 0 || len(members) < len(g.Members) && len(members) < want {
 		members = g.Members
 	}
-	a.put(id, size, a.vacate(&g, members, size))
+	sized := len(members)
+	if target := a.targets[id]; target > 0 {
+		want = max(want, a.reachable(Round(target)))
+		members = a.fill(members, g.Barred, size, want)
+	}
+	a.put(id, size, a.vacate(&g, members, size, want), members[sized:]...)
 }
 
-// vacate replaces one member on a vacated node. A group never gets fewer members for it, and its only copy moves only from a node that lives.
-func (a *assignment) vacate(g *membership.Group, members []uint64, size int) []uint64 {
+// among gives those of some nodes that are members.
+func among(nodes, members []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node uint64) bool { return !slices.Contains(members, node) })
+}
+
+// vacate replaces one member on a vacated node, or drops it if the others are as many as the group wants, and live. Its only copy moves only from a node that lives.
+func (a *assignment) vacate(g *membership.Group, members []uint64, size, want int) []uint64 {
 	at := slices.IndexFunc(members, func(node uint64) bool { return a.view.Vacated[node] })
 	if at < 0 || g.From != 0 || len(members) == 1 && !a.view.Alive[members[0]] {
 		return members
 	}
 	others := slices.Delete(slices.Clone(members), at, at+1)
-	next := a.best(others, size)
+	if len(members) == len(g.Members) && a.view.Living(others) >= want {
+		a.take(members[at], size, -1)
+		return others
+	}
+	next := a.best(others, g.Barred, size)
 	if next == 0 || a.view.Vacated[next] {
 		return members
 	}
@@ -181,8 +198,8 @@ func (a *assignment) abandons(g *membership.Group, members []uint64) bool {
 	return len(members) == 1 && g.From == 0 && a.view.Drained[members[0]] && a.view.Alive[members[0]]
 }
 
-// put notes what members a group is to have, if that is a change.
-func (a *assignment) put(id uint64, size int, members []uint64) {
+// put notes what members a group is to have, if that is a change, and which of them are added beyond its size.
+func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64) {
 	g := a.view.Groups[id]
 	if g.Size == size && slices.Equal(members, g.Members) {
 		return
@@ -190,7 +207,15 @@ func (a *assignment) put(id uint64, size int, members []uint64) {
 	if len(g.Members) == 1 && g.From == 0 && !slices.Equal(members, g.Members) {
 		g.From = g.Members[0]
 	}
+	if len(g.Members) == 2 && len(members) == 1 && g.From == 0 { // who stays is not certain to have everything yet
+		if gone := except(g.Members, members[0])[0]; a.view.Alive[gone] {
+			g.From = gone
+		}
+	}
 	g.Size, g.Members = size, members
+	if g.Added = among(slices.Concat(g.Added, added), members); len(g.Added) == 0 {
+		g.Added = nil
+	}
 	a.changed[id] = g
 }
 
@@ -202,9 +227,9 @@ func (a *assignment) without(members []uint64, size int) []uint64 {
 }
 
 // fill adds members that live and are not drained, those in zones without one and with the least to do first.
-func (a *assignment) fill(members []uint64, size, count int) []uint64 {
+func (a *assignment) fill(members, barred []uint64, size, count int) []uint64 {
 	for len(members) < count {
-		best := a.best(members, size)
+		best := a.best(members, barred, size)
 		if best == 0 {
 			return members
 		}
@@ -215,9 +240,9 @@ func (a *assignment) fill(members []uint64, size, count int) []uint64 {
 }
 
 // best gives the node that is to be a group's next member, 0 if there is none.
-func (a *assignment) best(members []uint64, size int) (best uint64) {
+func (a *assignment) best(members, barred []uint64, size int) (best uint64) {
 	for _, id := range a.nodes {
-		if slices.Contains(members, id) || !a.view.Alive[id] || a.view.Drained[id] {
+		if slices.Contains(members, id) || slices.Contains(barred, id) || !a.view.Alive[id] || a.view.Drained[id] {
 			continue
 		}
 		if best == 0 || a.before(members, size, id, best) {

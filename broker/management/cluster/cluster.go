@@ -40,6 +40,8 @@ type Cluster struct {
 	Drain func(ctx context.Context, on bool) error
 	// Vacate has a node give its members to others, or take its share again. It returns when that is decided; the data follow.
 	Vacate func(ctx context.Context, node uint64, on bool) error
+	// SetMember gives a group a member on a node, or takes it away. It returns when that is decided; the data follow.
+	SetMember func(ctx context.Context, group, node uint64, on bool) error
 	// Transfer makes another member the leader of a group, for good.
 	Transfer func(ctx context.Context, group, to uint64) error
 	// Renew lets a group begin anew without those that are lost: with what the survivor has, or, if that is 0, with nothing.

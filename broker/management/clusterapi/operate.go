@@ -1,10 +1,8 @@
 package clusterapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -112,48 +110,6 @@ func (q *request) rebalance() (*api.Answer, error) {
 	return api.Done(nil)
 }
 
-// replicas says how members of quorum queues come and go here.
-const replicas = "queues share groups, whose members the cluster places by itself: rabbitmq-queues shrink moves them off a node, and grow back"
-
-// replica reads the node that a replica shall be on, and tells whether it holds the queue.
-func (q *request) replica() (holds bool, err error) {
-	body, err := q.Body("node")
-	if err != nil {
-		return false, err
-	}
-	one, err := queueOf("quorum")(q)
-	if err != nil {
-		return false, err
-	}
-	name, err := api.Text(body, "node", "")
-	if err != nil {
-		return false, err
-	}
-	n, known := q.Named(name)
-	if !known || !n.Alive {
-		return false, api.BadRequest("node_not_running")
-	}
-	return slices.Contains(q.Nodes.Members(one.Group), n.ID), nil
-}
-
-func (q *request) addReplica() (*api.Answer, error) {
-	holds, err := q.replica()
-	return nil, cmp.Or[error](err, api.BadRequest(map[bool]string{true: "already_a_member", false: replicas}[holds]))
-}
-
-func (q *request) deleteReplica() (*api.Answer, error) {
-	holds, err := q.replica()
-	switch {
-	case err != nil:
-		return nil, err
-	case !holds:
-		return nil, api.BadRequest("not_a_member")
-	case q.Nodes.Single():
-		return nil, api.BadRequest("last_node")
-	}
-	return nil, api.BadRequest(replicas)
-}
-
 // queueOf finds the queue of the path, which has to be of a type.
 func queueOf(kind string) func(*request) (*topology.Queue, error) {
 	return func(q *request) (*topology.Queue, error) {
@@ -163,33 +119,6 @@ func queueOf(kind string) func(*request) (*topology.Queue, error) {
 		}
 		return one, err
 	}
-}
-
-// growReplicas lets a node take its share of members, which it does by itself unless it was shrunk.
-func (q *request) growReplicas(_ api.Object) (*api.Answer, error) {
-	if err := q.vacate(false); err != nil {
-		return nil, err
-	}
-	return api.OK([]any{})
-}
-
-// shrinkReplicas moves a node's members to other nodes.
-func (q *request) shrinkReplicas() (*api.Answer, error) {
-	if err := q.vacate(true); err != nil {
-		return nil, err
-	}
-	return &api.Answer{Status: http.StatusAccepted}, nil
-}
-
-func (q *request) vacate(on bool) error {
-	if q.Nodes.Single() {
-		return nil
-	}
-	n, err := q.NodeOf(q.Request)
-	if err != nil {
-		return api.Missing(fmt.Sprintf("there is no node %s in the cluster", q.Values["node"]))
-	}
-	return api.Wrong(q.Nodes.Vacate(q.Context(), n.ID, on))
 }
 
 // features are the feature flags of RabbitMQ that clients ask about. All are on.

@@ -56,6 +56,9 @@ type Options struct {
 	Doors func(*Node) map[string]transport.Door
 	// Size is how many members groups have for queues that do not say. Default placement.DefaultSize.
 	Size int
+	// Reconciles lets groups grow to what the policies of their quorum queues say later, and to Target members at least.
+	Reconciles bool
+	Target     int
 	// Lease is how long the node counts as alive when nothing is heard of it. Default 10 s.
 	Lease time.Duration
 	Logs  raftlog.Options // but for what Node itself knows
@@ -229,7 +232,7 @@ const waitPause = 200 * time.Millisecond
 func (n *Node) control(ctx context.Context) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	n.stop = stop
-	c := &placement.Controller{Registry: n.registry, Self: n.Self, Host: n.host, Wishes: placement.Wishes{Size: n.Size}, Logger: n.Logger, Arrange: n.arrange, Forgotten: n.Logs.Fatal, Again: n.again}
+	c := &placement.Controller{Registry: n.registry, Self: n.Self, Host: n.host, Wishes: n.wishes, Logger: n.Logger, Arrange: n.arrange, Forgotten: n.Logs.Fatal, Again: n.again}
 	some := make(chan struct{})
 	var once sync.Once
 	n.registry.Listen(func(v *membership.View) {

@@ -22,7 +22,7 @@ import (
 func (n *Node) shown() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Expiry: n.expiry,
-		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, Transfer: n.transfer, Rebalance: n.rebalance, Renew: n.renew,
+		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Rebalance: n.rebalance, Renew: n.renew,
 	}
 }
 
@@ -134,7 +134,7 @@ func (n *Node) vacate(ctx context.Context, id uint64, on bool) error {
 		return err
 	}
 	for {
-		if v := n.registry.View(); v.Vacated[id] == on && len(placement.Assign(v, placement.Wishes{Size: n.Size})) == 0 {
+		if v := n.registry.View(); v.Vacated[id] == on && len(placement.Assign(v, n.wishes())) == 0 {
 			return nil
 		}
 		select {

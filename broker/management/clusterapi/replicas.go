@@ -1,0 +1,119 @@
+package clusterapi
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/broker/topology"
+)
+
+// A queue's replicas are the members of its group: what is asked for one queue is done for all that share the group.
+
+// setReplica gives a queue of a type a replica on the node of the body, or takes it away. A replica can be taken from a node that is down.
+func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
+	return func(q *request) (*api.Answer, error) {
+		body, err := q.Body("node")
+		if err != nil {
+			return nil, err
+		}
+		one, err := queueOf(kind)(q)
+		if err != nil {
+			return nil, err
+		}
+		name, err := api.Text(body, "node", "")
+		if err != nil {
+			return nil, err
+		}
+		n, known := q.Named(name)
+		switch holds := slices.Contains(q.holders()(one.Group), n.ID); {
+		case !known || on && !n.Alive:
+			return nil, api.BadRequest("node_not_running")
+		case on && holds:
+			return nil, api.BadRequest("already_a_member")
+		case !on && !holds:
+			return nil, api.BadRequest("not_a_member")
+		case q.Nodes.Single():
+			return nil, api.BadRequest("last_node")
+		}
+		return api.Done(api.Wrong(q.Nodes.SetMember(q.Context(), one.Group, n.ID, on)))
+	}
+}
+
+// holders tells which nodes are to hold a group, as of now.
+func (q *request) holders() func(group uint64) []uint64 {
+	if q.Nodes.Single() {
+		return q.Nodes.Members
+	}
+	wanted := q.Nodes.Wanted()
+	return func(group uint64) []uint64 { return wanted[group].Members }
+}
+
+// growReplicas gives the quorum queues that match a replica on a node, and lets one that was shrunk take its share again.
+func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
+	if q.Nodes.Single() {
+		return api.OK([]any{})
+	}
+	groups, err := q.growing(body)
+	if err != nil {
+		return nil, err
+	}
+	node, err := q.vacate(false)
+	for i := 0; err == nil && i < len(groups); i++ {
+		err = api.Wrong(q.Nodes.SetMember(q.Context(), groups[i], node, true))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return api.OK([]any{})
+}
+
+// growing gives the groups of the quorum queues that a request to grow is about.
+func (q *request) growing(body api.Object) ([]uint64, error) {
+	vhosts, badVHosts := patternOf(body, "vhost_pattern")
+	queues, badQueues := patternOf(body, "queue_pattern")
+	strategy, err := api.Text(body, "strategy", "all")
+	if err = cmp.Or(badVHosts, badQueues, err); err != nil {
+		return nil, err
+	}
+	groups, holders := map[uint64]bool{}, q.holders()
+	q.Catalog.Machines(func(one *topology.Queue) bool {
+		if one.Type == "quorum" && !groups[one.Group] && (strategy != "even" || len(holders(one.Group))%2 == 0) &&
+			vhosts.Match(one.VHost) && queues.Match(one.Name) {
+			groups[one.Group] = true
+		}
+		return true
+	})
+	return slices.Sorted(maps.Keys(groups)), nil
+}
+
+func patternOf(body api.Object, key string) (*pattern.Pattern, error) {
+	text, err := api.Text(body, key, ".*")
+	if err != nil {
+		return nil, err
+	}
+	p, err := pattern.Compile(text)
+	return p, api.Wrong(err)
+}
+
+// shrinkReplicas moves a node's members to other nodes.
+func (q *request) shrinkReplicas() (*api.Answer, error) {
+	if !q.Nodes.Single() {
+		if _, err := q.vacate(true); err != nil {
+			return nil, err
+		}
+	}
+	return &api.Answer{Status: http.StatusAccepted}, nil
+}
+
+func (q *request) vacate(on bool) (node uint64, err error) {
+	n, err := q.NodeOf(q.Request)
+	if err != nil {
+		return 0, api.Missing(fmt.Sprintf("there is no node %s in the cluster", q.Values["node"]))
+	}
+	return n.ID, api.Wrong(q.Nodes.Vacate(q.Context(), n.ID, on))
+}

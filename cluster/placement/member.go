@@ -1,0 +1,64 @@
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/warrenmq/warren/cluster/membership"
+)
+
+// Refusals of AddMember and DeleteMember.
+var (
+	ErrMoving = errors.New("the group's only copy is on its way to other nodes: repeat the command when list_groups shows it there")
+	ErrLast   = errors.New("last_node")
+)
+
+// AddMember gives a group with a member on a node, which stays there beyond the group's size.
+func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
+	g := v.Groups[id]
+	switch {
+	case slices.Contains(g.Members, node):
+		return g, nil
+	case !v.Nodes[node].Backend || !v.Alive[node] || v.Drained[node]:
+		return g, fmt.Errorf("node %s takes no queues: it is down, drained, or a frontend", v.Nodes[node].Name)
+	case len(g.Members) >= MaxSize:
+		return g, fmt.Errorf("group %d has %d members, which is the most", id, MaxSize)
+	}
+	if len(g.Members) == 1 && g.From == 0 {
+		g.From = g.Members[0]
+	}
+	g.Members, g.Added, g.Barred = with(g.Members, node), with(g.Added, node), except(g.Barred, node)
+	return g, nil
+}
+
+// DeleteMember gives a group without its member on a node, and that gets none there again. Other queues share the group, so it keeps
+// as many members as a confirm takes at its size, and a majority that lives.
+func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Group, error) {
+	g := v.Groups[id]
+	left, a := except(g.Members, node), newAssignment(v, w)
+	switch least := a.reachable(a.sizeOf(&g))/2 + 1; {
+	case len(left) == len(g.Members):
+		return g, nil
+	case len(left) == 0:
+		return g, ErrLast
+	case g.From != 0:
+		return g, ErrMoving
+	case len(left) < least:
+		return g, fmt.Errorf("the queues of group %d need %d members at least: add one first", id, least)
+	case 2*v.Living(left) <= len(left):
+		return g, fmt.Errorf("group %d would have no majority that lives", id)
+	}
+	if len(left) == 1 {
+		g.From = node // the other one is not certain to have everything yet
+	}
+	g.Members, g.Added, g.Barred = left, except(g.Added, node), with(g.Barred, node)
+	return g, nil
+}
+
+// with gives nodes and one more; except gives them without one. Neither changes what it is given.
+func with(nodes []uint64, node uint64) []uint64 { return append(except(nodes, node), node) }
+
+func except(nodes []uint64, node uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id uint64) bool { return id == node })
+}
