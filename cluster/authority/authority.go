@@ -2,7 +2,7 @@
 //
 //  1. Create makes the authority in a Dir, on one node; Issue gives that node a certificate.
 //  2. NewToken lets others come for an hour. A token holds the authority's fingerprint: who joins knows whom it talks to
-//     before it says anything.
+//     before it says anything. A node that has the Cookie fetches a token by itself.
 //  3. Join asks a node that can sign, over a connection for that alone (Server); Renew asks again, with the certificate it has.
 //  4. Identity is what connections are made with; it reads a renewed certificate by itself.
 //

@@ -31,6 +31,7 @@ type signer struct {
 	address   string
 	mu        sync.Mutex
 	now       time.Time
+	cookies   *Server // nil: it answers any cookie with a token, and without a proof
 }
 
 func (s *signer) time() time.Time {
@@ -72,6 +73,9 @@ func (s *signer) listen(t *testing.T) {
 		if slices.Equal(hello.SupportedProtos, []string{JoinProtocol}) {
 			return s.JoinTLS(), nil
 		}
+		if slices.Equal(hello.SupportedProtos, []string{CookieProtocol}) {
+			return s.CookieTLS(), nil
+		}
 		return s.RenewTLS(), nil
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -92,9 +96,12 @@ func (s *signer) listen(t *testing.T) {
 				if conn.Handshake() != nil {
 					return
 				}
-				if conn.ConnectionState().NegotiatedProtocol == JoinProtocol {
+				switch conn.ConnectionState().NegotiatedProtocol {
+				case JoinProtocol:
 					s.ServeJoin(conn)
-				} else {
+				case CookieProtocol:
+					s.serveCookie(conn)
+				default:
 					s.ServeRenew(conn)
 				}
 			})
@@ -279,7 +286,7 @@ func TestRequestsThatNoNodeMakes(t *testing.T) {
 		{make([]byte, saidMax), "are more than"},
 	} {
 		config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{JoinProtocol}}
-		_, err := talk(t.Context(), s.address, config, &question{token.number[:], token.secret[:], c.request})
+		_, err := talk(t.Context(), s.address, config, (&question{Number: token.number[:], Secret: token.secret[:], Request: c.request}).as)
 		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%q: %v", c.says, err)
 		}
@@ -305,7 +312,7 @@ func TestNobodyRenewsWithoutACertificate(t *testing.T) {
 		{InsecureSkipVerify: true, NextProtos: []string{RenewProtocol}},
 		{InsecureSkipVerify: true, NextProtos: []string{RenewProtocol}, GetClientCertificate: other.Identity.TLS().GetClientCertificate},
 	} {
-		if _, err := talk(t.Context(), s.address, config, &question{}); err == nil || !strings.Contains(err.Error(), "tls: ") {
+		if _, err := talk(t.Context(), s.address, config, new(question).as); err == nil || !strings.Contains(err.Error(), "tls: ") {
 			t.Errorf("%v", err)
 		}
 	}
@@ -327,7 +334,7 @@ func TestNobodyRenewsWithoutACertificate(t *testing.T) {
 	}
 	config := identity.TLS()
 	config.NextProtos = []string{RenewProtocol}
-	r, err := talk(t.Context(), s.address, config, &question{Request: der})
+	r, err := talk(t.Context(), s.address, config, (&question{Request: der}).as)
 	if err != nil {
 		t.Fatal(err)
 	}

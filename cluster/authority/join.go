@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 )
 
@@ -35,7 +36,8 @@ const talkTime = 10 * time.Second
 type question struct {
 	Number  []byte `json:"number,omitempty"` // of its token
 	Secret  []byte `json:"secret,omitempty"`
-	Request []byte `json:"request"` // PKCS #10, in DER
+	Request []byte `json:"request"`         // PKCS #10, in DER
+	Proof   []byte `json:"proof,omitempty"` // of its cookie
 }
 
 // reply is what it is told.
@@ -43,6 +45,11 @@ type reply struct {
 	Error       string `json:"error,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"` // in DER
 	Joined      Joined `json:"joined"`
+	// Who has shown the cookie is told the node's proof of it, its name, and a token or else the addresses of other nodes.
+	Proof  []byte   `json:"proof,omitempty"`
+	Node   string   `json:"node,omitempty"`
+	Token  string   `json:"token,omitempty"`
+	Others []string `json:"others,omitempty"`
 }
 
 func say(w io.Writer, what any) error {
@@ -91,6 +98,16 @@ func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now
 	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca })
 }
 
+// Rejoin is Join for a node that may have the key of another authority, which nobody has joined by: that is kept under another name.
+func (d Dir) Rejoin(ctx context.Context, t Token, address string, names Names, now time.Time) error {
+	if a, err := d.Authority(); err == nil && a.Fingerprint() != t.fingerprint {
+		if err := os.Rename(d.authorityFile(), fmt.Sprintf("%s.%d", d.authorityFile(), now.Unix())); err != nil {
+			return err
+		}
+	}
+	return d.Join(ctx, t, address, names, now)
+}
+
 // verify finds the authority that a token is of among certificates, and demands that the first is one of its nodes'.
 func (t Token) verify(chain []*x509.Certificate, now time.Time) ([]byte, error) {
 	for _, c := range chain[1:] {
@@ -117,19 +134,35 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] })
 }
 
-// ask makes a key, has it signed at an address, and keeps both. The key stays here.
-func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
+// SignedAt tells whether the node at an address renews certificates. What it signs for the trial is thrown away.
+func (i *Identity) SignedAt(ctx context.Context, address string) bool {
+	config, leaf := i.TLS(), i.Certificate().Leaf
+	config.NextProtos = []string{RenewProtocol}
+	_, _, err := request(ctx, address, config, Names{DNS: leaf.DNSNames, IP: leaf.IPAddresses}, &question{})
+	return err == nil
+}
+
+// request makes a key, and has it signed at an address. The key stays here.
+func request(ctx context.Context, address string, config *tls.Config, names Names, q *question) (key *ecdsa.PrivateKey, r reply, err error) {
+	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		return nil, r, err
 	}
 	q.Request, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject: pkix.Name{CommonName: names.first()}, DNSNames: names.DNS, IPAddresses: names.IP,
 	}, key)
 	if err != nil {
-		return err
+		return nil, r, err
 	}
-	r, err := talk(ctx, address, config, q)
+	r, err = talk(ctx, address, config, q.as)
+	return key, r, err
+}
+
+// as gives a question that is the same on any connection.
+func (q *question) as(*tls.Conn) (*question, error) { return q, nil }
+
+// ask gets a key and its certificate, and keeps both.
+func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte) error {
+	key, r, err := request(ctx, address, config, names, q)
 	if err != nil {
 		return err
 	}
@@ -161,8 +194,8 @@ func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	return nil
 }
 
-// talk asks a question.
-func talk(ctx context.Context, address string, config *tls.Config, q *question) (r reply, err error) {
+// talk asks a question, which is made when the connection stands.
+func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (r reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, talkTime)
 	defer cancel()
 	host, _, err := net.SplitHostPort(address)
@@ -176,6 +209,10 @@ func talk(ctx context.Context, address string, config *tls.Config, q *question) 
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	defer func() { _ = conn.Close() }()
+	q, err := ask(conn.(*tls.Conn))
+	if err != nil {
+		return r, err
+	}
 	if err = say(conn, q); err == nil {
 		err = hear(conn, &r)
 	}

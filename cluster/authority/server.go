@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -22,14 +23,18 @@ type Options struct {
 	Life     time.Duration    // of what it signs; 0: NodeLife
 	Now      func() time.Time // nil: time.Now
 	Tell     func() Joined    // what who joins has to know
+	Cookie   Cookie           // by which nodes get a token; "": none do
+	Node     string           // this node's name
+	Others   func() []string  // where the other nodes listen, of which some may sign
 	Logger   zerolog.Logger
 }
 
 // Server answers nodes that want a certificate. It is safe for concurrent use.
 type Server struct {
 	Options
-	slots    chan struct{}
-	failures failures
+	slots     chan struct{}
+	failures  failures
+	cookieKey func() ([]byte, error)
 }
 
 // slotsMax is how many nodes are answered at a time; who comes beyond that is told to come again.
@@ -43,7 +48,11 @@ func NewServer(o Options) *Server {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Server{Options: o, slots: make(chan struct{}, slotsMax)}
+	key := sync.OnceValues(func() ([]byte, error) {
+		chain := o.Identity.Certificate().Certificate
+		return o.Cookie.key(chain[len(chain)-1])
+	})
+	return &Server{Options: o, slots: make(chan struct{}, slotsMax), cookieKey: key}
 }
 
 // JoinTLS is how connections of JoinProtocol are secured: whoever comes has no certificate yet.

@@ -1,0 +1,170 @@
+package authority
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// CookieProtocol is that of a node that has the cluster's cookie, and asks for a token. It shows no certificate, but a proof in the question.
+const CookieProtocol = "warren-cookie/1"
+
+// Cookie is a secret that an operator gives to all nodes. It never crosses the network.
+type Cookie string
+
+// What a cookie has to have at least. Erlang makes one of twenty capital letters.
+const (
+	cookieLenLeast      = 20
+	cookieDistinctLeast = 8
+)
+
+// guessed are parts of cookies that stand in manuals and examples, or are typed without thought.
+var guessed = []string{
+	"cookie", "secret", "password", "changeme", "rabbit", "warren", "erlang", "abcdefgh", "12345678", "qwertyui", "swqokodsqalrpclnmeqg",
+}
+
+// Check refuses a cookie that can be guessed.
+func (c Cookie) Check() error {
+	lower := strings.ToLower(string(c))
+	distinct := slices.Compact(slices.Sorted(slices.Values([]rune(lower))))
+	if len(c) < cookieLenLeast || len(distinct) < cookieDistinctLeast ||
+		slices.ContainsFunc(guessed, func(part string) bool { return strings.Contains(lower, part) }) {
+		return fmt.Errorf("the cookie can be guessed: give all nodes one of %d or more random characters, such as openssl rand -hex 20 prints", cookieLenLeast)
+	}
+	return nil
+}
+
+// cookieRounds makes each guess at a cookie cost who has been shown a proof.
+const cookieRounds = 600_000
+
+// key is what proofs are made with in the cluster of an authority, whose certificate is given.
+func (c Cookie) key(authority []byte) ([]byte, error) {
+	if err := c.Check(); err != nil {
+		return nil, err
+	}
+	salt := sha256.Sum256(authority)
+	return pbkdf2.Key(sha256.New, string(c), salt[:], cookieRounds, sha256.Size)
+}
+
+// proofs are what each end of a connection shows. They hold for that connection alone: nobody in between can pass them on.
+func proofs(conn *tls.Conn, key []byte) (asking, answering []byte, err error) {
+	state := conn.ConnectionState()
+	session, err := state.ExportKeyingMaterial("EXPORTER-"+CookieProtocol, nil, sha256.Size)
+	of := func(end byte) []byte {
+		mac := hmac.New(sha256.New, key)
+		mac.Write(append([]byte{end}, session...))
+		return mac.Sum(nil)
+	}
+	return of('q'), of('a'), err
+}
+
+// Token gets a token from the node at an address, which has to have the same cookie and, unless name is "", that name. It gives
+// the address to join at with it: a node that cannot sign names others, and these are asked in turn.
+func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signer string, err error) {
+	r, err := c.ask(ctx, address)
+	if err != nil {
+		return t, "", err
+	}
+	if name != "" && r.Node != name {
+		return t, "", fmt.Errorf("the node at %s is called %s, not %s", address, r.Node, name)
+	}
+	err = fmt.Errorf("%s cannot sign, and no node that can has answered", address)
+	for others := r.Others; r.Token == ""; others = others[1:] {
+		if len(others) == 0 {
+			return t, "", err
+		}
+		var refused error
+		address = others[0]
+		r, refused = c.ask(ctx, address)
+		err = errors.Join(err, refused)
+	}
+	t, err = ParseToken(r.Token)
+	return t, address, err
+}
+
+// ask shows its proof first, so that a node tells strangers nothing by which they could guess.
+func (c Cookie) ask(ctx context.Context, address string) (reply, error) {
+	if err := c.Check(); err != nil {
+		return reply{}, err
+	}
+	config := &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{CookieProtocol},
+		InsecureSkipVerify: true, //nolint:gosec // the proof in the answer verifies who is at the other end of this connection
+	}
+	var expected []byte
+	r, err := talk(ctx, address, config, func(conn *tls.Conn) (q *question, err error) {
+		chain := conn.ConnectionState().PeerCertificates
+		key, err := c.key(chain[len(chain)-1].Raw)
+		if err != nil {
+			return nil, err
+		}
+		q = &question{}
+		q.Proof, expected, err = proofs(conn, key)
+		return q, err
+	})
+	if err != nil {
+		return reply{}, err
+	}
+	if !hmac.Equal(r.Proof, expected) {
+		return reply{}, fmt.Errorf("who answers at %s does not have the cookie", address)
+	}
+	return r, nil
+}
+
+// CookieTLS is how connections of CookieProtocol are secured.
+func (s *Server) CookieTLS() *tls.Config {
+	c := s.JoinTLS()
+	c.NextProtos = []string{CookieProtocol}
+	return c
+}
+
+// ServeCookie answers who has the cookie.
+func (s *Server) ServeCookie(conn *tls.Conn) { s.serve(conn, "shows a cookie", s.giveToken) }
+
+// errCookie does not tell a stranger whether this node has a cookie at all.
+var errCookie = errors.New("this node has another cookie, or none that lets nodes in")
+
+// cookieTokenLife is time enough for a node to leave its cluster and to come back with the token.
+const cookieTokenLife = 10 * time.Minute
+
+func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, err error) {
+	if r.Proof, err = s.checkProof(conn, q.Proof); err != nil {
+		return r, names, err
+	}
+	r.Node = s.Node
+	a, err := s.Dir.Authority()
+	if errors.Is(err, ErrNone) {
+		r.Others = s.Others()
+		return r, names, nil
+	}
+	if err != nil {
+		return r, names, err
+	}
+	t, err := s.Dir.NewToken(a, s.Now(), cookieTokenLife)
+	r.Token = t.String()
+	return r, names, err
+}
+
+// checkProof gives this node's proof to who has shown the right one.
+func (s *Server) checkProof(conn *tls.Conn, shown []byte) ([]byte, error) {
+	now := s.Now()
+	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // what is none counts as one address
+	if !s.failures.may(from.Addr(), now) {
+		return nil, errors.New("too many wrong cookies came from there: try again in a minute")
+	}
+	if key, err := s.cookieKey(); err == nil {
+		if expected, own, err := proofs(conn, key); err == nil && hmac.Equal(shown, expected) {
+			return own, nil
+		}
+	}
+	s.failures.note(from.Addr(), now)
+	return nil, errCookie
+}
