@@ -60,6 +60,8 @@ var nodeSettings = []Setting{
 	// The cluster.
 	{Name: "cluster_listen", Kind: Address, Text: "address for other nodes; without it the node is alone"},
 	{Name: "cluster_address", Text: "where other nodes reach it; without it cluster_listen"},
+	{Name: "distributed_cookie", Secret: true, Also: []string{"RABBITMQ_ERLANG_COOKIE"}, Text: "secret of 20 or more random characters by which nodes with cluster_listen join each other: rabbitmqctl join_cluster"},
+	{Name: "distributed_cookie_file", Text: "file that holds it; for rabbitmq-server .erlang.cookie in the home directory"},
 	{Name: "cluster_insecure", Kind: Boolean, Default: "false", Text: "nodes may talk in the clear where others could listen"},
 	{Name: "cluster_tls.cacertfile", Text: "PEM file of the authority whose certificates make a node one of the cluster"},
 	{Name: "cluster_tls.certfile", Text: "PEM file of this node's certificate"},
@@ -71,6 +73,8 @@ var nodeSettings = []Setting{
 	{Name: "finalise_upgrade", Kind: Choice, Choices: []string{"second_start", "at_once", "manual"}, Default: "second_start", Text: "when the format of a newer version is written, which closes the way back: a broker alone at its second start with it, or as soon as all nodes know it, or when enable_feature_flag all says so, which a cluster else waits for"},
 	{Name: "role", Kind: Choice, Choices: []string{"both", "frontend", "backend"}, Default: "both", Text: "a frontend holds no durable queues, a backend takes no AMQP connections"},
 	{Name: "quorum_queue.initial_cluster_size", Kind: Number, Least: 1, Default: "3", Text: "on how many nodes of a cluster a durable queue of any type lies that does not say; even numbers count as the next odd one, 7 is the most"},
+	{Name: "quorum_queue.continuous_membership_reconciliation.enabled", Kind: Boolean, Default: "false", Text: "quorum queues that exist grow to the target-group-size of their policies, with their groups"},
+	{Name: "quorum_queue.continuous_membership_reconciliation.target_group_size", Kind: Number, Least: 1, Text: "and to so many replicas at least"},
 	{Name: "cluster_formation.target_cluster_size_hint", Kind: Number, Least: 1, Default: "1", Text: "how many nodes there have to be for the health check reached-target-cluster-size"},
 	{Name: "zone", Text: "what fails together with this node: groups are spread over zones"},
 	{Name: "zone_leads", Kind: Boolean, Default: "false", Text: "groups are led in this node's zone as long as they can be; the same for all nodes of the zone"},

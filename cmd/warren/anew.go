@@ -44,14 +44,14 @@ func (d *damage) anew(why error) {
 
 // again ends everything and starts the program again in this process. The directory, which is damaged or an old copy, is set aside, unless
 // only etcd was set back.
-func (s *server) again(why error) error {
-	dir := s.settings().Text("data_dir")
-	program, err := os.Executable()
+func (p *program) again(why error) error {
+	dir := p.values.Text("data_dir")
+	self, err := os.Executable()
 	if err != nil {
-		return errors.Join(why, err, s.close())
+		return errors.Join(why, err, p.close())
 	}
-	s.logger.Error().Err(why).Msg("stopping, to begin anew")
-	if err := s.close(); err != nil {
+	p.logger.Error().Err(why).Msg("stopping, to begin anew")
+	if err := p.close(); err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err) // what cannot be closed is not used again
 	}
 	if !errors.Is(why, etcdmeta.ErrSetBack) {
@@ -59,7 +59,7 @@ func (s *server) again(why error) error {
 			return errors.Join(why, err)
 		}
 	}
-	return errors.Join(why, syscall.Exec(program, os.Args, os.Environ())) //nolint:gosec // itself
+	return errors.Join(why, syscall.Exec(self, os.Args, os.Environ())) //nolint:gosec // itself
 }
 
 // beginAnew sets aside what a node of a cluster can no longer read: the others have it. A node that has lost what it promised

@@ -108,9 +108,8 @@ func (c *clusterCall) own(args []string) (rest []string, err error) {
 	return rest, nil
 }
 
-// names are what the node's certificate is for: where others reach it.
-func (c *clusterCall) names() (authority.Names, error) {
-	v := c.values
+// certifiedNames are what the node's certificate is for: where others reach it.
+func certifiedNames(v *settings.Values) (authority.Names, error) {
 	at := func(listen, address string) string {
 		if said := v.Text(address); said != "" {
 			return said
@@ -133,7 +132,7 @@ func (c *clusterCall) names() (authority.Names, error) {
 
 // init makes the authority, or takes the one it is given, and this node's certificate. What is there already stays.
 func (c *clusterCall) init() error {
-	names, err := c.names()
+	names, err := certifiedNames(c.values)
 	if err != nil {
 		return err
 	}
@@ -211,7 +210,7 @@ func (c *clusterCall) join() error {
 	if err != nil {
 		return err
 	}
-	names, err := c.names()
+	names, err := certifiedNames(c.values)
 	if err != nil {
 		return err
 	}

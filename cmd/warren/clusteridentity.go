@@ -101,6 +101,7 @@ type signing struct {
 	dir      authority.Dir
 	identity *authority.Identity
 	node     *clustered.Node
+	cookie   authority.Cookie
 }
 
 // doors are where nodes that want a certificate come in.
@@ -108,11 +109,13 @@ func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
 	o := authority.Options{
 		Dir: s.dir, Identity: s.identity, Life: s.values.Duration("cluster_tls.lifetime"), Tell: s.tell, Logger: s.journal.Area("default"),
+		Cookie: s.cookie, Node: n.Name, Others: n.Addresses,
 	}
 	a := authority.NewServer(o)
 	return map[string]transport.Door{
-		authority.JoinProtocol:  {TLS: a.JoinTLS(), Serve: a.ServeJoin},
-		authority.RenewProtocol: {TLS: a.RenewTLS(), Serve: a.ServeRenew},
+		authority.JoinProtocol:   {TLS: a.JoinTLS(), Serve: a.ServeJoin},
+		authority.CookieProtocol: {TLS: a.CookieTLS(), Serve: a.ServeCookie},
+		authority.RenewProtocol:  {TLS: a.RenewTLS(), Serve: a.ServeRenew},
 	}
 }
 

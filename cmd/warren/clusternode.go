@@ -25,6 +25,10 @@ const joinTime = 2 * time.Minute
 
 // openCluster makes the broker a node of a cluster.
 func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, logs raftlog.Options, config *broker.Config) error {
+	cookie := s.cookie()
+	if err := s.found(cookie); err != nil {
+		return err
+	}
 	o, identity, err := clusterOptions(s.values, dir)
 	if err != nil {
 		return err
@@ -35,7 +39,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	if o.Embed != nil {
 		o.Embed.Logger = o.Logger
 	}
-	signing := &signing{server: s, dir: clusterDir(s.values), identity: identity}
+	signing := &signing{server: s, dir: clusterDir(s.values), identity: identity, cookie: cookie}
 	if identity != nil {
 		o.Doors = signing.doors
 	}
@@ -72,6 +76,9 @@ func inBackground(f func(context.Context)) func() error {
 	}
 }
 
+// reconciliation begins the names of RabbitMQ's settings by which quorum queues grow.
+const reconciliation = "quorum_queue.continuous_membership_reconciliation."
+
 // clusterOptions are what the settings say of the cluster, and what warren cluster left in the directory. The Identity is nil
 // for a node whose certificate is not Warren's to renew.
 func clusterOptions(v *settings.Values, dir string) (o clustered.Options, own *authority.Identity, err error) {
@@ -79,6 +86,7 @@ func clusterOptions(v *settings.Values, dir string) (o clustered.Options, own *a
 		Dir: dir, Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
 		Size: int(v.Number("quorum_queue.initial_cluster_size")), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
+		Reconciles: v.Boolean(reconciliation + "enabled"), Target: int(v.Number(reconciliation + "target_group_size")),
 	}
 	files, ours, err := clusterFiles(v, clusterDir(v))
 	if err != nil {

@@ -1,104 +1,20 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"log"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/auth"
-	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
-// operator is the socket over which the user that runs the broker, and root, administer it without a password: the HTTP
-// API, and under /control what is about the process.
+// operator is what a running broker answers on the control socket: the HTTP API, and under /control what is about this node alone.
 type operator struct {
 	server   *server
-	http     *http.Server
-	listener net.Listener
-	ended    chan struct{}
 	user     string
 	password string
-}
-
-// socketPathMax is the longest path that a socket can have on every system.
-const socketPathMax = 100
-
-// openOperator listens. A path that is too long for a socket is no reason not to start.
-func (s *server) openOperator(path string) error {
-	if path == "" {
-		return nil
-	}
-	if len(path) > socketPathMax {
-		s.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	if conn, err := net.Dial("unix", path); err == nil {
-		_ = conn.Close()
-		return fmt.Errorf("%s: the control socket is in use by another process", path)
-	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		return err
-	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		return errors.Join(err, l.Close())
-	}
-	o := &operator{server: s, listener: trustedListener{l}, ended: make(chan struct{})}
-	o.user, o.password = s.broker.Operator()
-	o.http = &http.Server{
-		Handler: logs.Guard(s.logger, o.handler()), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(s.logger, "", 0),
-	}
-	go func() {
-		defer close(o.ended)
-		if err := o.http.Serve(o.listener); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			s.logger.Error().Err(err).Msg("the control socket has ended")
-		}
-	}()
-	s.closeAll = append(s.closeAll, o.close)
-	return nil
-}
-
-// operatorTime is how long a request's head may take, and a request when the broker ends.
-const operatorTime = 5 * time.Second
-
-func (o *operator) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), operatorTime)
-	defer cancel()
-	err := o.http.Shutdown(ctx)
-	if err != nil {
-		err = o.http.Close()
-	}
-	<-o.ended
-	return err
-}
-
-// trustedListener accepts only who runs as the same user as the broker, or as root.
-type trustedListener struct{ net.Listener }
-
-// Accept implements net.Listener.
-func (l trustedListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil || trusted(conn) {
-			return conn, err
-		}
-		_ = conn.Close()
-	}
 }
 
 func (o *operator) handler() http.Handler {

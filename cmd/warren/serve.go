@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
-	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
@@ -23,7 +20,6 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/truststore"
-	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/budget"
@@ -37,7 +33,7 @@ import (
 	"github.com/warrenmq/warren/store/metadb"
 )
 
-// server is a broker that runs as this process.
+// server is a broker from its start to its stop.
 type server struct {
 	stop     context.CancelFunc
 	hangups  chan os.Signal
@@ -49,7 +45,8 @@ type server struct {
 	cluster  *clustered.Node // nil if the node is alone
 	closeAll []func() error  // in the order in which they were opened
 	pacer    *budget.Pacer
-	damage   damage
+	damage   *damage
+	founds   bool              // it makes itself a certificate if it is new, also without a cookie
 	master   sealing.Service   // nil: there are no encrypted vhosts
 	trusted  *truststore.Store // nil: only authorities are trusted
 	typed    map[string]string // the flags at the start
@@ -83,66 +80,8 @@ func (s *server) hangUp() {
 	}
 }
 
-// serve runs a broker until it is told to stop.
-func serve(args []string, from settings.Sources) (err error) {
-	var rest []string
-	if from.Flags, rest, err = settings.ReadFlags(args); err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return fmt.Errorf("unexpected argument %q; see warren --help", rest[0])
-	}
-	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
-	s := &server{from: from, typed: from.Flags}
-	s.damage.init()
-	if s.values, err = settings.Load(from); err != nil {
-		return err
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	s.stop, s.hangups = stop, make(chan os.Signal, 1)
-	signal.Notify(s.hangups, syscall.SIGHUP)
-	if err := s.start(ctx); err != nil {
-		if errors.Is(err, membership.ErrOldCopy) {
-			return s.again(err)
-		}
-		return errors.Join(err, s.close())
-	}
-	s.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
-	s.tellSupervisor(daemon.SdNotifyReady)
-	if isatty.IsTerminal(os.Stdout.Fd()) {
-		fmt.Print(s.greeting())
-	}
-	for ctx.Err() == nil {
-		select {
-		case <-s.hangups:
-			s.reload()
-		case why := <-s.damage.hopeless:
-			stop()
-			return s.again(why)
-		case <-ctx.Done():
-		}
-	}
-	stop() // a second signal ends the process at once
-	s.logger.Info().Msg("stopping")
-	s.tellSupervisor(daemon.SdNotifyStopping)
-	return s.close()
-}
-
-// tellSupervisor tells systemd, if it has started the broker, what state that is in.
-func (s *server) tellSupervisor(state string) {
-	if _, err := daemon.SdNotify(false, state); err != nil {
-		s.logger.Warn().Err(err).Msg("systemd cannot be told: " + state)
-	}
-}
-
 // start opens everything, the listeners last.
 func (s *server) start(ctx context.Context) (err error) {
-	if s.journal, err = journal.Open(s.values); err != nil {
-		return err
-	}
-	s.closeAll = append(s.closeAll, s.journal.Close)
-	s.logger = s.journal.Area("default")
 	s.logStart()
 	memory, err := budget.Memory(s.values)
 	if err != nil {
@@ -191,15 +130,7 @@ func (s *server) start(ctx context.Context) (err error) {
 		s.cluster.Serve(s.broker)
 		s.closeAll = append(s.closeAll, s.cluster.Rest)
 	}
-	if err := s.openOperator(configure.ControlSocket(s.values)); err != nil {
-		return err
-	}
-	if s.store != nil {
-		if err := s.store.Served(); err != nil {
-			return err
-		}
-	}
-	return s.announce()
+	return nil
 }
 
 // logStart says with which files the broker starts, and what is odd in them.
@@ -230,13 +161,17 @@ func (s *server) configure() (c broker.Config, err error) {
 	return configure.BrokerTrusting(s.values, s.trusted, failed)
 }
 
-// announce writes the files that others wait for.
-func (s *server) announce() error {
-	if file := s.values.Text("pid_file"); file != "" {
-		if err := writeWhole(file, fmt.Sprintln(os.Getpid())); err != nil {
+// announce lets the operator in, over the socket if there is one, and writes the file that others wait for.
+func (s *server) announce(socket *controlSocket) error {
+	if socket != nil {
+		o := &operator{server: s}
+		o.user, o.password = s.broker.Operator()
+		s.closeAll = append(s.closeAll, socket.attach(o.handler()))
+	}
+	if s.store != nil {
+		if err := s.store.Served(); err != nil {
 			return err
 		}
-		s.closeAll = append(s.closeAll, func() error { return os.Remove(file) })
 	}
 	file := s.values.Text("ready_file")
 	if file == "" {
@@ -338,13 +273,7 @@ func (s *server) take(values *settings.Values) error {
 	return nil
 }
 
-// close ends what is open, the last first.
-func (s *server) close() (err error) {
-	for i := len(s.closeAll) - 1; i >= 0; i-- {
-		err = errors.Join(err, s.closeAll[i]())
-	}
-	return err
-}
+func (s *server) close() error { return closeAll(s.closeAll) }
 
 // fatal ends the process: its state can no longer be relied on.
 func (s *server) fatal(err error) {

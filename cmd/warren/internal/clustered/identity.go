@@ -16,11 +16,12 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-const identityFile = "node-id"
+// IdentityFile says which node a data directory is of.
+const IdentityFile = "node-id"
 
 // Known tells whether the data directory has been a node's of a cluster.
 func Known(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, identityFile))
+	_, err := os.Stat(filepath.Join(dir, IdentityFile))
 	return err == nil
 }
 
@@ -54,13 +55,13 @@ func (n *Node) checkIdentity(ctx context.Context) error {
 		return store.Explain(err)
 	}
 	return fmt.Errorf("%s holds what a node of a cluster has stored, and the file %s is missing, which says which node: put it back; "+
-		"or move everything out of the directory, and the node begins anew: the others send it what they have", n.Dir, identityFile)
+		"or move everything out of the directory, and the node begins anew: the others send it what they have", n.Dir, IdentityFile)
 }
 
 // identity is what the data directory was born with. It is on the disk before anybody hears of it: a node that forgot who
 // it is would be another one.
 func identity(dir string) (string, error) {
-	file := filepath.Join(dir, identityFile)
+	file := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(file)
 	if err == nil {
 		id, err := uuid.Parse(strings.TrimSpace(string(data)))

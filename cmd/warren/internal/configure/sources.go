@@ -24,6 +24,9 @@ func ContainerSources() settings.Sources {
 		"config_dir": "/etc/rabbitmq/conf.d", "listen": ":5672", "management_listen": ":15672", "metrics_listen": ":15692",
 		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + host,
 	}
+	if home := os.Getenv("HOME"); home != "" {
+		s.Defaults["distributed_cookie_file"] = filepath.Join(home, ".erlang.cookie")
+	}
 	if os.Getenv("RABBITMQ_SSL_CERTFILE") != "" {
 		s.Defaults["listen_tls"] = ":5671"
 	}

@@ -220,6 +220,9 @@ func refused(code int, text []byte) error {
 		Reason any
 	}
 	if json.Unmarshal(text, &body) == nil {
+		if s := new(stopped); body.Error == "stopped" && json.Unmarshal(text, s) == nil {
+			return s
+		}
 		r.title = body.Error
 		switch reason := body.Reason.(type) {
 		case string:

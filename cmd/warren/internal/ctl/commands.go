@@ -42,7 +42,7 @@ var commands []*command
 
 // The table is put together here and not where it is declared: a command may call others.
 func init() {
-	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
+	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
 		definitionCommands, usageCommands, listCommands(), pluginCommands)
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }
@@ -156,8 +156,6 @@ func nearest(tool, word string) string {
 var elsewhere = map[string]string{
 	"erlang_version": "there is no Erlang in it",
 	"eval":           "there is no Erlang in it", "eval_file": "there is no Erlang in it", "exec": "there is no Elixir in it",
-	"stop_app": "use stop", "reset": "stop the broker and remove its data directory",
-	"force_reset":                  "stop the broker and remove its data directory",
 	"force_standalone_khepri_boot": "see warren cluster recover",
 	"erlang_cookie_hash":           "there is no Erlang in it", "erlang_cookie_sources": "there is no Erlang in it", "maybe_stuck": "there is no Erlang in it",
 	"observer": "there is no Erlang in it", "remote_shell": "there is no Erlang in it", "runtime_thread_stats": "there is no Erlang in it",

@@ -65,7 +65,6 @@ var furtherCommands = slices.Concat([]*command{
 
 // idle are commands that have nothing to do here, by their names, with why, and the tools that have them.
 var idle = []struct{ name, tools, why string }{
-	{"start_app", "", "a broker runs as long as its process does"},
 	{"reset_stats_db", "", "numbers are kept with what they are about"},
 	{"schema_info", diagnostics, "metadata has no tables"},
 	{"coordinator_status", "!" + diagnostics + " " + streams, "streams have no coordinator: list_groups shows who leads them"},

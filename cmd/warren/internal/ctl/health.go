@@ -16,10 +16,10 @@ const healthGroup = "Monitoring, observability and health checks"
 var healthCommands = []*command{
 	{name: "ping", group: healthGroup, help: "Checks that the broker answers", tools: diagnostics,
 		banner: func(c *call) string {
-			return c1("Will ping %s. This only checks that it answers. " + fmt.Sprintf("Timeout: %.0f ms.", c.seconds()*1000))(c)
+			return cStopped("Will ping %s. This only checks that it answers. " + fmt.Sprintf("Timeout: %.0f ms.", c.seconds()*1000))(c)
 		},
 		run: func(c *call) (output, error) {
-			if _, err := c.node(); err != nil {
+			if _, _, err := c.process(); err != nil {
 				return output{}, err
 			}
 			return output{text: "Ping succeeded", value: object{"result": "ok"}}, nil
@@ -30,7 +30,7 @@ var healthCommands = []*command{
 		banner: c1("Asking node %s for its status ...")},
 	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: c1("Asking node %s for its boot status ..."),
 		run: func(c *call) (output, error) {
-			name, err := c.node()
+			name, _, err := c.process()
 			return say("RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
 		}},
 	{name: "node_health_check", group: healthGroup, help: "DEPRECATED. This command is a no-op.", tools: diagnostics,
@@ -101,7 +101,14 @@ var healthCommands = []*command{
 }
 
 func checkRunning(c *call) (output, error) {
-	name, err := c.node()
+	name, runs, err := c.process()
+	if err == nil && !runs {
+		text := fmt.Sprintf("RabbitMQ on node %s is not running or has not fully booted yet (check with is_booting)", name)
+		if c.cmd.name == "is_running" {
+			return output{text: text, value: object{"result": false}}, nil
+		}
+		return output{}, fail(exitUnavailable, "%s", text)
+	}
 	return output{text: fmt.Sprintf("RabbitMQ on node %s is fully booted and running", name), value: object{"result": "ok", "node": name}}, err
 }
 

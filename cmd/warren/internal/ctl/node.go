@@ -17,7 +17,7 @@ const nodesGroup, clusterGroup, configGroup = "Nodes", "Cluster", "Configuration
 
 var nodeCommands = []*command{
 	{name: "status", group: listsGroup, help: "Displays status of a node", tools: diagnostics, run: nodeStatus,
-		banner: c1("Status of node %s ...")},
+		banner: cStopped("Status of node %s ...")},
 	{name: "environment", group: configGroup, help: "Displays the settings in force", tools: diagnostics, run: environment,
 		banner: c1("Application environment of node %s ...")},
 	{name: "set_cluster_name", group: configGroup, args: "<name>", least: 1, most: 1, help: "Sets the cluster name",
@@ -72,8 +72,8 @@ var nodeCommands = []*command{
 		banner: c1("Will resume client connection listeners on node %s. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
 	{name: "stop", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
-		banner: c1("Stopping and halting node %s ...")},
-	{name: "shutdown", group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: c1("Shutting down node %s ...")},
+		banner: cStopped("Stopping and halting node %s ...")},
+	{name: "shutdown", group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: cStopped("Shutting down node %s ...")},
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
@@ -238,6 +238,9 @@ func nodeStatus(c *call) (output, error) {
 		return output{}, err
 	}
 	o, n, err := c.self()
+	if s := asStopped(err); s != nil {
+		return stoppedStatus(c, s)
+	}
 	if err != nil {
 		return output{}, err
 	}
@@ -298,19 +301,29 @@ func (c *call) control(what string, wish any) error {
 	if _, err := c.node(); err != nil {
 		return err
 	}
-	err := c.client.do(http.MethodPost, "/control/"+what, wish, nil)
+	return asData(localOnly(c.client.do(http.MethodPost, "/control/"+what, wish, nil)))
+}
+
+// localOnly explains that the HTTP API does not have what the socket has.
+func localOnly(err error) error {
 	if code := status(err); code == http.StatusNotFound || code == http.StatusMethodNotAllowed {
 		return fail(exitUnavailable, "that can be done over the local socket only")
 	}
-	return asData(err)
+	return err
 }
 
-// stop ends the broker and waits until nobody answers any more.
+// stop ends the process and waits until nobody answers any more.
 func stop(c *call) (output, error) {
-	if err := c.control("stop", nil); err != nil {
+	if _, _, err := c.process(); err != nil {
 		return output{}, err
 	}
-	err := c.until(func() bool { return c.client.get(api("overview"), nil) != nil })
+	if err := c.client.do(http.MethodPost, "/control/stop", nil, nil); err != nil {
+		return output{}, asData(localOnly(err))
+	}
+	err := c.until(func() bool {
+		err := c.client.get(api("overview"), nil)
+		return err != nil && asStopped(err) == nil
+	})
 	if len(c.args) == 1 {
 		err = errors.Join(err, c.until(func() bool { _, err := os.Stat(c.args[0]); return err != nil }))
 	}

@@ -6,19 +6,16 @@ import (
 	"slices"
 )
 
-// Commands of runbooks that add and remove nodes. Replicas move by the node, because queues share groups. A command for one queue succeeds
-// where the cluster has done what it asks for.
+// Commands of runbooks that move replicas. Queues share groups: what is done for one is done for all of its group.
 var replicaCommands = []*command{
-	{name: "grow", group: clusterGroup, args: "<node> <all | even> [--errors-only]", least: 2, most: 2, tools: "!" + queues + " " + streams,
-		help: "Lets a node take its share of replicas, and waits for those that are on their way", run: grow,
+	{name: "grow", group: clusterGroup, args: "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--errors-only]", least: 2, most: 2, tools: "!" + queues + " " + streams,
+		help: "Gives quorum queues a replica on a node, with all queues of their groups", run: grow,
 		banner: func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...", c.args[1], c.args[0]) }},
 	{name: "shrink", group: clusterGroup, args: "<node> [--errors-only]", least: 1, most: 1, tools: "!" + queues + " " + streams,
 		help: "Moves a node's replicas to other nodes, until grow", run: shrink,
 		banner: func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...", c.args[0]) }},
 	memberCommand("add_member", queues, true), memberCommand("delete_member", queues, false),
 	memberCommand("add_replica", streams, true), memberCommand("delete_replica", streams, false),
-	{name: "join_cluster", group: clusterGroup, args: "<existing_cluster_member>", least: 1, most: 1, run: joinCluster,
-		help: "Succeeds if the node is in that cluster. A new node joins with warren cluster join"},
 	{name: "force_boot", group: clusterGroup, help: "Does nothing: nodes start in any order", offline: true,
 		run: func(*call) (output, error) {
 			return say("There is nothing to do: nodes start in any order. If most are lost for good, see warren cluster recover."), nil
@@ -35,7 +32,7 @@ func grow(c *call) (output, error) {
 	if c.args[1] != "all" && c.args[1] != "even" {
 		return output{}, fail(exitUsage, "the strategy %q is neither all nor even", c.args[1])
 	}
-	body := object{"strategy": c.args[1], "vhost_pattern": ".*", "queue_pattern": ".*"}
+	body := object{"strategy": c.args[1], "vhost_pattern": or(c.more["vhost-pattern"], ".*"), "queue_pattern": or(c.more["queue-pattern"], ".*")}
 	if err := c.client.do(http.MethodPost, api("queues", "quorum", "replicas", "on", c.args[0], "grow"), body, nil); err != nil {
 		return output{}, asData(err)
 	}
@@ -54,8 +51,8 @@ func shrink(c *call) (output, error) {
 	})
 }
 
-// afterMoves waits until no replica is on its way, and lists the queues with what became of them.
-func (c *call) afterMoves(result func(*replicated) string) (output, error) {
+// awaitMoves waits until no replica is on its way.
+func (c *call) awaitMoves() error {
 	if c.timeout == 0 {
 		c.timeout = awaitTime
 	}
@@ -64,10 +61,18 @@ func (c *call) afterMoves(result func(*replicated) string) (output, error) {
 		return err == nil && !slices.ContainsFunc(groups, func(g groupOf) bool { return g.Moving })
 	})
 	if err != nil {
-		return output{}, fail(exitTempfail, "replicas are still on their way: see list_groups, or repeat the command")
+		return fail(exitTempfail, "replicas are still on their way: see list_groups, or repeat the command")
+	}
+	return nil
+}
+
+// afterMoves waits for the replicas, and lists the queues with what became of them.
+func (c *call) afterMoves(result func(*replicated) string) (output, error) {
+	if err := c.awaitMoves(); err != nil {
+		return output{}, err
 	}
 	var list []replicated
-	err = c.client.get(api("queues")+"?columns=vhost,name,members", &list)
+	err := c.client.get(api("queues")+"?columns=vhost,name,members", &list)
 	out := output{columns: []string{"vhost", "name", "size", "result"}, rows: [][]any{}}
 	for _, q := range list {
 		if said := result(&q); len(q.Members) > 0 && (said != "ok" || !c.has("errors-only")) {
@@ -81,27 +86,31 @@ func (c *call) afterMoves(result func(*replicated) string) (output, error) {
 func memberCommand(name, tool string, wanted bool) *command {
 	return &command{
 		name: name, group: clusterGroup, args: "[--vhost <vhost>] <queue> <node>", least: 2, most: 2, tools: "!" + tool,
-		help: "Succeeds if the cluster has done so. Replicas move by the node: see grow and shrink",
-		run: func(c *call) (output, error) {
-			var q replicated
-			if err := c.client.get(api("queues", c.host(), c.args[0]), &q); err != nil {
-				return output{}, asData(err)
-			}
-			switch {
-			case len(q.Members) == 0:
-				return output{}, fail(exitData, "%q is neither a quorum queue nor a stream", c.args[0])
-			case slices.Contains(q.Members, c.args[1]) != wanted:
-				return output{}, fail(exitUnavailable, "queues share groups, whose members move by the node: see rabbitmq-queues grow and shrink")
-			}
-			return output{}, nil
-		},
+		help: map[bool]string{true: "Adds a replica on a node", false: "Removes the replica on a node"}[wanted] + ", for all queues of the queue's group",
+		run:  func(c *call) (output, error) { return setMember(c, wanted) },
 	}
 }
 
-func joinCluster(c *call) (output, error) {
-	known, err := only(c, api("nodes"), func(n object) bool { return n["name"] == c.args[0] })
-	if err == nil && len(known) == 0 {
-		err = fail(exitUnavailable, "a node joins with warren cluster join, before its first start")
+// setMember succeeds also where there is nothing to do: a script that goes through all queues meets each group many times.
+func setMember(c *call, wanted bool) (output, error) {
+	var q struct{ Type string }
+	if err := c.client.get(api("queues", c.host(), c.args[0]), &q); err != nil {
+		return output{}, asData(err)
 	}
-	return say("The node is already a member of this cluster"), err
+	path, known := map[string]string{"quorum": api("queues", "quorum", c.host(), c.args[0]), "stream": api("warren", "streams", c.host(), c.args[0])}[q.Type]
+	if !known {
+		return output{}, fail(exitData, "%q is neither a quorum queue nor a stream", c.args[0])
+	}
+	method, verb, done := http.MethodDelete, "delete", "not_a_member"
+	if wanted {
+		method, verb, done = http.MethodPost, "add", "already_a_member"
+	}
+	err := c.client.do(method, path+"/replicas/"+verb, object{"node": c.args[1]}, nil)
+	if err != nil && err.Error() != done {
+		return output{}, as(exitUnavailable, err)
+	}
+	if late := c.awaitMoves(); late != nil || err != nil || c.quiet {
+		return output{}, late
+	}
+	return say("This holds for all queues that share the group of %s: see list_groups.", c.args[0]), nil
 }

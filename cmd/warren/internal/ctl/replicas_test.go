@@ -7,12 +7,13 @@ import (
 
 // TestRunbooksForNodes succeed where the cluster is as they want it, and nowhere else.
 func TestRunbooksForNodes(t *testing.T) {
-	const q, classic = `{"vhost":"/","name":"q","members":["a","b","c"]}`, `{"vhost":"/","name":"classic"}`
+	const q, classic = `{"vhost":"/","name":"q","type":"quorum","members":["a","b","c"]}`, `{"vhost":"/","name":"classic"}`
 	f := newFake(t, map[string]string{
 		"GET /api/overview": `{"node":"a"}`, "GET /api/nodes": `[{"name":"a"},{"name":"b"}]`, "GET /api/warren/groups": `[{"moving":false}]`,
 		"GET /api/queues/%2F/q": q, "GET /api/queues/%2F/classic": classic, "GET /api/queues?columns=vhost,name,members": "[" + q + "," + classic + "]",
 		"DELETE /api/queues/quorum/replicas/on/c/shrink": "202 ", "DELETE /api/queues/quorum/replicas/on/d/shrink": "202 ",
-		"POST /api/queues/quorum/replicas/on/c/grow": "[]",
+		"POST /api/queues/quorum/replicas/on/c/grow": "[]", "POST /api/queues/quorum/%2F/q/replicas/add": "204 ",
+		"DELETE /api/queues/quorum/%2F/q/replicas/delete": `400 {"reason":"not_a_member"}`,
 	})
 	for _, c := range []struct {
 		args string
@@ -21,10 +22,10 @@ func TestRunbooksForNodes(t *testing.T) {
 	}{
 		{"grow c all", 0, "/\tq\t3\tok"}, {"grow c odd", exitUsage, "neither all nor even"},
 		{"shrink d", 0, "/\tq\t3\tok"}, {"shrink c --errors-only", 0, "q\t3\terror"}, {"shrink nobody", exitData, ""},
-		{"add_member q a", 0, ""}, {"add_replica q d", exitUnavailable, "grow and shrink"},
-		{"delete_member q d", 0, ""}, {"delete_replica q a", exitUnavailable, "grow and shrink"}, {"delete_member classic a", exitData, "neither"},
-		{"join_cluster b", 0, "already a member"}, {"join_cluster z", exitUnavailable, "warren cluster join"},
-		{"force_boot", 0, "nothing to do"}, {"start_app", 0, "nothing to do"},
+		{"add_member q d", 0, "all queues that share the group"},
+		{"delete_member q d", 0, ""}, {"delete_member classic a", exitData, "neither"},
+		{"join_cluster b", 0, "already a member"}, {"join_cluster z", exitUnavailable, "local socket only"},
+		{"force_boot", 0, "nothing to do"}, {"start_app", 0, "Starting node a"}, {"reset", exitUsage, "stop_app"},
 	} {
 		if stdout, stderr, code := f.run(ownTool, strings.Fields(c.args)...); code != c.code || !strings.Contains(stdout+stderr, c.says) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)

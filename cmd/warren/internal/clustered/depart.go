@@ -1,0 +1,147 @@
+package clustered
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/warrenmq/warren/cluster/membership"
+)
+
+// Last is what a node knew of its cluster when it stopped.
+type Last struct {
+	Others    []string            // names of the other nodes
+	Addresses []string            // where they listen for nodes
+	etcd      []string            // URLs of etcd
+	voters    map[uint64][]uint64 // of the groups here
+}
+
+// Last gives what a node that is about to stop needs to leave its cluster later.
+func (n *Node) Last() *Last {
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
+	defer cancel()
+	last := &Last{Addresses: n.Addresses(), etcd: slices.Concat(n.EtcdURLs(ctx), n.Grow), voters: map[uint64][]uint64{}}
+	for id, node := range n.registry.View().Nodes {
+		if id != n.Self.ID {
+			last.Others = append(last.Others, node.Name)
+		}
+	}
+	for _, s := range n.host.Status() {
+		last.voters[s.Group] = s.Voters
+	}
+	return last
+}
+
+// OwnsEtcd tells whether the node's member of etcd has begun the cluster or joined it, and so goes when the node does. Otherwise the
+// settings say which cluster the node is of.
+func (o *Options) OwnsEtcd() bool { return o.Embed != nil && o.Embed.Members == "" }
+
+// Depart takes a node that does not run out of its cluster, unless the others need it. Its data directory stays as it is.
+// mayGo is asked last, if there are others.
+func Depart(ctx context.Context, o Options, last *Last, mayGo func() error) (err error) {
+	o.Anew = func(error) {} // nothing runs that would have to begin anew
+	n := &Node{Options: o}
+	n.ways = newWays(n)
+	if n.OwnsEtcd() && n.removed(ctx, last.etcd) {
+		return nil
+	}
+	uuid, err := identity(n.Dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.openEtcd(ctx); err != nil {
+		return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", err)
+	}
+	v := n.registry.View()
+	id := v.Identify(uuid)
+	if id != 0 && len(v.Nodes) == 1 && n.OwnsEtcd() { // the cluster ends with it
+		return nil
+	}
+	if id != 0 {
+		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), mayGo()); err != nil {
+			return err
+		}
+		if err := n.registry.Forget(ctx, id); err != nil {
+			return err
+		}
+	}
+	return n.removeOwnMember(ctx)
+}
+
+// settleTime is how long the others have to note what they could not while etcd lacked this node's member.
+const settleTime = 3 * time.Second
+
+func (n *Node) awaitDispensable(ctx context.Context, node uint64, voters map[uint64][]uint64) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	_, _ = n.registry.Await(ctx, func(v *membership.View) bool { // err says what was waited for in vain
+		err = dispensable(v, node, voters)
+		return err == nil
+	})
+	return err
+}
+
+// dispensable tells whether every group goes on without a node: as it is to be, and as the node has last seen it.
+func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) error {
+	for _, id := range slices.Sorted(maps.Keys(v.Groups)) {
+		if g := v.Groups[id]; g.From == node || needs(v, g.Members, node) || needs(v, voters[id], node) {
+			return fmt.Errorf("group %d would lose its only copy or its majority with this node: start it and any node that is down, "+
+				"and move its queues away first (rabbitmq-queues shrink %s)", id, v.Nodes[node].Name)
+		}
+	}
+	return nil
+}
+
+// needs tells whether a node is one of some members, of which no majority lives without it.
+func needs(v *membership.View, members []uint64, node uint64) bool {
+	others := slices.DeleteFunc(slices.Clone(members), func(id uint64) bool { return id == node })
+	return len(others) < len(members) && 2*v.Living(others) <= len(members)
+}
+
+// askTime is how long the other members of etcd have to say who belongs to it.
+const askTime = 2 * time.Second
+
+// removed tells whether the others say that this node's member is none of theirs any more: then it would not start.
+func (n *Node) removed(ctx context.Context, urls []string) bool {
+	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return slices.Contains(n.Endpoints, url) })
+	if len(urls) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	client, err := n.dialEtcd(ctx, urls)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = client.Close() }()
+	list, err := client.MemberList(ctx)
+	return err == nil && !slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == n.Name })
+}
+
+// removeOwnMember takes this node's member out of etcd, which refuses that for some seconds after members have connected.
+func (n *Node) removeOwnMember(ctx context.Context) error {
+	if !n.OwnsEtcd() {
+		return nil
+	}
+	urls := n.EtcdURLs(ctx)
+	_, member := n.etcd.Learner()
+	for {
+		once, cancel := context.WithTimeout(ctx, askTime)
+		_, err := n.client.MemberRemove(once, member)
+		cancel()
+		if err == nil || n.removed(ctx, urls) { // a member that is removed may end before it answers
+			return nil
+		}
+		select {
+		case <-time.After(waitPause):
+		case <-ctx.Done():
+			return fmt.Errorf("the node has left the cluster, but is still a member of etcd: %w; repeat the command", err)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package ctl
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// Commands that stop and start the broker within its process, and what is done in between.
+var appCommands = []*command{
+	{name: "stop_app", group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: cStopped("Stopping rabbit application on node %s ..."),
+		run: func(c *call) (output, error) { return c.order("stop-app", object{}) }},
+	{name: "start_app", group: nodesGroup, help: "Starts the broker again", banner: cStopped("Starting node %s ..."), run: startApp},
+	{name: "reset", group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: cStopped("Resetting node %s ..."),
+		run: func(c *call) (output, error) { return reset(c, false) }},
+	{name: "force_reset", group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: cStopped("Forcefully resetting node %s ..."),
+		run: func(c *call) (output, error) { return reset(c, true) }},
+	{name: "join_cluster", group: clusterGroup, args: "<existing_cluster_member>[:<port>]", least: 1, most: 1, run: joinCluster,
+		help: "Resets the node, and makes it one of the cluster of a node that has the same cookie",
+		banner: func(c *call) string {
+			return cStopped("Clustering node %s with " + strings.ReplaceAll(c.args[0], "%", "%%"))(c)
+		}},
+}
+
+// stopped is the answer of a process whose broker is stopped.
+type stopped struct {
+	Node string
+	PID  json.Number
+}
+
+func (*stopped) Error() string {
+	return "Error: this command requires the 'rabbit' app to be running on the target node. Start it with 'rabbitmqctl start_app'."
+}
+
+// Unwrap gives RabbitMQ's exit code for it.
+func (s *stopped) Unwrap() error { return failPlain(exitUsage, "%s", s.Error()) }
+
+// asStopped gives the answer that an error is, or nil.
+func asStopped(err error) (s *stopped) {
+	if errors.As(err, &s) {
+		return s
+	}
+	return nil
+}
+
+// process is node for commands that need no running broker.
+func (c *call) process() (name string, runs bool, err error) {
+	name, err = c.node()
+	s := asStopped(err)
+	if s == nil {
+		return name, err == nil, err
+	}
+	if c.options.node != "" && !called(s.Node, c.options.node) {
+		return "", false, failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': the node here is '%s', and is stopped", c.options.node, s.Node)
+	}
+	return s.Node, false, nil
+}
+
+// cStopped is c1 for such commands.
+func cStopped(format string) func(c *call) string {
+	return func(c *call) string {
+		name, _, err := c.process()
+		if err != nil {
+			return "" // the command itself will say so
+		}
+		return fmt.Sprintf(format, name)
+	}
+}
+
+// order has the process do something, and shows what it says of it. A start waits for other nodes, and bounds that itself.
+func (c *call) order(what string, wish object) (output, error) {
+	if _, _, err := c.process(); err != nil {
+		return output{}, err
+	}
+	if c.timeout == 0 {
+		c.client.http.Timeout = 0
+	}
+	var answer struct{ Said string }
+	err := c.client.do(http.MethodPost, "/control/"+what, wish, &answer)
+	if err != nil || answer.Said == "" || c.quiet {
+		return output{}, as(exitUnavailable, localOnly(err))
+	}
+	return say("%s", answer.Said), nil
+}
+
+func startApp(c *call) (output, error) {
+	if _, runs, err := c.process(); runs || err != nil {
+		return output{}, err
+	}
+	return c.order("start-app", object{})
+}
+
+func reset(c *call, force bool) (output, error) {
+	if _, runs, _ := c.process(); runs { // what else is wrong is said by order
+		return output{}, failPlain(exitUsage, "Error: this command requires the 'rabbit' app to be stopped on the target node. Stop it with 'rabbitmqctl stop_app'.")
+	}
+	return c.order("reset", object{"force": force})
+}
+
+func joinCluster(c *call) (output, error) {
+	self, runs, err := c.process()
+	if err != nil {
+		return output{}, err
+	}
+	if name, _, _ := strings.Cut(c.args[0], ":"); runs && name != self {
+		known, err := only(c, api("nodes"), func(n object) bool { return n["name"] == name })
+		if err != nil || len(known) > 0 {
+			return say("The node is already a member of this cluster"), err
+		}
+	}
+	return c.order("join", object{"node": c.args[0], "cookie": c.more["erlang-cookie"]})
+}
+
+// stoppedStatus is the status of a process without a broker.
+func stoppedStatus(c *call, s *stopped) (output, error) {
+	_, _, err := c.process()
+	var b strings.Builder
+	section(&b, "Runtime", "OS PID: "+s.PID.String(), "Node name: "+s.Node, "Broker: stopped")
+	return output{text: b.String(), value: object{"pid": s.PID, "listeners": []object{}, "alarms": []string{}}}, err
+}

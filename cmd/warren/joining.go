@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/warrenmq/warren/broker/plaintext"
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+)
+
+// clusterBySettings tells whether the settings say which cluster the node is of: it is in that one whenever it starts.
+func clusterBySettings(v *settings.Values) bool {
+	return v.Text("etcd_members") != "" || v.Text("etcd_endpoints") != "" && !v.Boolean("etcd_embed")
+}
+
+// cookieOf gives the cookie of the settings, or of the file that they name; "" if there is none.
+func cookieOf(v *settings.Values) (authority.Cookie, error) {
+	text, file := v.Text("distributed_cookie"), v.Text("distributed_cookie_file")
+	if text != "" || file == "" {
+		return authority.Cookie(text), nil
+	}
+	data, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) && !v.Said("distributed_cookie_file") {
+		return "", nil
+	}
+	return authority.Cookie(strings.TrimSpace(string(plaintext.Of(data)))), err
+}
+
+// cookie gives the one by which nodes may join here; "" if none may.
+func (s *server) cookie() authority.Cookie {
+	cookie, err := cookieOf(s.values)
+	if err == nil && cookie != "" {
+		err = cookie.Check()
+	}
+	if err != nil {
+		s.logger.Warn().Err(err).Msg("no node can join by the cookie")
+		return ""
+	}
+	return cookie
+}
+
+// found makes a new node with an etcd of its own and a cookie a cluster of one, as warren cluster init does: others can join it, and it them.
+func (s *server) found(cookie authority.Cookie) error {
+	v, dir := s.values, clusterDir(s.values)
+	if cookie == "" && !s.founds || !v.Boolean("etcd_embed") || clusterBySettings(v) || v.Boolean("cluster_insecure") ||
+		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || there(dir.NodeFile()) {
+		return nil
+	}
+	names, err := certifiedNames(v)
+	if err != nil {
+		return err
+	}
+	a, err := dir.Create(time.Now())
+	if err == nil {
+		_, err = dir.Issue(a, names, time.Now(), v.Duration("cluster_tls.lifetime"))
+	}
+	return err
+}
+
+// join makes the node one of another node's cluster. Nothing is stopped or set aside before that node has taken the cookie. A broker that ran
+// is started again.
+func (p *program) join(ctx context.Context, o order) (string, error) {
+	name, _, _ := strings.Cut(o.Node, ":")
+	if p.last != nil && slices.Contains(p.last.Others, name) {
+		return "The node is already a member of this cluster", nil
+	}
+	if err := p.readSettings(); err != nil {
+		return "", err
+	}
+	switch v := p.values; {
+	case name == v.Text("node_name"):
+		return "", errors.New("a node cannot join itself")
+	case v.Text("cluster_listen") == "" || v.Boolean("ephemeral"):
+		return "", errors.New("this node does not listen for others: give all nodes cluster_listen and etcd, as docs/cluster.md shows")
+	case clusterBySettings(v):
+		return "The settings say which cluster this node is of: it is in that one whenever it runs.", nil
+	case v.Text("cluster_tls.certfile") != "":
+		return "", errors.New("a node with a certificate of cluster_tls is told its cluster by etcd_endpoints or etcd_members")
+	}
+	enter, err := p.admission(ctx, o)
+	if err != nil {
+		return "", err
+	}
+	ran := p.running != nil
+	said, err := p.changeCluster(ctx, enter)
+	if ran {
+		err = errors.Join(err, p.startApp(ctx))
+	}
+	return said, err
+}
+
+// changeCluster leaves the node's cluster, and enters another.
+func (p *program) changeCluster(ctx context.Context, enter func() error) (string, error) {
+	if err := p.stopApp(); err != nil {
+		return "", err
+	}
+	said, err := p.reset(ctx, order{})
+	if err != nil {
+		return "", err
+	}
+	if err := enter(); err != nil {
+		return "", fmt.Errorf("%w. %s", err, said)
+	}
+	return said, nil
+}
+
+// admission gets a token from the node that is to be joined, and gives what joins by it.
+func (p *program) admission(ctx context.Context, o order) (enter func() error, err error) {
+	names, err := certifiedNames(p.values)
+	if err != nil {
+		return nil, err
+	}
+	cookie := authority.Cookie(o.Cookie)
+	if cookie == "" {
+		if cookie, err = cookieOf(p.values); err != nil {
+			return nil, err
+		}
+	}
+	if cookie == "" {
+		return nil, errors.New("this node has no cookie: give all nodes the same distributed_cookie or RABBITMQ_ERLANG_COOKIE, or use warren cluster join")
+	}
+	name, address := nodeAddress(o.Node, cmp.Or(p.values.Text("cluster_address"), p.values.Address("cluster_listen")))
+	token, signer, err := cookie.Token(ctx, address, name)
+	if err != nil {
+		return nil, fmt.Errorf("joining %s: %w; a node that listens on another port than this one is written NAME@HOST:PORT", o.Node, err)
+	}
+	return func() error { return clusterDir(p.values).Rejoin(ctx, token, signer, names, time.Now()) }, nil
+}
+
+// nodeAddress reads [NAME@]HOST[:PORT]. Without a port it is that of this node's own address. The name is "" if none is written.
+func nodeAddress(node, own string) (name, address string) {
+	before, address, named := strings.Cut(node, "@")
+	if !named {
+		address = node
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		host = address
+		_, port, _ = net.SplitHostPort(own) // the node's certificate was made of it
+	}
+	if named {
+		name = before + "@" + host
+	}
+	return name, net.JoinHostPort(host, port)
+}

@@ -1,0 +1,214 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/mattn/go-isatty"
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/membership"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/journal"
+)
+
+// program is this process: its log and its control socket, which outlive a broker that is stopped and started again.
+//
+// owner: program.run
+type program struct {
+	from    settings.Sources
+	values  *settings.Values // as they were read last
+	journal *journal.Journal
+	logger  zerolog.Logger
+	stop    context.CancelFunc
+	hangups chan os.Signal
+	orders  chan func(context.Context) // of the operator
+	damage  damage
+	socket  *controlSocket  // nil: there is none
+	running *server         // nil: the broker is stopped
+	last    *clustered.Last // of the cluster that the stopped node is of; nil: there is none
+	founds  bool            // it was reset with its certificate, and makes another one when it starts
+	undo    []func() error  // in the order in which they were opened
+}
+
+// serve runs a broker until it is told to stop.
+func serve(args []string, from settings.Sources) (err error) {
+	var rest []string
+	if from.Flags, rest, err = settings.ReadFlags(args); err != nil {
+		return err
+	}
+	if len(rest) > 0 {
+		return fmt.Errorf("unexpected argument %q; see warren --help", rest[0])
+	}
+	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
+	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
+	p.damage.init()
+	if p.values, err = settings.Load(from); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	p.stop = stop
+	signal.Notify(p.hangups, syscall.SIGHUP)
+	if p.journal, err = journal.Open(p.values); err != nil {
+		return err
+	}
+	p.logger, p.undo = p.journal.Area("default"), []func() error{p.journal.Close}
+	err = p.startBroker(ctx, p.open)
+	if errors.Is(err, membership.ErrOldCopy) {
+		return p.again(err)
+	}
+	if err != nil {
+		return errors.Join(err, p.close())
+	}
+	return p.run(ctx)
+}
+
+// open opens what is the process's, once its first broker holds the data directory.
+func (p *program) open() (err error) {
+	if p.socket, err = p.openSocket(configure.ControlSocket(p.values)); err != nil {
+		return err
+	}
+	if p.socket != nil {
+		p.undo = append(p.undo, p.socket.close)
+	}
+	file := p.values.Text("pid_file")
+	if file == "" {
+		return nil
+	}
+	if err := writeWhole(file, fmt.Sprintln(os.Getpid())); err != nil {
+		return err
+	}
+	p.undo = append(p.undo, func() error { return os.Remove(file) })
+	return nil
+}
+
+// run does what signals and the operator ask for, one thing at a time.
+func (p *program) run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		select {
+		case <-p.hangups:
+			p.reload()
+		case order := <-p.orders:
+			order(ctx)
+		case why := <-p.damage.hopeless:
+			p.stop()
+			return p.again(why)
+		case <-ctx.Done():
+		}
+	}
+	p.stop() // a second signal ends the process at once
+	p.logger.Info().Msg("stopping")
+	p.tellSupervisor(daemon.SdNotifyStopping)
+	return p.close()
+}
+
+// startBroker starts a broker, calls opened, and says that it is ready. If that fails, nothing of the broker is left open.
+func (p *program) startBroker(ctx context.Context, opened func() error) error {
+	s := &server{
+		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
+		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds,
+	}
+	err := s.start(ctx)
+	if err == nil {
+		err = opened()
+	}
+	if err == nil {
+		err = s.announce(p.socket)
+	}
+	if err != nil {
+		return errors.Join(err, s.close())
+	}
+	p.running, p.last, p.founds = s, nil, false
+	p.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
+	p.tellSupervisor(daemon.SdNotifyReady)
+	if isatty.IsTerminal(os.Stdout.Fd()) {
+		fmt.Print(s.greeting())
+	}
+	return nil
+}
+
+// startApp starts the broker again, with what the settings say now.
+func (p *program) startApp(ctx context.Context) error {
+	if p.running != nil {
+		return nil
+	}
+	if err := p.readSettings(); err != nil {
+		return err
+	}
+	err := p.startBroker(ctx, func() error { return nil })
+	if errors.Is(err, membership.ErrOldCopy) {
+		p.damage.anew(err)
+	}
+	return err
+}
+
+// stopApp stops the broker as SIGTERM does, and leaves the process.
+func (p *program) stopApp() error {
+	s := p.running
+	if s == nil {
+		return nil
+	}
+	if s.cluster != nil {
+		p.last = s.cluster.Last()
+	}
+	p.running = nil
+	err := s.close()
+	p.logger.Info().Msg("the broker is stopped until rabbitmqctl start_app")
+	return err
+}
+
+// readSettings reads the settings again for a broker that is to start. Its data stay where the control socket was opened for.
+func (p *program) readSettings() error {
+	values, err := settings.Load(p.from)
+	if err != nil {
+		return err
+	}
+	for _, key := range []string{"data_dir", "node_name", "ephemeral"} {
+		if values.Text(key) != p.values.Text(key) {
+			return fmt.Errorf("%s has changed, which takes a new process: stop this one", key)
+		}
+	}
+	p.values = values
+	return p.journal.Reload(values)
+}
+
+func (p *program) reload() {
+	if p.running != nil {
+		p.running.reload()
+	} else if err := p.readSettings(); err != nil {
+		p.logger.Error().Err(err).Msg("the settings stay as they are")
+	}
+}
+
+// tellSupervisor tells systemd, if it has started the broker, what state that is in.
+func (p *program) tellSupervisor(state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		p.logger.Warn().Err(err).Msg("systemd cannot be told: " + state)
+	}
+}
+
+// close ends the broker, and then what is the process's.
+func (p *program) close() (err error) {
+	if p.running != nil {
+		err = p.running.close()
+	}
+	return errors.Join(err, closeAll(p.undo))
+}
+
+// closeAll ends what is open, the last first.
+func closeAll(opened []func() error) (err error) {
+	for i := len(opened) - 1; i >= 0; i-- {
+		err = errors.Join(err, opened[i]())
+	}
+	return err
+}

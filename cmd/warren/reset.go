@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/keys"
+)
+
+// departTime bounds asking the cluster to do without this node.
+const departTime = 30 * time.Second
+
+// reset takes the stopped node out of its cluster, and sets its data aside. It says where to.
+func (p *program) reset(ctx context.Context, o order) (said string, err error) {
+	if p.running != nil {
+		return "", errors.New("the broker is running: stop it with rabbitmqctl stop_app")
+	}
+	dir := p.values.Text("data_dir")
+	if p.values.Boolean("ephemeral") {
+		return "", nil
+	}
+	lock, err := pebble.LockDirectory(dir, vfs.Default)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w (%w)", dir, store.ErrInUse, err)
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	names, err := storedNames(dir)
+	if err != nil {
+		return "", err
+	}
+	if clustered.Known(dir) {
+		more, err := p.depart(ctx, o.Force)
+		if err != nil {
+			return "", err
+		}
+		names = append(names, more...)
+	}
+	if len(names) == 0 {
+		return "", nil
+	}
+	to, err := moveAside(dir, names)
+	if err != nil {
+		return "", err
+	}
+	p.last = nil
+	p.logger.Warn().Str("moved_to", to).Msg("the node is reset")
+	return fmt.Sprintf("What the node held is in %s: remove that when you no longer need it.", to), nil
+}
+
+// depart leaves the cluster, and gives what of the data directory belongs to it.
+func (p *program) depart(ctx context.Context, force bool) (names []string, err error) {
+	o, identity, err := clusterOptions(p.values, p.values.Text("data_dir"))
+	if err != nil {
+		return nil, err
+	}
+	if o.Logger = p.journal.Area("ra"); o.Embed != nil {
+		o.Embed.Logger = o.Logger
+	}
+	names = []string{clustered.IdentityFile}
+	if o.OwnsEtcd() {
+		names = append(names, "etcd")
+	}
+	mayGo := func() error { return nil }
+	ctx, cancel := context.WithTimeout(ctx, departTime)
+	defer cancel()
+	if identity != nil && !clusterBySettings(p.values) {
+		names = append(names, "cluster")
+		mayGo = func() error { return p.othersSign(ctx, identity) }
+	}
+	if !force && p.last != nil { // nil: it has not got into the cluster since it was reset
+		if err := clustered.Depart(ctx, o, p.last, mayGo); err != nil {
+			return nil, err
+		}
+	}
+	p.founds = slices.Contains(names, "cluster")
+	return names, nil
+}
+
+// othersSign refuses to take the only key of the authority out of a cluster, whose certificates would run out.
+func (p *program) othersSign(ctx context.Context, identity *authority.Identity) error {
+	dir := clusterDir(p.values)
+	if _, err := dir.Authority(); errors.Is(err, authority.ErrNone) {
+		return nil
+	}
+	if slices.ContainsFunc(p.last.Addresses, func(address string) bool { return identity.SignedAt(ctx, address) }) {
+		return nil
+	}
+	return fmt.Errorf("no other node that runs can renew certificates: copy %s to one, and run warren cluster init --authority FILE there",
+		filepath.Join(string(dir), "authority.pem"))
+}
+
+// storedName matches the files that a broker writes its data to. An operator may keep others beside them: settings, keys, the cookie.
+var storedName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
+
+// storedNames gives those files, and last the one by which a store that has lost some is known as such.
+func storedNames(dir string) (names []string, err error) {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		if storedName.MatchString(f.Name()) {
+			names = append(names, f.Name())
+		}
+	}
+	if there(filepath.Join(dir, keys.SyncedFile)) {
+		names = append(names, keys.SyncedFile)
+	}
+	return names, err
+}
+
+// moveAside moves what has these names into a new directory within dir, in their order.
+func moveAside(dir string, names []string) (to string, err error) {
+	to = filepath.Join(dir, "reset-"+time.Now().UTC().Format("20060102T150405.000000000"))
+	if err := os.Mkdir(to, 0o700); err != nil {
+		return "", err
+	}
+	for _, name := range names {
+		if err := os.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return to, fmt.Errorf("setting aside what is in %s: %w", dir, err)
+		}
+	}
+	return to, errors.Join(authority.SyncDir(to), authority.SyncDir(dir))
+}

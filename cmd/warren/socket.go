@@ -1,0 +1,230 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/warrenmq/warren/broker/audit"
+	"github.com/warrenmq/warren/broker/logs"
+	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
+)
+
+// controlSocket is where the user that runs the process, and root, administer it without a password. It answers what is about the process
+// itself, and hands the rest to the broker while one runs.
+type controlSocket struct {
+	node    string
+	http    *http.Server
+	ended   chan struct{} // closed when nothing is served any more
+	closing chan struct{} // closed when no order is taken any more
+
+	mu     sync.Mutex // guards what follows
+	broker *attached  // nil: it is stopped
+}
+
+// attached is a broker that takes requests from the socket.
+type attached struct {
+	handler  http.Handler
+	requests sync.WaitGroup
+	ctx      context.Context // ends them
+}
+
+// socketPathMax is the longest path that a socket can have on every system.
+const socketPathMax = 100
+
+// operatorTime is how long a request's head may take, and a request when the broker ends.
+const operatorTime = 5 * time.Second
+
+// openSocket listens; it gives nil if there is to be no socket. A path that is too long for one is no reason not to start.
+func (p *program) openSocket(path string) (*controlSocket, error) {
+	if len(path) > socketPathMax {
+		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
+		path = ""
+	}
+	if path == "" {
+		return nil, nil
+	}
+	l, err := listenAt(path)
+	if err != nil {
+		return nil, err
+	}
+	c := &controlSocket{node: p.values.Text("node_name"), ended: make(chan struct{}), closing: make(chan struct{})}
+	c.http = &http.Server{
+		Handler: logs.Guard(p.logger, p.routes(c)), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(p.logger, "", 0),
+	}
+	go func() {
+		defer close(c.ended)
+		if err := c.http.Serve(trustedListener{l}); err != nil && !errors.Is(err, http.ErrServerClosed) {
+			p.logger.Error().Err(err).Msg("the control socket has ended")
+		}
+	}()
+	return c, nil
+}
+
+// listenAt makes a socket for this user alone, in place of one that nobody listens at.
+func listenAt(path string) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	if conn, err := net.Dial("unix", path); err == nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
+	}
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// trustedListener accepts only who runs as the same user as the broker, or as root.
+type trustedListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l trustedListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil || trusted(conn) {
+			return conn, err
+		}
+		_ = conn.Close()
+	}
+}
+
+// order is what the operator says with a request about the process.
+type order struct {
+	Force        bool   // reset: without asking the cluster
+	Node, Cookie string // join: whom, and by what if not by the settings
+}
+
+// routes are the requests that need no broker.
+func (p *program) routes(c *controlSocket) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", c)
+	for path, do := range map[string]func(context.Context, order) (string, error){
+		"stop-app":  func(context.Context, order) (string, error) { return "", p.stopApp() },
+		"start-app": func(ctx context.Context, _ order) (string, error) { return "", p.startApp(ctx) },
+		"reset":     p.reset,
+		"join":      p.join,
+	} {
+		mux.Handle("POST /control/"+path, audit.Handler(p.journal.Audit, p.ordered(c, do)))
+	}
+	mux.HandleFunc("POST /control/stop", func(w http.ResponseWriter, r *http.Request) {
+		if a := c.enter(); a != nil { // the broker notes who asks, and knows the other nodes
+			a.serve(w, r)
+			return
+		}
+		w.WriteHeader(http.StatusAccepted)
+		p.stop()
+	})
+	return mux
+}
+
+// ordered has program.run carry out a request, and answers with what it says of it.
+func (p *program) ordered(c *controlSocket, do func(context.Context, order) (string, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var o order
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 4<<10)).Decode(&o)
+		if r.Header.Get(datatools.HeaderNode) != "" {
+			err = errors.New("a node that is stopped cannot be reached through another one: run the command on the node itself")
+		}
+		if err != nil {
+			answer(w, err)
+			return
+		}
+		said, done := "", make(chan struct{})
+		select {
+		case p.orders <- func(ctx context.Context) { said, err = do(ctx, o); close(done) }:
+			<-done
+		case <-c.closing:
+			err = errors.New("the process is about to end")
+		case <-r.Context().Done():
+			return
+		}
+		giveJSON(w, map[string]string{"said": said}, err)
+	}
+}
+
+// attach hands requests to a broker until what it gives is called. That waits for those under way, and after operatorTime cancels them.
+func (c *controlSocket) attach(handler http.Handler) (detach func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	a := &attached{handler: handler, ctx: ctx}
+	c.set(a)
+	return func() error {
+		defer cancel()
+		c.set(nil)
+		answered := make(chan struct{})
+		go func() {
+			a.requests.Wait()
+			close(answered)
+		}()
+		select {
+		case <-answered:
+		case <-time.After(operatorTime):
+		}
+		return nil
+	}
+}
+
+func (c *controlSocket) set(a *attached) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.broker = a
+}
+
+// enter gives the broker that has to serve a request, nil if it is stopped.
+func (c *controlSocket) enter() *attached {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.broker != nil {
+		c.broker.requests.Add(1)
+	}
+	return c.broker
+}
+
+// ServeHTTP implements http.Handler for what needs the broker.
+func (c *controlSocket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if a := c.enter(); a != nil {
+		a.serve(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	_ = json.NewEncoder(w).Encode(map[string]any{ // whoever asked may be gone
+		"error": "stopped", "reason": "the broker is stopped: see rabbitmqctl start_app", "node": c.node, "pid": os.Getpid(),
+	})
+}
+
+func (a *attached) serve(w http.ResponseWriter, r *http.Request) {
+	defer a.requests.Done()
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	a.handler.ServeHTTP(w, r.WithContext(ctx))
+}
+
+func (c *controlSocket) close() error {
+	close(c.closing)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the broker has waited for its requests
+	defer cancel()
+	err := c.http.Shutdown(ctx)
+	if err != nil {
+		err = c.http.Close()
+	}
+	<-c.ended
+	return err
+}
