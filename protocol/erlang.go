@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // RabbitMQ prints what it could not read as an Erlang term, most of it laid out
@@ -14,9 +15,13 @@ import (
 const erlangColumns = 80
 
 // ErlangBinary renders octets as RabbitMQ's reply texts show them: <<"abc">> if
-// all of them are printable ASCII, else <<1,2,3>>. Octets that no reply text has
-// room for are dropped.
+// all of them are printable ASCII, <<"ключ"/utf8>> if they are other printable text,
+// else <<1,2,3>>. Octets that no reply text has room for are dropped.
 func ErlangBinary(octets []byte) string {
+	if isErlangUnicode(octets) {
+		text := strings.ToValidUTF8(string(octets[:min(len(octets), shortstrMax)]), "")
+		return `<<"` + erlangEscapes.Replace(text) + `"/utf8>>`
+	}
 	out := &strings.Builder{}
 	writeErlangBinary(out, octets)
 	return out.String()
@@ -49,6 +54,12 @@ func writeErlangOctets(out *strings.Builder, octets []byte, columns int) {
 		out.WriteString(number)
 	}
 	out.WriteString(">>")
+}
+
+// isErlangUnicode tells whether octets are printable UTF-8, and more than ASCII.
+func isErlangUnicode(octets []byte) bool {
+	return utf8.Valid(octets) && utf8.RuneCount(octets) < len(octets) &&
+		!bytes.ContainsFunc(octets, func(r rune) bool { return r < '\u00a0' && !erlangPrintable(r) })
 }
 
 func erlangPrintable(r rune) bool {

@@ -56,7 +56,9 @@ func TestErlangBinary(t *testing.T) {
 		"a\"b\\\n": `<<"a\"b\\\n">>`,
 		"\x00":     "<<0>>",
 		"a\x7f":    "<<97,127>>",
-		"ä":        "<<195,164>>",
+		"ä":        `<<"ä"/utf8>>`,
+		"ä\x00":    "<<195,164,0>>",
+		"\xe4":     "<<228>>",
 	} {
 		if got := ErlangBinary([]byte(in)); got != want {
 			t.Errorf("%q: got %s", in, got)
