@@ -104,7 +104,8 @@ func (b *Broker) start(ctx context.Context) error {
 		others = c.Cluster.Others
 	}
 	editor, err := topology.Open(ctx, c.Meta, topology.Options{
-		Node: c.Node, Place: b.groups.place, Prepare: b.groups.prepare, DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
+		Node: c.Node, Place: b.groups.place, Copies: b.groups.copiesOf, Prepare: b.groups.prepare,
+		DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
 		Shared: c.Cluster != nil, Others: others, Old: c.old,
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},

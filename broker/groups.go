@@ -62,11 +62,16 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	if !q.Lasting() {
 		return g.transientID(int(number % uint64(g.transient)))
 	}
-	ids := g.fitting(q.Copies(c))
+	ids := g.fitting(g.copiesOf(c, q))
 	if len(ids) == 0 {
 		return 0
 	}
 	sound := func(id uint64) bool { return g.copies.Refuses(id) == nil && g.most(id) }
+	if node := q.WantedLeader(); node != 0 && g.cluster != nil {
+		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && g.links.LeaderOf(id) == node }); ok {
+			return id
+		}
+	}
 	if q.LeaderLocator(c) == "client-local" {
 		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && g.links.Leading(id) }); ok {
 			return id

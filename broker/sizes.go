@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // fitting gives the groups in which queues may be that are to lie on so many nodes. A node that is alone has only one size.
@@ -11,6 +13,23 @@ func (g *groups) fitting(copies int64) []uint64 {
 		return l.IDs
 	}
 	return l.OfSize(g.cluster.Size(copies), g.cluster.Size(0))
+}
+
+// usualSize is that of groups where the operator has not chosen another.
+const usualSize = 3
+
+// copiesOf is on how many nodes a new queue is to lie. As in RabbitMQ, a stream of which nothing is said lies on all that run, as far as groups can.
+func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
+	copies := q.Copies(c)
+	if copies != 0 || q.Type != "stream" || g.cluster == nil || g.cluster.Nodes.Nodes == nil || g.cluster.Size(0) != usualSize {
+		return copies
+	}
+	for _, n := range g.cluster.Nodes.Nodes() {
+		if n.Holds && n.Alive && !n.Drained {
+			copies++
+		}
+	}
+	return max((copies-1)|1, usualSize) // odd, and no more than there are
 }
 
 // most tells whether most of a group's members live, as far as is known.

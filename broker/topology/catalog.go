@@ -129,7 +129,8 @@ type Queue struct {
 	Operator *Policy
 	Config   *queue.Config // arguments and policies merged; queues that are configured alike share it
 	Target   *matching.Target
-	hidden   bool // behind an exchange
+	leader   uint64 // the node that its declaration wants to lead it
+	hidden   bool   // behind an exchange
 	incoming edges
 }
 

@@ -57,6 +57,9 @@ func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 	return most
 }
 
+// WantedLeader is the node that is to lead a queue that is about to be declared; 0 if its declaration names none.
+func (q *Queue) WantedLeader() uint64 { return q.leader }
+
 // noGroup is the error that there is no group yet in which a queue can be.
 type noGroup struct {
 	where  string
@@ -70,7 +73,11 @@ func (n *noGroup) Error() string { return "there is no group for " + n.where }
 func (e *Editor) place(c *Catalog, q *Queue, where string) (uint64, error) {
 	group := e.Place(c, q)
 	if group == 0 && e.Prepare != nil {
-		return 0, &noGroup{where, q.Copies(c)}
+		copies := q.Copies(c)
+		if e.Copies != nil {
+			copies = e.Copies(c, q)
+		}
+		return 0, &noGroup{where, copies}
 	}
 	return group, nil
 }

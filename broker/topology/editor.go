@@ -41,6 +41,8 @@ type Options struct {
 	Node uint64
 	// Place chooses the group of a new queue; 0: there is none for it yet, and Prepare waits until there is.
 	Place func(c *Catalog, q *Queue) uint64
+	// Copies stands in for Queue.Copies, where Place goes by more than that.
+	Copies func(c *Catalog, q *Queue) int64
 	// Prepare has groups made for queues that are to lie on so many nodes, as Queue.Copies says, and waits for the first. nil:
 	// there is always a group.
 	Prepare func(ctx context.Context, copies int64) error

@@ -22,6 +22,7 @@ type QueueDeclaration struct {
 	Arguments  protocol.RawTable // borrowed
 	Owner      Owner             // the connection, for an exclusive queue
 	Generated  string            // the made-up name, if it has to be the same when this is tried again; "": any
+	Leader     uint64            // the node that is to lead it; 0: as its locator says
 }
 
 // reserved is the prefix of names that only the broker gives.
@@ -98,7 +99,7 @@ func (r refused) orNil() error {
 
 // requestedQueue is the queue that a declaration asks for, its type resolved.
 func (e *Editor) requestedQueue(v *VHost, d QueueDeclaration) (*Queue, *protocol.Error) {
-	q := &Queue{VHost: v.Name, Name: d.Name, incoming: noEdges}
+	q := &Queue{VHost: v.Name, Name: d.Name, leader: d.Leader, incoming: noEdges}
 	q.Durable, q.AutoDelete, q.Exclusive = d.Durable && !d.Exclusive, d.AutoDelete, d.Exclusive
 	if d.Exclusive {
 		q.Owner = d.Owner

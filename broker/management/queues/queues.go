@@ -315,11 +315,13 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 			return false, err
 		}
 	}
-	if node := body["node"]; node != nil && node != "" { // where durable queues go is the cluster's to say
+	if node := body["node"]; node != nil && node != "" {
 		name, _ := node.(string)
-		if _, is := s.Named(name); !is {
+		leader, is := s.Named(name)
+		if !is {
 			return false, api.BadRequest(fmt.Sprintf("Node %v is not a cluster member", node))
 		}
+		d.Leader = leader.ID
 	}
 	if d.Exclusive { // there is no connection it could belong to
 		d.Exclusive, d.Durable = false, false
