@@ -142,6 +142,7 @@ func (a *applier) carryOut(t *task) {
 		return
 	}
 	a.changes = nil
+	a.markIfDue()
 	bytes := a.apply(t.entries)
 	a.progress.applied.Store(a.index)
 	a.progress.entries.Add(uint64(len(t.entries)))

@@ -120,17 +120,26 @@ func (a *applier) holds() hold {
 	for len(a.marks) > 0 && a.marks[0].index < h.stream {
 		a.marks = a.marks[1:]
 	}
-	a.marks = append(a.marks, mark{a.index, a.total})
 	return h
 }
 
-// mark is where a snapshot was taken: the index, and how many bytes had been applied since the log was opened.
+// marksPerSnapshot is how many marks there are in Options.SnapshotBytes of log: holds are that exact.
+const marksPerSnapshot = 8
+
+// markIfDue notes where the log stands before more is applied.
+func (a *applier) markIfDue() {
+	if n := len(a.marks); n == 0 || a.total-a.marks[n-1].total >= a.member.host.SnapshotBytes/marksPerSnapshot {
+		a.marks = append(a.marks, mark{a.index, a.total})
+	}
+}
+
+// mark is an index, and how many bytes had been applied up to it since the log was opened.
 type mark struct {
 	index uint64
 	total int64
 }
 
-// behind gives an index, of those at which snapshots were taken, behind which no more than so many bytes lie.
+// behind gives the oldest index with a mark behind which no more than so many bytes lie.
 func (a *applier) behind(bytes int64) uint64 {
 	for _, m := range a.marks {
 		if a.total-m.total <= bytes {
