@@ -1,10 +1,12 @@
 package raftlog
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // Raft's timeouts are drawn by chance, up to twice electionTicks, and two members that draw alike split the vote. So that a group is not
@@ -16,8 +18,9 @@ const (
 	// After the leader has fallen silent, the first member waits until the others no longer refuse their votes.
 	silentFirstTicks = electionTicks + 2
 	silentTurnTicks  = 2
-	// A member asks once more: the others may have heard the leader for longer than it has.
-	retryTicks = 3
+	// After an election that has given no leader, the first member tries again: the others may have heard the leader for longer than it has.
+	retryTicks = 2
+	retriesMax = 2
 )
 
 // lostTicks is for how long messages of a leader that cannot be reached count as its last words: they may have waited in a buffer.
@@ -52,22 +55,43 @@ func (m *member) turn(leader uint64) (before int) {
 	return before
 }
 
-// watchLeader campaigns when it is this member's turn after the leader has fallen silent. It is called at each tick.
+// watchLeader campaigns when it is this member's turn after the leader has fallen silent, or after an election has failed. It is called at
+// each tick.
 func (m *member) watchLeader() {
 	now := m.noteFollowed()
 	leader := m.followed.node
-	if leader == raft.None || leader == m.host.Node || !slices.Contains(m.log.conf.Voters, m.host.Node) {
+	if leader == raft.None || !slices.Contains(m.log.conf.Voters, m.host.Node) {
 		return
 	}
-	if m.followed.term < now.GetTerm() { // it has refused a candidate with a shorter log
-		m.followed.term = now.GetTerm()
-		m.campaign()
-		return
-	}
-	due := m.heard[leader] + uint64(silentFirstTicks+silentTurnTicks*m.turn(leader))
-	if m.worker.ticks == due || m.worker.ticks == due+retryTicks && now.RaftState == raft.StatePreCandidate {
+	silent := leader != m.host.Node && m.worker.ticks == m.heard[leader]+uint64(silentFirstTicks+silentTurnTicks*m.turn(leader))
+	if silent || m.retryDue(&now) {
 		m.campaign()
 	}
+}
+
+// retry is how long a member has been without a leader.
+type retry struct {
+	term         uint64
+	ticks, tries int
+}
+
+// retryDue lets a tick pass for a member that neither has a leader nor waits for a candidate that it has voted for. Each try doubles the
+// time until the next: an election may only be slow.
+func (m *member) retryDue(now *raft.BasicStatus) bool {
+	r := &m.retry
+	if now.Lead != raft.None {
+		*r = retry{}
+		return false
+	}
+	voted := now.RaftState == raft.StateFollower && now.GetVote() != raft.None && now.GetVote() != m.host.Node
+	if r.ticks++; voted || r.term != now.GetTerm() {
+		r.term, r.ticks = now.GetTerm(), 0
+	}
+	if r.tries == retriesMax || r.ticks < (retryTicks+m.turn(raft.None))<<r.tries {
+		return false
+	}
+	r.ticks, r.tries = 0, r.tries+1
+	return true
 }
 
 // watchFollowers has a leader step down that has not heard a majority for as long as its followers would wait for it. Raft looks
@@ -90,8 +114,13 @@ func (m *member) watchFollowers() {
 // lost forgets a leader that cannot be reached, and campaigns unless somebody else does first. A leader no longer assumes
 // that what it has sent has arrived.
 func (m *member) lost(node uint64) {
+	m.serves[node], m.changed = false, true
 	if m.leading {
 		m.raft.ReportUnreachable(node)
+		if m.raft.BasicStatus().LeadTransferee == node {
+			m.raft.TransferLeader(m.host.Node) // which takes the handover back
+			m.worker.goRoundFor(m)
+		}
 		return
 	}
 	if m.noteFollowed(); m.followed.node != node {
@@ -100,8 +129,13 @@ func (m *member) lost(node uint64) {
 	m.followed.lostUntil = m.worker.ticks + lostTicks
 	m.forgetLost()
 	m.worker.goRoundFor(m)
+	m.campaignAfter(lostFirst + lostTurn*time.Duration(m.turn(node)))
+}
+
+// campaignAfter campaigns after a while, unless there is a leader or a newer election by then.
+func (m *member) campaignAfter(wait time.Duration) {
 	term := m.raft.BasicStatus().GetTerm()
-	m.host.soon(lostFirst+lostTurn*time.Duration(m.turn(node)), func() {
+	m.host.soon(wait, func() {
 		m.worker.call(func() {
 			if m.closed || m.dismissed || m.worker.disk.stalled || m.unfit() {
 				return
@@ -115,11 +149,27 @@ func (m *member) lost(node uint64) {
 	})
 }
 
+// meetCandidate is called before raft hears a request for a vote. If two are candidates in the same term, the one with the longer log or
+// the lower number tries again at once.
+func (m *member) meetCandidate(request *raftpb.Message) {
+	now := m.raft.BasicStatus()
+	if now.Lead == request.GetFrom() && request.GetTerm() > now.GetTerm() { // it leads no more, and would be refused for its own sake
+		m.forgetLeader()
+	}
+	split := request.GetType() == raftpb.MsgVote && now.RaftState == raft.StateCandidate && request.GetTerm() == now.GetTerm()
+	if split && cmp.Or(cmp.Compare(m.log.lastTerm, request.GetLogTerm()), cmp.Compare(m.log.last, request.GetIndex()), cmp.Compare(request.GetFrom(), m.host.Node)) > 0 {
+		m.campaignAfter(lostFirst)
+	}
+}
+
 // forgetLost forgets a leader that was lost a moment ago. Until then the member refuses its vote to others.
 func (m *member) forgetLost() {
-	if m.worker.ticks >= m.followed.lostUntil || m.raft.BasicStatus().Lead != m.followed.node {
-		return
+	if m.worker.ticks < m.followed.lostUntil && m.raft.BasicStatus().Lead == m.followed.node {
+		m.forgetLeader()
 	}
+}
+
+func (m *member) forgetLeader() {
 	if err := m.raft.ForgetLeader(); err != nil {
 		m.logger.Error().Err(err).Msg("the leader is not forgotten")
 	}

@@ -3,8 +3,13 @@ package raftlog
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -56,6 +61,36 @@ func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
 			must(p.t, p.stage.lost(2))
 			return 2
 		},
+		"the vote is split": func(p *play) uint64 {
+			p.cut([]uint64{1}, true)
+			must(p.t, errors.Join(p.stage.lost(1), p.stage.actors[2].tick(), p.stage.actors[3].tick()))
+			must(p.t, errors.Join(p.stage.carry(2, 3, 1), p.stage.carry(3, 2, 1), p.stage.carry(3, 2, 1), p.stage.carry(2, 3, 1)))
+			for _, id := range []uint64{2, 3} {
+				if state := p.stage.actors[id].member.raft.BasicStatus().RaftState; state != raft.StateCandidate {
+					p.t.Fatalf("%d is in %v", id, state)
+				}
+			}
+			return 1
+		},
+		"the candidate dies when only the leader has heard it": func(p *play) uint64 {
+			must(p.t, errors.Join(p.transfer(2), p.stage.carry(1, 2, 10), p.stage.carry(2, 1, 10)))
+			p.cut([]uint64{2}, true)
+			must(p.t, p.stage.lost(2))
+			return 2
+		},
+		"a candidate that cannot win deposes the leader": func(p *play) uint64 {
+			p.cut([]uint64{1, 3}, true)
+			must(p.t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")}))
+			must(p.t, p.run(1))
+			p.cut([]uint64{1, 3}, false)
+			late := p.stage.actors[3].member
+			must(p.t, late.raft.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(3))}))
+			late.worker.goRoundFor(late)
+			must(p.t, p.stage.settle())
+			p.stage.link(3, 1).messages, p.stage.link(3, 2).messages = nil, nil // the leader learns of the term by the answer to a heartbeat
+			must(p.t, p.run(heartbeatTicks))
+			return 0
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range 10 {
@@ -78,6 +113,82 @@ func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
 	}
 }
 
+// TestAHandoverEndsWhenItsTargetIsLost: nothing is proposed for as long as it lasts.
+func TestAHandoverEndsWhenItsTargetIsLost(t *testing.T) {
+	p := ledByTheFirst(t)
+	p.cut([]uint64{2}, true)
+	must(t, errors.Join(p.transfer(2), p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")})))
+	before := p.stage.actors[1].member.log.last
+	must(t, p.stage.lost(2))
+	if p.stage.actors[1].member.log.last == before {
+		t.Errorf("the batch still waits:\n%s", p.status())
+	}
+	must(t, p.stage.end())
+}
+
+// TestALeaderKnowsWhoIsStarting, and so to whom it should not hand over.
+func TestALeaderKnowsWhoIsStarting(t *testing.T) {
+	p := ledByTheFirst(t)
+	want := func(when string, starting bool) {
+		t.Helper()
+		must(t, p.run(2*heartbeatTicks))
+		for _, peer := range p.stage.actors[1].host.Status()[0].Peers {
+			if peer.Starting != (starting && peer.Node == 3) {
+				t.Errorf("%s: %+v", when, peer)
+			}
+		}
+	}
+	want("all have started", false)
+	for seq := range uint64(2 * promoteLag) {
+		must(t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: seq + 1}, Data: fmt.Appendf(nil, "%d x", seq+1)}))
+	}
+	must(t, p.run(2))
+	a, serving := p.stage.actors[3], false
+	must(t, errors.Join(a.crash(rand.New(rand.NewPCG(1, 1)), 100), p.stage.lost(3)))
+	want("it is down", true)
+	p.stage.options.Serving = func() bool { return serving }
+	must(t, a.start())
+	want("its node does not serve", true)
+	serving = true
+	applied := a.member.applier.progress.applied.Swap(0)
+	want("it applies its log", true)
+	a.member.applier.progress.applied.Store(applied)
+	want("it has started", false)
+	must(t, p.stage.end())
+}
+
+// TestAShortAbsenceNeedsNoSnapshot, though the leader takes one meanwhile.
+func TestAShortAbsenceNeedsNoSnapshot(t *testing.T) {
+	const absence, size = 10, 100 // batches, and the bytes of each: a third of what lies between two snapshots
+	snapshots := 0
+	for before := 20; before < 70; before += absence / 2 {
+		seeded(t, 1)
+		p := ledByTheFirstWith(t, Options{SnapshotBytes: 4 * absence * size})
+		leader, snapshot := p.stage.actors[1], uint64(0)
+		for seq := 1; seq < before+absence; seq++ {
+			if seq == before {
+				p.cut([]uint64{3}, true)
+				must(t, p.run(2*electionTicks))
+				snapshot = leader.member.applier.progress.snapshot.Load()
+			}
+			must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: uint64(seq)}, Data: fmt.Appendf(nil, "%0*d", size, seq)}))
+			must(t, p.run(1))
+		}
+		if leader.member.applier.progress.snapshot.Load() > snapshot {
+			snapshots++
+		}
+		p.cut([]uint64{3}, false)
+		must(t, p.run(2*heartbeatTicks))
+		if back := p.stage.actors[3].member; back.log.last != leader.member.log.last || back.entries.Space() != 0 {
+			t.Errorf("behind %d batches:\n%s", before, p.status())
+		}
+		must(t, p.stage.end())
+	}
+	if snapshots == 0 {
+		t.Error("no snapshot was taken during an absence")
+	}
+}
+
 // TestAMemberThatThawsIsProbedOnce, however many heartbeats it answers: reading its entries for each would stall all groups of the leader.
 func TestAMemberThatThawsIsProbedOnce(t *testing.T) {
 	p := ledByTheFirst(t)
@@ -97,8 +208,13 @@ func TestAMemberThatThawsIsProbedOnce(t *testing.T) {
 // ledByTheFirst is a group of three members.
 func ledByTheFirst(t *testing.T) *play {
 	t.Helper()
+	return ledByTheFirstWith(t, Options{})
+}
+
+func ledByTheFirstWith(t *testing.T, o Options) *play {
+	t.Helper()
 	ids := []uint64{1, 2, 3}
-	p := &play{t: t, stage: newStage(Options{}, newHistory())}
+	p := &play{t: t, stage: newStage(o, newHistory())}
 	for _, id := range ids {
 		p.stage.add(id, ids)
 	}

@@ -38,6 +38,8 @@ type Options struct {
 	Logger zerolog.Logger
 	// Network reaches the other members of groups; nil: every group has this node alone.
 	Network Network
+	// Serving tells whether this node takes sessions of other nodes. Default: always.
+	Serving func() bool
 	// Workers is how many goroutines run the groups. Default 1.
 	Workers int
 	// SnapshotBytes is after how many bytes of log a snapshot is taken, at least. Default 16 MiB.
@@ -105,6 +107,9 @@ func newHost(o Options) *Host {
 	}
 	if o.FlightBytes == 0 {
 		o.FlightBytes = 16 << 20
+	}
+	if o.Serving == nil {
+		o.Serving = func() bool { return true }
 	}
 	if o.Forgot == nil {
 		o.Forgot = o.Fatal

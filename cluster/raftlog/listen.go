@@ -33,7 +33,13 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 			return false // what an earlier member of that number had promised is not known to this one
 		}
 		m.tellStranger(r, from)
+		if isMember(m.log.conf, from) {
+			m.meetCandidate(message)
+		}
 	case raftpb.MsgHeartbeatResp:
+		if started := !message.GetReject(); started != m.serves[from] {
+			m.serves[from], m.changed = started, true
+		}
 		// Raft answers each with entries, read from the disk if the member is behind. One that was frozen sends hundreds at once.
 		if m.nextBeat[from] > m.worker.ticks {
 			return false

@@ -40,6 +40,7 @@ type member struct {
 	drained chan struct{} // Close waits for it
 
 	followed  followed
+	retry     retry
 	leading   bool
 	handing   int    // ticks since it began to hand over, and nobody has taken it
 	term      uint64 // in which it leads
@@ -53,6 +54,7 @@ type member struct {
 	dismissed bool              // others say that this node is no member any more
 	forgetful bool              // it does not have what it has promised
 	heard     map[uint64]uint64 // at which tick other members were last heard
+	serves    map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
 	nextBeat  map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
 	excused   map[uint64]uint64 // until which tick members may close that the group would do without
 	leaves    map[uint64]uint64 // until which tick members count as such that give up their copies
@@ -75,7 +77,7 @@ type member struct {
 func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplog.Machine) (*member, error) {
 	m := &member{
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
-		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{},
+		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, serves: map[uint64]bool{},
 		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)

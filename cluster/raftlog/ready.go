@@ -27,6 +27,11 @@ func (m *member) ready(r *round) {
 				if !m.worker.disk.stalled {
 					r.send(m, message)
 				}
+			case raftpb.MsgHeartbeatResp:
+				if m.worker.starting() {
+					message.Reject = new(true) // which raft does not look at here
+				}
+				r.send(m, message)
 			default:
 				r.send(m, message)
 			}
@@ -48,7 +53,8 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 	m.awaiting = 0
 	m.leading, m.told, m.probe, m.since = leading, false, probe{}, m.worker.ticks
 	if leading {
-		m.term = m.raft.BasicStatus().HardState.GetTerm()
+		m.term, m.retry = m.noteFollowed().HardState.GetTerm(), retry{}
+		clear(m.serves)
 		m.mu.Lock()
 		if m.following {
 			m.following, m.untold = false, m.term

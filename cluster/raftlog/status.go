@@ -13,6 +13,8 @@ type Peer struct {
 	State   string        // StateProbe, StateReplicate, StateSnapshot
 	Silent  time.Duration // since when nothing was heard of it, about
 	Leaves  bool          // it gives up its copy, which is damaged
+	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
+	Starting bool
 }
 
 // Status is how a group stands, seen from here. Who leads and who is a member is as of now; the rest is at most a second old.
@@ -66,6 +68,7 @@ func (m *member) look() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
+					Starting: !m.serves[id],
 				})
 			}
 		}
@@ -81,4 +84,19 @@ func (m *member) silent(node uint64) time.Duration {
 		heard = max(heard, m.since)
 	}
 	return time.Duration(m.worker.ticks-heard) * tickEvery
+}
+
+// starting tells whether sessions would wait if a member of this worker led: the node does not serve yet, or the members still apply what
+// they had when it started.
+func (w *worker) starting() bool {
+	if w.started {
+		return false
+	}
+	for _, m := range w.members {
+		if m.applier.progress.applied.Load()+promoteLag < m.raft.BasicStatus().GetCommit() {
+			return true
+		}
+	}
+	w.started = w.host.Serving()
+	return !w.started
 }

@@ -23,6 +23,7 @@ type worker struct {
 	ticks   uint64      // so many have passed
 	ticking atomic.Bool // one waits in the inbox
 	disk    diskWatch
+	started bool // see starting
 
 	deferred deferred
 }

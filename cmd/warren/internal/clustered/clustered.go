@@ -163,6 +163,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.current = newCurrent(n)
 	logs := n.Logs
 	logs.Node, logs.Network, logs.Forgot = n.Self.ID, raft{n.network}, n.forgot
+	logs.Serving = func() bool { return n.broker.Load() != nil }
 	n.host = raftlog.NewHost(logs)
 	n.undo = append(n.undo, n.host.Close, func() error { n.network.Close(); return nil })
 	n.network.Require(n.registry.View().Format)

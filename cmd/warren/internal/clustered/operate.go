@@ -293,10 +293,10 @@ func (n *Node) leave() {
 	n.mark(ctx) // a copy that was made before is older than what was stopped
 }
 
-// follows tells whether a member votes, and gets what the leader writes.
+// follows tells whether a member votes, gets what the leader writes, and has started.
 func follows(s *raftlog.Status, node uint64) bool {
 	return slices.Contains(s.Voters, node) && slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
-		return p.Node == node && p.State == "StateReplicate"
+		return p.Node == node && p.State == "StateReplicate" && !p.Starting
 	})
 }
 
