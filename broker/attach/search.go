@@ -11,8 +11,8 @@ import (
 // Who is asked to be the leader and does not answer is asked again later. Nobody is asked without a pause: two that take each other for the
 // leader would be asked without end. Whoever begins to lead says so, and is asked at once.
 const (
-	answerTime      = time.Second
-	answerDoublings = 3 // each time that it runs out: an answer takes an entry, which may be slow
+	answerTime      = 250 * time.Millisecond
+	answerDoublings = 5 // each time that it runs out: an answer takes an entry, which may be slow
 	askPause        = 20 * time.Millisecond
 	askTurns        = 50            // and after so many of them, or once the breaker is open,
 	restPause       = 10 * askPause // a longer one
@@ -23,6 +23,7 @@ type search struct {
 	on      bool
 	turn    int            // how often somebody was looked for
 	late    int            // how often no answer came in time
+	last    uint64         // who was asked last
 	hint    uint64         // who is said to lead; 0: nobody knows
 	resting bool           // nobody is asked until the pause is over
 	wanted  bool           // and then somebody is
@@ -30,7 +31,7 @@ type search struct {
 	number  [Timers]uint64 // of the newest timer of each kind
 }
 
-func (s *search) end() { s.on, s.wanted, s.turn, s.late = false, false, 0, 0 }
+func (s *search) end() { s.on, s.wanted, s.turn, s.late, s.last = false, false, 0, 0, 0 }
 
 // Facts is what a Client has to know to find a leader.
 type Facts struct {
@@ -85,7 +86,7 @@ func (c *Client) Search(f Facts) {
 		s.wanted = true
 		return
 	}
-	s.hint = 0
+	s.hint, s.last = 0, to
 	c.epoch++
 	c.leader = to
 	c.do(Action{Kind: Ask, Node: to, Epoch: c.epoch, Sessions: c.resumptions()})
@@ -101,7 +102,7 @@ func (c *Client) candidate(f Facts) uint64 {
 		return c.Node
 	}
 	others := slices.DeleteFunc(slices.Clone(f.Members), func(node uint64) bool { return node == c.Node })
-	if c.search.turn == 0 && slices.Contains(others, f.Leader) { // any other may be frozen, and would be waited for
+	if f.Leader != c.search.last && slices.Contains(others, f.Leader) { // any other may be frozen, and would be waited for
 		return f.Leader
 	}
 	if len(others) == 0 {
@@ -161,7 +162,7 @@ func (c *Client) Leads(node uint64) {
 		return
 	}
 	c.search.hint, c.search.resting = node, false
-	if c.ready {
+	if c.ready || c.leader != node { // what the one before says from now on is older than this
 		c.detach()
 	}
 	c.look()

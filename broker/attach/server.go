@@ -1,6 +1,9 @@
 package attach
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/store/oplog"
@@ -66,13 +69,13 @@ func (s *Server) Leads(leading bool) {
 	if s.leading = leading; leading {
 		return
 	}
-	clear(s.asked)
 	s.waived = 0
 	clear(s.forwarders) // who leads next hears from them anew
-	for node, a := range s.attachments {
-		delete(s.attachments, node)
-		s.refuse(node, a.epoch)
+	clear(s.attachments)
+	for _, node := range slices.Sorted(maps.Keys(s.asked)) { // attached or not: nobody is left to wait for an answer
+		s.refuse(node, s.asked[node])
 	}
+	clear(s.asked)
 }
 
 func (s *Server) refuse(node, epoch uint64) {

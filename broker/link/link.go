@@ -182,7 +182,7 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 	w.host.step(func(s *attach.Server) { s.Leads(leading) })
 	if leading {
 		for _, node := range l.Brokers.Nodes() {
-			l.sent(g.ID, node, peers.AppendNumbers([]byte{kindLeads}, g.ID)) // who does not hear of it asks
+			l.announce(g.ID, node)
 		}
 	}
 	l.Env.Leads(g, leading)
@@ -193,6 +193,21 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 			c.LeadsNot()
 		}
 	})
+}
+
+// announce tells a node that a group is led here. Its sessions may be attached to a leader that is frozen, and would not ask.
+func (l *Links) announce(id, node uint64) {
+	l.sent(id, node, peers.AppendNumbers([]byte{kindLeads}, id))
+}
+
+// brief tells a node what it may have missed.
+func (l *Links) brief(node uint64) {
+	l.Brokers.Found(node)
+	for id, w := range *l.ways.Load() {
+		if w.leading() && !l.Stays(id) {
+			l.announce(id, node)
+		}
+	}
 }
 
 // Gone implements group.Gate.
@@ -218,7 +233,7 @@ func (l *Links) Lost(node uint64) {
 // Found tells that a node can be reached, perhaps again.
 func (l *Links) Found(node uint64) {
 	l.sent(0, node, []byte{kindAgain})
-	l.Brokers.Found(node)
+	l.brief(node)
 }
 
 // Lives tells which nodes live, and which life of each it is.
@@ -234,7 +249,7 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 	l.mu.Unlock()
 	for node := range nodes {
 		if _, lived := before[node]; !lived && node != l.Node { // it was told nothing of late
-			l.Brokers.Found(node)
+			l.brief(node)
 		}
 	}
 	l.routes(func(c *attach.Client) { c.Lives(nodes) })

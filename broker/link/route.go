@@ -82,6 +82,7 @@ func (r *route) HasRoom(of queue.SessionKey) { r.step(func(c *attach.Client) { c
 
 func (r *route) attached(leader, epoch uint64, last []uint64) (ready bool) {
 	r.step(func(c *attach.Client) { ready = c.Attached(leader, epoch, last) })
+	r.links.Logger.Debug().Uint64("group", r.group).Uint64("node", leader).Uint64("epoch", epoch).Bool("taken", ready).Msg("attached")
 	return ready
 }
 
@@ -143,6 +144,7 @@ func (r *route) handIn(a *attach.Action) bool {
 
 // ask asks a node to be the leader.
 func (r *route) ask(a *attach.Action) bool {
+	r.links.Logger.Debug().Uint64("group", r.group).Uint64("node", a.Node).Uint64("epoch", a.Epoch).Msg("asking to be attached")
 	era, _ := r.links.eras(r.group)
 	if a.Node != r.links.Node {
 		return r.sent(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions}))
