@@ -68,6 +68,9 @@ func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err == nil && strings.HasSuffix(name, ".sst") {
 		return &tableFile{File: f, name: name, bad: &d.bad}, nil
 	}
+	if log := d.log.Load(); err == nil && log != nil && log.name == name {
+		return log.soFar(f), nil
+	}
 	if !strings.HasSuffix(name, blobEnding) {
 		return f, err
 	}

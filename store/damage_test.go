@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -111,39 +110,28 @@ func TestATornEndIsNoDamage(t *testing.T) {
 	}
 	for seed := range seeds {
 		fs := vfs.NewCrashableMem()
-		s := openAt(t, fs)
+		var left *vfs.MemFS
+		var fails atomic.Bool
+		s := openAt(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && path.Ext(op.Path) == ".log" && fails.CompareAndSwap(true, false) {
+				left = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(seed, 1))})
+			}
+			return nil
+		})))
 		s.set(t, "x1", "one")
-		for i := range 10 {
-			lazy := s.DB.NewBatch()
-			must(t, lazy.Set(fmt.Appendf(nil, "y%d", i), []byte(strings.Repeat("z", 10000)), nil))
-			s.CommitLazily(lazy)
-		}
-		until(t, "a part of the log is written", func() bool { return logHas(t, fs, 64<<10) })
-		left := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(seed, 1))})
+		fails.Store(true) // the power, between the next write and its sync
+		s.set(t, "y", strings.Repeat("z", 100_000))
 		must(t, s.Close())
-		logs, err := readWALs(left, "data")
-		must(t, err)
-		if logs[len(logs)-1].Torn {
-			torn++
-		}
 		s = openAt(t, left)
 		s.want(t, "x1", "one")
+		if _, whole, err := s.Get([]byte("y")); err == nil && !whole {
+			torn++
+		}
 		must(t, s.Close())
 	}
 	if torn == 0 {
 		t.Error("no log was torn")
 	}
-}
-
-// logHas tells whether so many bytes of a log are written, synced or not: that is done beside whoever commits.
-func logHas(t *testing.T, fs vfs.FS, size int64) bool {
-	t.Helper()
-	names, err := fs.List("data")
-	must(t, err)
-	return slices.ContainsFunc(names, func(name string) bool {
-		info, err := fs.Stat(path.Join("data", name))
-		return path.Ext(name) == ".log" && err == nil && info.Size() >= size
-	})
 }
 
 // TestALogThatIsTooShortIsRefused, unless the operator takes the loss by removing the mark.

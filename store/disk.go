@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. It adds six things. Three are in blobs.go, anew.go and badblocks.go.
+// disk is the file system as Pebble sees it. It adds seven things. Four are in blobs.go, anew.go, badblocks.go and logfile.go.
 //
 // A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
@@ -29,6 +29,7 @@ type disk struct {
 	blobs   blobs
 	anew    anew
 	bad     badBlocks
+	log     atomic.Pointer[logFile] // the newest
 }
 
 // written counts what went to the disk.
@@ -75,7 +76,18 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	if err := d.mayCreate(name); err != nil {
 		return nil, err
 	}
-	return d.watch(d.FS.Create(name, category))
+	f, err := d.FS.Create(name, category)
+	return d.forWriting(name, category, f, err)
+}
+
+// forWriting gives a file that is written from its beginning.
+func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.File, err error) (vfs.File, error) {
+	if err != nil || category != logCategory {
+		return d.watch(f, err)
+	}
+	log := newLogFile(f, name)
+	d.log.Store(log)
+	return d.watch(log, nil)
 }
 
 // OpenReadWrite implements vfs.FS.
@@ -93,7 +105,8 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.watch(d.FS.ReuseForWrite(from, to, category))
+	f, err := d.FS.ReuseForWrite(from, to, category)
+	return d.forWriting(to, category, f, err)
 }
 
 // Rename implements vfs.FS.

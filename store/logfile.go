@@ -1,0 +1,116 @@
+package store
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// logCategory is what Pebble says of the files of its write-ahead log.
+	logCategory vfs.DiskWriteCategory = "pebble-wal"
+	// logBlock is what direct I/O wants offsets, lengths and addresses to be multiples of.
+	logBlock = 4 << 10
+	// logBuffer is how much is written at once, at most.
+	logBuffer = 2 << 20
+)
+
+// logFile is the file of the write-ahead log that is being written. It gathers what comes between two syncs, and writes it with direct
+// I/O: the log is read only after a crash, so the page cache would cost a copy and a write-back, and gain nothing.
+//
+// Direct I/O writes whole blocks. The last one is filled up with zeros, which Pebble reads as the end of the log, and is written again
+// with what follows. Where the file system has no direct I/O, the same bytes go through the page cache.
+//
+// owner: Pebble's writer of the log, but for name and end
+type logFile struct {
+	vfs.File
+	name   string
+	end    atomic.Int64 // the file has all bytes of the log up to here
+	buffer []byte       // the log from offset on
+	offset int64
+	direct bool
+}
+
+func newLogFile(f vfs.File, name string) *logFile {
+	return &logFile{File: f, name: name, buffer: aligned(logBuffer), direct: setDirect(f.Fd(), true)}
+}
+
+// aligned gives an empty slice with room for size bytes, at an address that is a multiple of logBlock.
+func aligned(size int) []byte {
+	memory := make([]byte, size+logBlock)
+	skip := int(-uintptr(unsafe.Pointer(&memory[0])) % logBlock) //nolint:gosec // the address is only looked at
+	return memory[skip : skip : skip+size]
+}
+
+// Write implements io.Writer.
+func (f *logFile) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		n := min(len(rest), cap(f.buffer)-len(f.buffer))
+		f.buffer, rest = append(f.buffer, rest[:n]...), rest[n:]
+		if len(f.buffer) < cap(f.buffer) {
+			break
+		}
+		if err := f.flush(); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// flush writes what the file lacks, and keeps the block that is not full.
+func (f *logFile) flush() error {
+	length := len(f.buffer)
+	end := f.offset + int64(length)
+	if end == f.end.Load() {
+		return nil
+	}
+	blocks := f.buffer[:(length+logBlock-1)/logBlock*logBlock]
+	clear(blocks[length:])
+	if err := f.writeBlocks(blocks); err != nil {
+		return err
+	}
+	f.end.Store(end)
+	if whole := length - length%logBlock; whole > 0 {
+		f.buffer, f.offset = append(f.buffer[:0], f.buffer[whole:]...), f.offset+int64(whole)
+	}
+	return nil
+}
+
+// writeBlocks gives up direct I/O if the disk refuses it, as one with larger sectors does.
+func (f *logFile) writeBlocks(blocks []byte) error {
+	_, err := f.WriteAt(blocks, f.offset)
+	if f.direct && errors.Is(err, syscall.EINVAL) && setDirect(f.Fd(), false) {
+		f.direct = false
+		_, err = f.WriteAt(blocks, f.offset)
+	}
+	return err
+}
+
+// Sync implements vfs.File.
+func (f *logFile) Sync() error { return f.flushThen(f.File.Sync) }
+
+// SyncData implements vfs.File.
+func (f *logFile) SyncData() error { return f.flushThen(f.File.SyncData) }
+
+// SyncTo implements vfs.File.
+func (f *logFile) SyncTo(int64) (full bool, err error) { return true, f.SyncData() }
+
+// Close implements vfs.File.
+func (f *logFile) Close() error { return errors.Join(f.flush(), f.File.Close()) }
+
+func (f *logFile) flushThen(sync func() error) error {
+	if err := f.flush(); err != nil {
+		return err
+	}
+	return sync()
+}
+
+// soFar is for a copy of the log that is made while it grows: it ends where the log ends now. Beyond are zeros or old bytes, and behind
+// those may be newer records by the time they are read, which would look like damage.
+func (f *logFile) soFar(opened vfs.File) vfs.File {
+	return &cutFile{File: opened, rest: io.LimitReader(opened, f.end.Load())}
+}

@@ -1,0 +1,80 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// TestASyncedLogHasAllItsBytes, and nothing but zeros behind them, however writes and syncs fall on blocks. It uses the machine's disk.
+func TestASyncedLogHasAllItsBytes(t *testing.T) {
+	for name, misalign := range map[string]bool{"direct": false, "the disk refuses direct writes": true} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "000001.log")
+			file, err := vfs.Default.Create(path, logCategory)
+			must(t, err)
+			log := newLogFile(file, path)
+			if misalign {
+				log.buffer = aligned(logBuffer + 1)[1:1]
+			}
+			source, random := rand.NewChaCha8([32]byte{1}), rand.New(rand.NewPCG(1, 1))
+			sizes := []int{0, 1, 100, logBlock - 1, logBlock, logBlock + 1, 32 << 10, logBuffer - 100, logBuffer, logBuffer + 1}
+			var want []byte
+			for round := range 12 {
+				for range 1 + random.IntN(2) {
+					data := make([]byte, sizes[(round+random.IntN(2))%len(sizes)])
+					_, _ = source.Read(data) // it has no errors
+					_, err := log.Write(data)
+					must(t, err)
+					want = append(want, data...)
+				}
+				must(t, log.SyncData())
+				got, err := os.ReadFile(path)
+				must(t, err)
+				rest, has := bytes.CutPrefix(got, want)
+				if !has || len(rest) >= logBlock || bytes.Count(rest, []byte{0}) < len(rest) {
+					t.Fatalf("round %d: %d bytes are written, and the file's %d are others", round, len(want), len(got))
+				}
+			}
+			must(t, log.Close())
+		})
+	}
+}
+
+// TestACopyOfTheLogEndsWhereTheLogDid, though more is written while it is read: it would have a gap in its middle.
+func TestACopyOfTheLogEndsWhereTheLogDid(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	s.set(t, "x1", "one")
+	name := s.disk.log.Load().name
+	reading, err := s.disk.Open(name)
+	must(t, err)
+	copied, err := io.ReadAll(reading)
+	must(t, err)
+	for i := range 5 {
+		s.set(t, fmt.Sprint("y", i), strings.Repeat("z", 20_000))
+	}
+	more, err := io.ReadAll(reading)
+	must(t, err)
+	must(t, reading.Close())
+	must(t, s.Close())
+
+	other := vfs.NewMem()
+	must(t, other.MkdirAll("data", 0o700))
+	file, err := other.Create(name, logCategory)
+	must(t, err)
+	_, err = file.Write(append(copied, more...))
+	must(t, err)
+	must(t, file.Close())
+	logs, err := readWALs(other, "data")
+	if err != nil || len(logs) != 1 || logs[0].Damage != nil || logs[0].Torn || logs[0].Records == 0 {
+		t.Errorf("%+v, %v", logs, err)
+	}
+}
