@@ -5,9 +5,12 @@ import (
 	"io"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 const (
@@ -25,24 +28,26 @@ const (
 // Direct I/O writes whole blocks. The last one is filled up with zeros, which Pebble reads as the end of the log, and is written again
 // with what follows. Where the file system has no direct I/O, the same bytes go through the page cache.
 //
-// owner: Pebble's writer of the log, but for name and end
+// owner: Pebble's writer of the log, but for name, began and end
 type logFile struct {
 	vfs.File
 	name   string
+	began  time.Time
 	end    atomic.Int64 // the file has all bytes of the log up to here
+	memory []byte       // of buffer, borrowed
 	buffer []byte       // the log from offset on
 	offset int64
 	direct bool
 }
 
 func newLogFile(f vfs.File, name string) *logFile {
-	return &logFile{File: f, name: name, buffer: aligned(logBuffer), direct: setDirect(f.Fd(), true)}
+	memory := scratch.Get(logBuffer + logBlock)
+	return &logFile{File: f, name: name, began: time.Now(), memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
 }
 
-// aligned gives an empty slice with room for size bytes, at an address that is a multiple of logBlock.
-func aligned(size int) []byte {
-	memory := make([]byte, size+logBlock)
-	skip := int(-uintptr(unsafe.Pointer(&memory[0])) % logBlock) //nolint:gosec // the address is only looked at
+// aligned gives an empty part of memory with room for size bytes, at an address that is a multiple of logBlock.
+func aligned(memory []byte, size int) []byte {
+	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(memory))) % logBlock) //nolint:gosec // the address is only looked at
 	return memory[skip : skip : skip+size]
 }
 
@@ -100,7 +105,12 @@ func (f *logFile) SyncData() error { return f.flushThen(f.File.SyncData) }
 func (f *logFile) SyncTo(int64) (full bool, err error) { return true, f.SyncData() }
 
 // Close implements vfs.File.
-func (f *logFile) Close() error { return errors.Join(f.flush(), f.File.Close()) }
+func (f *logFile) Close() error {
+	err := errors.Join(f.flush(), f.File.Close())
+	scratch.Put(f.memory)
+	f.memory, f.buffer, f.offset = nil, nil, f.end.Load()
+	return err
+}
 
 func (f *logFile) flushThen(sync func() error) error {
 	if err := f.flush(); err != nil {

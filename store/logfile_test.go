@@ -22,7 +22,7 @@ func TestASyncedLogHasAllItsBytes(t *testing.T) {
 			must(t, err)
 			log := newLogFile(file, path)
 			if misalign {
-				log.buffer = aligned(logBuffer + 1)[1:1]
+				log.buffer = aligned(log.memory, logBuffer+1)[1:1]
 			}
 			source, random := rand.NewChaCha8([32]byte{1}), rand.New(rand.NewPCG(1, 1))
 			sizes := []int{0, 1, 100, logBlock - 1, logBlock, logBlock + 1, 32 << 10, logBuffer - 100, logBuffer, logBuffer + 1}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -18,7 +20,10 @@ import (
 // keys in question are compacted at once. That moves keys, not messages; blob files that are garbage in part are then
 // rewritten by Pebble itself.
 type reclaimer struct {
-	wishes chan int64 // one place: the bytes that are needed
+	wishes chan struct{} // one place
+	flush  chan struct{} // one place: see flushIfDue
+	needed atomic.Int64  // bytes, as was told last
+	asked  *logFile      // the last that a flush was asked for; owner: Store.sync
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -31,41 +36,71 @@ const (
 )
 
 func newReclaimer() *reclaimer {
-	r := &reclaimer{wishes: make(chan int64, 1)}
+	r := &reclaimer{wishes: make(chan struct{}, 1), flush: make(chan struct{}, 1)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
 // Reclaim tells that entries were removed, and the bytes that those of the whole directory still take. It does not wait.
 func (s *Store) Reclaim(needed int64) {
+	s.reclaimer.needed.Store(needed)
 	select {
-	case s.reclaimer.wishes <- needed:
+	case s.reclaimer.wishes <- struct{}{}:
 	default: // it is at work; there will be another wish
+	}
+}
+
+// Pebble doubles each memtable that gets full, so that at any rate two of the largest are in memory after a while. One that is flushed
+// earlier keeps its size. It is flushed once it has flushLeast bytes and those of flushTime, so it grows with the rate; and a part of
+// what is stored, so that a backlog does not lie in very many files.
+const (
+	flushLeast = 3 << 20
+	flushTime  = 250 * time.Millisecond
+	flushShare = 64
+)
+
+// flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old.
+func (s *Store) flushIfDue() {
+	r, log := s.reclaimer, s.disk.log.Load()
+	if log == r.asked || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || time.Since(log.began) < flushTime {
+		return
+	}
+	r.asked = log
+	select {
+	case r.flush <- struct{}{}:
+	default: // it is about to
 	}
 }
 
 // reclaim carries out wishes until the store is closed.
 func (s *Store) reclaim() {
-	from, to := keys.Groups()
 	for {
+		var err error
 		select {
 		case <-s.reclaimer.ctx.Done():
 			return
-		case needed := <-s.reclaimer.wishes:
-			m := s.DB.Metrics()
-			if int64(m.DiskSpaceUsage())-int64(m.WAL.PhysicalSize) < needed+needed/reclaimShare+reclaimLeast {
-				continue
-			}
-			err := s.DB.Compact(s.reclaimer.ctx, from, to, false)
-			switch {
-			case err == nil, errors.Is(Explain(err), ErrDamaged): // what is damaged was named where it was met
-			case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):
-			default:
-				s.failure.happened(fmt.Errorf("maintaining the data directory failed: %w", err))
-				return
-			}
+		case <-s.reclaimer.flush:
+			_, err = s.DB.AsyncFlush()
+		case <-s.reclaimer.wishes:
+			err = s.compactIfDue()
+		}
+		switch {
+		case err == nil, errors.Is(Explain(err), ErrDamaged): // what is damaged was named where it was met
+		case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):
+		default:
+			s.failure.happened(fmt.Errorf("maintaining the data directory failed: %w", err))
+			return
 		}
 	}
+}
+
+func (s *Store) compactIfDue() error {
+	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
+	if int64(m.DiskSpaceUsage())-int64(m.WAL.PhysicalSize) < needed+needed/reclaimShare+reclaimLeast {
+		return nil
+	}
+	from, to := keys.Groups()
+	return s.DB.Compact(s.reclaimer.ctx, from, to, false)
 }
 
 func (r *reclaimer) close() {

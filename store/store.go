@@ -298,6 +298,7 @@ func (s *Store) sync() {
 		if c.done != nil {
 			c.done()
 		}
+		s.flushIfDue()
 	}
 }
 

@@ -182,6 +182,7 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 	if len(a.list) > 0 {
 		a.machine.Apply(a.list)
 	}
+	a.forgetDead()
 	clear(a.list)
 	clear(a.batches)
 	return bytes
@@ -192,6 +193,13 @@ func (a *applier) remember(index uint64, b oplog.Bytes) {
 	a.cache.Add(index, b)
 	most := a.member.host.cacheShare()
 	for int64(a.cached) > most && a.cache.Len() > 1 {
+		a.cache.RemoveOldest()
+	}
+}
+
+// forgetDead drops the oldest entries from memory as long as nothing of them lives: where consumers keep up, little is left.
+func (a *applier) forgetDead() {
+	for index, _, any := a.cache.GetOldest(); any && !a.segments.Needs(index); index, _, any = a.cache.GetOldest() {
 		a.cache.RemoveOldest()
 	}
 }

@@ -27,6 +27,12 @@ const (
 	sinceMax = 16
 	// liveShare: dead bytes are tolerated up to this part of the live ones.
 	liveShare = 12
+	// A member that is alone takes a snapshot already after cheapBytes of log, if that is cheapShare times its size: entries that are removed
+	// so soon never leave the memtable. With other members they would have to be kept anyway.
+	cheapBytes = 1 << 20
+	cheapShare = 32
+	// segmentSize is about what a segment takes in a snapshot.
+	segmentSize = 24
 )
 
 // compaction is what the applier knows of snapshots and of what they free. owner: the applier's goroutine
@@ -52,6 +58,10 @@ type compaction struct {
 func (a *applier) snapshotDue() bool {
 	if a.writing || a.packing || a.installing {
 		return false
+	}
+	alone := len(a.conf.Voters)+len(a.conf.Learners) == 1
+	if alone && a.since >= max(cheapBytes, cheapShare*(a.state+segmentSize*int64(a.segments.Len()))) {
+		return true
 	}
 	least := a.member.host.SnapshotBytes
 	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.spared+a.slack()

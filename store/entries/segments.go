@@ -20,8 +20,12 @@ func (s *Segment) Live() int64 { return s.live }
 // dead is how many of them are not. The rounding of what an entry takes beside its data is nobody's loss.
 func (s *Segment) dead() int64 { return max(s.Bytes-s.live, 0) }
 
-// segmentBytes is from which size a segment is closed.
-const segmentBytes = 4 << 20
+const (
+	// segmentBytes is from which size a segment is closed. What consumers take at once is freed in such steps, before a memtable is written.
+	segmentBytes = 512 << 10
+	// joinedBytes is up to which size segments that stay are joined.
+	joinedBytes = 4 << 20
+)
 
 // Segments keeps the account of what lives where. owner: the machine's goroutine
 type Segments struct {
@@ -77,6 +81,15 @@ func (s *Segments) find(index uint64) *Segment {
 	}
 	return &s.list[n]
 }
+
+// Needs tells whether something may live of an entry.
+func (s *Segments) Needs(index uint64) bool {
+	g := s.find(index)
+	return g != nil && g.live > 0
+}
+
+// Len is how many segments there are.
+func (s *Segments) Len() int { return len(s.list) }
 
 // Dead is how many bytes nobody needs.
 func (s *Segments) Dead() int64 { return max(s.Bytes-s.Live, 0) }
@@ -153,7 +166,7 @@ func (s *Segments) Leave(first uint64) {
 func (s *Segments) Join(upTo uint64) {
 	joined := s.list[:0]
 	for _, g := range s.list {
-		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Bytes+g.Bytes <= segmentBytes {
+		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Bytes+g.Bytes <= joinedBytes {
 			last := &joined[n-1]
 			last.Last, last.Bytes, last.live, last.left = g.Last, last.Bytes+g.Bytes, last.live+g.live, last.left || g.left
 			continue

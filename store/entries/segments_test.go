@@ -110,7 +110,7 @@ func TestTheAccountIsRightAfterARestart(t *testing.T) {
 		s.Add(i, size)
 		s.Account(i, int64(size))
 		live[i] = int64(size)
-		if old := 1 + random.Uint64N(i); random.IntN(2) == 0 {
+		if old := 1 + random.Uint64N(i); random.IntN(2) == 0 && live[old] > 0 {
 			s.Account(old, -live[old])
 			live[old] = 0
 		}
