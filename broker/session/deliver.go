@@ -1,6 +1,7 @@
 package session
 
 import (
+	"net"
 	"slices"
 	"time"
 
@@ -199,6 +200,10 @@ const bodyShort = 2 << 10
 
 // encodeLong adds a delivery to the output. The body is written a few frames at a time, so that it is never copied as a whole.
 func (w *writer) encodeLong(c *consumer, d *protocol.Delivery) {
+	if len(d.Body) >= outMax && w.frameMax >= outMax && w.conn.gathers() {
+		w.writeLong(c, d)
+		return
+	}
 	w.out = scratch.Grow(w.out, bodyShort+len(d.Properties)+min(len(d.Body), 2*outMax))
 	w.out = c.prefix.AppendHead(w.out, d)
 	for part := range slices.Chunk(d.Body, int(w.frameMax-protocol.FrameOverhead)) {
@@ -207,6 +212,20 @@ func (w *writer) encodeLong(c *consumer, d *protocol.Delivery) {
 		}
 		w.out = protocol.AppendBodyFrames(w.out, c.outlet.number, part, w.frameMax)
 	}
+}
+
+// writeLong writes what was gathered and a delivery, with the body from where it lies.
+func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
+	w.out = c.prefix.AppendHead(w.out, d)
+	var parts net.Buffers
+	from := 0
+	for part := range slices.Chunk(d.Body, int(w.frameMax-protocol.FrameOverhead)) {
+		w.out = protocol.AppendFrameHead(w.out, protocol.FrameBody, c.outlet.number, uint32(len(part)))
+		parts, from = append(parts, w.out[from:], part), len(w.out)
+		w.out = append(w.out, protocol.FrameEnd)
+	}
+	parts = append(parts, w.out[from:])
+	w.transmit(func() error { return w.conn.writeAll(parts) })
 }
 
 // hand notes messages that are in the client's hands now.

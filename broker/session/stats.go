@@ -37,6 +37,20 @@ func (t *traffic) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// gathers tells whether writeAll takes one system call.
+func (t *traffic) gathers() bool {
+	_, plain := t.Conn.(*net.TCPConn)
+	return plain
+}
+
+// writeAll writes several parts.
+func (t *traffic) writeAll(parts net.Buffers) error {
+	n, err := parts.WriteTo(t.Conn)
+	t.out.Add(uint64(n))
+	t.writes.Add(1)
+	return err
+}
+
 // tally is what others may see of a channel. Each half adds its counts at the end of a round.
 type tally struct {
 	stats.Shared

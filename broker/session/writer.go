@@ -209,11 +209,15 @@ func (w *writer) flush() {
 
 // write writes what was gathered.
 func (w *writer) write() {
-	if len(w.out) == 0 {
-		return
+	if len(w.out) > 0 {
+		w.transmit(func() error { _, err := w.conn.Write(w.out); return err })
 	}
+}
+
+// transmit empties the output by calling write, unless nothing is said any more.
+func (w *writer) transmit(write func() error) {
 	if !w.broken && !w.mute {
-		if _, err := w.conn.Write(w.out); err != nil {
+		if err := write(); err != nil {
 			w.broken = true
 			w.Abort() // ends the reader, which ends the session
 		}

@@ -137,6 +137,23 @@ func TestLargeMessages(t *testing.T) {
 	}
 }
 
+// TestBodiesAroundTheSizeOfFrames arrive whole and in order, with short ones between them.
+func TestBodiesAroundTheSizeOfFrames(t *testing.T) {
+	t.Parallel()
+	const framePayload = 128<<10 - 8
+	sizes := []int{64<<10 - 1, 1, 64 << 10, framePayload - 1, framePayload, 0, framePayload + 1, 2 * framePayload, 2*framePayload + 1, 3}
+	c := connect(t)
+	c.must(c.Confirm(false), "confirm.select")
+	q := c.queue(nil)
+	for _, size := range sizes {
+		equal(t, "confirmed", c.confirm("", q, amqp.Publishing{Body: pattern(size)}), true)
+	}
+	ds := c.channel().consume(q)
+	for _, size := range sizes {
+		sameBytes(t, c.next(ds).Body, pattern(size))
+	}
+}
+
 func TestTenThousandMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	const n = 10_000
