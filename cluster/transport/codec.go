@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc/mem"
+
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // codec leaves bytes as they are: it sends a [][]byte and receives a *[]byte, or a *mem.Buffer, which is to be freed.
@@ -31,9 +33,18 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	case *[]byte:
 		*into = data.Materialize()
 	case *mem.Buffer:
-		*into = data.MaterializeToBuffer(mem.DefaultBufferPool())
+		*into = data.MaterializeToBuffer(buffers{})
 	default:
 		return fmt.Errorf("transport: bytes cannot be received as %T", v)
 	}
 	return nil
 }
+
+// buffers is the memory that gRPC reads into. Its own pool clears each buffer, which is filled at once.
+type buffers struct{}
+
+// Get implements mem.BufferPool.
+func (buffers) Get(length int) *[]byte { return new(scratch.Get(length)[:length]) }
+
+// Put implements mem.BufferPool.
+func (buffers) Put(memory *[]byte) { scratch.Put(*memory) }

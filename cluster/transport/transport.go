@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 )
 
@@ -103,7 +104,7 @@ func New(o Options) *Transport {
 	t.server = grpc.NewServer(
 		grpc.Creds(secure), grpc.ForceServerCodecV2(codec{}), grpc.MaxRecvMsgSize(receiveMax), grpc.InitialWindowSize(window),
 		grpc.InitialConnWindowSize(window), grpc.ReadBufferSize(socketBuffer), grpc.WriteBufferSize(socketBuffer),
-		grpc.ConnectionTimeout(handshakeTime), grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.Silence / 2, Timeout: t.Silence / 2}),
+		experimental.BufferPool(buffers{}), grpc.ConnectionTimeout(handshakeTime), grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.Silence / 2, Timeout: t.Silence / 2}),
 	)
 	t.server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: service, HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{
