@@ -1,9 +1,12 @@
 package dispatch
 
 import (
+	"bytes"
+
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Backend is a backend group as a session of a frontend sees it, on whichever node the group is led. The whole system is described by two
@@ -22,7 +25,9 @@ type Backend struct {
 	group  uint64
 	handle Handle
 	flight *limits.Pool // of all sessions; nil: nobody counts it
+	local  bool         // its log is on this node: nobody keeps a batch to hand it in again
 	batch  queue.Batch
+	usual  int // bytes that the next batch may need
 	open   bool
 	seq    uint64
 	sizes  []int // of the batches seq-len(sizes)+1..seq, which are not applied yet; 0 if the session does not wait for one
@@ -56,4 +61,27 @@ func (b *Backend) DoLater(c queue.Command) {
 	before := b.batch.Len()
 	b.batch.Add(c)
 	b.deferrable += b.batch.Len() - before
+}
+
+// lendFrom is from which size batches are made in borrowed memory. A smaller one keeps its memory for the next, and is copied.
+const lendFrom = 16 << 10
+
+// take empties the batch, and gives its bytes away. A log on this node copies them anyway, so it gets borrowed memory as it is.
+func (b *Backend) take() (data []byte, borrowed bool) {
+	memory := b.batch.Bytes()
+	b.usual = min(max(len(memory), b.usual-b.usual/4), Window)
+	if cap(memory) < lendFrom {
+		b.batch.Reset()
+		return bytes.Clone(memory), false
+	}
+	b.batch = queue.Batch{}
+	switch {
+	case len(memory) > Window: // too much to copy
+		return memory, false
+	case b.local && len(memory) >= cap(memory)/4:
+		return memory, true
+	}
+	data = bytes.Clone(memory)
+	scratch.Put(memory)
+	return data, false
 }

@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"bytes"
 	"errors"
 	"math"
 	"sync"
@@ -9,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/store/oplog"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Handle is where batches for a group are handed in.
@@ -72,9 +72,6 @@ type behind struct {
 	do  func()
 }
 
-// spare is memory that large bursts took, for the next ones.
-var spare sync.Pool
-
 // Window is how many bytes a session may have under way before it waits: what bounds the batches that wait in the logs. Where
 // many sessions share a group, their shares of it are smaller.
 const Window = 4 << 20
@@ -105,7 +102,7 @@ func (d *Door) Backend(group uint64) (*Backend, error) {
 		}
 		l = &Backend{group: group, handle: handle}
 		if whole, is := handle.(Unshared); is {
-			l.flight = whole.Flight
+			l.flight, l.local = whole.Flight, true
 		}
 		d.mu.Lock() // Answered looks here too
 		d.links[group] = l
@@ -121,10 +118,8 @@ func (d *Door) Backend(group uint64) (*Backend, error) {
 // begin opens the batch of a group.
 func (d *Door) begin(l *Backend) {
 	l.open = true
-	if l.batch.Bare() {
-		if memory, ok := spare.Get().(*[]byte); ok {
-			l.batch.Lend(*memory)
-		}
+	if l.batch.Bare() && l.usual >= lendFrom {
+		l.batch.Lend(scratch.Get(l.usual))
 	}
 	d.open = append(d.open, l)
 	d.identify(l)
@@ -166,17 +161,8 @@ func (d *Door) handIn(l *Backend) error {
 	if l.batch.Len() == 0 {
 		return nil
 	}
-	data := l.batch.Bytes()
+	data, borrowed := l.take()
 	l.deferred, l.deferrable = l.deferrable == len(data), 0
-	if len(data) > Window {
-		l.batch = queue.Batch{} // too much to copy, or to keep the memory
-	} else {
-		data = bytes.Clone(data)
-		l.batch.Reset()
-	}
-	if memory := l.batch.Trim(); memory != nil && cap(memory) <= Window {
-		spare.Put(&memory)
-	}
 	size := len(data)
 	if l.handle.Share() == Unbounded {
 		size = 0
@@ -186,7 +172,7 @@ func (d *Door) handIn(l *Backend) error {
 	l.sizes = append(l.sizes, size)
 	d.note(l, size)
 	d.mu.Unlock()
-	err := l.handle.Propose(oplog.Batch{From: oplog.Origin{Node: d.key.Node, Session: d.key.Session, Seq: l.seq}, Deferrable: l.deferred, Data: data})
+	err := l.handle.Propose(oplog.Batch{From: oplog.Origin{Node: d.key.Node, Session: d.key.Session, Seq: l.seq}, Deferrable: l.deferred, Borrowed: borrowed, Data: data})
 	switch {
 	case errors.Is(err, ErrUnpublished):
 		return d.unpublished(l, data)

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/store/oplog"
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // world is groups that note what is handed in.
@@ -126,6 +128,54 @@ func TestHandedInBatchesStayAsTheyWere(t *testing.T) {
 	for i, b := range w.batches[1] {
 		if !slices.Equal(b.Data, copies[i]) {
 			t.Fatalf("batch %d has changed", i)
+		}
+	}
+}
+
+// local is groups whose logs are on this node: they copy what is borrowed, and give it back.
+type local struct{ *world }
+
+func (l local) Handle(uint64) (Handle, error) { return Unshared{Group: l}, nil }
+
+func (l local) Propose(b oplog.Batch) error {
+	if borrowed := b.Data; b.Borrowed {
+		b.Data = slices.Clone(borrowed)
+		clear(borrowed[:cap(borrowed)])
+		scratch.Put(borrowed)
+	}
+	return handle{l.world, 1}.Propose(b)
+}
+
+// TestBatchesOfAllSizesStayAsTheyWere, whoever has their memory next. Only a log on this node is lent any: others keep batches.
+func TestBatchesOfAllSizesStayAsTheyWere(t *testing.T) {
+	for _, here := range []bool{true, false} {
+		w := newWorld()
+		groups := Groups(w)
+		if here {
+			groups = local{w}
+		}
+		d, random := NewDoor(me, groups), rand.New(rand.NewPCG(1, 1))
+		var want [][]byte
+		for i := range 100 {
+			var same queue.Batch
+			b, _ := d.Backend(1)
+			for range 1 + random.IntN(3) {
+				c := &queue.Attach{Consumer: uint32(i), Arguments: bytes.Repeat([]byte{byte(i + 1)}, 1<<random.IntN(22))}
+				b.Do(c)
+				same.Add(c)
+			}
+			if want = append(want, same.Bytes()); d.Flush() != nil {
+				t.Fatal("not taken")
+			}
+		}
+		lent := false
+		for i, b := range w.batches[1] {
+			if lent = lent || b.Borrowed; !bytes.Equal(b.Data, want[i]) {
+				t.Fatalf("on this node %v: batch %d of %d bytes has changed", here, i, len(want[i]))
+			}
+		}
+		if lent != here {
+			t.Errorf("on this node %v: lent %v", here, lent)
 		}
 	}
 }

@@ -57,34 +57,19 @@ func (b *Batch) Bytes() []byte {
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() { *b = Batch{data: b.data[:0]} }
 
-// batchKept is the memory an empty batch keeps.
-const batchKept = 256 << 10
-
-// Trim gives up, and gives back, memory that one large burst took; nil if it took none. The batch must be empty.
-func (b *Batch) Trim() (memory []byte) {
-	if cap(b.data) > batchKept {
-		memory, b.data = b.data[:0], nil
-	}
-	return memory
-}
-
 // Bare tells whether the batch has no memory.
 func (b *Batch) Bare() bool { return cap(b.data) == 0 }
 
 // Lend gives a bare batch memory to begin with.
 func (b *Batch) Lend(memory []byte) { b.data = memory[:0] }
 
-// grow makes room for n bytes more: no more than an empty batch keeps, as long as that is enough.
+// grow makes room for n bytes more.
 func (b *Batch) grow(n int) {
 	need := len(b.data) + n
 	if need <= cap(b.data) {
 		return
 	}
-	size := max(2*cap(b.data), need)
-	if need <= batchKept {
-		size = min(size, batchKept)
-	}
-	b.data = append(make([]byte, 0, size), b.data...)
+	b.data = append(make([]byte, 0, max(2*cap(b.data), need)), b.data...)
 }
 
 // Add appends a command.

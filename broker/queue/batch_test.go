@@ -95,21 +95,6 @@ func TestBatchIsUsedAgain(t *testing.T) {
 			t.Fatalf("%v, %v", ops, counts)
 		}
 	}
-	if burstOf(1000, true, 1)(&b); cap(b.data) < 50000 {
-		t.Fatal(cap(b.data))
-	}
-	b.Reset()
-	b.Trim()
-	if cap(b.data) == 0 {
-		t.Error("a batch of middling size lost its memory")
-	}
-	for range 10 {
-		burstOf(1000, true, 1)(&b)
-	}
-	b.Reset()
-	if b.Trim(); cap(b.data) != 0 {
-		t.Errorf("an empty batch keeps %d bytes", cap(b.data))
-	}
 }
 
 func TestConfigTravelsAsItsDifferences(t *testing.T) {

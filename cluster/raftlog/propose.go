@@ -53,7 +53,7 @@ func (m *member) propose() {
 			m.putBack(batches)
 			return
 		}
-		clear(batches[:n])
+		giveBack(batches[:n])
 		batches = batches[n:]
 	}
 	if more {
@@ -66,6 +66,16 @@ func (m *member) proposeEntry(batches []oplog.Batch) error {
 	memory := scratch.Get(oplog.EntrySize(batches))
 	defer scratch.Put(memory)
 	return m.raft.Propose(oplog.AppendEntry(memory, m.time.stamp(), batches))
+}
+
+// giveBack lets go of batches that are in an entry.
+func giveBack(batches []oplog.Batch) {
+	for i := range batches {
+		if batches[i].Borrowed {
+			scratch.Put(batches[i].Data)
+		}
+	}
+	clear(batches)
 }
 
 // takeWaiting gives the batches for a round; more tells that some are left for the next.

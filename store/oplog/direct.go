@@ -1,10 +1,13 @@
 package oplog
 
 import (
+	"bytes"
 	"context"
 	"runtime/pprof"
 	"strconv"
 	"sync"
+
+	"github.com/warrenmq/warren/store/scratch"
 )
 
 // Direct is the log of queues that need not outlive their node: a batch is an entry, applied at once, its bytes in memory
@@ -48,6 +51,14 @@ func (h DirectHost) Open(group uint64, _ []uint64, m Machine) (Log, error) {
 
 // Propose takes the batch. What bounds the batches that wait is the sessions' own windows.
 func (d *Direct) Propose(b Batch) error {
+	if borrowed := b.Data; b.Borrowed {
+		b.Data, b.Borrowed = bytes.Clone(borrowed), false
+		err := d.Propose(b)
+		if err == nil {
+			scratch.Put(borrowed)
+		}
+		return err
+	}
 	d.mu.Lock()
 	if d.closed {
 		d.mu.Unlock()

@@ -44,7 +44,9 @@ type Batch struct {
 	// Deferrable says that nobody waits for the batch. A log may keep it for some milliseconds, in its place among the others, so
 	// that it shares the sync of a later one. The flag is not stored.
 	Deferrable bool
-	Data       []byte
+	// Borrowed says that Data is memory of package scratch. A log that takes the batch copies it, and gives that back.
+	Borrowed bool
+	Data     []byte
 }
 
 // Entry is one committed item of the log: the batches that were waiting when the log was ready for more.
