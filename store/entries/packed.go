@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -67,6 +69,12 @@ func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 // It gives the bytes that are left of the entries.
 func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
 	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Index, b.Index) })
+	lower, upper := s.generation.Entries(from, to+1)
+	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return 0, s.explain(err)
+	}
+	defer func() { _ = it.Close() }() // its error is that of a read, which was returned
 	next := from
 	for len(spans) > 0 {
 		n := 1
@@ -77,28 +85,56 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 		if index < next || index > to {
 			bug("group %d: entry %d is none of %d to %d", s.group, index, next, to)
 		}
-		if index > next {
-			s.TruncateTo(b, next, index-1)
+		s.removeBetween(b, next, index)
+		e, err := s.seek(it, index)
+		if err != nil {
+			return 0, err
 		}
-		kept, err := s.packOne(b, index, oplog.Merge(spans[:n]))
+		kept, err := s.packOne(b, &e, oplog.Merge(spans[:n]))
 		if err != nil {
 			return 0, err
 		}
 		left += int64(kept)
 		next, spans = index+1, spans[n:]
 	}
-	if next <= to {
-		s.TruncateTo(b, next, to)
-	}
+	s.removeBetween(b, next, to+1)
 	return left, nil
 }
 
-// packOne rewrites one entry, unless that would bring nothing.
-func (s *Store) packOne(b *pebble.Batch, index uint64, spans []oplog.Span) (kept int, err error) {
-	e, err := s.Get(index)
-	if err != nil {
-		return 0, err
+// rangeLeast is from how many entries on a gap is removed as a range. Every read of the store pays for every range until it is compacted, and
+// a queue that is not read leaves a gap behind each of its messages.
+const rangeLeast = 64
+
+// removeBetween adds the removal of the entries from <= index < to to a batch.
+func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
+	if to-from >= rangeLeast {
+		s.TruncateTo(b, from, to-1)
+		return
 	}
+	var key [32]byte
+	for index := from; index < to; index++ {
+		if err := b.Delete(s.generation.Entry(key[:0], index), nil); err != nil {
+			bug("group %d, entry %d: %v", s.group, index, err)
+		}
+	}
+}
+
+// seek is Get for entries that are read in order. The data is borrowed until the iterator moves.
+func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
+	key := s.generation.Entry(nil, index)
+	if !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
+		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), pebble.ErrNotFound))
+	}
+	value, err := it.ValueAndErr()
+	if err != nil {
+		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, store.Explain(err))
+	}
+	return parse(key, value)
+}
+
+// packOne rewrites one entry, unless that would bring nothing.
+func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int, err error) {
+	index := e.Index
 	size := packedHead
 	for _, span := range spans {
 		size += stretchOnDisk + int(span.Length)
@@ -106,7 +142,7 @@ func (s *Store) packOne(b *pebble.Batch, index uint64, spans []oplog.Span) (kept
 	if size >= len(e.Data) {
 		return Footprint(len(e.Data)), nil
 	}
-	have, err := s.open(&e)
+	have, err := s.open(e)
 	if err != nil {
 		return 0, err
 	}
@@ -118,11 +154,11 @@ func (s *Store) packOne(b *pebble.Batch, index uint64, spans []oplog.Span) (kept
 		data = binary.LittleEndian.AppendUint32(data, span.Length)
 	}
 	for _, span := range spans {
-		bytes, err := have.Read(span.Offset, span.Length)
+		part, err := have.Read(span.Offset, span.Length)
 		if err != nil {
 			return 0, fmt.Errorf("group %d, entry %d, bytes %d to %d: %w", s.group, index, span.Offset, span.Offset+span.Length, err)
 		}
-		data = append(data, bytes...)
+		data = append(data, part...)
 	}
 	if err := b.Set(s.generation.Entry(nil, index), data, nil); err != nil {
 		bug("group %d, entry %d: %v", s.group, index, err)
