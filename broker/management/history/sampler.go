@@ -24,6 +24,7 @@ import (
 type Sampler struct {
 	self   *cluster.Self
 	before func(context.Context)
+	open   openFiles
 
 	total       *stats.Table[string] // of the node: counts, lengths, churn
 	vhostCounts *stats.Table[string]
@@ -276,8 +277,27 @@ func (s *Sampler) sampleConnections(now int64, traffic []session.Traffic) {
 func (s *Sampler) sampleNode(now int64) {
 	memory, _ := limits.ResidentMemory() // what cannot be measured is 0
 	free, _, _ := limits.DiskSpace(s.self.DataDir)
-	files, sockets := limits.OpenFiles()
+	if s.open.due(now) {
+		s.open.files, s.open.sockets = limits.OpenFiles()
+		s.open.atMs = now
+	}
 	s.node.Sample(now, func(record func(string, []int64)) {
-		record(thisNode, []int64{int64(memory), int64(free), int64(files), int64(sockets)})
+		record(thisNode, []int64{int64(memory), int64(free), int64(s.open.files), int64(s.open.sockets)})
 	})
+}
+
+// openFiles is the last count of the process's files. owner: Sampler.Sample
+type openFiles struct {
+	files, sockets int
+	atMs           int64
+}
+
+// To count files takes some microseconds for each: more than filesMany are counted only every filesEveryMs.
+const (
+	filesMany    = 1000
+	filesEveryMs = 30_000
+)
+
+func (o *openFiles) due(nowMs int64) bool {
+	return o.files <= filesMany || nowMs-o.atMs >= filesEveryMs
 }

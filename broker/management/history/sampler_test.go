@@ -15,3 +15,18 @@ func TestASampleOfAQueueHasRoomForAllThatIsShownOfIt(t *testing.T) {
 		}
 	}
 }
+
+// TestManyFilesAreCountedLessOften than few, which are in every round.
+func TestManyFilesAreCountedLessOften(t *testing.T) {
+	round := stats.Interval.Milliseconds()
+	for _, c := range []struct {
+		files   int
+		afterMs int64
+		due     bool
+	}{{filesMany, round, true}, {filesMany + 1, round, false}, {filesMany + 1, filesEveryMs, true}} {
+		last := openFiles{files: c.files, atMs: 1}
+		if got := last.due(1 + c.afterMs); got != c.due {
+			t.Errorf("%d files after %d ms: due is %t", c.files, c.afterMs, got)
+		}
+	}
+}
