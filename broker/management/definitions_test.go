@@ -194,7 +194,8 @@ func TestDefinitionsThatPeopleBring(t *testing.T) {
 	for file, want := range map[string]string{
 		"{\n \"queues\": [\n  {\"name\":\"a\",\"vhost\":\"/\"},\n ]\n}": "line 3, column 27: there is a comma behind the last element",
 		"{\n \"queues\": [\n  {\"name\":\"a\" \"vhost\":\"/\"}]}":       "line 3, column 15: invalid character",
-		"{\"queues\":":     "line 1, column 10: unexpected end",
+		"{\"queues\":": "line 1, column 10: unexpected end",
+		`{"queues":[{"name":"n","vhost":"/","arguments":{"a":null}}]}`: "null_not_allowed: the element at line 1, column 12, in queues",
 		"[]":               "definitions are an object",
 		"{\"a\":\"\xff\"}": "line 1, column 7: this is not UTF-8",
 		"{\"x\":[{}],\"queues\":[\n {\"name\":\"b\",\"vhost\":\"/\"},\n {\"vhost\":\"/\"}]}": `{badkey,name}: the element at line 3, column 2, in queues, has no text as its \"name\"`,

@@ -161,6 +161,9 @@ func located(err error, d definitions, list string, index int) error {
 			key := strings.Trim(strings.TrimPrefix(reason, "{badkey,"), "}")
 			return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s, has no text as its %q", reason, placeOf(d.file, list, index), list, key))
 		}
+		if reason == "null_not_allowed" {
+			return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s, has an argument that is null", reason, placeOf(d.file, list, index), list))
+		}
 	}
 	return err
 }
