@@ -50,6 +50,8 @@ type Rules struct {
 	PrivateReference bool
 	// FixedOperatorPolicies refuses changes of operator policies to all but who administers the broker from its own machine.
 	FixedOperatorPolicies bool
+	// FixedReplicas does the same for adding and removing replicas of queues.
+	FixedReplicas bool
 	// Login is what a page has to know to log its user in. Nil: by name and password.
 	Login map[string]any
 	// Tokens answers below TokensPath, where a page gets tokens with a secret that it does not know. Nil: nobody does.
@@ -73,7 +75,8 @@ const referencePath = "/openapi.json"
 
 // isFixed tells whether a request would change what nobody may change over this API.
 func (q *request) isFixed(r *api.Route) bool {
-	return q.FixedOperatorPolicies && r.Method != http.MethodGet && strings.HasPrefix(r.Path, "/operator-policies/") && !q.Principal.IsOperator()
+	fixed := q.FixedOperatorPolicies && strings.HasPrefix(r.Path, "/operator-policies/") || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
+	return fixed && r.Method != http.MethodGet && !q.Principal.IsOperator()
 }
 
 // howToLogIn tells a page how its user logs in.

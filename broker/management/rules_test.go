@@ -18,7 +18,7 @@ func TestRulesOfTheOperator(t *testing.T) {
 		t.Errorf("how to log in: %d %s", r.status, r.body)
 	}
 	w.Rules = Rules{
-		BodyMax: 100, PrivateReference: true, FixedOperatorPolicies: true,
+		BodyMax: 100, PrivateReference: true, FixedOperatorPolicies: true, FixedReplicas: true,
 		Headers: map[string]string{"Strict-Transport-Security": "max-age=1", "Content-Security-Policy": "default-src 'none'"},
 	}
 	w.Authority.Validate = func(password string) error {
@@ -30,6 +30,8 @@ func TestRulesOfTheOperator(t *testing.T) {
 	if r := w.as("", "GET", "/openapi.json", ""); r.status != 401 {
 		t.Errorf("the description of the API, for nobody: %d", r.status)
 	}
+	w.do(405, "POST", "/queues/quorum/%2F/q/replicas/add", `{"node":"a"}`)
+	w.do(405, "DELETE", "/queues/quorum/replicas/on/a/shrink", "")
 	r := w.do(200, "GET", "/openapi.json", "")
 	if r.header.Get("Strict-Transport-Security") != "max-age=1" || r.header.Get("Content-Security-Policy") != "default-src 'none'" {
 		t.Errorf("headers %v", r.header)

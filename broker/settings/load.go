@@ -39,7 +39,6 @@ var anyway = map[string][]string{
 	"ssl_options.honor_cipher_order": {"true"}, "ssl_options.honor_ecc_order": {"true"}, "ssl_options.client_renegotiation": {"false"},
 	"ssl_options.secure_renegotiate": {"true"}, "management.ssl.honor_cipher_order": {"true"}, "management.ssl.honor_ecc_order": {"true"},
 	"management.ssl.client_renegotiation": {"false"}, "management.ssl.secure_renegotiate": {"true"},
-	"management.restrictions.quorum_queue_replica_operations.disabled": {"true", "false"},
 	"management.rates_mode": {"basic"}, "reverse_dns_lookups": {"false"}, "tcp_listen_options.exit_on_close": {"false"},
 	"tcp_listen_options.keepalive": {"true"}, "tcp_listen_options.nodelay": {"true"}, "vm_memory_calculation_strategy": {"rss"},
 }

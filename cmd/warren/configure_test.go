@@ -126,6 +126,7 @@ consumer_max_per_channel = 6
 management.http.max_body_size = 1000
 management.hsts.policy = max-age=31536000; includeSubDomains
 management.restrictions.operator_policy_changes.disabled = true
+management.restrictions.quorum_queue_replica_operations.disabled = true
 management.disable_basic_auth = true
 credential_validator.validation_backend = rabbit_credential_validator_password_regexp
 credential_validator.regexp = ^[a-z0-9]{3,}$
@@ -133,7 +134,7 @@ credential_validator.regexp = ^[a-z0-9]{3,}$
 	if caps := c.Caps; caps.VHosts != 2 || caps.Queues != 3 || caps.Exchanges < 1<<40 || caps.Channels != 5 || c.Session.ConsumerMax != 6 {
 		t.Errorf("limits %+v, %d", caps, c.Session.ConsumerMax)
 	}
-	if r := c.ManagementRules; r.BodyMax != 1000 || !r.FixedOperatorPolicies || r.Headers["Strict-Transport-Security"] != "max-age=31536000; includeSubDomains" {
+	if r := c.ManagementRules; r.BodyMax != 1000 || !r.FixedOperatorPolicies || !r.FixedReplicas || r.Headers["Strict-Transport-Security"] != "max-age=31536000; includeSubDomains" {
 		t.Errorf("the API %+v", r)
 	}
 	if !c.Logins.WithoutBasic || c.Logins.Validate("abc") != nil || c.Logins.Validate("ab") == nil || c.Logins.Validate("ABC") == nil {

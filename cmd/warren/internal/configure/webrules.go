@@ -17,6 +17,7 @@ func managementRules(v *settings.Values, failed func(error)) (r management.Rules
 	r = management.Rules{
 		BodyMax: v.Number("management.http.max_body_size"), PrivateReference: v.Boolean("management.require_auth_for_api_reference"),
 		FixedOperatorPolicies: v.Boolean("management.restrictions.operator_policy_changes.disabled"), Headers: map[string]string{},
+		FixedReplicas: v.Boolean("management.restrictions.quorum_queue_replica_operations.disabled"),
 	}
 	var proxy *tokenProxy
 	if r.Login, proxy, err = pageLogin(v, failed); proxy != nil {
