@@ -158,7 +158,7 @@ func (a *assignment) mend(id uint64) {
 	}
 	members = a.fill(members, g.Barred, size, want)
 	if len(members) == 0 || len(members) < len(g.Members) && len(members) < want {
-		members = g.Members
+		members = slices.Clone(g.Members)
 	}
 	sized := len(members)
 	if target := a.targets[id]; target > 0 {

@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
@@ -166,6 +169,11 @@ func TestTheClusteringRunbook(t *testing.T) {
 	r.must(2, "reset", "join_cluster "+r.address(0), "start_app")
 	r.healthy(0, 3)
 
+	r.must(2, "stop_app", "force_reset")
+	r.must(0, "forget_cluster_node n3")
+	r.must(2, "join_cluster "+r.address(1), "start_app")
+	r.healthy(0, 3)
+
 	if said := r.must(2, "stop_app", "reset", "start_app", "cluster_status"); strings.Contains(said, "n1") {
 		t.Errorf("the node that was reset says %s", said)
 	}
@@ -178,6 +186,29 @@ func TestTheClusteringRunbook(t *testing.T) {
 	r.begin(0)
 	r.nodes[0].ready()
 	r.has(0, "q")
+}
+
+// TestTheRunbookWithAnEtcdElsewhere: the settings name the cluster, so a node that is reset comes back into it, also one that did not ask.
+func TestTheRunbookWithAnEtcdElsewhere(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3)}
+	c.hold(3)
+	at := freePorts(t, 2)
+	etcd, err := etcdmeta.Embed(t.Context(), etcdmeta.EmbedOptions{
+		Name: "one", Dir: filepath.Join(c.dir, "etcd"), ClientURL: "http://" + at[0], PeerURL: "http://" + at[1], Logger: zerolog.Nop(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(etcd.Close)
+	c.flags = []string{"--etcd-endpoints", "http://" + at[0]}
+	c.start()
+	c.keep(0, "q")
+	for i, reset := range []string{"reset", "force_reset"} {
+		c.healthy(2, 3)
+		c.must(i, "stop_app", reset, "join_cluster n3", "start_app")
+		c.has(i, "q")
+	}
+	c.healthy(2, 3)
 }
 
 // TestReplicasByHand: a queue's replicas come and go as the operator says, with those of its group, and by its policy.

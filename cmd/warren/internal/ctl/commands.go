@@ -159,7 +159,7 @@ var elsewhere = map[string]string{
 	"force_standalone_khepri_boot": "see warren cluster recover",
 	"erlang_cookie_hash":           "there is no Erlang in it", "erlang_cookie_sources": "there is no Erlang in it", "maybe_stuck": "there is no Erlang in it",
 	"observer": "there is no Erlang in it", "remote_shell": "there is no Erlang in it", "runtime_thread_stats": "there is no Erlang in it",
-	"resolver_info": "there is no Erlang in it", "command_line_arguments": "there is no Erlang in it", "grow_to_count": "queues grow by themselves to the size that they were declared with",
+	"resolver_info": "there is no Erlang in it", "command_line_arguments": "there is no Erlang in it", "grow_to_count": "see grow, add_member, and target-group-size with continuous membership reconciliation",
 	"change_cluster_node_type":           "every node keeps its data on its disk",
 	"set_channel_interceptor_priorities": "there are no interceptors",
 }
