@@ -42,8 +42,8 @@ func (c Cookie) Check() error {
 	return nil
 }
 
-// cookieRounds makes each guess at a cookie cost who has been shown a proof.
-const cookieRounds = 600_000
+// cookieRounds makes each guess cost who has been shown a proof. Both ends have to get through them within talkTime, also on a busy machine.
+const cookieRounds = 50_000
 
 // key is what proofs are made with in the cluster of an authority, whose certificate is given.
 func (c Cookie) key(authority []byte) ([]byte, error) {
