@@ -203,12 +203,12 @@ func TestTheRunbookWithAnEtcdElsewhere(t *testing.T) {
 	c.flags = []string{"--etcd-endpoints", "http://" + at[0]}
 	c.start()
 	c.keep(0, "q")
+	c.healthy(2, 3)
 	for i, reset := range []string{"reset", "force_reset"} {
-		c.healthy(2, 3)
 		c.must(i, "stop_app", reset, "join_cluster n3", "start_app")
+		c.healthy(2, 3)
 		c.has(i, "q")
 	}
-	c.healthy(2, 3)
 }
 
 // TestReplicasByHand: a queue's replicas come and go as the operator says, with those of its group, and by its policy.

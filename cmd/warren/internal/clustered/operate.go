@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/placement"
 	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // shown is the cluster as the broker's API is told of it.
@@ -67,10 +68,17 @@ func (n *Node) expiry() time.Time {
 	return c.Leaf.NotAfter
 }
 
+// forgetTries is how often forget asks etcd: the way there may have led through the node that was just stopped.
+const forgetTries = 3
+
 // forget takes a node that does not live out of the cluster, and its member out of etcd if that runs in the nodes.
 func (n *Node) forget(ctx context.Context, id uint64) error {
 	name := n.registry.View().Nodes[id].Name
-	if err := n.registry.Forget(ctx, id); err != nil {
+	err := n.registry.Forget(ctx, id)
+	for tries := 1; errors.Is(err, meta.ErrUnavailable) && tries < forgetTries; tries++ {
+		err = n.registry.Forget(ctx, id)
+	}
+	if _, known := n.registry.View().Nodes[id]; err != nil && (known || name == "") { // a try without an answer may have done it
 		return err
 	}
 	n.Logger.Warn().Uint64("forgotten", id).Str("name", name).Msg("a node was forgotten")
