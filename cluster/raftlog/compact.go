@@ -19,8 +19,10 @@ import (
 //
 // Entries that no snapshot covers are left alone: after a crash they are applied again, and must be whole.
 const (
-	// packRound is how much is copied between two tasks of the applier.
-	packRound = 4 << 20
+	// packLeast and packMost bound how much is copied between two tasks of the applier. Each round asks the whole machine what lives, so it
+	// is as large as the machine's state.
+	packLeast = 512 << 10
+	packMost  = 4 << 20
 	// stateShare: a state is not written again before the log has grown by so many times its size.
 	stateShare = 4
 	// sinceMax bounds, in Options.SnapshotBytes, how much log there may be behind a snapshot: it is replayed at a start.
@@ -246,8 +248,8 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 		a.reclaim()
 		return
 	}
-	n, bytes := 0, int64(0)
-	for n < len(a.sparse) && (n == 0 || bytes+a.sparse[n].Live() <= packRound) {
+	n, bytes, most := 0, int64(0), min(max(a.state, packLeast), packMost)
+	for n < len(a.sparse) && (n == 0 || bytes+a.sparse[n].Live() <= most) {
 		bytes += a.sparse[n].Live()
 		n++
 	}
