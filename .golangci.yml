@@ -154,13 +154,15 @@ linters:
            allow: [github.com/warrenmq/warren/store/scratch$]}
         store-oplog:
           {list-mode: lax, files: ["**/store/oplog/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/scratch$]}
         store-meta:
           {list-mode: lax, files: ["**/store/meta/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/meta$]}
         store:
           {list-mode: lax, files: ["**/store/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/keys$]}
+           allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/keys$,
+             github.com/warrenmq/warren/store/scratch$]}
         store-entries:
           {list-mode: lax, files: ["**/store/entries/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/entries$, github.com/warrenmq/warren/store/keys$,
@@ -174,7 +176,8 @@ linters:
            allow: [github.com/warrenmq/warren/cluster/authority$]}
         cluster-transport:
           {list-mode: lax, files: ["**/cluster/transport/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/scratch$]}
         cluster-raftlog:
           {list-mode: lax, files: ["**/cluster/raftlog/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/raftlog$, github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store$,
@@ -328,7 +331,8 @@ linters:
              github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/stats$,
              github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/usage$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/scratch$]}
         broker-forward:
           {list-mode: lax, files: ["**/broker/forward/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
