@@ -55,7 +55,7 @@ func (s *Store) Reclaim(needed int64) {
 // what is stored, so that a backlog does not lie in very many files.
 const (
 	flushLeast = 3 << 20
-	flushTime  = 250 * time.Millisecond
+	flushTime  = 150 * time.Millisecond
 	flushShare = 64
 )
 

@@ -30,8 +30,10 @@ const (
 	// liveShare: dead bytes are tolerated up to this part of the live ones.
 	liveShare = 12
 	// A member that is alone takes a snapshot already after cheapBytes of log, if that is cheapShare times its size: entries that are removed
-	// so soon never leave the memtable. With other members they would have to be kept anyway.
+	// so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are large, and the
+	// writes of more than one snapshot in cheapMs would cost more than they save.
 	cheapBytes = 1 << 20
+	cheapMs    = 50
 	cheapShare = 32
 	// segmentSize is about what a segment takes in a snapshot.
 	segmentSize = 24
@@ -61,12 +63,14 @@ func (a *applier) snapshotDue() bool {
 	if a.writing || a.packing || a.installing {
 		return false
 	}
-	alone := len(a.conf.Voters)+len(a.conf.Learners) == 1
-	if alone && a.since >= max(cheapBytes, cheapShare*(a.state+segmentSize*int64(a.segments.Len()))) {
-		return true
-	}
 	least := a.member.host.SnapshotBytes
-	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.spared+a.slack()
+	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.spared+a.slack() || a.cheapDue()
+}
+
+func (a *applier) cheapDue() bool {
+	alone := len(a.conf.Voters)+len(a.conf.Learners) == 1
+	size := a.state + segmentSize*int64(a.segments.Len())
+	return alone && a.since >= max(cheapBytes, cheapShare*size) && (a.head == nil || a.time >= a.head.Time+cheapMs)
 }
 
 // slack is how many dead bytes the group may hold.

@@ -52,6 +52,7 @@ func TestWhatPassesThroughLeavesLittleBehind(t *testing.T) {
 		data := append(scratch.Get(size), bytes.Repeat([]byte{byte(i)}, size)...)
 		must(t, p.log.Propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: uint64(i + 1)}, Borrowed: true, Data: data}))
 		applied = append(applied, <-p.applied)
+		n.now.Add(10)
 	}
 	for i, data := range applied {
 		if bytes.Count(data, []byte{byte(i)}) != size {
