@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -25,6 +26,7 @@ type disk struct {
 	vfs.FS
 	dir     string
 	failure *failure
+	now     func() time.Time
 	written written
 	blobs   blobs
 	anew    anew
@@ -85,7 +87,7 @@ func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.Fil
 	if err != nil || category != logCategory {
 		return d.watch(f, err)
 	}
-	log := newLogFile(f, name)
+	log := newLogFile(f, name, d.now())
 	d.log.Store(log)
 	return d.watch(log, nil)
 }

@@ -40,9 +40,9 @@ type logFile struct {
 	direct bool
 }
 
-func newLogFile(f vfs.File, name string) *logFile {
+func newLogFile(f vfs.File, name string, began time.Time) *logFile {
 	memory := scratch.Get(logBuffer + logBlock)
-	return &logFile{File: f, name: name, began: time.Now(), memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
+	return &logFile{File: f, name: name, began: began, memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
 }
 
 // aligned gives an empty part of memory with room for size bytes, at an address that is a multiple of logBlock.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -20,7 +21,7 @@ func TestASyncedLogHasAllItsBytes(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "000001.log")
 			file, err := vfs.Default.Create(path, logCategory)
 			must(t, err)
-			log := newLogFile(file, path)
+			log := newLogFile(file, path, time.Time{})
 			if misalign {
 				log.buffer = aligned(log.memory, logBuffer+1)[1:1]
 			}

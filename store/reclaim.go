@@ -62,7 +62,7 @@ const (
 // flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
-	if log == r.asked || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || time.Since(log.began) < flushTime {
+	if log == r.asked || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
 		return
 	}
 	r.asked = log

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -44,6 +45,8 @@ type Options struct {
 	Stuck func(error)
 	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows what stands before the damage.
 	Salvage bool
+
+	now func() time.Time // for tests; default: time.Now
 }
 
 // Store is an open data directory. It is safe for concurrent use.
@@ -84,6 +87,9 @@ var ErrInUse = errors.New("the data directory is in use by another process")
 func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
+	}
+	if o.now == nil {
+		o.now = time.Now
 	}
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { bug("%v", err) }
@@ -171,7 +177,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		}
 	}
 	s := &Store{dir: dir, lock: lock, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax)}
-	d := &disk{FS: o.FS, dir: dir, failure: s.failure}
+	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
 	if err == nil {
 		err = d.blobs.lookFor(o.FS, dir, known)
 	}

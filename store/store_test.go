@@ -342,7 +342,7 @@ func TestAFileSystemThatSetsNothingAside(t *testing.T) {
 // TestAnOrderlyStopLeavesLittleToReplay, and everything is there.
 func TestAnOrderlyStopLeavesLittleToReplay(t *testing.T) {
 	fs := vfs.NewMem()
-	s := openAt(t, fs)
+	s, _ := openInTime(t, fs) // at once: memtables grow
 	value := strings.Repeat("v", 1<<20)
 	for i := range 12 {
 		s.set(t, fmt.Sprint("x", i), value)
