@@ -126,6 +126,18 @@ func TestAHandoverEndsWhenItsTargetIsLost(t *testing.T) {
 	must(t, p.stage.end())
 }
 
+// TestALeaderThatIsRemovedHandsOver: raft lets it lead on, and takes nothing that it proposes.
+func TestALeaderThatIsRemovedHandsOver(t *testing.T) {
+	p := ledByTheFirst(t)
+	removed := p.stage.actors[1].member
+	must(t, removed.raft.ProposeConfChange(&raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(1))}))
+	must(t, p.run(2*heartbeatTicks))
+	if !p.stage.actors[2].member.leading && !p.stage.actors[3].member.leading || removed.leading {
+		t.Error(p.status())
+	}
+	must(t, p.stage.end())
+}
+
 // TestALeaderKnowsWhoIsStarting, and so to whom it should not hand over.
 func TestALeaderKnowsWhoIsStarting(t *testing.T) {
 	p := ledByTheFirst(t)

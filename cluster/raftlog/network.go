@@ -126,7 +126,7 @@ func (m *member) tick() {
 		m.watchLeader()
 	}
 	m.giveUpHanding()
-	if unfit {
+	if unfit || m.leading && !isMember(m.log.conf, m.host.Node) { // it was elected with its own removal in its log
 		m.yield(nil)
 	}
 	if m.worker.ticks%viewTicks == 0 {
