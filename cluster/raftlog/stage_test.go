@@ -275,8 +275,8 @@ func (s *stage) quiet() bool {
 
 // holdsUp tells whether a node cannot go on with a stream that has come: its disk hangs, or its machine lags.
 func (a *actor) holdsUp() bool {
-	if a.host == nil || !a.lags {
-		return a.host != nil && a.hang.stuck() && a.member.applier.installing
+	if hangs := a.host != nil && a.hang.stuck() && a.member.applier.installing; hangs || a.host == nil || !a.lags {
+		return hangs
 	}
 	a.member.applier.mu.Lock()
 	defer a.member.applier.mu.Unlock()
