@@ -13,10 +13,15 @@ import (
 // A new leader may have older metadata than the one before: it was cut off from them, or frozen. What it has not heard of is not deleted, and
 // what it has heard of may have been configured anew since. So it declares queues at once, and deletes and configures none before its metadata
 // have everything that there was when it began to lead.
+//
+// Commands for queues come from two goroutines: Follow's and the log's. Whoever reads the Catalog to make some holds Group.following until
+// they are proposed, so that the commands for a later change are behind them in the log.
 
 // Follow tells the group what changed in the Catalog. Every member may be told; commands for queues that are as they
 // should be do nothing. It does not wait.
 func (g *Group) Follow(changes []topology.QueueChange) {
+	g.following.Lock()
+	defer g.following.Unlock()
 	var b queue.Batch
 	for _, c := range changes {
 		switch {
@@ -57,6 +62,8 @@ func (g *Group) proposeOwn(b *queue.Batch) {
 // reconcile makes the machine's queues those of the Catalog: after a restart or a change of leader, what was declared or
 // deleted meanwhile is caught up with.
 func (g *Group) reconcile() {
+	g.following.Lock()
+	defer g.following.Unlock()
 	c := g.hooks.Catalog()
 	if c == nil {
 		return
@@ -85,10 +92,11 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 		if q.Group != g.ID {
 			return true
 		}
-		switch config, ok := g.set.Config(queue.ID(q.ID)); {
-		case !ok:
+		config, known := g.set.Config(queue.ID(q.ID))
+		if !known {
 			b.Add(declare(q))
-		case sure && config != *q.Config:
+		}
+		if sure && (!known || config != *q.Config) { // one that is not known may be on its way, declared as it was earlier
 			b.Add(&queue.Configure{Queue: queue.ID(q.ID), Config: *q.Config})
 		}
 		return true
@@ -103,18 +111,24 @@ func (g *Group) catchUp() {
 	term := g.terms
 	g.hooks.CaughtUp(func() {
 		_ = g.log.Do(func() { // a closed log leads nothing
-			if g.terms != term {
-				return
+			if g.terms == term {
+				g.becomeSure()
+				g.reconsider()
 			}
-			g.sure.Store(true) // first: what changes from now on is heard by Follow
-			if c := g.hooks.Catalog(); c != nil {
-				var b queue.Batch
-				g.compare(c, &b)
-				g.proposeOwn(&b)
-			}
-			g.reconsider()
 		})
 	})
+}
+
+// becomeSure deletes and configures what was left, and lets Follow do so from now on.
+func (g *Group) becomeSure() {
+	g.following.Lock()
+	defer g.following.Unlock()
+	g.sure.Store(true)
+	if c := g.hooks.Catalog(); c != nil {
+		var b queue.Batch
+		g.compare(c, &b)
+		g.proposeOwn(&b)
+	}
 }
 
 // endStrangers ends the sessions of other nodes where there are none: a group that was copied from a cluster still has them, and nobody else will

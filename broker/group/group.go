@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,7 @@ type Group struct {
 	terms     int                // how often it began or ceased to lead
 	sure      atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
 	asking    []func(*queue.Set) // until then
+	following sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
 	verifying verifying
 	found     bool // it had messages when it began to lead, and none has been delivered since
 	effects   []queue.Effect

@@ -340,6 +340,63 @@ func TestANewLeaderMakesItsQueuesThoseOfTheCatalog(t *testing.T) {
 	}
 }
 
+// TestAChangeRightBehindALookAtTheCatalog has the last word, whatever the group had looked for.
+func TestAChangeRightBehindALookAtTheCatalog(t *testing.T) {
+	looks := map[string]func(*world, *topology.Queue){
+		"a new leader":  func(w *world, _ *topology.Queue) { w.onMachine(func(*queue.Set) { w.host.machine.Lead(true) }) },
+		"early message": func(w *world, q *topology.Queue) { w.publish(1, q.ID, "a") },
+	}
+	changes := map[string]func(*world) error{
+		"deleted": func(w *world) error { return w.editor.DeleteQueue(context.Background(), "/", "q", 0, nil) },
+		"limited": func(w *world) error {
+			_, err := w.store.Commit(context.Background(), meta.Txn{Ops: []meta.Op{{
+				Key: "policy/%2F/p", Value: []byte(`{"pattern":"","apply-to":"all","definition":{"max-length":5}}`),
+			}}}, nil)
+			return err
+		},
+	}
+	for why, look := range looks {
+		for what, change := range changes {
+			t.Run(why+"/"+what, func(t *testing.T) { changeBehindALook(t, look, change) })
+		}
+	}
+}
+
+func changeBehindALook(t *testing.T, look func(*world, *topology.Queue), change func(*world) error) {
+	var between atomic.Pointer[func()]
+	w := newWorld(t, func(h *Hooks) {
+		newest := h.Catalog
+		h.Catalog = func() *topology.Catalog {
+			c := newest()
+			if f := between.Swap(nil); f != nil {
+				(*f)()
+			}
+			return c
+		}
+	})
+	leads := make(chan struct{})
+	w.must(w.group.Ask(func(*queue.Set) { close(leads) }))
+	<-leads
+	q := w.declare("q") // nobody follows yet
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	changed := make(chan error, 1)
+	asSoonAsPossible := func() {
+		if !w.group.following.TryLock() {
+			go func() { changed <- change(w) }()
+			return
+		}
+		w.group.following.Unlock()
+		changed <- change(w)
+	}
+	between.Store(&asSoonAsPossible)
+	look(w, q)
+	w.must(<-changed)
+	want := w.editor.Catalog().QueueByID(q.ID)
+	if config, known := w.known(q); known != (want != nil) || known && config != *want.Config {
+		t.Errorf("the machine has it: %v, as %+v; the Catalog has %+v", known, config, want)
+	}
+}
+
 // TestTheTimeWithoutALeaderIsOver before anything becomes due: a queue that nobody could use is not taken for unused.
 func TestTheTimeWithoutALeaderIsOver(t *testing.T) {
 	var hurry atomic.Bool

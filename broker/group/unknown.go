@@ -8,6 +8,8 @@ import (
 // unknown sees to a queue that messages wait for: it is being declared, or it was deleted. It is said to be deleted only by
 // metadata that are as new as those of whoever published, or led before; until they are, the messages wait.
 func (g *Group) unknown(id queue.ID) {
+	g.following.Lock()
+	defer g.following.Unlock()
 	g.doubtful.Store(true) // first: metadata that come now are not missed
 	c := g.hooks.Catalog()
 	var b queue.Batch
@@ -21,11 +23,6 @@ func (g *Group) unknown(id queue.ID) {
 		b.Add(&queue.Delete{Queue: id})
 	}
 	g.proposeOwn(&b)
-	if c != g.hooks.Catalog() && g.own(g.hooks.Catalog(), id) == nil { // deleted meanwhile, and Follow may have said so too early
-		var b queue.Batch
-		b.Add(&queue.Delete{Queue: id})
-		g.proposeOwn(&b)
-	}
 }
 
 // own gives a queue of this group, nil if there is none of that number.

@@ -18,6 +18,14 @@ func (w *world) isCurrent(node uint64) {
 	<-current
 }
 
+// hasRun waits until a node's member has done what it was given so far.
+func (w *world) hasRun(node uint64) {
+	w.t.Helper()
+	done := make(chan struct{})
+	w.must(w.groups[node].Do(func(*queue.Set) { close(done) }))
+	<-done
+}
+
 // TestANewLeaderWithOldMetadata takes no queue for deleted because it has not heard of it, and none for one that is configured as it was.
 // What the queue has is there once it hears.
 func TestANewLeaderWithOldMetadata(t *testing.T) {
@@ -86,5 +94,32 @@ func TestANewLeaderCatchesUp(t *testing.T) {
 			deleted <- struct{}{}
 		}))
 		<-deleted
+	}
+}
+
+// TestAPolicyThatEndsWhileItsQueueIsDeclared: a new leader declares a queue by old metadata, and has the new ones before that is committed.
+func TestAPolicyThatEndsWhileItsQueueIsDeclared(t *testing.T) {
+	w := newWorld(t)
+	w.isCurrent(1)
+	w.hushed = true
+	w.log.lead(0, 0)
+	limited := topology.PolicyWish{Pattern: ".*", Definition: map[string]any{"max-length": json.Number("1")}}
+	_, err := w.editor.PutPolicy(context.Background(), "/", "p", false, limited, nil)
+	w.must(err)
+	id := w.declare("q")
+	w.behind[2].Store(w.editor.Catalog())
+	_, err = w.editor.DeletePolicy(context.Background(), "/", "p", false, nil)
+	w.must(err)
+	w.log.hold(true)
+	w.log.lead(2, 0)
+	w.hasRun(2)
+	w.catchUp(2)
+	w.hasRun(2)
+	w.log.hold(false)
+	s := w.session(4, 100)
+	s.publish(id, 1, 3)
+	s.until("confirms", func() bool { return len(s.confirmed) == 3 })
+	if got := w.content(id, 300, 3); !slices.Equal(got, []string{"1", "2", "3"}) {
+		t.Errorf("the queue has %v", got)
 	}
 }
