@@ -37,13 +37,7 @@ func policyObject(p *topology.Policy) api.Object {
 
 // policiesOf gives the policies of a vhost by name.
 func policiesOf(v *topology.VHost, operator bool) []*topology.Policy {
-	list := v.Policies()
-	if operator {
-		list = v.OperatorPolicies()
-	}
-	list = slices.Clone(list)
-	slices.SortFunc(list, func(a, b *topology.Policy) int { return strings.Compare(a.Name, b.Name) })
-	return list
+	return slices.SortedFunc(slices.Values(v.Policies(operator)), func(a, b *topology.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // Policies and operator policies have the same routes: operator says which are meant.
@@ -52,9 +46,7 @@ func listPolicies(operator bool) func(*request) (*api.Answer, error) {
 	return api.InVHosts(api.VHostUser, func(_ *request, vhosts []*topology.VHost) (*api.Answer, error) {
 		all := []api.Object{}
 		for _, v := range vhosts {
-			for _, p := range policiesOf(v, operator) {
-				all = append(all, policyObject(p))
-			}
+			all = append(all, api.Objects(policiesOf(v, operator), policyObject)...)
 		}
 		return api.OK(api.ListOf(all))
 	})

@@ -51,7 +51,7 @@ func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 	}
 	brought = slices.DeleteFunc(brought, func(n Newcomer) bool { return n.Name == d.User })
 	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
-		if c.vhosts.Len() > 0 || c.users.Len() > 0 {
+		if !c.Empty() {
 			return meta.Txn{}, nil
 		}
 		txn := e.createVHost(d.VHost, &VHostRecord{Description: "Default virtual host", Keys: keys})

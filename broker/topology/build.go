@@ -313,11 +313,10 @@ func (b *builder) removeVHost(name string) {
 	if v == nil {
 		return
 	}
-	v.Queues(func(q *Queue) bool {
+	for q := range v.Queues {
 		b.next.byID = b.next.byID.Delete(q.ID)
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
-		return true
-	})
+	}
 	v.Exchanges(func(x *Exchange) bool { b.forgetMemory(x); return true })
 	b.leaveVHost(v)
 	b.vhosts[name] = nil

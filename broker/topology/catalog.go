@@ -11,6 +11,7 @@
 package topology
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/benbjohnson/immutable"
@@ -238,6 +239,9 @@ func (c *Catalog) Global(name string) *Parameter {
 	return p
 }
 
+// Empty tells whether there is neither a vhost nor a user.
+func (c *Catalog) Empty() bool { return c.vhosts.Len() == 0 && c.users.Len() == 0 }
+
 // Machines visits everything that has a queue machine: the queues, and what is behind exchanges with a memory.
 func (c *Catalog) Machines(visit func(*Queue) bool) {
 	for it := c.byID.Iterator(); !it.Done(); {
@@ -319,11 +323,13 @@ func (v *VHost) TopicPermissions(visit func(*TopicPermission) bool) { each(v.top
 // Parameters visits the runtime parameters of the vhost.
 func (v *VHost) Parameters(visit func(*Parameter) bool) { each(v.parameters, visit) }
 
-// Policies gives the policies of the vhost, highest priority first; operator policies likewise.
-func (v *VHost) Policies() []*Policy { return v.policies }
-
-// OperatorPolicies gives the operator policies of the vhost.
-func (v *VHost) OperatorPolicies() []*Policy { return v.operators }
+// Policies are the vhost's policies, or its operator policies, the highest priority first. The caller must not change the list.
+func (v *VHost) Policies(operator bool) []*Policy {
+	if operator {
+		return v.operators
+	}
+	return v.policies
+}
 
 // QueueCount is the number of queues in the vhost.
 func (v *VHost) QueueCount() int { return v.queues.Len() }
@@ -356,12 +362,5 @@ func positive(limits map[string]int64, name string) (int64, bool) {
 
 // HasTag tells whether the user has one of the tags.
 func (u *User) HasTag(tags ...string) bool {
-	for _, have := range u.Tags {
-		for _, want := range tags {
-			if have == want {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(u.Tags, func(tag string) bool { return slices.Contains(tags, tag) })
 }

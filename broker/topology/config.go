@@ -3,13 +3,12 @@ package topology
 import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology/check"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // settings are the sources of a queue's configuration: arguments, policy, operator policy.
 type settings struct {
-	arguments interface {
-		Get(string) (any, bool)
-	}
+	arguments        protocol.Table
 	policy, operator *Policy
 	quorum           bool
 }
@@ -66,11 +65,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 }
 
 func (s *settings) argumentNumber(name string) (int64, bool) {
-	value, ok := s.arguments.Get("x-" + name)
-	if !ok {
-		return 0, false
-	}
-	return check.Integer(value)
+	return check.ArgumentInteger(s.arguments, "x-"+name)
 }
 
 // numbers gives what argument, policy and operator policy say.
@@ -133,10 +128,7 @@ func (s *settings) policyText(name string) (string, bool) {
 }
 
 func (s *settings) argumentText(name string) (string, bool) {
-	value, ok := s.arguments.Get("x-" + name)
-	if !ok {
-		return "", false
-	}
+	value, _ := s.arguments.Get("x-" + name)
 	text, ok := value.(string)
 	return text, ok
 }

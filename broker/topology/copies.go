@@ -34,12 +34,11 @@ func (q *Queue) targetCopies(c *Catalog) int64 {
 // TargetCopies gives, for each group with quorum queues, the most replicas that one of these is to grow to; 0 if nothing says so.
 func (c *Catalog) TargetCopies() map[uint64]int64 {
 	targets := map[uint64]int64{}
-	c.Machines(func(q *Queue) bool {
+	for q := range c.Machines {
 		if q.Type == "quorum" {
 			targets[q.Group] = max(targets[q.Group], q.targetCopies(c))
 		}
-		return true
-	})
+	}
 	return targets
 }
 
@@ -89,8 +88,8 @@ func (e *Editor) placed(ctx context.Context, edit func() error) error {
 	defer cancel()
 	for {
 		err := edit()
-		var none *noGroup
-		if !errors.As(err, &none) {
+		none, is := errors.AsType[*noGroup](err)
+		if !is {
 			return err
 		}
 		if err := e.Prepare(waiting, none.copies); err != nil {

@@ -145,7 +145,7 @@ func (e *Editor) Unbind(ctx context.Context, w BindingRequest, by Actor, durable
 		if _, _, refusal := e.destination(v, w); refusal != nil {
 			return meta.Txn{}, refusal
 		}
-		r := removal{of: e, c: c, v: v, seen: map[string]bool{}}
+		r := e.removalIn(v)
 		r.guard(edge.key, edge.Revision)
 		r.edge(edge)
 		return r.txn, nil

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -49,7 +50,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 			return meta.Txn{}, refusal
 		}
 		if have := v.Exchange(d.Name); have != nil && !c.leaves(have) {
-			return there(have.Revision), equivalentExchange(have, d).orNil()
+			return there(have.Revision), orNil(equivalentExchange(have, d))
 		}
 		if refusal := check.Overlong("exchange name", d.Name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -130,24 +131,17 @@ func atom(name string) string {
 	return name
 }
 
-func equivalentExchange(have *Exchange, d ExchangeDeclaration) refused {
+func equivalentExchange(have *Exchange, d ExchangeDeclaration) *protocol.Error {
 	where := check.ExchangeName(have.VHost, have.Name)
 	if have.Type != d.Type {
-		return refused{check.Inequivalent("type", where, "'"+atom(d.Type)+"'", "'"+atom(have.Type)+"'")}
+		return check.Inequivalent("type", where, "'"+atom(d.Type)+"'", "'"+atom(have.Type)+"'")
 	}
-	for _, f := range []struct {
-		name       string
-		have, want bool
-	}{
-		{"durable", have.Durable, d.Durable},
-		{"auto_delete", have.AutoDelete, d.AutoDelete},
-		{"internal", have.Internal, d.Internal},
-	} {
-		if refusal := check.EquivalentFlag(f.name, where, f.have, f.want); refusal != nil {
-			return refused{refusal}
-		}
-	}
-	return refused{check.EquivalentArgument(argAlternate, where, have.Table, d.Arguments.Decode())}
+	return cmp.Or(
+		check.EquivalentFlag("durable", where, have.Durable, d.Durable),
+		check.EquivalentFlag("auto_delete", where, have.AutoDelete, d.AutoDelete),
+		check.EquivalentFlag("internal", where, have.Internal, d.Internal),
+		check.EquivalentArgument(argAlternate, where, have.Table, d.Arguments.Decode()),
+	)
 }
 
 // DeleteExchange removes an exchange and its bindings. One that is not there is fine.
@@ -171,7 +165,7 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 		if ifUnused && x.outgoing.Len() > 0 {
 			return meta.Txn{}, protocol.PreconditionFailed("%s in use", check.ExchangeName(vhost, name))
 		}
-		r := removal{of: e, c: c, v: v, seen: map[string]bool{}}
+		r := e.removalIn(v)
 		r.exchange(x)
 		return r.txn, nil
 	})

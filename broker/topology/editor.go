@@ -273,6 +273,17 @@ func put(key string, record any, ephemeral bool) meta.Op {
 
 func drop(key string) meta.Op { return meta.Op{Key: key, Delete: true} }
 
+// deleteKey removes a key if isThere finds what it stands for. existed tells whether it did.
+func (e *Editor) deleteKey(ctx context.Context, k string, durable func(error), isThere func(*Catalog) bool) (existed bool, err error) {
+	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+		if existed = isThere(c); !existed {
+			return meta.Txn{}, nil
+		}
+		return meta.Txn{Ops: []meta.Op{drop(k)}}, nil
+	})
+	return existed, err
+}
+
 func bug(format string, values ...any) { panic("topology: " + fmt.Sprintf(format, values...)) }
 
 // Settled waits until every change that was made so far survives a crash.

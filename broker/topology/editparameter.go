@@ -139,14 +139,7 @@ func (e *Editor) PutGlobal(ctx context.Context, name string, value any, durable 
 
 // DeleteGlobal removes a global parameter. existed tells whether there was one.
 func (e *Editor) DeleteGlobal(ctx context.Context, name string, durable func(error)) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
-		existed = c.Global(name) != nil
-		if !existed {
-			return meta.Txn{}, nil
-		}
-		return meta.Txn{Ops: []meta.Op{drop(key(sectionGlobal, name))}}, nil
-	})
-	return existed, err
+	return e.deleteKey(ctx, key(sectionGlobal, name), durable, func(c *Catalog) bool { return c.Global(name) != nil })
 }
 
 // PutParameter sets a runtime parameter of a component; value is as JSON gave it.
@@ -170,13 +163,8 @@ func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string
 
 // DeleteParameter removes a runtime parameter. existed tells whether there was one.
 func (e *Editor) DeleteParameter(ctx context.Context, vhost, component, name string, durable func(error)) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	return e.deleteKey(ctx, key(sectionParameter, vhost, component, name), durable, func(c *Catalog) bool {
 		v := c.VHost(vhost)
-		existed = v != nil && v.Parameter(component, name) != nil
-		if !existed {
-			return meta.Txn{}, nil
-		}
-		return meta.Txn{Ops: []meta.Op{drop(key(sectionParameter, vhost, component, name))}}, nil
+		return v != nil && v.Parameter(component, name) != nil
 	})
-	return existed, err
 }

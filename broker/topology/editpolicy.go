@@ -19,18 +19,8 @@ func policySection(operator bool) string {
 }
 
 func (v *VHost) policy(operator bool, name string) *Policy {
-	list := v.policies
-	if operator {
-		list = v.operators
-	}
-	return first(list, func(p *Policy) bool { return p.Name == name })
+	return first(v.Policies(operator), func(p *Policy) bool { return p.Name == name })
 }
-
-// Policy finds a policy, nil if there is none of that name.
-func (v *VHost) Policy(name string) *Policy { return v.policy(false, name) }
-
-// OperatorPolicy finds an operator policy.
-func (v *VHost) OperatorPolicy(name string) *Policy { return v.policy(true, name) }
 
 // PutPolicy makes or replaces a policy, or an operator policy. It applies to what is there as soon as this returns.
 func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish, durable func(error)) (created bool, err error) {
@@ -64,13 +54,8 @@ func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator 
 		return false, err
 	}
 	defer forget()
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	return e.deleteKey(ctx, key(policySection(operator), vhost, name), durable, func(c *Catalog) bool {
 		v := c.VHost(vhost)
-		existed = v != nil && v.policy(operator, name) != nil
-		if !existed {
-			return meta.Txn{}, nil
-		}
-		return meta.Txn{Ops: []meta.Op{drop(key(policySection(operator), vhost, name))}}, nil
+		return v != nil && v.policy(operator, name) != nil
 	})
-	return existed, err
 }

@@ -122,12 +122,12 @@ func TestPoliciesTakeEffectAtOnce(t *testing.T) {
 	w.Listen(func(c Change) { told = append(told, c.Queues...) })
 	created, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":5}`), nil)
 	w.must(err)
-	if !created || len(told) != 1 || told[0].After.Config.MaxLength != 5 || w.vhost().Policy("p") == nil {
+	if !created || len(told) != 1 || told[0].After.Config.MaxLength != 5 || w.vhost().policy(false, "p") == nil {
 		t.Fatalf("created %v, told %v", created, told)
 	}
 	created, err = w.PutPolicy(ctx, "/", "o", true, wish(t, "^q", `{"max-length":3}`), nil)
 	w.must(err)
-	if !created || w.vhost().Queue("q").Config.MaxLength != 3 || w.vhost().OperatorPolicy("o") == nil {
+	if !created || w.vhost().Queue("q").Config.MaxLength != 3 || w.vhost().policy(true, "o") == nil {
 		t.Error("the operator's policy does not count")
 	}
 	if created, err = w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":2}`), nil); created || err != nil {

@@ -1,10 +1,12 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/topology/check"
@@ -68,7 +70,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		}
 		if have := v.Queue(name); have != nil {
 			found = have
-			return there(have.Revision), equivalentQueue(have, want).orNil()
+			return there(have.Revision), orNil(equivalentQueue(have, want))
 		}
 		if refusal := check.Overlong("queue name", name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -87,14 +89,12 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 	return &gone, nil
 }
 
-// refused makes a nil *protocol.Error a nil error.
-type refused struct{ *protocol.Error }
-
-func (r refused) orNil() error {
-	if r.Error == nil {
+// orNil makes an error of a refusal: a nil pointer would be one that is not nil.
+func orNil(refusal *protocol.Error) error {
+	if refusal == nil {
 		return nil
 	}
-	return r.Error
+	return refusal
 }
 
 // requestedQueue is the queue that a declaration asks for, its type resolved.
@@ -123,13 +123,8 @@ func (e *Editor) requestedQueue(v *VHost, d QueueDeclaration) (*Queue, *protocol
 }
 
 func withType(t protocol.Table, queueType string) protocol.Table {
-	out := make(protocol.Table, 0, len(t)+1)
-	for _, f := range t {
-		if f.Key != "x-queue-type" {
-			out = append(out, f)
-		}
-	}
-	return append(out, protocol.Field{Key: "x-queue-type", Value: queueType})
+	others := slices.DeleteFunc(slices.Clone(t), func(f protocol.Field) bool { return f.Key == "x-queue-type" })
+	return append(others, field("x-queue-type", queueType))
 }
 
 // wrongType says what is wrong with a new queue's x-queue-type.
@@ -169,18 +164,16 @@ func (q *Queue) Locked(by Owner) *protocol.Error {
 	return nil
 }
 
-func equivalentQueue(have, want *Queue) refused {
+func equivalentQueue(have, want *Queue) *protocol.Error {
 	where := check.QueueName(have.VHost, have.Name)
 	if have.Exclusive != want.Exclusive || have.Exclusive && have.Owner != want.Owner {
-		return refused{locked(have)}
+		return locked(have)
 	}
-	if refusal := check.EquivalentFlag("durable", where, have.Durable, want.Durable); refusal != nil {
-		return refused{refusal}
-	}
-	if refusal := check.EquivalentFlag("auto_delete", where, have.AutoDelete, want.AutoDelete); refusal != nil {
-		return refused{refusal}
-	}
-	return refused{check.EquivalentArguments(have.Type, where, have.Table, want.Table)}
+	return cmp.Or(
+		check.EquivalentFlag("durable", where, have.Durable, want.Durable),
+		check.EquivalentFlag("auto_delete", where, have.AutoDelete, want.AutoDelete),
+		check.EquivalentArguments(have.Type, where, have.Table, want.Table),
+	)
 }
 
 // createQueue checks everything that a new queue must be and gives the transaction that makes it.
@@ -287,7 +280,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 		if q == nil || id != 0 && q.ID != id {
 			return meta.Txn{}, nil
 		}
-		r := removal{of: e, c: c, v: v, seen: map[string]bool{}}
+		r := e.removalIn(v)
 		r.queue(q)
 		return r.txn, nil
 	})
@@ -300,7 +293,7 @@ func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, d
 		if v == nil {
 			return meta.Txn{}, nil
 		}
-		r := removal{of: e, c: c, v: v, seen: map[string]bool{}}
+		r := e.removalIn(v)
 		for _, id := range ids {
 			if q := c.QueueByID(id); q != nil {
 				r.queue(q)

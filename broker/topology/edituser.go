@@ -18,10 +18,7 @@ func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserReco
 		guard := meta.Guard{Key: k}
 		if u != nil {
 			record, guard.Revision = u.UserRecord, u.Revision
-			record.Limits = make(map[string]int64, len(u.Limits))
-			for limit, n := range u.Limits {
-				record.Limits[limit] = n
-			}
+			record.Limits = copyLimits(u.Limits)
 		}
 		if err := change(&record); err != nil {
 			return meta.Txn{}, err
@@ -41,18 +38,16 @@ func (e *Editor) DeleteUser(ctx context.Context, name string, durable func(error
 		}
 		k := key(sectionUser, name)
 		txn := meta.Txn{Guards: []meta.Guard{{Key: k, Revision: u.Revision}}, Ops: []meta.Op{drop(k)}}
-		c.VHosts(func(v *VHost) bool {
+		for v := range c.VHosts {
 			if v.Permission(name) != nil {
 				txn.Ops = append(txn.Ops, drop(key(sectionPermission, v.Name, name)))
 			}
-			v.TopicPermissions(func(p *TopicPermission) bool {
+			for p := range v.TopicPermissions {
 				if p.User == name {
 					txn.Ops = append(txn.Ops, drop(key(sectionTopic, v.Name, name, p.Exchange)))
 				}
-				return true
-			})
-			return true
-		})
+			}
+		}
 		return txn, nil
 	})
 	return existed, err
@@ -85,15 +80,10 @@ func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, writ
 
 // DeletePermission takes it back. existed tells whether there was one.
 func (e *Editor) DeletePermission(ctx context.Context, vhost, user string, durable func(error)) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	return e.deleteKey(ctx, key(sectionPermission, vhost, user), durable, func(c *Catalog) bool {
 		v := c.VHost(vhost)
-		existed = v != nil && v.Permission(user) != nil
-		if !existed {
-			return meta.Txn{}, nil
-		}
-		return meta.Txn{Ops: []meta.Op{drop(key(sectionPermission, vhost, user))}}, nil
+		return v != nil && v.Permission(user) != nil
 	})
-	return existed, err
 }
 
 // PutTopicPermission narrows the routing keys that a user may use with an exchange of a vhost.
@@ -127,12 +117,11 @@ func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string,
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
 		if v := c.VHost(vhost); v != nil {
-			v.TopicPermissions(func(p *TopicPermission) bool {
+			for p := range v.TopicPermissions {
 				if p.User == user && (exchange == nil || *exchange == p.Exchange) {
 					txn.Ops = append(txn.Ops, drop(key(sectionTopic, vhost, user, p.Exchange)))
 				}
-				return true
-			})
+			}
 		}
 		existed = len(txn.Ops) > 0
 		return txn, nil

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -77,15 +79,12 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 const internalUser = "rmq-internal"
 
 func (r VHostRecord) clone() VHostRecord {
-	limits := make(map[string]int64, len(r.Limits))
-	for name, n := range r.Limits {
-		limits[name] = n
-	}
-	r.Limits = limits
-	r.Tags = append([]string(nil), r.Tags...)
-	r.Keys = append([]VHostKey(nil), r.Keys...)
+	r.Limits, r.Tags, r.Keys = copyLimits(r.Limits), slices.Clone(r.Tags), slices.Clone(r.Keys)
 	return r
 }
+
+// copyLimits is never nil, so that limits can be added.
+func copyLimits(limits map[string]int64) map[string]int64 { return maps.Collect(maps.All(limits)) }
 
 // DeleteVHost removes a vhost and all that is in it. existed tells whether there was one.
 func (e *Editor) DeleteVHost(ctx context.Context, name string, durable func(error)) (existed bool, err error) {

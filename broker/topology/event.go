@@ -53,17 +53,17 @@ var tellers = map[string]func(c *Catalog, names []string, value []byte) []Event{
 	sectionPolicy:     tellPolicy,
 	sectionOperator:   tellPolicy,
 	sectionParameter: func(_ *Catalog, names []string, value []byte) []Event {
-		return tellParameter(value, textField("component", names[1]), textField("name", names[2]), textField("vhost", names[0]))
+		return tellParameter(value, field("component", names[1]), field("name", names[2]), field("vhost", names[0]))
 	},
 	sectionGlobal: func(_ *Catalog, names []string, value []byte) []Event {
-		return tellParameter(value, textField("component", "global"), textField("name", names[0]))
+		return tellParameter(value, field("component", "global"), field("name", names[0]))
 	},
 	sectionExchange: tellExchange,
 	sectionQueue:    tellQueue,
 	sectionBinding:  tellBinding,
 }
 
-func textField(key, value string) protocol.Field { return protocol.Field{Key: key, Value: value} }
+func field(key string, value any) protocol.Field { return protocol.Field{Key: key, Value: value} }
 
 func one(name string, fields ...protocol.Field) []Event { return []Event{{name, fields}} }
 
@@ -78,34 +78,34 @@ func record[R any](value []byte) (r R) {
 func tellVHost(c *Catalog, names []string, value []byte) []Event {
 	name := names[0]
 	if value == nil {
-		return one("vhost.deleted", textField("name", name))
+		return one("vhost.deleted", field("name", name))
 	}
 	r, before := record[VHostRecord](value), c.VHost(name)
 	if before == nil {
-		return one("vhost.created", textField("name", name), textField("description", r.Description), textField("default_queue_type", r.DefaultQueueType),
-			protocol.Field{Key: "tags", Value: texts(r.Tags)}, protocol.Field{Key: "tracing", Value: r.Tracing},
-			protocol.Field{Key: "protected_from_deletion", Value: r.Protected})
+		return one("vhost.created", field("name", name), field("description", r.Description), field("default_queue_type", r.DefaultQueueType),
+			field("tags", texts(r.Tags)), field("tracing", r.Tracing),
+			field("protected_from_deletion", r.Protected))
 	}
-	if sameLimits(before.Limits, r.Limits) {
+	if maps.Equal(before.Limits, r.Limits) {
 		return nil
 	}
 	return []Event{
-		{"parameter.set", protocol.Table{textField("component", ComponentLimits), textField("name", "limits"), textField("vhost", name), {Key: "value", Value: limitTable(r.Limits)}}},
-		{"vhost.limits.set", append(limitTable(r.Limits), textField("name", "limits"), textField("vhost", name))},
+		{"parameter.set", protocol.Table{field("component", ComponentLimits), field("name", "limits"), field("vhost", name), {Key: "value", Value: limitTable(r.Limits)}}},
+		{"vhost.limits.set", append(limitTable(r.Limits), field("name", "limits"), field("vhost", name))},
 	}
 }
 
 func tellUser(c *Catalog, names []string, value []byte) []Event {
-	name := textField("name", names[0])
+	name := field("name", names[0])
 	if value == nil {
 		return one("user.deleted", name)
 	}
 	r, before := record[UserRecord](value), c.User(names[0])
-	if before != nil && !sameLimits(before.Limits, r.Limits) {
+	if before != nil && !maps.Equal(before.Limits, r.Limits) {
 		if len(r.Limits) == 0 {
-			return one("user.limits.cleared", textField("name", "limits"), textField("username", names[0]))
+			return one("user.limits.cleared", field("name", "limits"), field("username", names[0]))
 		}
-		return one("user.limits.set", append(limitTable(r.Limits), textField("name", "limits"), textField("username", names[0]))...)
+		return one("user.limits.set", append(limitTable(r.Limits), field("name", "limits"), field("username", names[0]))...)
 	}
 	tags := Event{"user.tags.set", protocol.Table{name, {Key: "tags", Value: texts(r.Tags)}}}
 	switch {
@@ -118,31 +118,31 @@ func tellUser(c *Catalog, names []string, value []byte) []Event {
 }
 
 func tellPermission(_ *Catalog, names []string, value []byte) []Event {
-	whose := protocol.Table{textField("user", names[1]), textField("vhost", names[0])}
+	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("permission.deleted", whose...)
 	}
 	r := record[permissionRecord](value)
-	return one("permission.created", append(whose, textField("configure", r.Configure), textField("write", r.Write), textField("read", r.Read))...)
+	return one("permission.created", append(whose, field("configure", r.Configure), field("write", r.Write), field("read", r.Read))...)
 }
 
 func tellTopic(_ *Catalog, names []string, value []byte) []Event {
-	whose := protocol.Table{textField("user", names[1]), textField("vhost", names[0])}
+	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("topic.permission.deleted", whose...)
 	}
 	r := record[topicRecord](value)
-	return one("topic.permission.created", append(whose, textField("exchange", names[2]), textField("write", r.Write), textField("read", r.Read))...)
+	return one("topic.permission.created", append(whose, field("exchange", names[2]), field("write", r.Write), field("read", r.Read))...)
 }
 
 func tellPolicy(_ *Catalog, names []string, value []byte) []Event {
-	which := protocol.Table{textField("name", names[1]), textField("vhost", names[0])}
+	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("policy.cleared", which...)
 	}
 	r := record[PolicyRecord](value)
-	return one("policy.set", append(which, textField("pattern", r.Pattern), textField("apply-to", r.ApplyTo),
-		protocol.Field{Key: "priority", Value: r.Priority}, protocol.Field{Key: "definition", Value: fieldOf(masked(record[any](r.Definition)))})...)
+	return one("policy.set", append(which, field("pattern", r.Pattern), field("apply-to", r.ApplyTo),
+		field("priority", r.Priority), field("definition", fieldOf(masked(record[any](r.Definition)))))...)
 }
 
 func tellParameter(value []byte, which ...protocol.Field) []Event {
@@ -151,11 +151,11 @@ func tellParameter(value []byte, which ...protocol.Field) []Event {
 	}
 	name, _ := which[1].Value.(string)
 	shown := masked(map[string]any{name: record[any](value)}).(map[string]any)[name]
-	return one("parameter.set", append(which, protocol.Field{Key: "value", Value: fieldOf(shown)})...)
+	return one("parameter.set", append(which, field("value", fieldOf(shown)))...)
 }
 
 func tellExchange(c *Catalog, names []string, value []byte) []Event {
-	which := protocol.Table{textField("name", names[1]), textField("vhost", names[0])}
+	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("exchange.deleted", which...)
 	}
@@ -163,20 +163,20 @@ func tellExchange(c *Catalog, names []string, value []byte) []Event {
 		return nil
 	}
 	r := record[ExchangeRecord](value)
-	return one("exchange.created", append(which, textField("type", r.Type), protocol.Field{Key: "durable", Value: r.Durable},
-		protocol.Field{Key: "auto_delete", Value: r.AutoDelete}, protocol.Field{Key: "internal", Value: r.Internal},
-		protocol.Field{Key: "arguments", Value: Terms(r.Arguments.Decode())}, textField("policy", ""))...)
+	return one("exchange.created", append(which, field("type", r.Type), field("durable", r.Durable),
+		field("auto_delete", r.AutoDelete), field("internal", r.Internal),
+		field("arguments", Terms(r.Arguments.Decode())), field("policy", ""))...)
 }
 
 func tellQueue(c *Catalog, names []string, value []byte) []Event {
-	which := protocol.Table{textField("name", names[1]), textField("vhost", names[0])}
+	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	var before *Queue
 	if v := c.VHost(names[0]); v != nil {
 		before = v.Queue(names[1])
 	}
 	if value == nil {
 		if before != nil {
-			which = append(which, textField("type", check.QueueTypes[before.Type]))
+			which = append(which, field("type", check.QueueTypes[before.Type]))
 		}
 		return one("queue.deleted", which...)
 	}
@@ -184,9 +184,9 @@ func tellQueue(c *Catalog, names []string, value []byte) []Event {
 		return nil
 	}
 	r := record[QueueRecord](value)
-	return one("queue.created", append(which, textField("type", check.QueueTypes[r.Type]), protocol.Field{Key: "durable", Value: r.Durable},
-		protocol.Field{Key: "auto_delete", Value: r.AutoDelete}, protocol.Field{Key: "exclusive", Value: r.Exclusive},
-		protocol.Field{Key: "arguments", Value: Terms(r.Arguments.Decode())}, textField("owner_pid", ""))...)
+	return one("queue.created", append(which, field("type", check.QueueTypes[r.Type]), field("durable", r.Durable),
+		field("auto_delete", r.AutoDelete), field("exclusive", r.Exclusive),
+		field("arguments", Terms(r.Arguments.Decode())), field("owner_pid", ""))...)
 }
 
 func tellBinding(_ *Catalog, names []string, value []byte) []Event {
@@ -198,9 +198,9 @@ func tellBinding(_ *Catalog, names []string, value []byte) []Event {
 	if value == nil {
 		event = "binding.deleted"
 	}
-	return one(event, textField("vhost", names[0]), textField("source_name", names[1]), textField("source_kind", "exchange"),
-		textField("destination_name", names[3]), textField("destination_kind", kind), textField("routing_key", names[4]),
-		protocol.Field{Key: "arguments", Value: Terms(protocol.RawTable(names[5]).Decode())})
+	return one(event, field("vhost", names[0]), field("source_name", names[1]), field("source_kind", "exchange"),
+		field("destination_name", names[3]), field("destination_kind", kind), field("routing_key", names[4]),
+		field("arguments", Terms(protocol.RawTable(names[5]).Decode())))
 }
 
 // Terms are the fields of a table as RabbitMQ writes them in an event.
@@ -226,10 +226,6 @@ func limitTable(limits map[string]int64) protocol.Table {
 		t = append(t, protocol.Field{Key: name, Value: n})
 	}
 	return t.Sorted()
-}
-
-func sameLimits(a, b map[string]int64) bool {
-	return slices.EqualFunc(limitTable(a), limitTable(b), func(x, y protocol.Field) bool { return x == y })
 }
 
 // credentials are the password in a URI, behind the user.

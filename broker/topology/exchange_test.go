@@ -180,7 +180,7 @@ func TestPermissionsAreAskedInOrder(t *testing.T) {
 	asked("unbinding", w.Unbind(ctx, to("x", "q", "k"), a, nil), "write queue q", "read exchange x", "read topic k")
 	asked("deleting an exchange", w.DeleteExchange(ctx, "/", "x", false, a, nil), "configure exchange x")
 	var none *protocol.Error
-	if refused(struct{ *protocol.Error }{none}).orNil() != nil {
+	if orNil(none) != nil {
 		t.Error("no refusal is an error")
 	}
 }

@@ -13,6 +13,15 @@ import (
 // nothing is what there is to forget when nothing was foreseen.
 func nothing() {}
 
+// answers has, for each pattern that has answered ahead, the function that makes it forget.
+type answers []func()
+
+func (a answers) forget() {
+	for _, forget := range a {
+		forget()
+	}
+}
+
 // names are those of all queues and exchanges of the vhost.
 func (v *VHost) names(visit func(string) bool) {
 	going := true
@@ -29,12 +38,7 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 	if v == nil {
 		return nothing, nil
 	}
-	var all []func()
-	forget = func() {
-		for _, f := range all {
-			f()
-		}
-	}
+	var all answers
 	if text != nil {
 		f, err := pattern.Stored(*text).Foresee(v.names)
 		if err != nil {
@@ -42,19 +46,16 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 		}
 		all = append(all, f)
 	}
-	replaced, others := v.policy(operator, name), v.policies
-	if operator {
-		others = v.operators
-	}
+	replaced := v.policy(operator, name)
 	if replaced == nil {
-		return forget, nil
+		return all.forget, nil
 	}
-	for _, p := range others {
+	for _, p := range v.Policies(operator) {
 		if f, err := p.pattern.Foresee(v.namesWith(replaced)); err == nil && p != replaced {
 			all = append(all, f)
 		}
 	}
-	return forget, nil
+	return all.forget, nil
 }
 
 // namesWith are those of the queues and exchanges that a policy applies to.
@@ -77,7 +78,7 @@ func (e *Editor) foreseeName(vhost, name string) (forget func()) {
 	if v == nil {
 		return nothing
 	}
-	var all []func()
+	var all answers
 	for _, p := range slices.Concat(v.policies, v.operators) {
 		if p.pattern.Quick() {
 			continue
@@ -86,11 +87,7 @@ func (e *Editor) foreseeName(vhost, name string) (forget func()) {
 			all = append(all, f)
 		}
 	}
-	return func() {
-		for _, f := range all {
-			f()
-		}
-	}
+	return all.forget
 }
 
 // checkRights refuses patterns of permissions that cannot be read, or are too slow for the names of the vhost.

@@ -70,7 +70,7 @@ func TestASlowPatternIsRefused(t *testing.T) {
 	w.must(w.setPolicy("p", `^(?!amq\.)([a-z]+-?)+$`, 1, false))
 	err := w.setPolicy("slow", slow, 1, false)
 	var refusal *protocol.Error
-	if !errors.As(err, &refusal) || !strings.Contains(refusal.Text, "too long for the name") || w.vhost().Policy("slow") != nil {
+	if !errors.As(err, &refusal) || !strings.Contains(refusal.Text, "too long for the name") || w.vhost().policy(false, "slow") != nil {
 		t.Errorf("a policy: %v", err)
 	}
 	_, err = w.PutUser(ctx, "u", func(*UserRecord) error { return nil }, nil)
@@ -96,8 +96,8 @@ func TestAStoredPatternHoldsUpNoStart(t *testing.T) {
 		meta.KV{Key: "permission/%2F/u", Value: []byte(`{"configure":"(?(1)a|b)","write":"","read":".*"}`), Revision: 2},
 		meta.KV{Key: "queue/%2F/orders-service-eu-central-invoices-2000", Value: []byte(`{"id":7,"type":"classic","durable":true,"group":1}`), Revision: 3})
 	v := open(t, meta.NewMemory(pairs, 3)).Catalog().VHost("/")
-	if q := v.Queue("orders-service-eu-central-invoices-2000"); q.Policy != nil || len(v.Policies()) != 2 {
-		t.Errorf("%+v applies, of %d", q.Policy, len(v.Policies()))
+	if q := v.Queue("orders-service-eu-central-invoices-2000"); q.Policy != nil || len(v.Policies(false)) != 2 {
+		t.Errorf("%+v applies, of %d", q.Policy, len(v.Policies(false)))
 	}
 	p := v.Permission("u")
 	if p.Permits(Configure, "a") || p.Permits(Write, "a") || !p.Permits(Read, "a") || p.Configure.String() != "(?(1)a|b)" || p.Write.String() != "" {

@@ -64,31 +64,29 @@ func (x *Exchange) key() string { return key(sectionExchange, x.VHost, x.Name) }
 
 // leaveVHost notes all that is left in a vhost that goes.
 func (b *builder) leaveVHost(v *VHost) {
-	v.pairs(func(key string, revision int64) { b.orphan(key, revision) })
+	v.pairs(b.orphan)
 }
 
 // leaveUser takes away the permissions of a user that goes.
 func (b *builder) leaveUser(name string) {
-	b.next.VHosts(func(v *VHost) bool {
+	for v := range b.next.VHosts {
 		if v.Permission(name) == nil && v.topics.Len() == 0 {
-			return true
+			continue
 		}
 		if v = b.vhost(v.Name); v == nil {
-			return true
+			continue
 		}
 		if p := v.Permission(name); p != nil {
 			v.permissions = v.permissions.Delete(name)
 			b.orphan(key(sectionPermission, v.Name, name), p.Revision)
 		}
-		v.TopicPermissions(func(p *TopicPermission) bool {
+		for p := range v.TopicPermissions {
 			if p.User == name {
 				v.topics = v.topics.Delete(pair(name, p.Exchange))
 				b.orphan(key(sectionTopic, v.Name, name, p.Exchange), p.Revision)
 			}
-			return true
-		})
-		return true
-	})
+		}
+	}
 }
 
 // pairs visits the keys of everything in a vhost, and their revisions.
@@ -108,10 +106,9 @@ func (v *VHost) pairs(visit func(key string, revision int64)) {
 	}
 	v.Queues(func(q *Queue) bool { return in(q.Revision, sectionQueue, q.Name) })
 	v.Exchanges(func(x *Exchange) bool {
-		x.Outgoing(func(e *Edge) bool {
+		for e := range x.Outgoing {
 			visit(e.key, e.Revision)
-			return true
-		})
+		}
 		return in(x.Revision, sectionExchange, x.Name)
 	})
 }

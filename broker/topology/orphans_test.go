@@ -320,7 +320,7 @@ func names(c *Catalog) string {
 		v.Permissions(func(p *Permission) bool { fmt.Fprintf(&b, " permission %q %s\n", p.User, p.Write); return true })
 		v.TopicPermissions(func(p *TopicPermission) bool { fmt.Fprintf(&b, " topic %q %q\n", p.User, p.Exchange); return true })
 		v.Parameters(func(p *Parameter) bool { fmt.Fprintf(&b, " parameter %q %q\n", p.Component, p.Name); return true })
-		for _, p := range append(v.Policies(), v.OperatorPolicies()...) {
+		for _, p := range append(v.Policies(false), v.Policies(true)...) {
 			fmt.Fprintf(&b, " policy %q %v\n", p.Name, p.Operator)
 		}
 		v.Exchanges(func(x *Exchange) bool { dumpExchange(&b, x); return true })

@@ -42,6 +42,9 @@ const (
 // ApplyTo lists what a policy may apply to.
 var ApplyTo = []string{applyToAll, applyToExchanges, applyToQueues, applyToClassic, applyToQuorum, applyToStreams}
 
+// applyToType is how a policy names the queues of one type.
+var applyToType = map[string]string{"classic": applyToClassic, "quorum": applyToQuorum, "stream": applyToStreams}
+
 // Value gives a setting of the policy, nil if it does not set it. A nil policy sets nothing.
 func (p *Policy) Value(name string) any {
 	if p == nil {
@@ -62,9 +65,6 @@ func (q *Queue) LeaderLocator(c *Catalog) string {
 		return ""
 	}
 	p := first(v.policies, func(p *Policy) bool { return p.forQueue(q) })
-	if p == nil {
-		return ""
-	}
 	locator, _ := p.text("queue-leader-locator") // "" is nothing
 	return locator
 }
@@ -85,24 +85,8 @@ func (p *Policy) number(name string) (int64, bool) {
 }
 
 func (p *Policy) forQueue(q *Queue) bool {
-	switch p.ApplyTo {
-	case applyToAll, applyToQueues:
-	case applyToClassic:
-		if q.Type != "classic" {
-			return false
-		}
-	case applyToQuorum:
-		if q.Type != "quorum" {
-			return false
-		}
-	case applyToStreams:
-		if q.Type != "stream" {
-			return false
-		}
-	default:
-		return false
-	}
-	return p.pattern.Match(q.Name) && p.suits(q.Type)
+	meant := p.ApplyTo == applyToAll || p.ApplyTo == applyToQueues || p.ApplyTo == applyToType[q.Type]
+	return meant && p.pattern.Match(q.Name) && p.suits(q.Type)
 }
 
 // suits tells whether a queue type knows every setting of the policy; one it does not know rules the whole policy out.
@@ -249,7 +233,7 @@ func (b *builder) repolicy() {
 		if v == nil || b.born[name] {
 			continue
 		}
-		v.Queues(func(q *Queue) bool {
+		for q := range v.Queues {
 			suits := func(p *Policy) bool { return p.forQueue(q) }
 			policy, operator := reconsider(q.Policy, v.policies, changes, false, suits), reconsider(q.Operator, v.operators, changes, true, suits)
 			if policy != q.Policy || operator != q.Operator {
@@ -259,17 +243,15 @@ func (b *builder) repolicy() {
 				b.setQueue(v, &after)
 				b.change.Queues = append(b.change.Queues, QueueChange{Before: q, After: &after})
 			}
-			return true
-		})
-		v.Exchanges(func(x *Exchange) bool {
+		}
+		for x := range v.Exchanges {
 			policy := reconsider(x.Policy, v.policies, changes, false, func(p *Policy) bool { return p.forExchange(x) })
 			if policy != x.Policy {
 				after := *x
 				after.setPolicy(policy)
 				v.exchanges = v.exchanges.Set(x.Name, &after)
 			}
-			return true
-		})
+		}
 	}
 }
 

@@ -181,7 +181,7 @@ func TestPoliciesByPriority(t *testing.T) {
 		applies(p.want)
 	}
 	var order []string
-	for _, p := range w.vhost().Policies() {
+	for _, p := range w.vhost().Policies(false) {
 		order = append(order, p.Name)
 	}
 	if got := strings.Join(order, " "); got != "highest higher high a b z low lowest" {
@@ -197,7 +197,7 @@ func TestPoliciesByPriority(t *testing.T) {
 		}
 	}
 	applies("none")
-	if n := len(w.vhost().Policies()); n != 0 {
+	if n := len(w.vhost().Policies(false)); n != 0 {
 		t.Errorf("%d are left", n)
 	}
 }

@@ -264,7 +264,6 @@ func TestServerNamedQueues(t *testing.T) {
 func TestConditionsAndConsumersByQueueType(t *testing.T) {
 	w := newWorld(t)
 	classic, quorum, stream := w.queue("c"), w.queue("q", with("x-queue-type", "quorum")), w.queue("s", with("x-queue-type", "stream"))
-	orNil := func(e *protocol.Error) error { return refused{e}.orNil() }
 	want(t, "classic", orNil(classic.CheckDelete(true, true)), "")
 	want(t, "stream", orNil(stream.CheckDelete(true, true)), "")
 	want(t, "quorum", orNil(quorum.CheckDelete(false, false)), "")

@@ -8,11 +8,12 @@ import (
 // exchanges that thereby lose the last binding they were the source of.
 type removal struct {
 	of   *Editor
-	c    *Catalog
 	v    *VHost
 	txn  meta.Txn
 	seen map[string]bool // keys that go
 }
+
+func (e *Editor) removalIn(v *VHost) *removal { return &removal{of: e, v: v, seen: map[string]bool{}} }
 
 func (r *removal) drop(key string, ephemeral bool) {
 	if !r.seen[key] {
@@ -32,10 +33,9 @@ func (r *removal) queue(q *Queue) {
 	}
 	r.guard(k, q.Revision)
 	r.drop(k, !q.Lasting())
-	q.Incoming(func(e *Edge) bool {
+	for e := range q.Incoming {
 		r.edge(e)
-		return true
-	})
+	}
 }
 
 func (r *removal) exchange(x *Exchange) {
@@ -45,14 +45,12 @@ func (r *removal) exchange(x *Exchange) {
 	}
 	r.guard(k, x.Revision)
 	r.drop(k, !r.of.endures(&x.ExchangeRecord))
-	x.Outgoing(func(e *Edge) bool {
+	for e := range x.Outgoing {
 		r.edge(e)
-		return true
-	})
-	x.Incoming(func(e *Edge) bool {
+	}
+	for e := range x.Incoming {
 		r.edge(e)
-		return true
-	})
+	}
 }
 
 // edge removes a binding, and its source if that has nothing left to be there for.
@@ -65,14 +63,12 @@ func (r *removal) edge(e *Edge) {
 	if source == nil || !source.AutoDelete {
 		return
 	}
-	left := false
-	source.Outgoing(func(o *Edge) bool {
-		left = !r.seen[o.key]
-		return !left
-	})
-	if !left {
-		r.exchange(source)
+	for other := range source.Outgoing {
+		if !r.seen[other.key] {
+			return
+		}
 	}
+	r.exchange(source)
 }
 
 // lasting tells whether a binding survives a restart: both its ends do.

@@ -217,7 +217,7 @@ func dump(c *Catalog) string {
 			fmt.Fprintf(&b, " parameter %q %q %s\n", p.Component, p.Name, p.Value)
 			return true
 		})
-		for _, p := range append(v.Policies(), v.OperatorPolicies()...) {
+		for _, p := range append(v.Policies(false), v.Policies(true)...) {
 			fmt.Fprintf(&b, " policy %q %v %+v\n", p.Name, p.Operator, p.PolicyRecord)
 		}
 		v.Exchanges(func(x *Exchange) bool { dumpExchange(&b, x); return true })

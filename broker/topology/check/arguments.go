@@ -41,30 +41,30 @@ const (
 const durationMax = 315360000000
 
 var queueArguments = []argument{
-	{"x-expires", onClassic + onQuorum, wrongExpires},
-	{"x-message-ttl", onClassic + onQuorum, wrongDuration},
+	{"x-expires", onClassic + onQuorum, count(notZero, isDuration)},
+	{"x-message-ttl", onClassic + onQuorum, count(isDuration)},
 	{"x-dead-letter-exchange", onClassic + onQuorum, wrongText},
 	{"x-dead-letter-routing-key", onClassic + onQuorum, wrongDeadLetterKey},
 	{"x-dead-letter-strategy", onQuorum, oneOf("invalid_dlx_strategy", "at-most-once", "at-least-once")},
-	{"x-max-length", onClassic + onQuorum, wrongCount},
-	{"x-max-length-bytes", onClassic + onQuorum + onStream, wrongCount},
-	{"x-max-in-memory-length", onQuorum, wrongCount},
-	{"x-max-in-memory-bytes", onQuorum, wrongCount},
-	{"x-max-priority", onClassic, wrongPriority},
+	{"x-max-length", onClassic + onQuorum, count()},
+	{"x-max-length-bytes", onClassic + onQuorum + onStream, count()},
+	{"x-max-in-memory-length", onQuorum, count()},
+	{"x-max-in-memory-bytes", onQuorum, count()},
+	{"x-max-priority", onClassic, count(isPriority)},
 	{"x-overflow", onClassic + onQuorum, oneOf("invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")},
 	{"x-queue-mode", onClassic, nil},
-	{"x-queue-version", onClassic, wrongVersion},
+	{"x-queue-version", onClassic, count(isVersion)},
 	{"x-single-active-consumer", onClassic + onQuorum, wrongFlag},
 	{"x-queue-type", onClassic + onQuorum + onStream, nil},
-	{"x-quorum-initial-group-size", onQuorum, wrongSize},
+	{"x-quorum-initial-group-size", onQuorum, count(notZero)},
 	{"x-max-age", onStream, wrongAge},
-	{"x-stream-max-segment-size-bytes", onStream, wrongCount},
-	{"x-stream-filter-size-bytes", onStream, wrongCount},
-	{"x-initial-cluster-size", onStream, wrongSize},
+	{"x-stream-max-segment-size-bytes", onStream, count()},
+	{"x-stream-filter-size-bytes", onStream, count()},
+	{"x-initial-cluster-size", onStream, count(notZero)},
 	{"x-queue-leader-locator", onClassic + onQuorum + onStream, oneOf("invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders")},
 	{"x-delivery-limit", onQuorum, nil},
-	{"x-consumer-timeout", onQuorum, wrongCount},
-	{"x-consumer-disconnected-timeout", onQuorum, wrongCount},
+	{"x-consumer-timeout", onQuorum, count()},
+	{"x-consumer-disconnected-timeout", onQuorum, count()},
 	{"x-delayed-retry-type", onQuorum, nil},
 	{"x-delayed-retry-min", onQuorum, nil},
 	{"x-delayed-retry-max", onQuorum, nil},
@@ -114,10 +114,7 @@ func checkStream(queueType string, table protocol.Table) *protocol.Error {
 
 // ArgumentInteger gives an argument, if it is there and an integer.
 func ArgumentInteger(table protocol.Table, name string) (int64, bool) {
-	value, ok := table.Get(name)
-	if !ok {
-		return 0, false
-	}
+	value, _ := table.Get(name)
 	return Integer(value)
 }
 
@@ -142,69 +139,41 @@ func Integer(value any) (int64, bool) {
 	return 0, false
 }
 
-func wrongInteger(value any, _ protocol.Table) string {
-	if _, ok := Integer(value); !ok {
-		return fmt.Sprintf(`"expected integer, got %s"`, protocol.TypeName(value))
+// count checks an integer that is not negative, and then has it pass the rules, of which the first that fails says why.
+func count(rules ...func(n int64) string) func(any, protocol.Table) string {
+	return func(value any, _ protocol.Table) string {
+		n, ok := Integer(value)
+		if !ok {
+			return fmt.Sprintf(`"expected integer, got %s"`, protocol.TypeName(value))
+		}
+		if n < 0 {
+			return fmt.Sprintf("{value_negative,%d}", n)
+		}
+		for _, rule := range rules {
+			if text := rule(n); text != "" {
+				return text
+			}
+		}
+		return ""
 	}
-	return ""
 }
 
-func wrongCount(value any, all protocol.Table) string {
-	if text := wrongInteger(value, all); text != "" {
-		return text
+// unless is a rule for count; its text has a place for the number.
+func unless(wrong func(n int64) bool, text string) func(int64) string {
+	return func(n int64) string {
+		if wrong(n) {
+			return fmt.Sprintf(text, n)
+		}
+		return ""
 	}
-	if n, _ := Integer(value); n < 0 {
-		return fmt.Sprintf("{value_negative,%d}", n)
-	}
-	return ""
 }
 
-func wrongSize(value any, all protocol.Table) string {
-	if text := wrongCount(value, all); text != "" {
-		return text
-	}
-	if n, _ := Integer(value); n == 0 {
-		return "{value_zero,0}"
-	}
-	return ""
-}
-
-func wrongDuration(value any, all protocol.Table) string {
-	if text := wrongCount(value, all); text != "" {
-		return text
-	}
-	if n, _ := Integer(value); n > durationMax {
-		return fmt.Sprintf("{value_too_large,%d}", n)
-	}
-	return ""
-}
-
-func wrongExpires(value any, all protocol.Table) string {
-	if n, ok := Integer(value); ok && n == 0 {
-		return "{value_zero,0}"
-	}
-	return wrongDuration(value, all)
-}
-
-func wrongPriority(value any, all protocol.Table) string {
-	if text := wrongCount(value, all); text != "" {
-		return text
-	}
-	if n, _ := Integer(value); n > math.MaxUint8 {
-		return fmt.Sprintf("{max_value_exceeded,%d}", n)
-	}
-	return ""
-}
-
-func wrongVersion(value any, all protocol.Table) string {
-	if text := wrongCount(value, all); text != "" {
-		return text
-	}
-	if n, _ := Integer(value); n != 2 {
-		return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
-	}
-	return ""
-}
+var (
+	notZero    = unless(func(n int64) bool { return n == 0 }, "{value_zero,%d}")
+	isDuration = unless(func(n int64) bool { return n > durationMax }, "{value_too_large,%d}")
+	isPriority = unless(func(n int64) bool { return n > math.MaxUint8 }, "{max_value_exceeded,%d}")
+	isVersion  = unless(func(n int64) bool { return n != 2 }, `"unsupported queue version '%d'"`)
+)
 
 func wrongText(value any, _ protocol.Table) string {
 	if _, ok := value.(string); !ok {

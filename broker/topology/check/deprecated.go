@@ -32,8 +32,8 @@ const deprecation = "Feature `"
 
 // IsDeprecated tells whether something was refused because a feature is no longer permitted.
 func IsDeprecated(err error) bool {
-	var refusal *protocol.Error
-	return errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, deprecation)
+	refusal, is := errors.AsType[*protocol.Error](err)
+	return is && strings.HasPrefix(refusal.Text, deprecation)
 }
 
 // Deprecated is the refusal of a feature that is not permitted.

@@ -22,7 +22,7 @@ type setting struct {
 var settingsKnown = map[string]setting{
 	"alternate-exchange":            {false, mustBeText("alternate exchange name")},
 	"dead-letter-exchange":          {false, mustBeText("dead letter exchange name")},
-	"dead-letter-routing-key":       {false, wrongKey},
+	"dead-letter-routing-key":       {false, mustBe("dead letter routing key", isKey)},
 	"dead-letter-strategy":          {false, mustBeOneOf("dead letter strategy", "at-most-once", "at-least-once")},
 	"message-ttl":                   {true, mustBeInteger("message TTL", 0)},
 	"expires":                       {true, mustBeInteger("queue expiry", 1)},
@@ -31,18 +31,18 @@ var settingsKnown = map[string]setting{
 	"max-in-memory-length":          {true, mustBeInteger("maximum memory in bytes", 0)},
 	"max-in-memory-bytes":           {true, mustBeInteger("maximum memory in bytes", 0)},
 	"queue-mode":                    {false, mustBeOneOf("queue-mode value", "default", "lazy")},
-	"queue-version":                 {true, wrongQueueVersion},
+	"queue-version":                 {true, mustBeBetween("queue-version value", 1, 2)},
 	"overflow":                      {true, mustBeOneOf("overflow value", "drop-head", "reject-publish", "reject-publish-dlx")},
-	"delivery-limit":                {true, wrongDeliveryLimit},
-	"max-age":                       {false, wrongMaxAge},
-	"stream-max-segment-size-bytes": {false, wrongSegmentSize},
-	"stream-filter-size-bytes":      {false, wrongFilterSize},
+	"delivery-limit":                {true, mustBe("delivery limit", IsInteger)},
+	"max-age":                       {false, mustBe("max age", isAge)},
+	"stream-max-segment-size-bytes": {false, mustBeBetween("segment size", 0, segmentMax)},
+	"stream-filter-size-bytes":      {false, mustBeBetween("filter size. Valid range is 16-255", filterMin, filterMax)},
 	"queue-leader-locator":          {false, mustBeOneOf("queue leader locator value", "client-local", "balanced", "random", "least-leaders")},
 	"initial-cluster-size":          {false, mustBeInteger("cluster size", 0)},
 	"target-group-size":             {true, mustBeInteger("qq target count value", 1)},
 	"consumer-timeout":              {false, mustBeInteger("consumer timeout", 0)},
 	"consumer-disconnected-timeout": {false, mustBeInteger("consumer disconnected timeout", 0)},
-	"delayed-retry-type":            {true, wrongRetryType},
+	"delayed-retry-type":            {true, mustBeOneOf("delayed retry type. Must be one of: all, failed, returned, disabled", "all", "failed", "returned", "disabled")},
 	"delayed-retry-min":             {true, wrongRetryDelay("minimum")},
 	"delayed-retry-max":             {true, wrongRetryDelay("maximum")},
 	"federation-upstream":           {false, mustBeBinary("federation-upstream")},
@@ -70,30 +70,28 @@ func notValid(value any, what string) string {
 	return erlang.Term(value) + " is not a valid " + what
 }
 
-func mustBeText(what string) func(any) string {
+// mustBe refuses a value of another type than T, or one that is not valid.
+func mustBe[T any](what string, valid func(T) bool) func(any) string {
 	return func(value any) string {
-		if _, ok := value.(string); ok {
+		if v, ok := value.(T); ok && valid(v) {
 			return ""
 		}
 		return notValid(value, what)
 	}
 }
 
-// wrongKey is for routing keys of dead letters, which clients are told.
-func wrongKey(value any) string {
-	if key, ok := value.(string); ok && len(key) <= nameMax {
-		return ""
-	}
-	return notValid(value, "dead letter routing key")
+func mustBeText(what string) func(any) string { return mustBe(what, func(string) bool { return true }) }
+
+// isKey is for routing keys of dead letters, which clients are told.
+func isKey(text string) bool { return len(text) <= nameMax }
+
+func isAge(text string) bool {
+	_, ok := ParseAge(text)
+	return ok
 }
 
 func mustBeOneOf(what string, words ...string) func(any) string {
-	return func(value any) string {
-		if text, ok := value.(string); ok && slices.Contains(words, text) {
-			return ""
-		}
-		return notValid(value, what)
-	}
+	return mustBe(what, func(text string) bool { return slices.Contains(words, text) })
 }
 
 func mustBeBinary(name string) func(any) string {
@@ -106,12 +104,11 @@ func mustBeBinary(name string) func(any) string {
 }
 
 func mustBeInteger(what string, least int64) func(any) string {
-	return func(value any) string {
-		if IsInteger(value) && !less(value, least) {
-			return ""
-		}
-		return notValid(value, what)
-	}
+	return mustBe(what, func(n json.Number) bool { return IsInteger(n) && !less(n, least) })
+}
+
+func mustBeBetween(what string, least, most int64) func(any) string {
+	return mustBe(what, func(n json.Number) bool { return IsInteger(n) && !less(n, least) && !more(n, most) })
 }
 
 // IsInteger tells whether a JSON value is an integer, of any size.
@@ -135,46 +132,6 @@ func more(value any, than int64) bool {
 		return n > than
 	}
 	return !strings.HasPrefix(number.String(), "-")
-}
-
-func wrongQueueVersion(value any) string {
-	if IsInteger(value) && !less(value, 1) && !more(value, 2) {
-		return ""
-	}
-	return notValid(value, "queue-version value")
-}
-
-func wrongDeliveryLimit(value any) string {
-	if IsInteger(value) {
-		return ""
-	}
-	return notValid(value, "delivery limit")
-}
-
-func wrongMaxAge(value any) string {
-	text, _ := value.(string)
-	if _, ok := ParseAge(text); ok {
-		return ""
-	}
-	return notValid(value, "max age")
-}
-
-func wrongSegmentSize(value any) string {
-	if IsInteger(value) && !less(value, 0) && !more(value, segmentMax) {
-		return ""
-	}
-	return notValid(value, "segment size")
-}
-
-func wrongFilterSize(value any) string {
-	if IsInteger(value) && !less(value, filterMin) && !more(value, filterMax) {
-		return ""
-	}
-	return notValid(value, "filter size. Valid range is 16-255")
-}
-
-func wrongRetryType(value any) string {
-	return mustBeOneOf("delayed retry type. Must be one of: all, failed, returned, disabled", "all", "failed", "returned", "disabled")(value)
 }
 
 func wrongRetryDelay(which string) func(any) string {
