@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -95,23 +97,28 @@ func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
 func (r *reader) exchangeBind(c *channel, m *protocol.ExchangeBind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
-	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeBindOk{}), func(durable func(error)) error {
-		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.Bind(r.acting(), w, by, durable) })
-	})
+	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeBindOk{}), r.env.Editor.Bind, w)
 }
 
 func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
-	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), func(durable func(error)) error {
-		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.Unbind(r.acting(), w, by, durable) })
-	})
+	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), r.env.Editor.Unbind, w)
 }
 
 func (r *reader) bindingRequest(source, destination, key string, arguments protocol.RawTable) topology.BindingRequest {
 	return topology.BindingRequest{
 		VHost: r.vhost, Source: source, Destination: destination, Key: key, Arguments: arguments, Owner: r.owner(),
 	}
+}
+
+// bindingEdit is the Editor's Bind or Unbind.
+type bindingEdit func(context.Context, topology.BindingRequest, topology.Actor, func(error)) error
+
+func (r *reader) rebind(c *channel, id protocol.MethodID, answer protocol.Method, edit bindingEdit, w topology.BindingRequest) {
+	r.change(c, id, answer, func(durable func(error)) error {
+		return r.principal.Act(func(by topology.Actor) error { return edit(r.acting(), w, by, durable) })
+	})
 }
 
 // named gives the queue that a method means: "" is the last one declared on the channel.
@@ -140,9 +147,7 @@ func (r *reader) queueBind(c *channel, m *protocol.QueueBind) {
 		return
 	}
 	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
-	r.change(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), func(durable func(error)) error {
-		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.Bind(r.acting(), w, by, durable) })
-	})
+	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), r.env.Editor.Bind, w)
 }
 
 // bindingKey: a key left empty along with the queue name is the queue's name too.
@@ -159,9 +164,7 @@ func (r *reader) queueUnbind(c *channel, m *protocol.QueueUnbind) {
 		return
 	}
 	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
-	r.change(c, m.ID(), &protocol.QueueUnbindOk{}, func(durable func(error)) error {
-		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.Unbind(r.acting(), w, by, durable) })
-	})
+	r.rebind(c, m.ID(), &protocol.QueueUnbindOk{}, r.env.Editor.Unbind, w)
 }
 
 func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {

@@ -26,8 +26,7 @@ func (r *reader) handshake() error {
 	steps := []func() error{r.start, r.tune, r.open}
 	for _, step := range steps {
 		if err := step(); err != nil {
-			var refusal *protocol.Error
-			if errors.As(err, &refusal) {
+			if refusal, is := errors.AsType[*protocol.Error](err); is {
 				return r.refuseHandshake(refusal)
 			}
 			return err
@@ -340,8 +339,6 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 			r.updateSecret(m)
 			return nil
 		}
-	default:
-		_ = m
 	}
 	if r.closing.Load() {
 		return nil

@@ -193,10 +193,7 @@ func (g *Registry) closeChannels(s *Session, n int) {
 // Each visits the open connections, in no order.
 func (g *Registry) Each(visit func(*Session)) {
 	g.mu.Lock()
-	list := make([]*Session, 0, len(g.open))
-	for s := range g.open {
-		list = append(list, s)
-	}
+	list := slices.AppendSeq(make([]*Session, 0, len(g.open)), maps.Keys(g.open))
 	g.mu.Unlock()
 	for _, s := range list {
 		visit(s)
@@ -218,13 +215,6 @@ func (g *Registry) Close(refusal *protocol.Error) {
 	g.Each(func(s *Session) { s.Close(refusal) })
 }
 
-// ending tells whether all connections end because the broker does.
-func (g *Registry) ending() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.closed != nil
-}
-
 // Abort cuts all connections, whatever they wait for.
 func (g *Registry) Abort() {
 	g.mu.Lock()
@@ -242,17 +232,11 @@ func (g *Registry) Follow(change topology.Change) {
 		return
 	}
 	g.Each(func(s *Session) {
-		for _, vhost := range change.VHosts {
-			if s.entered == vhost {
-				s.Close(protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is deleted", vhost))
-				return
-			}
-		}
-		for _, user := range change.Users {
-			if s.principal.Name() == user {
-				s.Close(protocol.Errorf(protocol.CodeConnectionForced, "user '%s' is deleted", user))
-				return
-			}
+		switch user := s.principal.Name(); {
+		case slices.Contains(change.VHosts, s.entered):
+			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is deleted", s.entered))
+		case slices.Contains(change.Users, user):
+			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "user '%s' is deleted", user))
 		}
 	})
 }

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/group"
@@ -286,7 +288,7 @@ func (w *writer) teardown(then func()) {
 		}
 		w.dropExclusive(then)
 	}
-	lost := w.env.Registry.ending()
+	lost := w.env.Registry.isClosed()
 	for _, id := range w.visited() {
 		request := w.request(func(group.Event) { done() })
 		if w.propose(id, &queue.Down{Node: w.env.Node, First: w.id, Last: w.id + 1, Lost: lost, Request: request}) {
@@ -299,23 +301,14 @@ func (w *writer) teardown(then func()) {
 
 // visited gives the groups that may know the session.
 func (w *writer) visited() []uint64 {
-	seen := map[uint64]bool{}
-	var list []uint64
-	for _, id := range append(w.door.Visited(), w.reader.door.Visited()...) {
-		if !seen[id] {
-			seen[id] = true
-			list = append(list, id)
-		}
-	}
-	return list
+	list := slices.Concat(w.door.Visited(), w.reader.door.Visited())
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // dropExclusive removes the queues that belong to the connection.
 func (w *writer) dropExclusive(then func()) {
-	ids := make([]uint64, 0, len(w.exclusive))
-	for id := range w.exclusive {
-		ids = append(ids, id)
-	}
+	ids := slices.Collect(maps.Keys(w.exclusive))
 	finish := func(w *writer) {
 		w.env.Registry.leave(w.Session) // who may have only one connection can open the next once it knows
 		if then != nil {

@@ -75,16 +75,7 @@ func (r *reader) spanPublished(route *routing.Route, m *message.Message, began, 
 		return
 	}
 	ctx, span := r.span(ctx, "receive", began, r.described(m)...)
-	catalog := r.catalog()
-	var names []string
-	for _, g := range route.Groups {
-		for _, id := range g.Queues {
-			if q := catalog.QueueByID(uint64(id)); q != nil {
-				names = append(names, q.Name)
-			}
-		}
-	}
-	_, inner := r.span(ctx, "route", began, attribute.StringSlice("messaging.rabbitmq.queues", names))
+	_, inner := r.span(ctx, "route", began, attribute.StringSlice("messaging.rabbitmq.queues", r.queueNames(route)))
 	inner.End(trace.WithTimestamp(routed))
 	span.End()
 }

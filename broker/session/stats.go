@@ -223,7 +223,7 @@ func (s *Session) Info() Info {
 		OctetsIn: s.conn.in.Load(), OctetsOut: s.conn.out.Load(),
 		PacketsIn: s.conn.reads.Load(), PacketsOut: s.conn.writes.Load(),
 	}
-	i.TLS = s.secure()
+	i.TLS = s.secured()
 	s.mu.Lock()
 	i.Channels = len(s.tallies)
 	s.mu.Unlock()
@@ -255,16 +255,6 @@ func (s *Session) Traffic() Traffic {
 		}
 	}
 	return all
-}
-
-// secure is the state of a TLS connection, nil for others.
-func (s *Session) secure() *tls.ConnectionState {
-	conn, ok := s.conn.Conn.(interface{ ConnectionState() tls.ConnectionState })
-	if !ok {
-		return nil
-	}
-	state := conn.ConnectionState()
-	return &state
 }
 
 // Name is how a connection is called: both its addresses.

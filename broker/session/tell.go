@@ -47,7 +47,7 @@ func (s *Session) wire() protocol.Table {
 	peer, port := address(s.conn.RemoteAddr())
 	return protocol.Table{
 		field("host", host), field("peer_host", peer), field("peer_port", port), field("protocol", "{0,9,1}"),
-		field("auth_mechanism", s.mechanism), field("ssl", s.secure() != nil),
+		field("auth_mechanism", s.mechanism), field("ssl", s.secured() != nil),
 	}
 }
 
@@ -66,9 +66,9 @@ func (s *Session) tellLogin(err error) {
 	})
 }
 
-// channelName is how a channel is called.
-func (s *Session) channelName(number uint16) string {
-	return s.name + " (" + strconv.Itoa(int(number)) + ")"
+// ChannelName is how a channel is called, after its connection.
+func ChannelName(connection string, number uint16) string {
+	return connection + " (" + strconv.Itoa(int(number)) + ")"
 }
 
 func (s *Session) tellOpened() {
@@ -91,7 +91,7 @@ func (s *Session) tellChannel(event string, number uint16) {
 	user := s.principal.Name()
 	s.tell(event, user, func() protocol.Table {
 		return protocol.Table{
-			field("name", s.channelName(number)), field("pid", s.channelName(number)), field("number", int64(number)),
+			field("name", ChannelName(s.name, number)), field("pid", ChannelName(s.name, number)), field("number", int64(number)),
 			field("connection", s.name), field("user", user), field("vhost", s.vhost),
 		}
 	})
@@ -100,7 +100,7 @@ func (s *Session) tellChannel(event string, number uint16) {
 func (w *writer) tellConsumer(c *consumer, wish *consumerWish) {
 	w.tell("consumer.created", w.principal.Name(), func() protocol.Table {
 		return protocol.Table{
-			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", w.channelName(c.outlet.number)),
+			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.outlet.number)),
 			field("ack_required", !c.noAck), field("exclusive", wish.Exclusive), field("prefetch_count", int64(c.prefetch)),
 			field("arguments", topology.Terms(wish.Arguments.Decode())),
 		}
@@ -110,7 +110,7 @@ func (w *writer) tellConsumer(c *consumer, wish *consumerWish) {
 func (w *writer) tellConsumerGone(c *consumer) {
 	w.tell("consumer.deleted", w.principal.Name(), func() protocol.Table {
 		return protocol.Table{
-			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", w.channelName(c.outlet.number)),
+			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.outlet.number)),
 		}
 	})
 }
@@ -133,8 +133,12 @@ func (w *writer) traced() bool {
 
 // tracePublished shows a message that came in.
 func (r *reader) tracePublished(c *channel, route *routing.Route, m *message.Message) {
+	r.env.Events.Published(r.passing(c.number, m), r.queueNames(route))
+}
+
+// queueNames are those of the queues that a route leads to.
+func (r *reader) queueNames(route *routing.Route) (names []string) {
 	catalog := r.catalog()
-	var names []string
 	for _, g := range route.Groups {
 		for _, id := range g.Queues {
 			if q := catalog.QueueByID(uint64(id)); q != nil {
@@ -142,5 +146,5 @@ func (r *reader) tracePublished(c *channel, route *routing.Route, m *message.Mes
 			}
 		}
 	}
-	r.env.Events.Published(r.passing(c.number, m), names)
+	return names
 }
