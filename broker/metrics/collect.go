@@ -3,10 +3,8 @@ package metrics
 import (
 	"context"
 	"math"
-	"time"
 
 	"github.com/warrenmq/warren/broker/group"
-	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/stats"
@@ -60,7 +58,7 @@ func (s *Server) look() *picture {
 		all.total[stats.OctetsIn] += info.OctetsIn
 		all.total[stats.OctetsOut] += info.OctetsOut
 		for _, ch := range c.Channels() {
-			all.channels = append(all.channels, channelRow{ch, channelName(info.Name, ch.Number)})
+			all.channels = append(all.channels, channelRow{ch, session.ChannelName(info.Name, ch.Number)})
 			all.consumers += ch.Consumers
 			if ch.Counts[stats.Publish] > 0 {
 				all.publishers++
@@ -68,29 +66,6 @@ func (s *Server) look() *picture {
 		}
 	})
 	return all
-}
-
-// askTime is how long a group has for an answer: one without a leader must not hold a request for ever.
-const askTime = 5 * time.Second
-
-// ask lets f look at the machine of a group, on its goroutine. It gives false if the group does not answer.
-func ask[T any](ctx context.Context, g *group.Group, f func(*queue.Set) T) (value T, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	answered := make(chan *logs.Bug, 1)
-	var said T
-	if g.Ask(func(s *queue.Set) { answered <- logs.Catch(func() { said = f(s) }) }) != nil {
-		return value, false
-	}
-	select {
-	case bug := <-answered:
-		if bug != nil { // it only looked: what it looked at is whole
-			bug.Again()
-		}
-		return said, true
-	case <-ctx.Done():
-		return value, false
-	}
 }
 
 // eachQueue visits the queues of a group that anybody may see, on its goroutine.
@@ -110,7 +85,7 @@ func eachQueue(c *topology.Catalog, set *queue.Set, visit func(*queueRow)) {
 func (s *Server) sums(ctx context.Context, c *topology.Catalog, families []family[queueRow]) [][]float64 {
 	all := zeros(families)
 	for _, g := range s.Groups() {
-		part, ok := ask(ctx, g, func(set *queue.Set) [][]float64 {
+		part, err := group.Asked(ctx, g, func(set *queue.Set) [][]float64 {
 			part := zeros(families)
 			eachQueue(c, set, func(row *queueRow) {
 				for i := range families {
@@ -119,7 +94,7 @@ func (s *Server) sums(ctx context.Context, c *topology.Catalog, families []famil
 			})
 			return part
 		})
-		if !ok {
+		if err != nil {
 			continue
 		}
 		for i := range all {
@@ -142,7 +117,7 @@ func zeros[T any](families []family[T]) [][]float64 {
 // queues gives the queues that are wanted, and the timestamps of their first messages if heads says so.
 func (s *Server) queues(ctx context.Context, c *topology.Catalog, f *filter, heads bool) (rows []queueRow) {
 	for _, g := range s.Groups() {
-		part, _ := ask(ctx, g, func(set *queue.Set) (part []queueRow) {
+		part, _ := group.Asked(ctx, g, func(set *queue.Set) (part []queueRow) {
 			eachQueue(c, set, func(row *queueRow) {
 				if f.wantsQueue(row.VHost, row.Name) {
 					part = append(part, *row)

@@ -10,6 +10,7 @@
 package metrics
 
 import (
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -135,9 +136,7 @@ const (
 
 // New makes a server. Serve lets Prometheus reach it.
 func New(o Options) *Server {
-	if o.Path == "" {
-		o.Path = "/metrics"
-	}
+	o.Path = cmp.Or(o.Path, "/metrics")
 	s := &Server{Options: o, turn: make(chan struct{}, asked), heads: browse.NewHeads()}
 	s.http = &http.Server{
 		Handler: logs.Guard(o.Logger, s), ReadHeaderTimeout: readTime, ReadTimeout: readTime, WriteTimeout: writeTime, IdleTimeout: idleTime,

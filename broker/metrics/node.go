@@ -85,15 +85,13 @@ func (s *Server) queueCount(c *topology.Catalog) (count int) {
 	for _, g := range s.Groups() {
 		led[g.ID] = true
 	}
-	c.VHosts(func(v *topology.VHost) bool {
-		v.Queues(func(q *topology.Queue) bool {
+	for v := range c.VHosts {
+		for q := range v.Queues {
 			if led[q.Group] && !q.Hidden() {
 				count++
 			}
-			return true
-		})
-		return true
-	})
+		}
+	}
 	return count
 }
 
@@ -154,20 +152,11 @@ func global(p *page, all *picture) {
 
 // logins is how often clients have tried to log in, by protocol.
 func (s *Server) logins(p *page) {
-	attempts := s.Authority.Attempts()
-	for _, m := range []struct {
-		name, help string
-		value      func(*auth.Attempts) uint64
-	}{
-		{"auth_attempts_total", "Total number of authentication attempts", func(t *auth.Attempts) uint64 { return t.Succeeded + t.Failed }},
-		{"auth_attempts_succeeded_total", "Total number of successful authentication attempts", func(t *auth.Attempts) uint64 { return t.Succeeded }},
-		{"auth_attempts_failed_total", "Total number of failed authentication attempts", func(t *auth.Attempts) uint64 { return t.Failed }},
-	} {
-		p.head(prefix+m.name, counter, m.help)
-		for i := range attempts {
-			p.series(prefix+m.name, label("protocol", attempts[i].Protocol), float64(m.value(&attempts[i])))
-		}
-	}
+	each(p, prefix, []metric[auth.Attempts]{
+		{"auth_attempts_total", counter, "Total number of authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
+		{"auth_attempts_succeeded_total", counter, "Total number of successful authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded) }, nil},
+		{"auth_attempts_failed_total", counter, "Total number of failed authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Failed) }, nil},
+	}, s.Authority.Attempts(), func(t *auth.Attempts) string { return label("protocol", t.Protocol) })
 }
 
 // sizeLabels are the bounds of the sizes of messages, as RabbitMQ's dashboard asks for them.
@@ -218,9 +207,7 @@ func (s *Server) identity(p *page, c *topology.Catalog, endpoint string) {
 		"prometheus_client_version", s.Version, "erlang_version", runtime.Version(), "product_version", s.Own, "product_name", "Warren"), 1)
 	permanent := ""
 	if g := c.Global(topology.ClusterID); g != nil {
-		if err := json.Unmarshal(g.Value, &permanent); err != nil {
-			permanent = ""
-		}
+		_ = json.Unmarshal(g.Value, &permanent) // another value is no id
 	}
 	p.head("rabbitmq_identity_info", untyped, "RabbitMQ node & cluster identity info")
 	p.series("rabbitmq_identity_info", label("rabbitmq_node", s.Node, "rabbitmq_cluster", c.ClusterName(s.Cluster),
@@ -254,22 +241,12 @@ func (s *Server) own(p *page) {
 		{"disk_bytes", gauge, "Bytes that the data directory takes", float64(u.DiskBytes)},
 		{"entry_bytes", gauge, "Bytes of the log's entries that are kept", float64(u.HeldBytes)},
 	})
-	for _, m := range []struct {
-		name  string
-		kind  kind
-		help  string
-		value func(*GroupProgress) uint64
-	}{
-		{"entries_total", counter, "Entries of a group's log that were applied", func(g *GroupProgress) uint64 { return g.Entries }},
-		{"entry_bytes_total", counter, "Bytes of these entries", func(g *GroupProgress) uint64 { return g.Bytes }},
-		{"applied_index", gauge, "Newest entry that was applied", func(g *GroupProgress) uint64 { return g.Applied }},
-		{"lag_entries", gauge, "Entries that are committed and not applied yet", func(g *GroupProgress) uint64 { return g.Committed - min(g.Applied, g.Committed) }},
-		{"cold_reads_total", counter, "Entries that were read from the disk", func(g *GroupProgress) uint64 { return g.ColdReads }},
-	} {
-		p.head("warren_group_"+m.name, m.kind, m.help)
-		for i := range u.Groups {
-			p.series("warren_group_"+m.name, label("group", strconv.FormatUint(u.Groups[i].Group, 10)), float64(m.value(&u.Groups[i])))
-		}
-	}
+	each(p, "warren_group_", []metric[GroupProgress]{
+		{"entries_total", counter, "Entries of a group's log that were applied", func(g *GroupProgress) float64 { return float64(g.Entries) }, nil},
+		{"entry_bytes_total", counter, "Bytes of these entries", func(g *GroupProgress) float64 { return float64(g.Bytes) }, nil},
+		{"applied_index", gauge, "Newest entry that was applied", func(g *GroupProgress) float64 { return float64(g.Applied) }, nil},
+		{"lag_entries", gauge, "Entries that are committed and not applied yet", func(g *GroupProgress) float64 { return float64(g.Committed - min(g.Applied, g.Committed)) }, nil},
+		{"cold_reads_total", counter, "Entries that were read from the disk", func(g *GroupProgress) float64 { return float64(g.ColdReads) }, nil},
+	}, u.Groups, groupLabels)
 	members(p, u.Groups)
 }

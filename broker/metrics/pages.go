@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -71,19 +73,14 @@ func (s *Server) everyObject(p *page, all *picture) {
 func wanted[T any](p *page, prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
 	for i := range families {
 		if names == nil || names[families[i].name] {
-			families[i].each(p, prefix, objects, labels)
+			each(p, prefix, families[i].metrics, objects, labels)
 		}
 	}
 }
 
 // anyOf tells whether one of the families is asked for.
 func anyOf[T any](names map[string]bool, families []family[T]) bool {
-	for i := range families {
-		if names[families[i].name] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(families, func(f family[T]) bool { return names[f.name] })
 }
 
 // detailed writes the families that are asked for, of the objects that are.

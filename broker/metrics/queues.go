@@ -1,10 +1,6 @@
 package metrics
 
-import (
-	"strconv"
-
-	"github.com/warrenmq/warren/broker/stats"
-)
+import "github.com/warrenmq/warren/broker/stats"
 
 func queueLabels(q *queueRow) string { return label("vhost", q.VHost, "queue", q.Name) }
 
@@ -102,7 +98,3 @@ func queueInfo(p *page, prefix string, rows []queueRow) {
 
 // erlangTypes are RabbitMQ's names for the types of queues, in labels.
 var erlangTypes = [stats.QueueTypes]string{"rabbit_classic_queue", "rabbit_quorum_queue", "rabbit_stream_queue"}
-
-func channelName(connection string, number uint16) string {
-	return connection + " (" + strconv.Itoa(int(number)) + ")"
-}

@@ -116,17 +116,13 @@ type family[T any] struct {
 	metrics []metric[T]
 }
 
-// each writes a family object by object.
-func (f *family[T]) each(p *page, prefix string, objects []T, labels func(*T) string) {
+// each writes metrics object by object.
+func each[T any](p *page, prefix string, metrics []metric[T], objects []T, labels func(*T) string) {
 	known := make([]string, len(objects))
 	for i := range objects {
 		known[i] = labels(&objects[i])
 	}
-	for i := range f.metrics {
-		m := &f.metrics[i]
-		if m.value == nil {
-			continue
-		}
+	for _, m := range metrics {
 		p.head(prefix+m.name, m.kind, m.help)
 		for j := range objects {
 			p.series(prefix+m.name, known[j], m.value(&objects[j]))

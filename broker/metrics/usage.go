@@ -17,22 +17,13 @@ func (s *Server) used(p *page) {
 	slices.SortFunc(list, func(a, b queue.AccountUsage) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.User, b.User))
 	})
-	for _, column := range []struct {
-		name, help string
-		of         func(*queue.Usage) float64
-	}{
-		{"published", "Messages that users have published", func(u *queue.Usage) float64 { return float64(u.Published) }},
-		{"published_bytes", "Bytes of these", func(u *queue.Usage) float64 { return float64(u.PublishedBytes) }},
-		{"delivered", "Messages that users were given", func(u *queue.Usage) float64 { return float64(u.Delivered) }},
-		{"delivered_bytes", "Bytes of these", func(u *queue.Usage) float64 { return float64(u.DeliveredBytes) }},
-		{"stored_byte_seconds", "Bytes that queues of users have kept, times for how long", func(u *queue.Usage) float64 { return float64(u.StoredByteSeconds) }},
-		{"connection_seconds", "For how long connections were open", func(u *queue.Usage) float64 { return float64(u.ConnectionMs) / 1000 }},
-		{"requests", "Requests of the HTTP API", func(u *queue.Usage) float64 { return float64(u.Requests) }},
-	} {
-		name := "warren_usage_" + column.name + "_total"
-		p.head(name, counter, column.help)
-		for i := range list {
-			p.series(name, label("vhost", list[i].VHost, "user", list[i].User), column.of(&list[i].Usage))
-		}
-	}
+	each(p, "warren_usage_", []metric[queue.AccountUsage]{
+		{"published_total", counter, "Messages that users have published", func(u *queue.AccountUsage) float64 { return float64(u.Published) }, nil},
+		{"published_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.PublishedBytes) }, nil},
+		{"delivered_total", counter, "Messages that users were given", func(u *queue.AccountUsage) float64 { return float64(u.Delivered) }, nil},
+		{"delivered_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.DeliveredBytes) }, nil},
+		{"stored_byte_seconds_total", counter, "Bytes that queues of users have kept, times for how long", func(u *queue.AccountUsage) float64 { return float64(u.StoredByteSeconds) }, nil},
+		{"connection_seconds_total", counter, "For how long connections were open", func(u *queue.AccountUsage) float64 { return float64(u.ConnectionMs) / 1000 }, nil},
+		{"requests_total", counter, "Requests of the HTTP API", func(u *queue.AccountUsage) float64 { return float64(u.Requests) }, nil},
+	}, list, func(u *queue.AccountUsage) string { return label("vhost", u.VHost, "user", u.User) })
 }

@@ -8,21 +8,11 @@ func (s *Server) ways(p *page) {
 		return
 	}
 	list := s.Ways()
-	for _, m := range []struct {
-		name  string
-		kind  kind
-		help  string
-		value func(*Way) float64
-	}{
-		{"refuses", gauge, "1 if what is new for a group is refused here, because it has had no leader for too long", func(w *Way) float64 { return map[bool]float64{true: 1}[w.Refuses] }},
-		{"waiting_bytes", gauge, "Bytes on the way to a group that it has not applied", func(w *Way) float64 { return float64(w.Waiting) }},
-		{"refused_requests_total", counter, "Consumers, gets and the like that were refused for want of a leader", func(w *Way) float64 { return float64(w.Requests) }},
-	} {
-		p.head("warren_group_"+m.name, m.kind, m.help)
-		for i := range list {
-			p.series("warren_group_"+m.name, label("group", strconv.FormatUint(list[i].Group, 10)), m.value(&list[i]))
-		}
-	}
+	each(p, "warren_group_", []metric[Way]{
+		{"refuses", gauge, "1 if what is new for a group is refused here, because it has had no leader for too long", func(w *Way) float64 { return map[bool]float64{true: 1}[w.Refuses] }, nil},
+		{"waiting_bytes", gauge, "Bytes on the way to a group that it has not applied", func(w *Way) float64 { return float64(w.Waiting) }, nil},
+		{"refused_requests_total", counter, "Consumers, gets and the like that were refused for want of a leader", func(w *Way) float64 { return float64(w.Requests) }, nil},
+	}, list, func(w *Way) string { return groupLabel(w.Group) })
 	const refused = "warren_group_refused_messages_total"
 	p.head(refused, counter, "Messages that were refused here, and dropped if nobody waited for a confirm")
 	for i := range list {
