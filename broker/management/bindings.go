@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"iter"
@@ -47,10 +48,7 @@ func (e *edge) object() api.Object {
 func (e *edge) properties() string {
 	key := strings.ReplaceAll(url.QueryEscape(e.Key), "~", "%7E")
 	if len(e.Arguments) == 0 {
-		if key == "" {
-			return "~"
-		}
-		return key
+		return cmp.Or(key, "~")
 	}
 	hash := fields.Hash(e.Arguments.Decode().Sorted())
 	return key + "~" + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, hash))
@@ -188,15 +186,12 @@ func (q *request) bind(body api.Object) (*api.Answer, error) {
 // makeBinding makes a binding as JSON describes it.
 func (q *request) makeBinding(vhost string, body api.Object) (*edge, error) {
 	e := &edge{topology.Edge{VHost: vhost, ToExchange: body["destination_type"] == "exchange"}}
-	for _, field := range []struct {
-		name string
-		into *string
-	}{{"source", &e.Source}, {"destination", &e.Destination}, {"routing_key", &e.Key}} {
-		text, err := api.Text(body, field.name, "")
-		if err != nil {
-			return nil, err
-		}
-		*field.into = text
+	var wrong [3]error
+	e.Source, wrong[0] = api.Text(body, "source", "")
+	e.Destination, wrong[1] = api.Text(body, "destination", "")
+	e.Key, wrong[2] = api.Text(body, "routing_key", "")
+	if err := cmp.Or(wrong[:]...); err != nil {
+		return nil, err
 	}
 	raw, err := fields.Arguments(body)
 	if err != nil {

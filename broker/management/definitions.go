@@ -119,11 +119,7 @@ func (e exported) into(o api.Object, lists ...string) {
 		}
 	}
 	for _, name := range lists {
-		list := e[name]
-		if list == nil {
-			list = []api.Object{}
-		}
-		o[name] = list
+		o[name] = notNil(e[name])
 	}
 }
 

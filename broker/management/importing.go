@@ -155,9 +155,9 @@ func words(o api.Object, keys []string) ([]string, error) {
 
 // located adds to a refusal of something that is incomplete where it stands: there may be no name to find it by.
 func located(err error, d definitions, list string, index int) error {
-	var f *api.Failure
-	if reason := ""; errors.As(err, &f) {
-		if reason, _ = f.Reason.(string); strings.HasPrefix(reason, "{badkey,") {
+	if f, is := errors.AsType[*api.Failure](err); is {
+		reason, _ := f.Reason.(string)
+		if strings.HasPrefix(reason, "{badkey,") {
 			key := strings.Trim(strings.TrimPrefix(reason, "{badkey,"), "}")
 			return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s, has no text as its %q", reason, placeOf(d.file, list, index), list, key))
 		}

@@ -143,9 +143,9 @@ var exchangeDescriptions = map[string]string{
 }
 
 // notNil makes no list an empty one.
-func notNil(list []string) []string {
+func notNil[T any](list []T) []T {
 	if list == nil {
-		return []string{}
+		return []T{}
 	}
 	return list
 }

@@ -37,12 +37,12 @@ func parameterObject(vhost, component, name string, value any) api.Object {
 // limitsName is the one parameter that the component of vhost limits has.
 const limitsName = "limits"
 
-// allLimits gives the limits of a vhost; none are an empty object.
-func allLimits(v *topology.VHost) map[string]int64 {
-	if v.Limits == nil {
+// notNilLimits makes no limits an empty object in JSON, not null.
+func notNilLimits(limits map[string]int64) map[string]int64 {
+	if limits == nil {
 		return map[string]int64{}
 	}
-	return v.Limits
+	return limits
 }
 
 // parametersOf gives the parameters of a vhost that are of some components, those too that are stored as something else.
@@ -157,7 +157,7 @@ func (q *request) listVHostLimits(vhosts []*topology.VHost) (*api.Answer, error)
 	all := []api.Object{}
 	for _, v := range vhosts {
 		if len(v.Limits) > 0 || v.ListsLimits() && q.Values["vhost"] == "" {
-			all = append(all, api.Object{"vhost": v.Name, "value": allLimits(v)})
+			all = append(all, api.Object{"vhost": v.Name, "value": notNilLimits(v.Limits)})
 		}
 	}
 	return api.OK(api.ListOf(all))

@@ -26,11 +26,7 @@ func userRoutes() []route {
 }
 
 func userObject(u *topology.User) api.Object {
-	limits := u.Limits
-	if limits == nil {
-		limits = map[string]int64{}
-	}
-	return api.Object{"name": u.Name, "password_hash": u.PasswordHash, "hashing_algorithm": u.Algorithm, "tags": notNil(u.Tags), "limits": limits}
+	return api.Object{"name": u.Name, "password_hash": u.PasswordHash, "hashing_algorithm": u.Algorithm, "tags": notNil(u.Tags), "limits": notNilLimits(u.Limits)}
 }
 
 func (q *request) listUsers() (*api.Answer, error) {
@@ -49,12 +45,7 @@ func (q *request) listIdleUsers() (*api.Answer, error) {
 }
 
 // user finds the user of the path.
-func (q *request) user() (*topology.User, error) {
-	if u := q.Catalog.User(q.Values["user"]); u != nil {
-		return u, nil
-	}
-	return nil, api.ErrNotFound
-}
+func (q *request) user() (*topology.User, error) { return api.Found(q.Catalog.User(q.Values["user"])) }
 
 func (q *request) getUser(u *topology.User) (*api.Answer, error) { return api.OK(userObject(u)) }
 

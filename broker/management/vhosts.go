@@ -35,10 +35,7 @@ func (q *request) listVHosts() (*api.Answer, error) {
 
 // vhost finds the vhost of the path.
 func (q *request) vhost() (*topology.VHost, error) {
-	if v := q.Catalog.VHost(q.Values["vhost"]); v != nil {
-		return v, nil
-	}
-	return nil, api.ErrNotFound
+	return api.Found(q.Catalog.VHost(q.Values["vhost"]))
 }
 
 func (q *request) getVHost(v *topology.VHost) (*api.Answer, error) {

@@ -66,6 +66,14 @@ func Removed(existed bool, err error) (*Answer, error) {
 	return Done(err)
 }
 
+// Found gives what was looked for, or ErrNotFound if it is nil.
+func Found[T any](one *T) (*T, error) {
+	if one == nil {
+		return nil, ErrNotFound
+	}
+	return one, nil
+}
+
 // Failure is an answer that is no success.
 type Failure struct {
 	Status int

@@ -202,10 +202,8 @@ func trim(o Object, columns [][]string) any {
 
 // trimField gives of a value what is wanted; lists are trimmed element by element.
 func trimField(value any, paths [][]string) any {
-	for _, path := range paths {
-		if len(path) == 0 {
-			return value
-		}
+	if slices.ContainsFunc(paths, func(path []string) bool { return len(path) == 0 }) {
+		return value
 	}
 	switch v := value.(type) {
 	case Object:

@@ -72,9 +72,8 @@ func (q *Request) Raw(limit int64) ([]byte, error) {
 		limit = min(limit, q.BodyMax)
 	}
 	data, err := io.ReadAll(http.MaxBytesReader(nil, q.HTTP.Body, limit))
-	var tooLarge *http.MaxBytesError
-	switch {
-	case errors.As(err, &tooLarge):
+	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
+	case tooLarge:
 		return nil, errTooLarge
 	case err != nil:
 		return nil, BadRequest("the request's body cannot be read")
@@ -166,10 +165,7 @@ func (q *Request) Asked(name string) bool { return q.HTTP.URL.Query().Get(name) 
 
 // Integer reads a JSON number without a fraction.
 func Integer(value any) (int64, bool) {
-	n, isNumber := value.(json.Number)
-	if !isNumber {
-		return 0, false
-	}
+	n, _ := value.(json.Number)
 	i, err := n.Int64()
 	return i, err == nil
 }
@@ -205,9 +201,7 @@ func ExchangeName(inPath string) string {
 // Exchange finds the exchange of the path.
 func (q *Request) Exchange() (*topology.Exchange, error) {
 	if v := q.Catalog.VHost(q.Values["vhost"]); v != nil {
-		if x := v.Exchange(ExchangeName(q.Values["name"])); x != nil {
-			return x, nil
-		}
+		return Found(v.Exchange(ExchangeName(q.Values["name"])))
 	}
 	return nil, ErrNotFound
 }
@@ -215,9 +209,7 @@ func (q *Request) Exchange() (*topology.Exchange, error) {
 // Queue finds the queue of the path.
 func (q *Request) Queue() (*topology.Queue, error) {
 	if v := q.Catalog.VHost(q.Values["vhost"]); v != nil {
-		if one := v.Queue(q.Values["name"]); one != nil {
-			return one, nil
-		}
+		return Found(v.Queue(q.Values["name"]))
 	}
 	return nil, ErrNotFound
 }

@@ -97,7 +97,7 @@ func (s *API) placesHere(_ context.Context, asked sessionsAsked) ([]objectRef, e
 			continue
 		}
 		for _, ch := range c.Channels() {
-			list = append(list, objectRef{Name: channelName(i.Name, ch.Number), Session: i.ID, Channel: ch.Number})
+			list = append(list, objectRef{Name: session.ChannelName(i.Name, ch.Number), Session: i.ID, Channel: ch.Number})
 		}
 	}
 	return list, nil

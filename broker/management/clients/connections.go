@@ -178,7 +178,7 @@ func (q *request) listConnectionChannels(p objectRef) (*api.Answer, error) {
 func (s *API) channelObject(of session.Info, ch *session.ChannelInfo, a history.Ages) api.Object {
 	host, port := cluster.HostPort(of.Peer)
 	o := api.Object{
-		"name": channelName(of.Name, ch.Number), "number": ch.Number, "user": of.User,
+		"name": session.ChannelName(of.Name, ch.Number), "number": ch.Number, "user": of.User,
 		"user_who_performed_action": of.User, "vhost": of.VHost, "node": s.Node,
 		"connection_details": api.Object{"name": of.Name, "peer_host": host, "peer_port": port},
 		"consumer_count":     ch.Consumers, "prefetch_count": ch.Prefetch, "confirm": ch.Confirm,

@@ -5,12 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/management/fields"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -45,10 +45,6 @@ func consumerObject(q *topology.Queue, c *queue.ConsumerInfo) api.Object {
 		o["consumer_timeout"] = c.TimeoutMs
 	}
 	return o
-}
-
-func channelName(connection string, number uint16) string {
-	return connection + " (" + strconv.Itoa(int(number)) + ")"
 }
 
 // Consumer is a consumer as the leader of its queue knows it.
@@ -139,7 +135,7 @@ func (s *API) AddChannels(ctx context.Context, all []Consumer) {
 		c := &all[i]
 		if o, open := owners[c.Node][c.Session]; open {
 			c.Object["channel_details"] = api.Object{
-				"name": channelName(o.Name, c.Channel), "number": c.Channel, "connection_name": o.Name, "peer_host": o.Host,
+				"name": session.ChannelName(o.Name, c.Channel), "number": c.Channel, "connection_name": o.Name, "peer_host": o.Host,
 				"peer_port": o.Port, "node": names(c.Node), "user": o.User,
 			}
 		}

@@ -319,20 +319,17 @@ func (q *request) checkLeaders() (*api.Answer, error) {
 
 // spread says which groups are in fewer zones than they could be: they are lost for a while with a zone that others would go on without.
 func spread(nodes []cluster.Node, groups []*groupView) (list []complaint) {
-	zones := map[uint64]string{}
-	var all []string
+	zones, all := map[uint64]string{}, map[string]bool{}
 	for _, n := range nodes {
-		if zones[n.ID] = n.Zone; n.Holds && !slices.Contains(all, n.Zone) {
-			all = append(all, n.Zone)
+		if zones[n.ID] = n.Zone; n.Holds {
+			all[n.Zone] = true
 		}
 	}
 	narrow := 0
 	for _, g := range groups {
-		var in []string
+		in := map[string]bool{}
 		for _, member := range g.wanted.Members {
-			if !slices.Contains(in, zones[member]) {
-				in = append(in, zones[member])
-			}
+			in[zones[member]] = true
 		}
 		if len(in) < min(len(all), len(g.wanted.Members)) {
 			narrow++

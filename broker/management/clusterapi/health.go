@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -34,23 +35,24 @@ func (q *request) check(well bool, reason string, more api.Object) (*api.Answer,
 }
 
 func (q *request) checkAlarms() (*api.Answer, error) {
-	names := q.Names()
-	return q.alarms(func(visit func(api.Object)) {
-		q.Alarms.Others(func(node uint64, k limits.Kind) { visit(api.Object{"node": names(node), "resource": k.String()}) })
+	names, others := q.Names(), []api.Object{}
+	q.Alarms.Others(func(node uint64, k limits.Kind) {
+		others = append(others, api.Object{"node": names(node), "resource": k.String()})
 	})
+	return q.alarms(others)
 }
 
-func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms(func(func(api.Object)) {}) }
+func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms(nil) }
 
-// alarms fails if any is raised here, or elsewhere if others visits such.
-func (q *request) alarms(others func(visit func(api.Object))) (*api.Answer, error) {
+// alarms fails if any is raised here, or if there are others: those of other nodes.
+func (q *request) alarms(others []api.Object) (*api.Answer, error) {
 	raised := []api.Object{}
 	for _, k := range []limits.Kind{limits.Memory, limits.Disk} {
 		if q.Alarms.Raised(k) {
 			raised = append(raised, api.Object{"node": q.Node, "resource": k.String()})
 		}
 	}
-	others(func(o api.Object) { raised = append(raised, o) })
+	raised = append(raised, others...)
 	return q.check(len(raised) == 0, "There are alarms in effect in the cluster", api.Object{"alarms": raised})
 }
 
@@ -127,10 +129,7 @@ func (q *request) checkProtocols() (*api.Answer, error) {
 		}
 	}
 	for _, name := range strings.Split(strings.ToLower(q.Values["protocols"]), ",") {
-		if other, known := protocolNames[name]; known {
-			name = other
-		}
-		if !slices.Contains(open, name) {
+		if name = cmp.Or(protocolNames[name], name); !slices.Contains(open, name) {
 			absent = append(absent, name)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/pattern"
-	"github.com/warrenmq/warren/broker/topology"
 )
 
 // A queue's replicas are the members of its group: what is asked for one queue is done for all that share the group.
@@ -81,13 +80,12 @@ func (q *request) growing(body api.Object) ([]uint64, error) {
 		return nil, err
 	}
 	groups, holders := map[uint64]bool{}, q.holders()
-	q.Catalog.Machines(func(one *topology.Queue) bool {
+	for one := range q.Catalog.Machines {
 		if one.Type == "quorum" && !groups[one.Group] && (strategy != "even" || len(holders(one.Group))%2 == 0) &&
 			vhosts.Match(one.VHost) && queues.Match(one.Name) {
 			groups[one.Group] = true
 		}
-		return true
-	})
+	}
 	return slices.Sorted(maps.Keys(groups)), nil
 }
 

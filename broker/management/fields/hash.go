@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+	"strconv"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -151,7 +152,7 @@ func (h *termHasher) value(value any) {
 	case nil:
 		h.atom("undefined")
 	case bool:
-		h.atom(map[bool]string{true: "true", false: "false"}[v])
+		h.atom(strconv.FormatBool(v))
 	case string:
 		h.octets([]byte(v))
 	case []byte:

@@ -147,24 +147,24 @@ func Arguments(body api.Object) (protocol.RawTable, error) {
 type property struct {
 	name string
 	flag protocol.PropertyFlags
-	text func(*protocol.PropertyList) *string // nil: it is no string
+	in   func(*protocol.PropertyList) any // a pointer to its field
 }
 
 var properties = []property{
-	{"content_type", protocol.FlagContentType, func(l *protocol.PropertyList) *string { return &l.ContentType }},
-	{"content_encoding", protocol.FlagContentEncoding, func(l *protocol.PropertyList) *string { return &l.ContentEncoding }},
-	{"headers", protocol.FlagHeaders, nil},
-	{"delivery_mode", protocol.FlagDeliveryMode, nil},
-	{"priority", protocol.FlagPriority, nil},
-	{"correlation_id", protocol.FlagCorrelationID, func(l *protocol.PropertyList) *string { return &l.CorrelationID }},
-	{"reply_to", protocol.FlagReplyTo, func(l *protocol.PropertyList) *string { return &l.ReplyTo }},
-	{"expiration", protocol.FlagExpiration, func(l *protocol.PropertyList) *string { return &l.Expiration }},
-	{"message_id", protocol.FlagMessageID, func(l *protocol.PropertyList) *string { return &l.MessageID }},
-	{"timestamp", protocol.FlagTimestamp, nil},
-	{"type", protocol.FlagType, func(l *protocol.PropertyList) *string { return &l.Type }},
-	{"user_id", protocol.FlagUserID, func(l *protocol.PropertyList) *string { return &l.UserID }},
-	{"app_id", protocol.FlagAppID, func(l *protocol.PropertyList) *string { return &l.AppID }},
-	{"cluster_id", protocol.FlagClusterID, func(l *protocol.PropertyList) *string { return &l.ClusterID }},
+	{"content_type", protocol.FlagContentType, func(l *protocol.PropertyList) any { return &l.ContentType }},
+	{"content_encoding", protocol.FlagContentEncoding, func(l *protocol.PropertyList) any { return &l.ContentEncoding }},
+	{"headers", protocol.FlagHeaders, func(l *protocol.PropertyList) any { return &l.Headers }},
+	{"delivery_mode", protocol.FlagDeliveryMode, func(l *protocol.PropertyList) any { return &l.DeliveryMode }},
+	{"priority", protocol.FlagPriority, func(l *protocol.PropertyList) any { return &l.Priority }},
+	{"correlation_id", protocol.FlagCorrelationID, func(l *protocol.PropertyList) any { return &l.CorrelationID }},
+	{"reply_to", protocol.FlagReplyTo, func(l *protocol.PropertyList) any { return &l.ReplyTo }},
+	{"expiration", protocol.FlagExpiration, func(l *protocol.PropertyList) any { return &l.Expiration }},
+	{"message_id", protocol.FlagMessageID, func(l *protocol.PropertyList) any { return &l.MessageID }},
+	{"timestamp", protocol.FlagTimestamp, func(l *protocol.PropertyList) any { return &l.Timestamp }},
+	{"type", protocol.FlagType, func(l *protocol.PropertyList) any { return &l.Type }},
+	{"user_id", protocol.FlagUserID, func(l *protocol.PropertyList) any { return &l.UserID }},
+	{"app_id", protocol.FlagAppID, func(l *protocol.PropertyList) any { return &l.AppID }},
+	{"cluster_id", protocol.FlagClusterID, func(l *protocol.PropertyList) any { return &l.ClusterID }},
 }
 
 // ReadProperties encodes the properties of a message from JSON.
@@ -187,37 +187,32 @@ func ReadProperties(o api.Object) (protocol.Properties, error) {
 // read reads one property.
 func (p *property) read(l *protocol.PropertyList, value any) error {
 	n, isInteger := api.Integer(value)
-	switch p.flag {
-	case protocol.FlagHeaders:
+	switch into := p.in(l).(type) {
+	case *protocol.RawTable:
 		o, isObject := value.(api.Object)
 		if !isObject {
 			return api.BadRequest([]any{"not_object", p.name})
 		}
 		t, err := readTable(o)
-		l.Headers = t.Raw()
+		*into = t.Raw()
 		return err
-	case protocol.FlagDeliveryMode, protocol.FlagPriority:
+	case *uint8:
 		if !isInteger || n < 0 || n > math.MaxUint8 {
 			return api.BadRequest([]any{"not_int", p.name})
 		}
-		if p.flag == protocol.FlagPriority {
-			l.Priority = uint8(n)
-		} else {
-			l.DeliveryMode = uint8(n)
-		}
-		return nil
-	case protocol.FlagTimestamp:
+		*into = uint8(n)
+	case *uint64:
 		if !isInteger {
 			return api.BadRequest([]any{"not_int", p.name})
 		}
-		l.Timestamp = uint64(n)
-		return nil
+		*into = uint64(n)
+	case *string:
+		s, isText := value.(string)
+		if !isText || len(s) > math.MaxUint8 {
+			return api.BadRequest([]any{"not_string", p.name})
+		}
+		*into = s
 	}
-	s, isText := value.(string)
-	if !isText || len(s) > math.MaxUint8 {
-		return api.BadRequest([]any{"not_string", p.name})
-	}
-	*p.text(l) = s
 	return nil
 }
 
@@ -230,17 +225,15 @@ func Properties(raw protocol.Properties) any {
 		if l.Present&p.flag == 0 {
 			continue
 		}
-		switch p.flag {
-		case protocol.FlagHeaders:
-			o[p.name] = Object(l.Headers.Decode())
-		case protocol.FlagDeliveryMode:
-			o[p.name] = l.DeliveryMode
-		case protocol.FlagPriority:
-			o[p.name] = l.Priority
-		case protocol.FlagTimestamp:
-			o[p.name] = l.Timestamp
-		default:
-			o[p.name] = Readable([]byte(*p.text(&l)))
+		switch value := p.in(&l).(type) {
+		case *protocol.RawTable:
+			o[p.name] = Object(value.Decode())
+		case *uint8:
+			o[p.name] = *value
+		case *uint64:
+			o[p.name] = *value
+		case *string:
+			o[p.name] = Readable([]byte(*value))
 		}
 	}
 	if len(o) == 0 {

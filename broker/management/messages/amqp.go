@@ -82,8 +82,7 @@ var errRejected = api.BadRequest("rejected Unable to publish message. Check queu
 
 // onChannel is a refusal on a channel as RabbitMQ tells it: with its code.
 func onChannel(err error) error {
-	var refusal *protocol.Error
-	if errors.As(err, &refusal) {
+	if refusal, is := errors.AsType[*protocol.Error](err); is {
 		return api.BadRequest(fmt.Sprintf("%d %s", refusal.Code, refusal.Text))
 	}
 	return err
@@ -146,8 +145,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 
 // mayNotRead tells a missing permission apart from what else may go wrong on a channel.
 func mayNotRead(err error) error {
-	var refusal *protocol.Error
-	if errors.As(err, &refusal) && refusal.Code == protocol.CodeAccessRefused {
+	if refusal, is := errors.AsType[*protocol.Error](err); is && refusal.Code == protocol.CodeAccessRefused {
 		return api.Unauthorised(refusal.Text)
 	}
 	return onChannel(err)
