@@ -159,7 +159,7 @@ func (b *Broker) start(ctx context.Context) error {
 // bootstrap gives an empty broker its first vhost and user. A password is hashed only then: that takes its time.
 func (b *Broker) bootstrap(ctx context.Context) error {
 	c := &b.config
-	if c.WithoutDefaults || !empty(b.editor.Catalog()) {
+	if c.WithoutDefaults || !b.editor.Catalog().Empty() {
 		return nil
 	}
 	if err := c.hashDefaultPassword(); err != nil {
@@ -297,7 +297,7 @@ func (b *Broker) listen(ctx context.Context) error {
 		b.config.Logger.Info().Msgf("started %s listener on %s", kind, l.Addr())
 	}
 	for _, l := range b.listeners {
-		b.sessions.Go(func() { b.accept(l) })
+		b.sessions.Go(func() { b.accept(l, func(conn net.Conn) { b.serve(l, conn) }) })
 	}
 	return nil
 }
@@ -305,35 +305,24 @@ func (b *Broker) listen(ctx context.Context) error {
 // acceptPause is how long the listener rests when there are no file descriptors left.
 const acceptPause = 50 * time.Millisecond
 
-func (b *Broker) accept(l *listen.Listener) {
+// accept has each connection served on a goroutine of its own, until the listener is closed.
+func (b *Broker) accept(l *listen.Listener, serve func(net.Conn)) {
 	for {
-		conn, err := b.acceptOne(l)
-		if err != nil {
+		conn, err := l.Accept()
+		if err == nil && limits.TakesKept(conn) {
+			_ = conn.Close()
+			err = errors.New("there are too many: the files that may still be opened are kept for the data")
+		}
+		switch {
+		case err == nil:
+			b.sessions.Go(func() { serve(conn) })
+		case errors.Is(err, net.ErrClosed):
 			return
+		default:
+			b.config.Logger.Warn().Err(err).Msg("accepting a connection failed")
+			b.await(time.After(acceptPause))
 		}
-		if conn != nil {
-			b.sessions.Go(func() { b.serve(l, conn) })
-		}
 	}
-}
-
-// acceptOne waits for a connection. It gives none, after a pause, if there was one and it could not be had; an error means
-// that the listener is closed.
-func (b *Broker) acceptOne(l *listen.Listener) (net.Conn, error) {
-	conn, err := l.Accept()
-	if err == nil && limits.TakesKept(conn) {
-		_ = conn.Close()
-		err = errors.New("there are too many: the files that may still be opened are kept for the data")
-	}
-	if err == nil || errors.Is(err, net.ErrClosed) {
-		return conn, err
-	}
-	b.config.Logger.Warn().Err(err).Msg("accepting a connection failed")
-	select {
-	case <-time.After(acceptPause):
-	case <-b.running.Done():
-	}
-	return nil, nil
 }
 
 // serve talks to a client until one of the two has enough.
@@ -475,6 +464,16 @@ func (b *Broker) waitForSessions() {
 	case <-done:
 	case <-time.After(closeTime):
 		b.config.Logger.Warn().Msg("some connections did not end in time")
+	}
+}
+
+// await waits for a time to come, and tells whether it has before the broker's end.
+func (b *Broker) await(due <-chan time.Time) bool {
+	select {
+	case <-due:
+		return true
+	case <-b.running.Done():
+		return false
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -211,8 +212,6 @@ const tallyPause = 50 * time.Millisecond
 
 // tellTallies tells the other nodes how many connections and channels there are here, whenever that changes.
 func (b *Broker) tellTallies(stirred <-chan struct{}) {
-	rest := time.NewTicker(tallyPause)
-	defer rest.Stop()
 	for {
 		select {
 		case <-stirred:
@@ -221,10 +220,7 @@ func (b *Broker) tellTallies(stirred <-chan struct{}) {
 		case <-b.running.Done():
 			return
 		}
-		rest.Reset(tallyPause)
-		select {
-		case <-rest.C:
-		case <-b.running.Done():
+		if !b.await(time.After(tallyPause)) {
 			return
 		}
 	}
@@ -241,9 +237,7 @@ func (b *Broker) exchangeShares() {
 				b.peers.TellCounts()
 			}
 		}
-		select {
-		case <-pause.C:
-		case <-b.running.Done():
+		if !b.await(pause.C) {
 			return
 		}
 	}
@@ -252,7 +246,7 @@ func (b *Broker) exchangeShares() {
 // describe names a queue for the log.
 func (b *Broker) describe(id queue.ID) string {
 	if q := b.editor.Catalog().QueueByID(uint64(id)); q != nil {
-		return fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.VHost)
+		return check.QueueName(q.VHost, q.Name)
 	}
 	return fmt.Sprintf("queue %d", id)
 }

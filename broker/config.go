@@ -283,8 +283,7 @@ func (c *Config) setDefaults() {
 		c.Anonymous = ""
 	}
 	if c.Logger == nil {
-		nothing := zerolog.Nop()
-		c.Logger = &nothing
+		c.Logger = new(zerolog.Nop())
 	}
 	if c.Clock == nil {
 		c.Clock = steadyClock()
@@ -344,14 +343,6 @@ func steadyClock() func() int64 {
 	start := time.Now()
 	base := start.UnixMilli()
 	return func() int64 { return base + time.Since(start).Milliseconds() }
-}
-
-// empty tells whether there is neither a vhost nor a user.
-func empty(c *topology.Catalog) bool {
-	empty := true
-	c.Users(func(*topology.User) bool { empty = false; return false })
-	c.VHosts(func(*topology.VHost) bool { empty = false; return false })
-	return empty
 }
 
 // old tells that the upgrade to format.V3 is not finalised.

@@ -46,12 +46,12 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 	}
 	key := queue.SessionKey{Node: env.Node, Session: env.Numbers.Add(2)}
 	d := &depositor{door: dispatch.NewDoor(key, env.Groups), open: map[uint64]bool{}, answered: make(chan struct{})}
+	for i := range list {
+		d.open[uint64(i+1)] = true
+	}
 	env.Inboxes.Add(key.Session, d)
 	defer env.Inboxes.Remove(key.Session)
 	defer d.leave(key)
-	for i := range list {
-		d.expect(uint64(i + 1))
-	}
 	for i := range list {
 		backend, err := d.door.Backend(groups[i])
 		if err != nil {
@@ -88,12 +88,6 @@ type depositor struct {
 	mu      sync.Mutex // guards what follows
 	open    map[uint64]bool
 	refused []int // places in the list
-}
-
-func (d *depositor) expect(number uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.open[number] = true
 }
 
 // Post implements group.Inbox.

@@ -9,7 +9,6 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
-	"github.com/warrenmq/warren/store/format"
 )
 
 var errNotFinalised = errors.New("older versions of Warren, which the way back is still open to, cannot read such messages: " +
@@ -17,7 +16,7 @@ var errNotFinalised = errors.New("older versions of Warren, which the way back i
 
 // newVHostKey makes a key for a vhost that is encrypted, or is to be.
 func (b *Broker) newVHostKey(ctx context.Context, vhost string, has []topology.VHostKey) (topology.VHostKey, error) {
-	if b.config.Upgrade.Format() < format.V3 {
+	if b.config.old() {
 		return topology.VHostKey{}, errNotFinalised
 	}
 	return sealing.NewKey(ctx, b.config.Encryption.Service, vhost, has)
@@ -107,10 +106,7 @@ func (b *Broker) forgetVHostKeys(vhost string, keys []topology.VHostKey) {
 			if !said {
 				b.config.Logger.Error().Err(err).Str("vhost", vhost).Str("key", keys[len(keys)-1].By).Msg("the master key of a deleted vhost is still there; that is tried again")
 			}
-			select {
-			case <-time.After(rewrapPause):
-			case <-b.running.Done():
-			}
+			b.await(time.After(rewrapPause))
 		}
 	})
 }

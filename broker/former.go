@@ -13,7 +13,7 @@ import (
 func (b *Broker) forgetFormer(ctx context.Context) {
 	queues := map[string][]uint64{} // by vhost
 	var behind []*topology.Queue
-	b.editor.Catalog().Machines(func(q *topology.Queue) bool {
+	for q := range b.editor.Catalog().Machines {
 		switch {
 		case ownerOf(q.Group) != b.config.Node:
 		case q.Hidden():
@@ -21,8 +21,7 @@ func (b *Broker) forgetFormer(ctx context.Context) {
 		default:
 			queues[q.VHost] = append(queues[q.VHost], q.ID)
 		}
-		return true
-	})
+	}
 	for vhost, ids := range queues {
 		if err := b.editor.DeleteQueues(ctx, vhost, ids, nil); err != nil {
 			b.config.Logger.Error().Err(err).Int("queues", len(ids)).Msg("queues that went with this node could not be deleted; that is tried again")

@@ -33,14 +33,7 @@ const lateEvery = time.Second
 // there, and a message for it brings it back, empty and with nobody to end it anew. If somebody consumes from it again it stays,
 // and ends with that consumer.
 func (b *Broker) removeLate(q *topology.Queue) {
-	next := time.NewTicker(lateEvery)
-	defer next.Stop()
-	for {
-		select {
-		case <-next.C:
-		case <-b.running.Done():
-			return
-		}
+	for next := time.Tick(lateEvery); b.await(next); {
 		consumers, known := b.consumers(q)
 		if consumers > 0 || known && b.editor.DeleteQueue(b.running, q.VHost, q.Name, q.ID, nil) == nil {
 			return
@@ -50,20 +43,15 @@ func (b *Broker) removeLate(q *topology.Queue) {
 
 // consumers asks how many consumers a queue has. known is false if nobody can say.
 func (b *Broker) consumers(q *topology.Queue) (n uint32, known bool) {
-	said := make(chan *queue.Counts, 1)
-	b.groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, ok bool) {
-		if !ok {
-			said <- nil
-			return
-		}
-		said <- &c
-	})
+	type answer struct {
+		queue.Counts
+		known bool
+	}
+	said := make(chan answer, 1)
+	b.groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, ok bool) { said <- answer{c, ok} })
 	select {
-	case c := <-said:
-		if c == nil {
-			return 0, false
-		}
-		return c.Consumers, true
+	case a := <-said:
+		return a.Consumers, a.known
 	case <-b.running.Done():
 		return 0, false
 	}

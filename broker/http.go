@@ -60,7 +60,7 @@ func (b *Broker) startHTTP(ctx context.Context) error {
 func (b *Broker) serveHTTP(listeners []*listen.Listener, what string, serve func(net.Listener) error) {
 	for _, l := range listeners {
 		ready := &readyListener{Listener: l, conns: make(chan net.Conn), ended: b.running.Done()}
-		b.sessions.Go(func() { b.prepare(ready) })
+		b.sessions.Go(func() { b.accept(l, func(conn net.Conn) { b.prepare(ready, conn) }) })
 		b.sessions.Go(func() {
 			if err := serve(ready); err != nil && !errors.Is(err, net.ErrClosed) {
 				b.config.Logger.Error().Err(err).Msg(what + " has ended")
@@ -141,28 +141,17 @@ func (l *readyListener) Accept() (net.Conn, error) {
 	}
 }
 
-// prepare accepts connections and makes them ready, each on a goroutine of its own.
-func (b *Broker) prepare(l *readyListener) {
-	for {
-		conn, err := b.acceptOne(l.Listener)
-		if err != nil {
-			return
-		}
-		if conn == nil {
-			continue
-		}
-		b.sessions.Go(func() {
-			ready, err := l.Prepare(b.running, conn)
-			if err != nil {
-				b.config.Logger.Debug().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("HTTP connection refused")
-				return
-			}
-			select {
-			case l.conns <- ready:
-			case <-l.ended:
-				_ = ready.Close()
-			}
-		})
+// prepare makes a connection ready, and hands it to the server.
+func (b *Broker) prepare(l *readyListener, conn net.Conn) {
+	ready, err := l.Prepare(b.running, conn)
+	if err != nil {
+		b.config.Logger.Debug().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("HTTP connection refused")
+		return
+	}
+	select {
+	case l.conns <- ready:
+	case <-l.ended:
+		_ = ready.Close()
 	}
 }
 
@@ -195,7 +184,7 @@ func (g *groups) list() []*group.Group {
 // everyListener gives all addresses that the broker listens on.
 func (b *Broker) everyListener() (list []cluster.Listener) {
 	for _, l := range b.Listeners() {
-		list = append(list, cluster.Listener{Protocol: l.Protocol, Addr: l.Addr, Expiry: l.Expiry})
+		list = append(list, cluster.Listener(l))
 	}
 	return list
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 
 	"github.com/warrenmq/warren/broker/logs"
@@ -65,9 +66,7 @@ func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) erro
 		if a.Status < 200 || a.Status > 599 {
 			return fmt.Errorf("the answer has the status %d", a.Status)
 		}
-		for key, values := range a.Header {
-			w.Header()[key] = values
-		}
+		maps.Copy(w.Header(), a.Header)
 		w.WriteHeader(a.Status)
 		_, _ = w.Write(a.Body) // whoever asked may be gone
 		return nil

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/management/cluster"
-	"github.com/warrenmq/warren/broker/topology"
 )
 
 // resealing has what this node keeps sealed anew after a vhost has got another key: each node goes through its own copies, one group after another.
@@ -29,17 +29,8 @@ const resealedFile = "sealed-anew.json"
 func (b *Broker) reseal() {
 	r := &b.resealing
 	r.load(b.resealedPath())
-	for {
-		select {
-		case <-time.After(resealPause):
-		case <-b.running.Done():
-			return
-		}
-		wanted := b.newestKeys()
-		if r.has(wanted) {
-			continue
-		}
-		if b.resealAll() {
+	for b.await(time.After(resealPause)) {
+		if wanted := b.newestKeys(); !r.has(wanted) && b.resealAll() {
 			r.finish(wanted, b.resealedPath())
 		}
 	}
@@ -48,12 +39,11 @@ func (b *Broker) reseal() {
 // newestKeys gives the number of the newest key of each vhost that has several.
 func (b *Broker) newestKeys() map[string]uint32 {
 	newest := map[string]uint32{}
-	b.editor.Catalog().VHosts(func(v *topology.VHost) bool {
+	for v := range b.editor.Catalog().VHosts {
 		if n := len(v.Keys); n > 1 {
 			newest[v.Name] = v.Keys[n-1].Number
 		}
-		return true
-	})
+	}
 	return newest
 }
 
@@ -63,11 +53,7 @@ func (b *Broker) resealAll() bool {
 	if renewer == nil { // the vhosts are closed
 		return false
 	}
-	var list []*group.Group
-	for _, g := range *b.groups.open.Load() {
-		list = append(list, g)
-	}
-	slices.SortFunc(list, func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
+	list := slices.SortedFunc(maps.Values(*b.groups.open.Load()), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
 	b.config.Logger.Info().Int("groups", len(list)).Msg("messages are sealed anew with the newest keys of their vhosts")
 	for i, g := range list {
 		b.resealing.tell(len(list)-i, renewer.Renewed, renewer.Left)

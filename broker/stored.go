@@ -13,16 +13,9 @@ const storedPause = time.Second
 
 // watchStored tells the limits what the queues keep that are led here, as long as anybody has a quota.
 func (b *Broker) watchStored() {
-	pause := time.NewTicker(storedPause)
-	defer pause.Stop()
 	quotas, turn := limits.Quotas{}, int64(-1)
 	groups := map[uint64]map[string]int64{}
-	for {
-		select {
-		case <-pause.C:
-		case <-b.running.Done():
-			return
-		}
+	for next := time.Tick(storedPause); b.await(next); {
 		if c := b.editor.Catalog(); c.Turn != turn {
 			quotas, turn = limits.QuotasOf(c), c.Turn
 		}

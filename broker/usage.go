@@ -68,15 +68,8 @@ func (b *Broker) totals() func(func(queue.Account, queue.Usage)) {
 
 // run works from time to time, until the broker ends.
 func (a *accountant) run() {
-	pause := time.NewTicker(accountPause)
-	defer pause.Stop()
-	for {
-		select {
-		case <-pause.C:
-			a.work(a.running)
-		case <-a.running.Done():
-			return
-		}
+	for next := time.Tick(accountPause); a.await(next); {
+		a.work(a.running)
 	}
 }
 
