@@ -45,6 +45,14 @@ type manner struct {
 // manners are RabbitMQ's defaults, those of today and those of its first versions.
 var manners = []manner{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
 
+func (m manner) block(passphrase string, salt []byte) (cipher.Block, error) {
+	key, err := pbkdf2.Key(keyHashes[m.hash], passphrase, salt, m.iterations, keySizes[m.cipher])
+	if err != nil {
+		return nil, err
+	}
+	return aes.NewCipher(key)
+}
+
 // decipher puts the plain text in the place of every value that is encrypted, wherever it was said.
 func (l *loading) decipher() error {
 	passphrase := ""
@@ -124,11 +132,7 @@ var errNotOpened = errors.New("the passphrase does not open it")
 // open decrypts salt, initialization vector and blocks, whose last byte says how many of them fill the last block.
 func (m manner) open(data []byte, passphrase string) ([]byte, bool) {
 	salt, vector, text := data[:aes.BlockSize], data[aes.BlockSize:2*aes.BlockSize], slices.Clone(data[2*aes.BlockSize:])
-	key, err := pbkdf2.Key(keyHashes[m.hash], passphrase, salt, m.iterations, keySizes[m.cipher])
-	if err != nil {
-		return nil, false
-	}
-	block, err := aes.NewCipher(key)
+	block, err := m.block(passphrase, salt)
 	if err != nil {
 		return nil, false
 	}

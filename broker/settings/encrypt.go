@@ -1,9 +1,10 @@
 package settings
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/pbkdf2"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/binary"
@@ -28,15 +29,7 @@ func Hashes() []string { return slices.Sorted(maps.Keys(keyHashes)) }
 
 // over gives a manner with what is said in place of its own.
 func (e Encryption) over(m manner) (manner, error) {
-	if e.Cipher != "" {
-		m.cipher = e.Cipher
-	}
-	if e.Hash != "" {
-		m.hash = e.Hash
-	}
-	if e.Iterations != 0 {
-		m.iterations = e.Iterations
-	}
+	m = manner{cmp.Or(e.Cipher, m.cipher), cmp.Or(e.Hash, m.hash), cmp.Or(e.Iterations, m.iterations)}
 	switch {
 	case keySizes[m.cipher] == 0:
 		return m, fmt.Errorf("there is no cipher %q; there are %s", m.cipher, strings.Join(Ciphers(), ", "))
@@ -57,16 +50,10 @@ func (e Encryption) Encrypt(value, passphrase string) (string, error) {
 	const version, binaryTag = 131, 109 // of Erlang's external term format
 	text := append(binary.BigEndian.AppendUint32([]byte{version, binaryTag}, uint32(len(value))), value...)
 	fill := aes.BlockSize - len(text)%aes.BlockSize
-	for range fill {
-		text = append(text, byte(fill))
-	}
+	text = append(text, bytes.Repeat([]byte{byte(fill)}, fill)...)
 	data := make([]byte, 2*aes.BlockSize, 2*aes.BlockSize+len(text))
 	_, _ = rand.Read(data) // it never fails
-	key, err := pbkdf2.Key(keyHashes[m.hash], passphrase, data[:aes.BlockSize], m.iterations, keySizes[m.cipher])
-	if err != nil {
-		return "", err
-	}
-	block, err := aes.NewCipher(key)
+	block, err := m.block(passphrase, data[:aes.BlockSize])
 	if err != nil {
 		return "", err
 	}

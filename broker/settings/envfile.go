@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -19,10 +20,7 @@ const rabbitPrefix = "RABBITMQ_"
 // envFile reads RabbitMQ's file of variables, rabbitmq-env.conf: what the environment itself says wins. For RabbitMQ it is a
 // program of the shell; here it is assignments, and anything else is a warning.
 func (l *loading) envFile(file string) error {
-	if said := l.environ[envFileVariable]; said != "" {
-		file = said
-	}
-	if file == "" {
+	if file = cmp.Or(l.environ[envFileVariable], file); file == "" {
 		return nil
 	}
 	text, err := os.ReadFile(file)

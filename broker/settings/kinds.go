@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -76,12 +77,9 @@ func (s *Setting) check(value string) error {
 			return errors.New("is no time; write one like 500ms, 30s or 1h")
 		}
 	case Choice:
-		for _, c := range s.Choices {
-			if c == value {
-				return nil
-			}
+		if !slices.Contains(s.Choices, value) {
+			return fmt.Errorf("is none of %s", strings.Join(s.Choices, ", "))
 		}
-		return fmt.Errorf("is none of %s", strings.Join(s.Choices, ", "))
 	case Level:
 		if levels[value] == "" {
 			return errors.New("is no log level; there are debug, info, warning, error and none")

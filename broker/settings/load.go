@@ -1,9 +1,11 @@
 package settings
 
 import (
+	"cmp"
 	_ "embed" // known.txt
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -139,9 +141,7 @@ func (l *loading) name(from Sources, name string) (value, where string) {
 func (l *loading) files(from Sources) error {
 	file, where := l.name(from, "config")
 	dir, dirWhere := l.name(from, "config_dir")
-	if dir == "" {
-		dir = from.Defaults["config_dir"]
-	}
+	dir = cmp.Or(dir, from.Defaults["config_dir"])
 	if file == "" {
 		for _, f := range from.Files {
 			if _, err := os.Stat(f); err == nil {
@@ -224,9 +224,7 @@ var aliases = map[string]string{"connection_max": "max_connections"}
 
 func (l *loading) line(one *placed) error {
 	where := one.where()
-	if other, is := aliases[one.key]; is {
-		one.key = other
-	}
+	one.key = cmp.Or(aliases[one.key], one.key)
 	s := Find(one.key)
 	if s != nil {
 		if why := s.idle(one.value); why != "" {
@@ -246,11 +244,7 @@ func (l *loading) line(one *placed) error {
 	case isKnown(one.key):
 		l.values.Idle = append(l.values.Idle, where+": "+one.key)
 	default:
-		hint := ""
-		if nearest := NearestKey(one.key); nearest != "" {
-			hint = "; did you mean " + nearest + "?"
-		}
-		l.warn("%s: %s is not known%s", where, one.key, hint)
+		l.warn("%s: %s is not known%s", where, one.key, didYouMean(NearestKey(one.key)))
 	}
 	return nil
 }
@@ -274,11 +268,7 @@ func (l *loading) variables() error {
 			}
 		}
 	}
-	var names []string
-	for name := range mine {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(mine))
 	for name := range l.environ {
 		if strings.HasPrefix(name, "WARREN_") && !mine[name] {
 			l.warn("the variable %s is not known%s", name, didYouMean(Nearest(name, names)))

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -213,29 +214,23 @@ func (v *Values) All() (list []Value) {
 
 // Difference tells what a later Values changes: what a running broker takes, and what needs a start.
 func (v *Values) Difference(later *Values) (reload, restart []Value) {
-	before, after := v.byKey(), later.byKey()
-	for key, value := range after {
-		if old, ok := before[key]; !ok || old.Text != value.Text {
-			reload, restart = sortOut(value, reload, restart)
+	before, changed := v.byKey(), later.byKey()
+	for key, old := range before {
+		if value, stays := changed[key]; !stays {
+			old.Text, old.Where = later.fallback(old.Setting), "default"
+			changed[key] = old
+		} else if value.Text == old.Text {
+			delete(changed, key)
 		}
 	}
-	for key, value := range before {
-		if _, ok := after[key]; !ok {
-			value.Text, value.Where = later.fallback(value.Setting), "default"
-			reload, restart = sortOut(value, reload, restart)
+	for _, key := range slices.Sorted(maps.Keys(changed)) {
+		if value := changed[key]; value.Setting.Reload {
+			reload = append(reload, value)
+		} else {
+			restart = append(restart, value)
 		}
 	}
-	byKey := func(a, b Value) int { return strings.Compare(a.Key, b.Key) }
-	slices.SortFunc(reload, byKey)
-	slices.SortFunc(restart, byKey)
 	return reload, restart
-}
-
-func sortOut(value Value, reload, restart []Value) ([]Value, []Value) {
-	if value.Setting.Reload {
-		return append(reload, value), restart
-	}
-	return reload, append(restart, value)
 }
 
 func (v *Values) byKey() map[string]Value {

@@ -6,6 +6,7 @@
 package configure
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"math"
@@ -56,9 +57,8 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	if c.ConsumerTimeout = milliseconds(v.Number("consumer_timeout")); c.ConsumerTimeout == 0 {
 		c.ConsumerTimeout = -time.Millisecond // undefined, infinity
 	}
-	if c.Session.Heartbeat = uint16(v.Number("heartbeat")); c.Session.Heartbeat == 0 {
-		c.NoHeartbeat = true
-	}
+	c.Session.Heartbeat = uint16(v.Number("heartbeat"))
+	c.NoHeartbeat = c.Session.Heartbeat == 0
 	names, allowed := v.Each("auth_mechanisms.$name")
 	for _, name := range names {
 		c.Mechanisms = append(c.Mechanisms, allowed[name].Text)
@@ -267,10 +267,7 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	case v.Said(ours):
 		return v.Addresses(ours)
 	case saidAny(v, kind):
-		if said := v.Text(kind + ".port"); said != "" {
-			port = said
-		}
-		return []string{net.JoinHostPort(v.Text(kind+".ip"), port)}
+		return []string{net.JoinHostPort(v.Text(kind+".ip"), cmp.Or(v.Text(kind+".port"), port))}
 	}
 	switch base, plain := strings.CutSuffix(kind, ".tcp"); {
 	case plain && saidAny(v, base+".ssl"):
@@ -306,11 +303,7 @@ func addresses(v *settings.Values, ours, theirs string, plain bool) (list []stri
 	case len(names) > 0:
 		return list
 	case plain && (v.Said("node_port") || v.Said("node_ip_address")):
-		port := v.Text("node_port")
-		if port == "" {
-			port = "5672"
-		}
-		return []string{net.JoinHostPort(v.Text("node_ip_address"), port)}
+		return []string{net.JoinHostPort(v.Text("node_ip_address"), cmp.Or(v.Text("node_port"), "5672"))}
 	case v.Text(theirs) == "none":
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -115,13 +114,9 @@ func markOf(list []broker.Definitions, algorithm string) string {
 func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: v.Text("definitions.tls.verify") == "verify_none"} //nolint:gosec // the operator says so
 	if file := v.Text("definitions.tls.cacertfile"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
+		var err error
+		if config.RootCAs, err = readAuthorities(file); err != nil {
 			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s has no certificate", file)
 		}
 	}
 	if file := v.Text("definitions.tls.certfile"); file != "" {
@@ -147,6 +142,5 @@ func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the server answers %s", answer.Status)
 	}
-	text, err := io.ReadAll(http.MaxBytesReader(nil, answer.Body, definitionMax))
-	return text, err
+	return io.ReadAll(http.MaxBytesReader(nil, answer.Body, definitionMax))
 }

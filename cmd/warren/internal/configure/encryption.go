@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -73,13 +72,9 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 		},
 	}
 	if authorities := v.Text("encryption.transit.cacertfile"); authorities != "" {
-		text, err := os.ReadFile(authorities)
+		pool, err := readAuthorities(authorities)
 		if err != nil {
 			return nil, fmt.Errorf("encryption.transit.cacertfile: %w", err)
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("encryption.transit.cacertfile: %s has no certificate", authorities)
 		}
 		transport := http.DefaultTransport.(*http.Transport).Clone()
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
@@ -95,8 +90,7 @@ func say(ctx context.Context, command string) ([]byte, error) {
 	run := exec.CommandContext(ctx, "/bin/sh", "-c", command) //nolint:gosec // an operator says which
 	run.WaitDelay = time.Second
 	said, err := run.Output()
-	var failed *exec.ExitError
-	if errors.As(err, &failed) && len(failed.Stderr) > 0 {
+	if failed, is := errors.AsType[*exec.ExitError](err); is && len(failed.Stderr) > 0 {
 		return nil, fmt.Errorf("%w: %s", err, bytes.TrimSpace(failed.Stderr))
 	}
 	return said, err

@@ -202,12 +202,7 @@ func (l *logins) directory() (auth.Backend, error) {
 		LookupAttribute: orNone(v.Text("auth_ldap.dn_lookup_attribute")), LookupBase: orNone(v.Text("auth_ldap.dn_lookup_base")),
 		LookupBind: l.bind("auth_ldap.dn_lookup_bind"), OtherBind: l.bind("auth_ldap.other_bind"), GroupBase: orNone(v.Text("auth_ldap.group_lookup_base")),
 	}
-	names, servers := v.Each("auth_ldap.servers.$n")
-	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(number(a), number(b)) })
-	for _, name := range names {
-		c.Servers = append(c.Servers, servers[name].Text)
-	}
-	if len(c.Servers) == 0 {
+	if c.Servers = ordered(v, "auth_ldap.servers"); len(c.Servers) == 0 {
 		return l.lacking("ldap", "it wants a server: auth_ldap.servers.1"), nil
 	}
 	var err error
@@ -258,13 +253,9 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		config.InsecureSkipVerify = v.Text(older) == "verify_none"
 	}
 	if file := v.Text(prefix + ".cacertfile"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
+		var err error
+		if config.RootCAs, err = readAuthorities(file); err != nil {
 			return wrong("cacertfile", err)
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return wrong("cacertfile", fmt.Errorf("%s has no certificate", file))
 		}
 	}
 	if file := v.Text(prefix + ".certfile"); file != "" {
@@ -288,4 +279,17 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		}
 	}
 	return config, nil
+}
+
+// readAuthorities reads the certificates by which a server is trusted.
+func readAuthorities(file string) (*x509.CertPool, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s has no certificate", file)
+	}
+	return pool, nil
 }

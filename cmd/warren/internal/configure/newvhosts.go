@@ -14,12 +14,12 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// byID gives the settings below a key that has a word for each of several things, by that word and then by what follows it.
+// byID gives the settings below a key that ends in a word for each of several things, by that word and then by what follows it.
 func byID(v *settings.Values, key string) (ids []string, said map[string]map[string]settings.Value) {
 	said = map[string]map[string]settings.Value{}
 	for i := range settings.List {
 		name := settings.List[i].Name
-		word, below := strings.CutPrefix(name, key+".$id.")
+		word, below := strings.CutPrefix(name, key+".")
 		if !below {
 			continue
 		}
@@ -36,7 +36,7 @@ func byID(v *settings.Values, key string) (ids []string, said map[string]map[str
 
 // vhostLimits are the limits of default_limits.
 func vhostLimits(v *settings.Values) (list []topology.VHostLimits, err error) {
-	ids, said := byID(v, "default_limits.vhosts")
+	ids, said := byID(v, "default_limits.vhosts.$id")
 	for _, id := range ids {
 		l := topology.VHostLimits{Limits: map[string]int64{}}
 		if l.VHosts, err = pattern.Compile(cmp.Or(said[id]["pattern"].Text, everything)); err != nil {
@@ -65,7 +65,7 @@ func connectionRates(v *settings.Values) (limits [topology.Rates]int64) {
 
 // vhostPolicies are the operator policies of default_policies.
 func vhostPolicies(v *settings.Values) (list []topology.VHostPolicy, err error) {
-	ids, said := byID(v, "default_policies.operator")
+	ids, said := byID(v, "default_policies.operator.$id")
 	for _, id := range ids {
 		of := said[id]
 		definition := map[string]any{}

@@ -85,11 +85,9 @@ func (l *logins) tokens() (auth.Backend, error) {
 
 // namesBelow gives the words that stand behind a prefix in the keys that were said.
 func namesBelow(v *settings.Values, prefix string) (names []string) {
-	for _, value := range v.All() {
-		if rest, below := strings.CutPrefix(value.Key, prefix+"."); below {
-			name, _, _ := strings.Cut(rest, ".")
-			names = append(names, name)
-		}
+	for rest := range below(v, prefix) {
+		name, _, _ := strings.Cut(rest, ".")
+		names = append(names, name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
