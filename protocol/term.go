@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -24,8 +25,8 @@ func ErlangTerm(value any) string {
 		return ErlangFloat(v)
 	case Decimal:
 		return "{" + strconv.Itoa(int(v.Scale)) + "," + strconv.FormatUint(uint64(v.Value), 10) + "}"
-	case Timestamp:
-		return strconv.FormatUint(uint64(v), 10)
+	case int8, uint8, int16, uint16, int32, uint32, int64, Timestamp:
+		return fmt.Sprintf("%d", v)
 	case Array:
 		terms := make([]string, len(v))
 		for i, element := range v {
@@ -38,26 +39,6 @@ func ErlangTerm(value any) string {
 			terms[i] = "{" + ErlangBinary([]byte(f.Key)) + "," + TypeName(f.Value) + "," + ErlangTerm(f.Value) + "}"
 		}
 		return "[" + strings.Join(terms, ",") + "]"
-	}
-	return integerTerm(value)
-}
-
-func integerTerm(value any) string {
-	switch v := value.(type) {
-	case int8:
-		return strconv.FormatInt(int64(v), 10)
-	case int16:
-		return strconv.FormatInt(int64(v), 10)
-	case int32:
-		return strconv.FormatInt(int64(v), 10)
-	case int64:
-		return strconv.FormatInt(v, 10)
-	case uint8:
-		return strconv.FormatUint(uint64(v), 10)
-	case uint16:
-		return strconv.FormatUint(uint64(v), 10)
-	case uint32:
-		return strconv.FormatUint(uint64(v), 10)
 	}
 	return ""
 }

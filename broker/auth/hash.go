@@ -52,17 +52,20 @@ func Known(algorithm string) bool { return algorithm == Argon2 || salted[algorit
 
 // Hash makes the record of a password: base64 of the salt and the hash behind it.
 func Hash(algorithm, password string) (string, error) {
-	size := saltSize
-	if algorithm == Argon2 {
-		size = argonSalt
-	}
-	salt := make([]byte, size)
+	salt := make([]byte, saltBytes(algorithm))
 	rand.Read(salt)
 	sum, err := digest(algorithm, salt, password)
 	if err != nil {
 		return "", err
 	}
 	return base64.StdEncoding.EncodeToString(append(salt, sum...)), nil
+}
+
+func saltBytes(algorithm string) int {
+	if algorithm == Argon2 {
+		return argonSalt
+	}
+	return saltSize
 }
 
 func digest(algorithm string, salt []byte, password string) ([]byte, error) {
@@ -87,10 +90,7 @@ func digest(algorithm string, salt []byte, password string) ([]byte, error) {
 // verify tells whether the password is the one of the record, in a time that does not depend on where they differ.
 func verify(u *topology.UserRecord, password string) bool {
 	stored, err := base64.StdEncoding.DecodeString(u.PasswordHash)
-	size := saltSize
-	if u.Algorithm == Argon2 {
-		size = argonSalt
-	}
+	size := saltBytes(u.Algorithm)
 	if err != nil || len(stored) <= size || password == "" {
 		return false
 	}

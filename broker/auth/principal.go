@@ -50,9 +50,8 @@ func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Opera
 
 // because is what a refusal says of its reason.
 func because(err error) string {
-	var denied *Denied
-	switch {
-	case errors.As(err, &denied):
+	switch denied, is := errors.AsType[*Denied](err); {
+	case is:
 		return ": " + denied.Reason
 	case errors.Is(err, ErrRefused):
 		return ""

@@ -120,8 +120,7 @@ func (a *Authority) Forget() {
 			}
 		}
 	}
-	now := time.Now()
-	a.forgotten.Store(&now)
+	a.forgotten.Store(new(time.Now()))
 }
 
 // again asks anew about what was allowed. A no takes it back; no answer changes nothing.

@@ -1,6 +1,8 @@
 package forward
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
@@ -58,8 +60,7 @@ func (d *death) add(history protocol.Array, expiration string, expires bool) pro
 		count, _ := entry.Get("count")
 		n, _ := count.(int64)
 		again := set(entry, "count", n+1)
-		rest := append(append(protocol.Array{}, history[:i]...), history[i+1:]...)
-		return append(protocol.Array{again}, rest...)
+		return slices.Concat(protocol.Array{again}, history[:i], history[i+1:])
 	}
 	return append(protocol.Array{d.entry(expiration, expires)}, history...)
 }
@@ -101,15 +102,5 @@ func set(t protocol.Table, key string, value any) protocol.Table {
 
 // drop gives a table without some fields.
 func drop(t protocol.Table, keys ...string) protocol.Table {
-	out := make(protocol.Table, 0, len(t))
-	for _, f := range t {
-		keep := true
-		for _, key := range keys {
-			keep = keep && f.Key != key
-		}
-		if keep {
-			out = append(out, f)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(t), func(f protocol.Field) bool { return slices.Contains(keys, f.Key) })
 }

@@ -54,11 +54,7 @@ func (r *router) take(m *browse.Message) bool {
 // route finds where a message goes; ok is false if that is nowhere, or not for whoever asked.
 func (r *router) route(m *browse.Message) (to queue.Target, ok bool) {
 	t := &r.task.To
-	vhost := t.VHost
-	if vhost == "" {
-		vhost = r.from.VHost
-	}
-	v := r.catalog.VHost(vhost)
+	v := r.catalog.VHost(cmp.Or(t.VHost, r.from.VHost))
 	switch {
 	case t.Word == Nowhere:
 		return to, true

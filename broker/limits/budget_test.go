@@ -77,7 +77,8 @@ func TestOverdrawing(t *testing.T) {
 // TestAPoolLeavesSomethingForTheNext, however many take as much as they may.
 func TestAPoolLeavesSomethingForTheNext(t *testing.T) {
 	const size = 1 << 20
-	p := NewPool(size)
+	var p Pool
+	p.Resize(size)
 	for users := 1; users <= 100; users++ {
 		share := p.Left() / 2
 		if share < size>>7 && users < 7 {

@@ -33,10 +33,7 @@ func TotalMemory() (uint64, error) {
 		return 0, err
 	}
 	total := uint64(info.Totalram) * uint64(info.Unit) //nolint:unconvert // it has another type on other systems
-	own, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		own = nil // no control groups
-	}
+	own, _ := os.ReadFile("/proc/self/cgroup")         // without it there are no control groups
 	return groupLimit(string(own), total, os.ReadFile), nil
 }
 

@@ -10,13 +10,6 @@ import (
 // zero value has no bound.
 type Pool struct{ size, used atomic.Int64 }
 
-// NewPool makes a pool of so many bytes; 0: there is no bound.
-func NewPool(bytes int64) *Pool {
-	p := &Pool{}
-	p.Resize(bytes)
-	return p
-}
-
 // Resize gives the pool another size; 0: there is no bound.
 func (p *Pool) Resize(bytes int64) { p.size.Store(bytes) }
 

@@ -2,11 +2,13 @@ package listen
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -70,9 +72,7 @@ const lookEvery = time.Second
 
 // LoadCertificates reads the files. failed is told when they have changed and cannot be used.
 func LoadCertificates(identity Identity, failed func(error)) (*Certificates, error) {
-	if identity.Least == 0 {
-		identity.Least = tls.VersionTLS12
-	}
+	identity.Least = cmp.Or(identity.Least, tls.VersionTLS12)
 	c := &Certificates{identity: identity, failed: failed}
 	c.seen, c.looked = c.stamps(), time.Now()
 	err := c.Reload()
@@ -147,7 +147,7 @@ func (c *Certificates) look() {
 	c.looked = time.Now()
 	defer c.warn(c.looked)
 	seen := c.stamps()
-	if same(seen, c.seen) {
+	if maps.EqualFunc(seen, c.seen, stamp.equal) {
 		return
 	}
 	c.seen = seen
@@ -156,13 +156,8 @@ func (c *Certificates) look() {
 	}
 }
 
-func same(a, b map[string]stamp) bool {
-	for file, s := range a {
-		if other := b[file]; !s.modified.Equal(other.modified) || s.size != other.size || s.err != other.err {
-			return false
-		}
-	}
-	return true
+func (s stamp) equal(other stamp) bool {
+	return s.modified.Equal(other.modified) && s.size == other.size && s.err == other.err
 }
 
 func (c *Certificates) stamps() map[string]stamp {

@@ -8,12 +8,14 @@ package listen
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,9 +54,7 @@ const defaultPrepareTimeout = 5 * time.Second
 
 // Open listens.
 func Open(ctx context.Context, s Spec) (*Listener, error) {
-	if s.PrepareTimeout == 0 {
-		s.PrepareTimeout = defaultPrepareTimeout
-	}
+	s.PrepareTimeout = cmp.Or(s.PrepareTimeout, defaultPrepareTimeout)
 	l := &Listener{spec: s}
 	if s.TLS != nil {
 		l.tls, l.unused = s.TLS.Config(), newUnused()
@@ -124,14 +124,12 @@ func (l *Listener) Resume(ctx context.Context) error {
 func (l *Listener) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.closed:
+	if l.closed {
 		return net.ErrClosed
-	case l.socket == nil:
-		close(l.resumed)
 	}
 	l.closed = true
 	if l.socket == nil {
+		close(l.resumed)
 		return nil
 	}
 	return l.socket.Close()
@@ -192,12 +190,7 @@ func (l *Listener) trusts(peer net.Addr) bool {
 		return false
 	}
 	addr := tcp.AddrPort().Addr().Unmap()
-	for _, network := range l.spec.Trusted {
-		if network.Contains(addr) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.spec.Trusted, func(network netip.Prefix) bool { return network.Contains(addr) })
 }
 
 // proxied is a connection through a proxy: what the header reader has read too much comes first.

@@ -10,6 +10,7 @@ package revocation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -93,13 +94,10 @@ func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error)
 			}
 		}
 	}
-	if !found && err == nil {
-		err = errNoList
-	}
 	if found {
-		err = nil
+		return false, nil
 	}
-	return false, err
+	return false, cmp.Or(err, errNoList)
 }
 
 func isCurrent(list *x509.RevocationList) bool {
@@ -198,11 +196,7 @@ func parse(text []byte) (lists []*x509.RevocationList, err error) {
 }
 
 func (c *Checker) fetch(url string) ([]*x509.RevocationList, error) {
-	timeout := c.Timeout
-	if timeout == 0 {
-		timeout = 5 * time.Second
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(c.Timeout, 5*time.Second))
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -129,12 +129,11 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 
 // encrypted visits all encrypted vhosts.
 func (k *Keys) encrypted(visit func(*topology.VHost, *VHost)) {
-	k.Catalog().VHosts(func(record *topology.VHost) bool {
+	for record := range k.Catalog().VHosts {
 		if record.Encrypted() {
 			visit(record, k.vhost(record.Name))
 		}
-		return true
-	})
+	}
 }
 
 // State is how an encrypted vhost is on this node.

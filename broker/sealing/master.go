@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -102,9 +103,7 @@ func (m *Master) Delete(context.Context, string) error { return nil }
 func (m *Master) Wrap(_ context.Context, vhost, _ string, key []byte) (wrapped, by string, err error) {
 	master := (*m.keys.Load())[0]
 	nonce := make([]byte, master.aead.NonceSize())
-	if _, err := rand.Read(nonce); err != nil {
-		return "", "", err
-	}
+	rand.Read(nonce)
 	return base64.StdEncoding.EncodeToString(master.aead.Seal(nonce, nonce, key, []byte(vhost))), master.name, nil
 }
 
@@ -129,12 +128,9 @@ func (m *Master) Unwrap(_ context.Context, vhost, wrapped, by string) ([]byte, e
 }
 
 func (m *Master) names() string {
-	text := ""
-	for i, master := range *m.keys.Load() {
-		if i > 0 {
-			text += ", "
-		}
-		text += master.name
+	var names []string
+	for _, master := range *m.keys.Load() {
+		names = append(names, master.name)
 	}
-	return text
+	return strings.Join(names, ", ")
 }

@@ -50,9 +50,7 @@ func NewKey(ctx context.Context, s Service, vhost string, has []topology.VHostKe
 		return topology.VHostKey{}, ErrNone
 	}
 	random := make([]byte, keySize+4)
-	if _, err := rand.Read(random); err != nil {
-		return topology.VHostKey{}, err
-	}
+	rand.Read(random)
 	like := ""
 	if len(has) > 0 {
 		like = has[len(has)-1].By

@@ -91,9 +91,7 @@ func (t *Transit) Wrap(ctx context.Context, vhost, like string, key []byte) (wra
 // make makes a master key for a vhost, with a name that tells people which it is. A vhost that is made again gets another.
 func (t *Transit) make(ctx context.Context, vhost string) (name string, err error) {
 	chance := make([]byte, 6)
-	if _, err := rand.Read(chance); err != nil {
-		return "", err
-	}
+	rand.Read(chance)
 	readable := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
 			return r

@@ -197,9 +197,7 @@ func (v *VHost) begin(over *period) error {
 	v.mu.RUnlock()
 	next := &period{}
 	binary.LittleEndian.PutUint32(next.name[:], newest)
-	if _, err := rand.Read(next.name[4:]); err != nil {
-		return err
-	}
+	rand.Read(next.name[4:])
 	var err error
 	if next.aead, err = v.derive(next.name); err != nil {
 		return err

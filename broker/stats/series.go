@@ -130,11 +130,9 @@ type View struct {
 func (t *Table[K]) View(key K) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.series[key]
-	if s == nil {
-		return View{width: t.width, now: t.nowMs}
-	}
-	return View{times: slices.Clone(s.times), values: slices.Clone(s.values), width: t.width, now: t.nowMs, cut: s.cut}
+	v := t.borrow(key)
+	v.times, v.values = slices.Clone(v.times), slices.Clone(v.values)
+	return v
 }
 
 // Read calls f with a way to look at histories, all as of one moment. What it gives is borrowed until f is done, and samples
@@ -142,12 +140,15 @@ func (t *Table[K]) View(key K) View {
 func (t *Table[K]) Read(f func(view func(K) View)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f(func(key K) View {
-		if s := t.series[key]; s != nil {
-			return View{times: s.times, values: s.values, width: t.width, now: t.nowMs, cut: s.cut}
-		}
-		return View{width: t.width, now: t.nowMs}
-	})
+	f(t.borrow)
+}
+
+// borrow is a View that holds while the table is locked.
+func (t *Table[K]) borrow(key K) View {
+	if s := t.series[key]; s != nil {
+		return View{times: s.times, values: s.values, width: t.width, now: t.nowMs, cut: s.cut}
+	}
+	return View{width: t.width, now: t.nowMs}
 }
 
 // Empty tells whether nothing is known.

@@ -119,8 +119,7 @@ func (b *Board) Total() Counts {
 	defer b.mu.Unlock()
 	total := b.gone
 	for _, s := range b.vhosts {
-		c := s.Load()
-		total.Add(c)
+		total.Add(s.Load())
 	}
 	return total
 }
@@ -156,8 +155,7 @@ func (b *Board) Prune(exists func(vhost, exchange string, isVHost bool) bool) {
 	defer b.mu.Unlock()
 	for name, s := range b.vhosts {
 		if !exists(name, "", true) {
-			c := s.Load()
-			b.gone.Add(c)
+			b.gone.Add(s.Load())
 			delete(b.vhosts, name)
 		}
 	}

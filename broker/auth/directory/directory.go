@@ -9,6 +9,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -65,9 +66,7 @@ type Directory struct {
 // New makes the back end. Nobody is asked yet.
 func New(c Config) *Directory {
 	d := &Directory{Config: c}
-	if d.GroupBase == "" {
-		d.GroupBase = d.LookupBase
-	}
+	d.GroupBase = cmp.Or(d.GroupBase, d.LookupBase)
 	d.pool = newPool(&d.Config)
 	return d
 }

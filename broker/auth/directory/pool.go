@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -120,9 +121,7 @@ func (p *pool) dial(ctx context.Context, server string, end time.Time) (*ldap.Co
 	if p.config.TLS != nil {
 		config = p.config.TLS.Clone()
 	}
-	if config.ServerName == "" {
-		config.ServerName = server
-	}
+	config.ServerName = cmp.Or(config.ServerName, server)
 	conn, err := p.begin(ctx, socket, config)
 	if err != nil {
 		_ = socket.Close()

@@ -266,10 +266,8 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 	if err != nil {
 		return false, err
 	}
-	for _, entry := range entries {
-		if strings.EqualFold(entry.DN, group) {
-			return true, nil
-		}
+	if slices.ContainsFunc(entries, func(entry *ldap.Entry) bool { return strings.EqualFold(entry.DN, group) }) {
+		return true, nil
 	}
 	for _, entry := range entries {
 		if yes, err := e.inNested(entry.DN, group, attribute, scope, seen); yes || err != nil {

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -135,11 +136,7 @@ func (p *termParser) quoted(quote byte) (string, error) {
 			return out.String(), nil
 		case b == '\\' && i+1 < len(p.text):
 			i++
-			if meant, is := escapes[p.text[i]]; is {
-				out.WriteByte(meant)
-			} else {
-				out.WriteByte(p.text[i])
-			}
+			out.WriteByte(cmp.Or(escapes[p.text[i]], p.text[i]))
 		default:
 			out.WriteByte(b)
 		}

@@ -127,8 +127,7 @@ func (s *Service) ask(ctx context.Context, path string, form parameters) (tags [
 	}
 	answer, err := s.client.Do(r)
 	if err != nil {
-		var shown *url.Error
-		if errors.As(err, &shown) {
+		if shown, is := errors.AsType[*url.Error](err); is {
 			err = shown.Err
 		}
 		return nil, fmt.Errorf("%s gives no answer: %w", path, err)

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -56,10 +57,7 @@ type IssuerConfig struct {
 
 // About is the address where the issuer tells its others.
 func (c IssuerConfig) About() string {
-	path := c.Discovery
-	if path == "" {
-		path = ".well-known/openid-configuration"
-	}
+	path := cmp.Or(c.Discovery, ".well-known/openid-configuration")
 	at := strings.TrimRight(c.URL, "/") + "/" + strings.TrimLeft(path, "/")
 	if len(c.Parameters) > 0 {
 		at += "?" + c.Parameters.Encode()

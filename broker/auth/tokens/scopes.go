@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"net/url"
 	"regexp"
 	"slices"
@@ -135,17 +136,7 @@ func (s *Server) locate(location string) (where string, ours bool) {
 	if cluster, named := parts["cluster"]; !named || !matchWildcard(s.ID, cluster) || hasQueue && hasExchange && queue != exchange {
 		return "", false
 	}
-	name := queue
-	if !hasQueue {
-		name = exchange
-	}
-	anything := func(pattern string) string {
-		if pattern == "" {
-			return "*"
-		}
-		return pattern
-	}
-	return anything(parts["vhost"]) + "/" + anything(name) + "/" + anything(parts["routing-key"]), true
+	return cmp.Or(parts["vhost"], "*") + "/" + cmp.Or(queue, exchange, "*") + "/" + cmp.Or(parts["routing-key"], "*"), true
 }
 
 // allow tells whether a scope covers what somebody wants to do.

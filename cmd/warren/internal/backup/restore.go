@@ -169,8 +169,7 @@ func (f *filler) run() error {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		var damaged *spot
-		if errors.As(err, &damaged) && f.partly {
+		if damaged, is := errors.AsType[*spot](err); is && f.partly {
 			f.result.Missing = append(f.result.Missing, damaged.Error())
 			continue
 		}

@@ -1,8 +1,10 @@
 package perf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,17 +46,8 @@ func (o *options) plan() (plan, error) {
 	return p, nil
 }
 
-func (o *options) persistent() bool { return o.has("persistent") }
-func (o *options) mandatory() bool  { return o.has("mandatory") }
-
-func (o *options) has(flag string) bool {
-	for _, f := range o.flag {
-		if f == flag {
-			return true
-		}
-	}
-	return false
-}
+func (o *options) persistent() bool { return slices.Contains(o.flag, "persistent") }
+func (o *options) mandatory() bool  { return slices.Contains(o.flag, "mandatory") }
 
 // declare makes the queues, and the exchange if there is one.
 func (t *test) declare() error {
@@ -96,12 +89,7 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 	return ch.QueueBind(q, t.keyOf(q), t.exchange, false, nil)
 }
 
-func (t *test) keyOf(queue string) string {
-	if t.key != "" {
-		return t.key
-	}
-	return queue
-}
+func (t *test) keyOf(queue string) string { return cmp.Or(t.key, queue) }
 
 // clean removes what was made for the load alone.
 func (t *test) clean() error {
@@ -110,8 +98,7 @@ func (t *test) clean() error {
 	}
 	return t.administer(func(ch *amqp.Channel) error {
 		_, err := ch.QueueDelete(t.plan.queues[0], false, false, false)
-		var refusal *amqp.Error
-		if errors.As(err, &refusal) && refusal.Code == amqp.NotFound { // it went with its consumers
+		if refusal, is := errors.AsType[*amqp.Error](err); is && refusal.Code == amqp.NotFound { // it went with its consumers
 			return nil
 		}
 		return err
