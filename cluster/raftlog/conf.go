@@ -1,7 +1,9 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3/confchange"
@@ -226,21 +228,20 @@ func (m *member) giveUpHanding() {
 }
 
 // yield hands leadership over to the one of the voters among the given ones (nil: any) that has the most, unless that is
-// under way.
+// under way. One that is giving up its copy gets it only from a damaged leader, and if there is no other.
 func (m *member) yield(among []uint64) {
 	if m.raft.BasicStatus().LeadTransferee != 0 {
 		return
 	}
-	best, match := uint64(0), uint64(0)
-	for id, pr := range m.progress() {
-		if id == m.host.Node || pr.IsLearner || !pr.RecentActive || m.leaves[id] > m.worker.ticks || among != nil && !slices.Contains(among, id) {
-			continue
-		}
-		if best == 0 || pr.Match > match || pr.Match == match && id < best {
-			best, match = id, pr.Match
-		}
+	known := m.progress()
+	able := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(id uint64) bool {
+		silent := !known[id].RecentActive || m.worker.ticks > m.heard[id]+electionTicks // each handover puts off raft's own check
+		return id == m.host.Node || known[id].IsLearner || silent || among != nil && !slices.Contains(among, id)
+	})
+	if staying := slices.DeleteFunc(slices.Clone(able), func(id uint64) bool { return m.leaves[id] > m.worker.ticks }); len(staying) > 0 || !m.unfit() {
+		able = staying
 	}
-	if best != 0 {
-		m.raft.TransferLeader(best)
+	if len(able) > 0 {
+		m.raft.TransferLeader(slices.MaxFunc(able, func(a, b uint64) int { return cmp.Compare(known[a].Match, known[b].Match) }))
 	}
 }

@@ -69,6 +69,26 @@ func (m *member) watchLeader() {
 	}
 }
 
+// lastResortTicks is how long a damaged member leaves it to the others to elect a leader.
+const lastResortTicks = 4 * electionTicks
+
+// watchDamaged is the tick of a damaged member that does not lead. Raft's clock stands still for it, so that it does not campaign. It has to forget a
+// silent leader, or it would vote for nobody. And if nobody else is elected it campaigns after all: its log may be the longest, and the others
+// can lead once it has sent them that.
+func (m *member) watchDamaged() {
+	now := m.raft.BasicStatus()
+	if now.Lead != raft.None {
+		if m.retry = (retry{}); m.worker.ticks >= m.heard[now.Lead]+electionTicks {
+			m.forgetLeader()
+		}
+		return
+	}
+	// Raft reads what is committed and not applied before it campaigns, and panics if it cannot.
+	if m.retry.ticks++; m.retry.ticks%lastResortTicks == 0 && now.Applied == now.GetCommit() && slices.Contains(m.log.conf.Voters, m.host.Node) {
+		m.campaign()
+	}
+}
+
 // retry is how long a member has been without a leader.
 type retry struct {
 	term         uint64
@@ -137,7 +157,7 @@ func (m *member) campaignAfter(wait time.Duration) {
 	term := m.raft.BasicStatus().GetTerm()
 	m.host.soon(wait, func() {
 		m.worker.call(func() {
-			if m.closed || m.dismissed || m.worker.disk.stalled || m.unfit() {
+			if m.closed || m.dismissed || m.worker.disk.stalled || m.unfit() || !slices.Contains(m.log.conf.Voters, m.host.Node) {
 				return
 			}
 			if now := m.raft.BasicStatus(); now.Lead != raft.None || now.GetTerm() > term && now.GetVote() != raft.None {

@@ -1,9 +1,11 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -31,6 +33,8 @@ type raftLog struct {
 	bytes      int             // of recent
 	handed     uint64          // up to here raft has handed the entries on to be applied
 	wanted     bool            // raft asked for a snapshot, and there was none to give
+	unreadable uint64          // the last entry that was found damaged
+	damaged    func(error)     // is told of that
 }
 
 // recentBytes is how much of the log is kept in memory for raft, beside what it has not handed on yet: of that there is no
@@ -222,7 +226,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if first := l.recentFirst(); lo < first {
 		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(toRaft(e)) })
 		if err != nil {
-			return nil, err
+			return nil, l.missing(lo+uint64(len(list)), err)
 		}
 		if lo+uint64(len(list)) < min(hi, first) {
 			return list, nil
@@ -259,7 +263,21 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 		return l.recent[i-l.recentFirst()].GetTerm(), nil
 	}
 	e, err := l.entries.Get(i)
-	return e.Term, err
+	if errors.Is(err, pebble.ErrNotFound) {
+		err = fmt.Errorf("%w: %w", entries.ErrDamaged, err)
+	}
+	return e.Term, l.missing(i, err)
+}
+
+// missing gives what raft is told of an entry that cannot be read. It panics at any error but its own. An entry that has been applied is only needed for
+// members that are behind: they are sent a snapshot, as if it were compacted.
+func (l *raftLog) missing(index uint64, err error) error {
+	if !errors.Is(err, entries.ErrDamaged) || index > l.handed {
+		return err
+	}
+	l.unreadable = max(l.unreadable, index)
+	l.damaged(err)
+	return raft.ErrCompacted
 }
 
 // LastIndex implements raft.Storage.
@@ -271,7 +289,7 @@ func (l *raftLog) FirstIndex() (uint64, error) { return l.compacted.index + 1, n
 // Snapshot implements raft.Storage. It gives what describes the newest snapshot; the rest is sent beside raft's messages.
 // One that does not know all of today's members is not sent: who joins has to find itself in it.
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
-	if l.head == nil {
+	if l.head == nil || l.head.Index < l.unreadable {
 		l.wanted = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}

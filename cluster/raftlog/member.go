@@ -89,7 +89,7 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	if m.era, err = s.Era(); err != nil {
 		return nil, err
 	}
-	m.entries = m.log.entries
+	m.entries, m.log.damaged = m.log.entries, m.damaged
 	m.applier = newApplier(m, machine)
 	if head := m.log.head; head != nil {
 		if err := machine.Restore(m.entries.SnapshotReader(*head)); err != nil {

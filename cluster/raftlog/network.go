@@ -117,6 +117,9 @@ func (w *worker) tick() {
 func (m *member) tick() {
 	unfit := m.worker.disk.stalled || m.unfit() // to lead
 	if (unfit || m.dismissed) && !m.leading {
+		if !m.worker.disk.stalled && !m.dismissed {
+			m.watchDamaged()
+		}
 		return
 	}
 	m.raft.Tick()

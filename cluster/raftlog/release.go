@@ -77,7 +77,7 @@ func (m *member) goesOnWithout(node uint64, known map[uint64]tracker.Progress) b
 
 // excusedTicks is how long a member may take to close once it was told that the group would go on without it. Until then it seems to be
 // active, and nothing may be built on that: neither is another one told the same because of it, nor does it become a voter.
-const excusedTicks = uint64(10 * time.Second / tickEvery)
+const excusedTicks = uint64(3 * time.Second / tickEvery)
 
 // leavesTicks is for how long a member that has asked for its release counts as one that gives up its copy: it asks every second. To lead is not for
 // such a one, which would hand over at once, and no leader would last until it may answer.

@@ -1,6 +1,12 @@
 package raftlog
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"github.com/warrenmq/warren/store/keys"
+	"github.com/warrenmq/warren/store/oplog"
+)
 
 // TestMembersThatCloseOneAfterAnother: two copies of three are damaged, and a node with a third begins to learn. Whoever was told that the
 // group would go on without it may close at any moment: until it has, the other stays, and none of them is made a voter.
@@ -54,4 +60,70 @@ func TestMembersThatCloseOneAfterAnother(t *testing.T) {
 		t.Errorf("nobody has closed, and there are %d voters", voters())
 	}
 	must(t, s.end())
+}
+
+// TestAGroupThatNeedsItsDamagedMember gets a whole leader: the third member is away, and the whole one cannot be elected as things are.
+func TestAGroupThatNeedsItsDamagedMember(t *testing.T) {
+	rotten := fmt.Errorf("%w: a test says so", oplog.ErrDamaged)
+	for name, fault := range map[string]func(*play){
+		"it has not noticed that the leader is silent": func(p *play) {
+			p.stage.actors[2].member.damaged(rotten)
+			p.cut([]uint64{1}, true)
+		},
+		"its log is the longest": func(p *play) {
+			p.cut([]uint64{1, 3}, true)
+			must(p.t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 1}, Data: []byte("1 x")}))
+			must(p.t, p.run(1))
+			p.stage.actors[2].member.damaged(rotten)
+			p.cut([]uint64{1}, true)
+			must(p.t, p.stage.lost(1))
+		},
+		"it leads, and the whole one wants to leave": func(p *play) {
+			must(p.t, p.transfer(2))
+			must(p.t, p.run(2))
+			p.cut([]uint64{1}, true)
+			must(p.t, p.run(2*electionTicks))
+			p.stage.actors[2].member.leaves[3] = 1 << 30
+			p.stage.actors[2].member.damaged(rotten)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			fault(p)
+			if must(t, p.run(2*lastResortTicks)); !p.stage.actors[3].member.leading {
+				t.Error(p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
+}
+
+// TestAnEntryRotsThatAMemberLacks: the leader does not end its process, and the member gets everything, from another one or as a snapshot.
+func TestAnEntryRotsThatAMemberLacks(t *testing.T) {
+	for name, c := range map[string]struct {
+		behind uint64 // how far behind the member's last entry the rotten one is
+		two    bool   // the third member is gone
+	}{"the last that it has": {0, false}, "one that it lacks": {2, false}, "two members, the last that it has": {0, true}, "two members": {2, true}} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			leader, late := p.stage.actors[1], p.stage.actors[3]
+			for seq := range uint64(6) {
+				if seq == 1 {
+					p.cut([]uint64{3}, true)
+				}
+				must(t, leader.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: seq + 1}, Data: fmt.Appendf(nil, "%0*d", recentBytes/2, seq)}))
+				must(t, p.run(1))
+			}
+			must(t, leader.store.DB.Delete(keys.Entry(nil, theGroup, late.member.log.last+c.behind), nil))
+			p.cut([]uint64{3}, false)
+			p.cut([]uint64{2}, c.two)
+			must(t, p.run(4*electionTicks))
+			if leader.member.Damage() == nil || leader.member.leading || late.member.log.last < leader.member.log.last {
+				t.Errorf("damage: %v\n%s", leader.member.Damage(), p.status())
+			}
+			must(t, p.stage.end())
+		})
+	}
 }
