@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +24,7 @@ type cluster struct {
 	etcd        *node        // nil: there is one node
 	served      func() error // waits until every load has a confirm
 	broken      atomic.Pointer[broken]
+	weak        bool // a node has given up copies because of damage, and the groups have not been whole since
 }
 
 // node is a broker that is started again and again.
@@ -35,6 +35,7 @@ type node struct {
 	args       []string
 	inbound    *proxy // for what other nodes say to it
 	metadata   *proxy // for what it says to etcd
+	read       int64  // octets of its log that were searched for damage
 
 	mu  sync.Mutex // guards what follows
 	cmd *exec.Cmd
@@ -223,16 +224,6 @@ func (c *cluster) strong() error {
 		}
 	}
 	return fmt.Errorf("the groups are not at their strength after %v: %.500s", readyTime, said)
-}
-
-// ails tells whether a node is known to have damaged data: it gives up its copies of groups one after another, and the next fault hits a cluster that is
-// weaker than one fault makes it.
-func (c *cluster) ails() bool {
-	if c.etcd == nil {
-		return false
-	}
-	said, err := c.nodes[0].call("GET", "warren/doctor", "")
-	return err == nil && strings.Contains(said, "holds damaged data")
 }
 
 // anywhere gives the address of one node or another.

@@ -277,27 +277,35 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 	for until := time.Now().Add(lasts); time.Now().Before(until); {
 		time.Sleep(some(w.random, 2*time.Second))
 		f := list[w.random.IntN(len(list))]
-		name := f.name
-		if w.cluster.ails() {
-			name += " beside damage"
-		}
-		began := time.Now()
-		w.disk.take()
-		watch := w.watch(name)
-		err := f.make(w.cluster, w.random)
-		for _, addr := range w.cluster.broken.Load().nodes {
-			name += " " + w.cluster.nameOf(addr)
-		}
-		w.cluster.hits() // nobody any more
-		if err == nil {
-			err = w.served()
-		}
-		w.judge.fault(name, began, watch(), w.disk.take())
-		if err != nil {
+		if err := w.breakOne(f); err != nil {
 			return fmt.Errorf("after %s: %w", f.name, err)
 		}
 	}
 	return nil
+}
+
+// breakOne makes a fault, waits until everybody is served again, and tells the judge how long that took.
+func (w *world) breakOne(f fault) error {
+	second := w.cluster.lacksCopies()
+	made := madeFault{kind: f.name, began: time.Now()}
+	w.disk.take()
+	watch := w.watch()
+	err := f.make(w.cluster, w.random)
+	hit := w.cluster.broken.Load().nodes
+	w.cluster.hits() // nobody any more
+	if err == nil {
+		err = w.served()
+	}
+	made.longest, made.stayed = watch()
+	made.sync = w.disk.take()
+	if w.cluster.lostCopies(hit) || second {
+		made.kind += " beside damage"
+	}
+	for _, addr := range hit {
+		made.nodes += " " + w.cluster.nameOf(addr)
+	}
+	w.judge.fault(made)
+	return err
 }
 
 // hits notes which nodes are broken now.
@@ -316,10 +324,11 @@ type broken struct {
 }
 
 // watch notes the longest time without a confirm until it is told to stop. Who was connected to a broken node before it broke can only
-// wait, or connect again: that counts by itself. Then it gives the longest of those who could be served, and whose it was.
-func (w *world) watch(fault string) (stop func() wait) {
+// wait, or connect again: that counts by itself. Then it gives the longest of those who could be served, and of those who stayed.
+func (w *world) watch() (stop func() (longest wait, stayed time.Duration)) {
 	over, ended := make(chan struct{}), make(chan struct{})
 	var longest wait
+	var stayed time.Duration
 	go func() {
 		defer close(ended)
 		again := time.NewTicker(10 * time.Millisecond)
@@ -332,19 +341,19 @@ func (w *world) watch(fault string) (stop func() wait) {
 			}
 			for _, c := range w.courses {
 				if c.script == nil {
-					waits, stays := c.waits(w.cluster.broken.Load())
-					w.judge.gap(fault, waits, stays)
-					if !stays && waits > longest.time {
+					if waits, stays := c.waits(w.cluster.broken.Load()); stays {
+						stayed = max(stayed, waits)
+					} else if waits > longest.time {
 						longest = wait{waits, c.name, w.cluster.nameOf(c.connected()), time.Now()}
 					}
 				}
 			}
 		}
 	}()
-	return func() wait {
+	return func() (wait, time.Duration) {
 		close(over)
 		<-ended
-		return longest
+		return longest, stayed
 	}
 }
 

@@ -29,14 +29,23 @@ type judge struct {
 	mu    sync.Mutex
 	times map[string]int
 	first map[string][]string
-	gaps  map[string]*gap
+	gaps  map[string]gaps
 	made  []string // the faults, with their times
 }
 
-// gap is the longest time without a confirm of any load.
-type gap struct {
-	longest time.Duration // of those who could be served
-	stayed  time.Duration // of those who stayed with a broken node
+// madeFault is a fault that is over.
+type madeFault struct {
+	kind, nodes string
+	began       time.Time
+	longest     wait          // of those who could be served
+	stayed      time.Duration // the longest wait of those who stayed with a broken node
+	sync        time.Duration // the longest of the disk, beside the brokers
+}
+
+// gaps is the longest times without a confirm of any load, around the faults of a kind.
+type gaps struct {
+	longest []time.Duration // of those who could be served, for each fault
+	stayed  time.Duration   // of those who stayed with a broken node
 }
 
 // examples is how many breaks of a rule are shown.
@@ -55,32 +64,19 @@ func (j *judge) breaks(rule, format string, values ...any) {
 }
 
 // fault notes one that is over.
-func (j *judge) fault(name string, began time.Time, longest wait, sync time.Duration) {
-	line := fmt.Sprintf("%8.1f s  %s  %-20s took %4.1f s, %.3f s without a confirm from %+.2f s on: %s at %s; longest plain sync %.3f s", began.Sub(j.began).Seconds(), began.Format("15:04:05.000"),
-		name, time.Since(began).Seconds(), longest.time.Seconds(), (longest.ended.Sub(began) - longest.time).Seconds(), longest.load, longest.node, sync.Seconds())
+func (j *judge) fault(f madeFault) {
+	line := fmt.Sprintf("%8.1f s  %s  %-20s took %4.1f s, %.3f s without a confirm from %+.2f s on: %s at %s; longest plain sync %.3f s",
+		f.began.Sub(j.began).Seconds(), f.began.Format("15:04:05.000"), f.kind+f.nodes, time.Since(f.began).Seconds(),
+		f.longest.time.Seconds(), (f.longest.ended.Sub(f.began) - f.longest.time).Seconds(), f.longest.load, f.longest.node, f.sync.Seconds())
 	fmt.Println(line)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.made = append(j.made, line)
-}
-
-// gap notes how long some load had no confirm around a fault.
-func (j *judge) gap(fault string, d time.Duration, stays bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	if j.gaps == nil {
-		j.gaps = map[string]*gap{}
+		j.gaps = map[string]gaps{}
 	}
-	g := j.gaps[fault]
-	if g == nil {
-		g = &gap{}
-		j.gaps[fault] = g
-	}
-	if stays {
-		g.stayed = max(g.stayed, d)
-	} else {
-		g.longest = max(g.longest, d)
-	}
+	before := j.gaps[f.kind]
+	j.gaps[f.kind] = gaps{append(before.longest, f.longest.time), max(before.stayed, f.stayed)}
 }
 
 // report judges what only the end shows, and tells everything.
@@ -94,9 +90,11 @@ func (j *judge) report(out io.Writer, courses []*course) (broken int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.gaps) > 0 {
-		fmt.Fprintln(out, "\nlongest time without a confirm of a load, by fault; and while it stayed with a broken node:")
+		fmt.Fprintln(out, "\nlongest time without a confirm of a load, by fault:")
+		fmt.Fprintf(out, "  %-32s %5s %10s %10s  %s\n", "", "times", "median", "longest", "staying with a broken node")
 		for _, fault := range slices.Sorted(maps.Keys(j.gaps)) {
-			fmt.Fprintf(out, "  %-32s %8.3f s %8.3f s\n", fault, j.gaps[fault].longest.Seconds(), j.gaps[fault].stayed.Seconds())
+			waits := slices.Sorted(slices.Values(j.gaps[fault].longest))
+			fmt.Fprintf(out, "  %-32s %5d %8.3f s %8.3f s %8.3f s\n", fault, len(waits), waits[len(waits)/2].Seconds(), waits[len(waits)-1].Seconds(), j.gaps[fault].stayed.Seconds())
 		}
 	}
 	for _, rule := range slices.Sorted(maps.Keys(j.times)) {

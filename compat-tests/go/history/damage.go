@@ -1,0 +1,51 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"slices"
+	"strings"
+)
+
+// A flipped bit is found when it is read, which may be minutes and many faults later. The node then gives up copies, and a fault of another node is
+// the second one for their groups. Such faults are made and judged like all others; their waits are listed by themselves.
+
+// copyGone is what a node logs when a copy of a group stops counting because of damage.
+var copyGone = []string{"copy of the group is no longer used", "the queues of this group refuse", "the data directory is damaged"}
+
+// lacksCopies tells, between two faults, whether groups have fewer copies because of damage.
+func (c *cluster) lacksCopies() bool {
+	if c.lostCopies(nil); c.weak {
+		said, err := c.nodes[0].call("GET", "warren/doctor", "")
+		c.weak = err != nil || strings.Contains(said, "group ") || strings.Contains(said, "does not")
+	}
+	return c.weak
+}
+
+// lostCopies tells whether a node other than those with these addresses has given up a copy since it was last asked.
+func (c *cluster) lostCopies(but []string) (lost bool) {
+	if c.etcd == nil {
+		return false
+	}
+	for _, n := range c.nodes {
+		logged := n.newInLog()
+		if slices.ContainsFunc(copyGone, func(words string) bool { return bytes.Contains(logged, []byte(words)) }) {
+			c.weak, lost = true, lost || !slices.Contains(but, n.amqp)
+		}
+	}
+	return lost
+}
+
+// newInLog gives the whole lines that the node has logged since the last call. What cannot be read now is read then.
+func (n *node) newInLog() []byte {
+	log, err := os.Open(n.dir + ".log")
+	if err != nil {
+		return nil
+	}
+	defer log.Close()
+	logged, _ := io.ReadAll(io.NewSectionReader(log, n.read, 1<<40))
+	logged = logged[:bytes.LastIndexByte(logged, '\n')+1]
+	n.read += int64(len(logged))
+	return logged
+}
