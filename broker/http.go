@@ -22,7 +22,7 @@ func (b *Broker) makeHTTP() {
 		Rules: c.ManagementRules, PathPrefix: c.ManagementPrefix, Answers: &b.budgets.Answers,
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
-			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Refused: b.groups.refused,
+			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.groups.copies.Stuck, Refused: b.groups.refused,
 			Dial: b.dialLocal, Deposit: b.Deposit, RenewLease: b.groups.renewLease, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.everyListener, Limits: b.limits,
 			Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{

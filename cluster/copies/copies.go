@@ -60,7 +60,9 @@ type Copies struct {
 	Groups Groups
 	Logger zerolog.Logger
 
-	layout atomic.Pointer[Layout]
+	layout  atomic.Pointer[Layout]
+	reading atomic.Int32          // searches for damage that are under way
+	stuck   atomic.Pointer[error] // healing.stays, for everybody
 
 	mu      sync.Mutex // guards what follows, and changes of layout
 	damaged map[uint64]error

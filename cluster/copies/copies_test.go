@@ -29,6 +29,8 @@ type node struct {
 	gone    []uint64 // groups whose logs say that this node is no member
 	free    map[uint64]bool
 	stuck   error
+	hidden  map[uint64]error // damage of served copies that only a search finds
+	forgot  uint64           // the group whose term cannot be read
 	done    []string
 	answers []func()
 }
@@ -135,10 +137,21 @@ func (n *node) Drop(id uint64) error {
 }
 
 // Term implements Member.
-func (n *node) Term(uint64) (uint64, error) { return 3, nil }
+func (n *node) Term(id uint64) (uint64, error) {
+	if id == n.forgot {
+		return 0, errRotten
+	}
+	return 3, nil
+}
 
 // Search implements Member.
-func (n *node) Search(_ []uint64, done func()) { done() }
+func (n *node) Search(_ []uint64, done func()) {
+	for id, damage := range n.hidden {
+		n.served[id] = damage
+	}
+	n.hidden = nil
+	done()
+}
 
 // Stuck implements Member.
 func (n *node) Stuck() error { return n.stuck }
@@ -311,25 +324,102 @@ func TestWhatStandsInTheWayOfBeginningAnew(t *testing.T) {
 		if times := strings.Count(n.logged.String(), "cannot be rid of its damage"); (times == 1) == (c.spared || c.begins) || times > 1 {
 			t.Errorf("%s: why it does not begin anew is said %d times", c.what, times)
 		}
-		if slices.Contains(n.done, "spare") != c.spared || (n.copies.givesUp != nil) != c.begins {
-			t.Errorf("%s: %q; it gives up its groups: %v", c.what, n.done, n.copies.givesUp)
+		if slices.Contains(n.done, "spare") != c.spared || (n.copies.round != nil) != c.begins || n.copies.Stuck() == nil {
+			t.Errorf("%s: %q; it asks its groups: %v", c.what, n.done, n.copies.round != nil)
 		}
 	}
 }
 
-// TestANodeThatCannotBeRidOfDamage leads nothing any more, gives up its groups one at a time, and then begins anew.
-func TestANodeThatCannotBeRidOfDamage(t *testing.T) {
-	places := map[uint64]Place{1: three, 2: three}
-	n := newNode(t, places)
+// stuckNode has three groups, and damage that it cannot be rid of.
+func stuckNode(t *testing.T) (n *node, pass func(rounds int)) {
+	places := map[uint64]Place{1: three, 2: three, 3: three}
+	n = newNode(t, places)
 	if err := n.copies.Begin(); err != nil {
 		t.Fatal(err)
 	}
 	n.done, n.stuck = nil, errors.New("the disk cannot be written to")
-	n.free[1], n.free[2] = true, true
-	for range 20 {
-		n.arrange(places)
-		n.answer()
+	return n, func(rounds int) {
+		for range rounds {
+			n.arrange(places)
+			n.answer()
+		}
 	}
-	n.did("spare", "release 1? closed: false", "close 1", "release 1? closed: true", "drop 1", "release 2? closed: false", "close 2", "release 2? closed: true", "drop 2",
-		"anew: the disk cannot be written to")
+}
+
+// TestANodeThatCannotBeRidOfDamage leads nothing any more, gives up its groups together, and then begins anew.
+func TestANodeThatCannotBeRidOfDamage(t *testing.T) {
+	n, pass := stuckNode(t)
+	n.free[1], n.free[2], n.free[3] = true, true, true
+	pass(4)
+	n.did("spare", "release 1? closed: false", "release 2? closed: false", "release 3? closed: false")
+	pass(20)
+	n.did("release 1? closed: false", "release 2? closed: false", "release 3? closed: false", "close 1", "close 2", "close 3",
+		"release 1? closed: true", "release 2? closed: true", "release 3? closed: true", "drop 1", "drop 2", "drop 3", "anew: the disk cannot be written to")
+}
+
+// TestWholeCopiesAreKeptUntilAllGroupsAgree: no group is weaker for as long as another one needs the node, nor is it asked meanwhile, which would keep
+// its other members from leaving. What it has said before does not count afterwards.
+func TestWholeCopiesAreKeptUntilAllGroupsAgree(t *testing.T) {
+	n, pass := stuckNode(t)
+	n.free[1], n.free[3] = true, true
+	pass(4)
+	n.did("spare", "release 1? closed: false", "release 2? closed: false", "release 2? closed: false", "release 2? closed: false")
+	n.free[1], n.free[2] = false, true
+	if pass(20); len(n.served) != 3 {
+		t.Errorf("group 1 needs the node by now, and it has done this: %q", n.done)
+	}
+	n.free[1] = true
+	if pass(20); !strings.HasPrefix(n.done[len(n.done)-1], "anew") {
+		t.Errorf("all groups agree, and it has done this: %q", n.done)
+	}
+}
+
+// TestADamagedCopyIsReplacedWhileTheNodeWaits to begin anew, also one that nobody has met: its group may be the one for which another damaged node waits.
+func TestADamagedCopyIsReplacedWhileTheNodeWaits(t *testing.T) {
+	n, pass := stuckNode(t)
+	n.hidden = map[uint64]error{2: errRotten}
+	pass(1)
+	n.stuck, n.free[2] = nil, true // the copy can be dropped, its file stays
+	pass(6)
+	done := slices.DeleteFunc(n.done, func(what string) bool { return strings.HasPrefix(what, "release") })
+	if want := []string{"spare", "close 2", "drop 2", "open 2 []"}; !slices.Equal(done, want) {
+		t.Errorf("done was %q, not %q", done, want)
+	}
+}
+
+// TestACopyThatCannotBeReplacedStaysClosed until the node begins anew, however long the other groups take to agree.
+func TestACopyThatCannotBeReplacedStaysClosed(t *testing.T) {
+	for what, spoil := range map[string]func(*node){
+		"it cannot be dropped":       func(*node) {},
+		"its promises are forgotten": func(n *node) { n.stuck, n.forgot = nil, 2 },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n, pass := stuckNode(t)
+			spoil(n)
+			n.served[2], n.free[2] = errRotten, true
+			for range 20 {
+				pass(1)
+				time.Sleep(time.Second)
+			}
+			if done := strings.Join(n.done, ", "); len(n.served) != 2 || strings.Contains(done, "open") || n.forgot != 0 && strings.Contains(done, "drop") {
+				t.Errorf("%s: done was %s", what, done)
+			}
+			n.free[1], n.free[3] = true, true
+			if pass(20); !strings.HasPrefix(n.done[len(n.done)-1], "anew") {
+				t.Errorf("%s: done was %q", what, n.done)
+			}
+		})
+	}
+}
+
+// TestAnOldAnswerClosesNothing: the leader may have told another member the same by now.
+func TestAnOldAnswerClosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, pass := stuckNode(t)
+		n.stuck, n.served[1], n.free[1] = nil, errRotten, true
+		pass(1)
+		time.Sleep(2 * time.Second)
+		pass(2)
+		n.did("release 1? closed: false", "release 1? closed: false", "close 1")
+	})
 }

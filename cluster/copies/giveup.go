@@ -1,16 +1,72 @@
 package copies
 
+import (
+	"maps"
+	"slices"
+)
+
 // A node that cannot be rid of damage begins anew, under another number: the damage stands in the way of everything that lies beside it on
 // the disk, or hides what the node has promised. First it gives up all groups, so that nobody counts on what they have here.
+//
+// A group that it has given up has one copy less until the node is back, and may not survive another fault. So the node keeps all its whole copies
+// until every group would go on without it, and then gives them up together.
 
-// turn tells whether a group that is whole is the next that a node gives up which gives up all: one at a time, so that the
-// others have a majority of each even if another node ends.
-func (c *Copies) turn(id uint64) bool {
-	if c.givesUp == nil || c.given[id] || c.next != 0 && c.next != id {
+// round is the questions to all groups of a node, one after another, whether they would go on without it.
+type round struct {
+	left    []uint64 // the groups that have not said yes
+	refused bool     // one has said no: what those before it have said may not hold any more
+}
+
+// agreed tells whether all groups have just said that they would go on without this node. While one says no, only that one is asked: each yes
+// keeps the other members from leaving for some seconds, and two damaged nodes must not wait for each other.
+func (c *Copies) agreed() bool {
+	served := c.Groups.Served()
+	for _, damage := range served {
+		if damage != nil { // that copy goes first
+			c.round.refused = true
+			return false
+		}
+	}
+	for {
+		if c.round.refused && len(c.round.left) == 0 {
+			*c.round = round{left: slices.Sorted(maps.Keys(served))}
+		}
+		if len(c.round.left) == 0 {
+			return true
+		}
+		if id := c.round.left[0]; c.serves(id) {
+			if said := c.released(id, false); said != yes {
+				c.round.refused = c.round.refused || said == no
+				return false
+			}
+		}
+		c.round.left = c.round.left[1:]
+	}
+}
+
+// Stuck tells of damage that the node cannot be rid of without beginning anew, nil if there is none.
+func (c *Copies) Stuck() error {
+	if why := c.stuck.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// mayGiveUp tells whether the time has come to give up all groups, and works towards it.
+func (c *Copies) mayGiveUp(l *Layout) bool {
+	if why := c.stays; c.stuck.Load() == nil {
+		c.stuck.Store(&why)
+	}
+	if c.needed(l) {
 		return false
 	}
-	c.next = id
-	return true
+	if c.round == nil {
+		c.round = &round{refused: true}
+		c.Logger.Error().Err(c.stays).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
+		c.Member.Spare() // who leads must have led for a while before it lets a copy go
+		c.readAll()      // a damaged copy must not count as one while the node waits, or while another node gives up a whole one
+	}
+	return c.reading.Load() == 0 && c.agreed()
 }
 
 // giveUp begins to give up all groups if the node must, and tells once all are.
@@ -22,12 +78,11 @@ func (c *Copies) giveUp(l *Layout) {
 		return
 	}
 	if c.givesUp == nil {
-		if c.needed(l) {
+		if !c.mayGiveUp(l) {
 			return
 		}
 		c.givesUp = c.stays
-		c.Logger.Error().Err(c.stays).Msg("the node cannot be rid of this: it gives up all its groups, and then begins anew")
-		c.Member.Spare() // who leads must have led for a while before it lets a copy go
+		c.Member.Look()
 	}
 	for _, id := range l.IDs {
 		if l.Holds(id, c.Node) && !c.given[id] {

@@ -17,8 +17,8 @@ type healing struct {
 	stays   error                // what the node cannot be rid of
 	givesUp error                // why it gives up all its groups; nil: it does not
 	given   map[uint64]bool      // those it has given up
-	next    uint64               // the one that it gives up now; 0: none
 	said    bool                 // the log says what keeps it from that
+	round   *round               // of questions whether it may begin with that; nil: it is not about to
 	left    bool                 // it was told that everything is given up
 	eras    map[uint64]uint64    // of groups, as the sessions have heard of them
 }
@@ -30,9 +30,21 @@ func newHealing() healing {
 // asking is what the leader of a group was asked about the copy here, which is damaged.
 type asking struct {
 	closed bool // the copy is
-	said   bool // there is an answer
-	free   bool // the group does without it
+	answer answer
+	at     time.Time // when that came
 }
+
+// answerTime is for how long it holds that a group would go on without a copy. Its leader counts on that for twice as long.
+const answerTime = 1500 * time.Millisecond
+
+// answer is whether a group does without the copy here.
+type answer int
+
+const (
+	pending answer = iota
+	no
+	yes
+)
 
 // heal gives up the copy of a group if it is damaged, and lets the other members send theirs. It takes several calls: the copy is closed
 // once the group would go on without it, and dropped once nobody counts on what it has had.
@@ -41,7 +53,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if !served {
 		damage = c.Refuses(id)
 	}
-	if damage == nil && c.turn(id) {
+	if damage == nil && !c.given[id] {
 		damage = c.givesUp
 	}
 	if damage == nil || len(l.Of(id).Members) < 3 {
@@ -53,7 +65,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 		c.note(id, nil) // so that it is opened
 		return nil
 	}
-	if !c.released(id, !served) {
+	if c.released(id, !served) != yes {
 		return nil
 	}
 	if !served {
@@ -82,11 +94,16 @@ func (c *Copies) missed(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	asked := c.asked[id]
-	return asked == nil || asked.said && !asked.free
+	return asked == nil || asked.answer == no
 }
 
 // replace drops a copy that is closed, and opens one that the others send; or none, if the node gives up all.
 func (c *Copies) replace(id uint64) error {
+	delete(c.closed, id)                                             // the group does without it
+	if _, err := c.Member.Term(id); err != nil && c.givesUp == nil { // as the node that it is it cannot go on without knowing what it has promised
+		c.stays = cmp.Or(c.stays, err)
+		return nil
+	}
 	err := c.Member.Drop(id)
 	if err != nil && !errors.Is(err, oplog.ErrDamaged) {
 		return err
@@ -97,11 +114,8 @@ func (c *Copies) replace(id uint64) error {
 	}
 	c.note(id, nil)
 	delete(c.met, id)
-	delete(c.closed, id)
 	if c.givesUp != nil {
-		if c.given[id] = true; c.next == id {
-			c.next = 0
-		}
+		c.given[id] = true
 		c.Member.Look()
 		return nil
 	}
@@ -113,38 +127,42 @@ func (c *Copies) replace(id uint64) error {
 	return err
 }
 
-// released tells whether a group does without the copy here. If that is not known, its leader is asked until the next time.
-func (c *Copies) released(id uint64, closed bool) bool {
+// released tells whether a group does without the copy here. Unless it does, its leader is asked until the next time.
+func (c *Copies) released(id uint64, closed bool) answer {
 	c.mu.Lock()
-	asked := c.asked[id]
-	if asked != nil && asked.closed == closed && !asked.said {
-		c.mu.Unlock()
-		return false
+	last := pending
+	if asked := c.asked[id]; asked != nil && asked.closed == closed {
+		if last = asked.answer; last == pending {
+			c.mu.Unlock()
+			return pending
+		}
+		if !closed && time.Since(asked.at) > answerTime {
+			last = no
+		}
 	}
 	delete(c.asked, id)
-	if asked != nil && asked.closed == closed && asked.free {
-		c.mu.Unlock()
-		return true
+	c.mu.Unlock()
+	if last != yes {
+		c.ask(id, closed)
 	}
-	asked = &asking{closed: closed}
+	return last
+}
+
+// ask asks the leader of a group whether it does without the copy here.
+func (c *Copies) ask(id uint64, closed bool) {
+	term, _ := c.Member.Term(id) // if it cannot be read, the copy is dropped only together with the node's number: see replace
+	asked := &asking{closed: closed}
+	c.mu.Lock()
 	c.asked[id] = asked
 	c.mu.Unlock()
-	term, err := c.Member.Term(id)
-	if err != nil && c.givesUp == nil { // as the node that it is it cannot go on without knowing what it has promised
-		c.mu.Lock()
-		delete(c.asked, id)
-		c.mu.Unlock()
-		c.stays = cmp.Or(c.stays, err)
-		return false
-	}
 	c.Groups.Release(id, term, closed, func(free bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if asked.said, asked.free = true, free; free {
+		if asked.answer, asked.at = no, time.Now(); free {
+			asked.answer = yes
 			c.Member.Look()
 		}
 	})
-	return false
 }
 
 // search looks for more as soon as something damaged is met.
@@ -153,11 +171,18 @@ func (c *Copies) search() {
 	for id := range c.Damage() {
 		found, c.met[id] = found || !c.met[id], true
 	}
-	if !found {
-		return
+	if found && c.givesUp == nil {
+		c.readAll()
 	}
+}
+
+// readAll has all copies read. Those that are damaged then refuse.
+func (c *Copies) readAll() {
 	c.Logger.Warn().Msg("something stored here is damaged: everything else is read too")
+	c.reading.Add(1)
 	c.Member.Search(slices.Sorted(maps.Keys(c.Groups.Served())), func() {
+		c.reading.Add(-1)
+		c.Member.Look()
 		c.Logger.Warn().Int("damaged", len(c.Damage())).Msg("everything stored here was read")
 	})
 }
