@@ -163,8 +163,13 @@ func TestUpgradeOfACluster(t *testing.T) {
 }
 
 // TestUpgradeOfABroker: a broker alone goes over to the newest format at its second start with this version. Until then the released
-// version opens the directory.
+// version opens the directory, also one that was left without warning.
 func TestUpgradeOfABroker(t *testing.T) {
+	t.Run("stopped", func(t *testing.T) { upgradeABroker(t, func(p *process) { p.stop() }) })
+	t.Run("killed", func(t *testing.T) { upgradeABroker(t, func(p *process) { p.kill() }) })
+}
+
+func upgradeABroker(t *testing.T, end func(*process)) {
 	before, dir := releasedBinary(t), t.TempDir()
 	start := func(program string) *process {
 		p := launchCommand(t, dir, []string{program, "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", "", "--data-dir", filepath.Join(dir, "data")})
@@ -187,7 +192,7 @@ func TestUpgradeOfABroker(t *testing.T) {
 		if err != nil || !c.Wait() {
 			t.Fatal("not confirmed", err)
 		}
-		p.stop()
+		end(p)
 	}
 	for i, program := range []string{before, binary, before, binary, binary} {
 		serves(program, i)

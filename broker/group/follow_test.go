@@ -1,0 +1,175 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/meta"
+)
+
+func TestQueuesFollowTheCatalog(t *testing.T) {
+	w := newWorld(t)
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	q := w.declare("q")
+	if config, ok := w.known(q); !ok || config != *q.Config {
+		t.Errorf("%+v %v", config, ok)
+	}
+	_, err := w.store.Commit(context.Background(), meta.Txn{Ops: []meta.Op{{
+		Key: "policy/%2F/p", Value: []byte(`{"pattern":"","apply-to":"all","definition":{"max-length":5}}`),
+	}}}, nil)
+	w.must(err)
+	if config, ok := w.known(q); !ok || config.MaxLength != 5 {
+		t.Errorf("%+v %v", config, ok)
+	}
+	w.must(w.editor.DeleteQueue(context.Background(), "/", "q", 0, nil))
+	if _, ok := w.known(q); ok {
+		t.Error("it is still there")
+	}
+	again := w.declare("q")
+	if _, ok := w.known(again); !ok || again.ID == q.ID {
+		t.Error("it is not there again")
+	}
+}
+
+// TestAGroupLeavesOthersQueuesAlone.
+func TestAGroupLeavesOthersQueuesAlone(t *testing.T) {
+	w := newWorld(t)
+	q := w.declare("q")
+	foreign := *q
+	foreign.Group, foreign.ID = 2, q.ID+1
+	w.group.Follow([]topology.QueueChange{{After: &foreign}})
+	if _, ok := w.known(&foreign); ok {
+		t.Error("a queue of another group is here")
+	}
+	w.group.Follow([]topology.QueueChange{{After: q}})
+	w.group.Follow([]topology.QueueChange{{Before: &foreign}, {Before: q, After: &foreign}}) // it moves away
+	if _, ok := w.known(q); ok {
+		t.Error("a queue that has moved is still here")
+	}
+}
+
+// TestAPublishMayOvertakeItsQueue: the Catalog knows it, its machine does not yet. One for a queue that nobody knows was
+// for one that is deleted, and counts as handled.
+func TestAPublishMayOvertakeItsQueue(t *testing.T) {
+	w := newWorld(t)
+	q := w.declare("q") // nobody follows
+	w.publish(1, q.ID, "a", "b", "c")
+	w.said()
+	w.publish(4, q.ID, "d")
+	w.publish(7, q.ID+1, "lost", "lost too")
+	w.onMachine(func(*queue.Set) {})
+	if got := w.said(); !slices.Contains(got, fmt.Sprintf("%v 7 and 0 more", queue.Confirm)) || !slices.Contains(got, fmt.Sprintf("%v 8 and 0 more", queue.Confirm)) {
+		t.Errorf("%q", got)
+	}
+	var counts queue.Counts
+	w.onMachine(func(s *queue.Set) { counts, _ = s.Counts(queue.ID(q.ID)) })
+	if counts.Ready != 4 {
+		t.Errorf("%d messages", counts.Ready)
+	}
+	w.propose(&queue.Attach{Queue: queue.ID(q.ID), Consumer: 1, Request: 1, Window: 1 << 20, NoAck: true})
+	w.want("answer to 1", fmt.Sprintf("%v 1 of a to 1", queue.Deliver), fmt.Sprintf("%v 4 of d to 1", queue.Deliver))
+}
+
+// TestANewLeaderMakesItsQueuesThoseOfTheCatalog.
+func TestANewLeaderMakesItsQueuesThoseOfTheCatalog(t *testing.T) {
+	w := newWorld(t)
+	kept, lost := w.declare("kept"), w.declare("lost")
+	w.group.Follow([]topology.QueueChange{{After: kept}, {After: lost}})
+	w.onMachine(func(*queue.Set) { w.host.machine.Lead(false) })
+	asked := make(chan int64, 1)
+	w.must(w.group.Ask(func(s *queue.Set) {
+		c, ok := s.Counts(queue.ID(kept.ID))
+		if _, there := s.Counts(queue.ID(lost.ID)); !ok || there {
+			t.Error("answered before the queues were reconciled")
+		}
+		asked <- int64(c.Ready)
+	}))
+	w.must(w.editor.DeleteQueue(context.Background(), "/", "lost", 0, nil))
+	late := w.declare("late")
+	_, err := w.store.Commit(context.Background(), meta.Txn{Ops: []meta.Op{{
+		Key: "policy/%2F/p", Value: []byte(`{"pattern":"kept","apply-to":"all","definition":{"max-length":5}}`),
+	}}}, nil)
+	w.must(err)
+	w.publish(1, kept.ID, "a")
+	w.want() // who does not lead says nothing
+	w.onMachine(func(*queue.Set) {
+		if w.group.Leading() {
+			t.Error("still leading")
+		}
+		w.host.machine.Lead(true)
+	})
+	if n := <-asked; n != 1 {
+		t.Errorf("%d messages were counted", n)
+	}
+	if _, ok := w.known(lost); ok {
+		t.Error("a queue that was deleted is still there")
+	}
+	if _, ok := w.known(late); !ok {
+		t.Error("a queue that was declared is not there")
+	}
+	if config, ok := w.known(kept); !ok || config.MaxLength != 5 {
+		t.Errorf("%+v %v", config, ok)
+	}
+}
+
+// TestAChangeRightBehindALookAtTheCatalog has the last word, whatever the group had looked for.
+func TestAChangeRightBehindALookAtTheCatalog(t *testing.T) {
+	looks := map[string]func(*world, *topology.Queue){
+		"a new leader":  func(w *world, _ *topology.Queue) { w.onMachine(func(*queue.Set) { w.host.machine.Lead(true) }) },
+		"early message": func(w *world, q *topology.Queue) { w.publish(1, q.ID, "a") },
+	}
+	changes := map[string]func(*world) error{
+		"deleted": func(w *world) error { return w.editor.DeleteQueue(context.Background(), "/", "q", 0, nil) },
+		"limited": func(w *world) error {
+			_, err := w.store.Commit(context.Background(), meta.Txn{Ops: []meta.Op{{
+				Key: "policy/%2F/p", Value: []byte(`{"pattern":"","apply-to":"all","definition":{"max-length":5}}`),
+			}}}, nil)
+			return err
+		},
+	}
+	for why, look := range looks {
+		for what, change := range changes {
+			t.Run(why+"/"+what, func(t *testing.T) { changeBehindALook(t, look, change) })
+		}
+	}
+}
+
+func changeBehindALook(t *testing.T, look func(*world, *topology.Queue), change func(*world) error) {
+	var between atomic.Pointer[func()]
+	w := newWorld(t, func(h *Hooks) {
+		newest := h.Catalog
+		h.Catalog = func() *topology.Catalog {
+			c := newest()
+			if f := between.Swap(nil); f != nil {
+				(*f)()
+			}
+			return c
+		}
+	})
+	leads := make(chan struct{})
+	w.must(w.group.Ask(func(*queue.Set) { close(leads) }))
+	<-leads
+	q := w.declare("q") // nobody follows yet
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	changed := make(chan error, 1)
+	asSoonAsPossible := func() {
+		if !w.group.following.TryLock() {
+			go func() { changed <- change(w) }()
+			return
+		}
+		w.group.following.Unlock()
+		changed <- change(w)
+	}
+	between.Store(&asSoonAsPossible)
+	look(w, q)
+	w.must(<-changed)
+	want := w.editor.Catalog().QueueByID(q.ID)
+	if config, known := w.known(q); known != (want != nil) || known && config != *want.Config {
+		t.Errorf("the machine has it: %v, as %+v; the Catalog has %+v", known, config, want)
+	}
+}
