@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -90,17 +91,26 @@ func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signe
 	return t, address, err
 }
 
-// ask shows its proof first, so that a node tells strangers nothing by which they could guess.
 func (c Cookie) ask(ctx context.Context, address string) (reply, error) {
+	conn, r, err := c.prove(ctx, address, CookieProtocol)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return r, err
+}
+
+// prove gives a connection on which both ends have proved the cookie. Who dials does so first, so that a node tells strangers nothing by
+// which they could guess.
+func (c Cookie) prove(ctx context.Context, address, protocol string) (net.Conn, reply, error) {
 	if err := c.Check(); err != nil {
-		return reply{}, err
+		return nil, reply{}, err
 	}
 	config := &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{CookieProtocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},
 		InsecureSkipVerify: true, //nolint:gosec // the proof in the answer verifies who is at the other end of this connection
 	}
 	var expected []byte
-	r, err := talk(ctx, address, config, func(conn *tls.Conn) (q *question, err error) {
+	conn, r, err := begin(ctx, address, config, func(conn *tls.Conn) (q *question, err error) {
 		chain := conn.ConnectionState().PeerCertificates
 		key, err := c.key(chain[len(chain)-1].Raw)
 		if err != nil {
@@ -111,12 +121,13 @@ func (c Cookie) ask(ctx context.Context, address string) (reply, error) {
 		return q, err
 	})
 	if err != nil {
-		return reply{}, err
+		return nil, reply{}, err
 	}
 	if !hmac.Equal(r.Proof, expected) {
-		return reply{}, fmt.Errorf("who answers at %s does not have the cookie", address)
+		_ = conn.Close()
+		return nil, reply{}, fmt.Errorf("who answers at %s does not have the cookie", address)
 	}
-	return r, nil
+	return conn, r, nil
 }
 
 // CookieTLS is how connections of CookieProtocol are secured.

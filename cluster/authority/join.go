@@ -195,21 +195,35 @@ func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 }
 
 // talk asks a question, which is made when the connection stands.
-func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (r reply, err error) {
+func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (reply, error) {
+	conn, r, err := begin(ctx, address, config, ask)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return r, err
+}
+
+// begin is talk that leaves the connection open, unless it fails.
+func begin(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (conn net.Conn, r reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, talkTime)
 	defer cancel()
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return r, err
+	if config.ServerName, _, err = net.SplitHostPort(address); err != nil {
+		return nil, r, err
 	}
-	config.ServerName = host
-	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return r, fmt.Errorf("%s: %w", address, err)
+	if conn, err = (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address); err != nil {
+		return nil, r, fmt.Errorf("%s: %w", address, err)
 	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	defer func() { _ = conn.Close() }()
-	q, err := ask(conn.(*tls.Conn))
+	secured := conn.(*tls.Conn)
+	defer context.AfterFunc(ctx, func() { _ = secured.Close() })()
+	if r, err = exchange(secured, address, ask); err != nil {
+		_ = conn.Close()
+		return nil, r, err
+	}
+	return conn, r, nil
+}
+
+func exchange(conn *tls.Conn, address string, ask func(*tls.Conn) (*question, error)) (r reply, err error) {
+	q, err := ask(conn)
 	if err != nil {
 		return r, err
 	}

@@ -19,6 +19,8 @@ type Door struct {
 	TLS *tls.Config
 	// Serve takes the connection; it is closed when Serve returns, and when the Transport is.
 	Serve func(*tls.Conn)
+	// Take is in place of Serve for connections that outlive the Transport: they are handed over. It does not wait.
+	Take func(*tls.Conn)
 }
 
 // handshakeTime is how long another node may take until it is clear who it is.
@@ -86,6 +88,11 @@ func hangUp(raw net.Conn) {
 
 // enter lets a door serve a connection.
 func (t *Transport) enter(door Door, conn *tls.Conn) {
+	if door.Take != nil {
+		_ = conn.SetDeadline(time.Time{}) // gRPC's, for the handshake
+		door.Take(conn)
+		return
+	}
 	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
 	defer stop()
 	defer func() { _ = conn.Close() }()

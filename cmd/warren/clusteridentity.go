@@ -104,7 +104,7 @@ type signing struct {
 	cookie   authority.Cookie
 }
 
-// doors are where nodes that want a certificate come in.
+// doors are where nodes that want a certificate come in, and operators.
 func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
 	o := authority.Options{
@@ -112,11 +112,13 @@ func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 		Cookie: s.cookie, Node: n.Name, Others: n.Addresses,
 	}
 	a := authority.NewServer(o)
-	return map[string]transport.Door{
+	doors := map[string]transport.Door{
 		authority.JoinProtocol:   {TLS: a.JoinTLS(), Serve: a.ServeJoin},
 		authority.CookieProtocol: {TLS: a.CookieTLS(), Serve: a.ServeCookie},
 		authority.RenewProtocol:  {TLS: a.RenewTLS(), Serve: a.ServeRenew},
 	}
+	s.remote.addDoor(doors)
+	return doors
 }
 
 // tellTime bounds asking etcd for its members.

@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -42,6 +43,12 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	signing := &signing{server: s, dir: clusterDir(s.values), identity: identity, cookie: cookie}
 	if identity != nil {
 		o.Doors = signing.doors
+	}
+	if identity == nil || configure.ControlSocket(s.values) == "" {
+		cookie = ""
+	}
+	if err := s.remote.admitBy(cookie, o.Listen); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()

@@ -9,29 +9,42 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/ctl"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // control runs one of the tools that administer a broker. Where the local one can be reached is a setting.
 func control(tool string, args []string, from settings.Sources) int {
-	socket := ""
+	i := ctl.Invocation{
+		Tool: tool, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Nearby: nodes.OwnList(),
+		PluginsFile: pluginsFile(), Version: version(),
+	}
+	if tool != "warren ctl" {
+		i.Compatible = broker.CompatibleVersion
+	}
 	from.Partial = true
-	from.Flags, args = dataDir(args)
+	from.Flags, i.Args = dataDir(args)
 	values, err := settings.Load(from)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err) // the broker may have other settings
-	} else {
-		socket = localSocket(values, serviceSocket)
+		return ctl.Run(i)
 	}
-	compatible := broker.CompatibleVersion
-	if tool == "warren ctl" {
-		compatible = ""
+	i.Socket, i.ClusterAddress = cmp.Or(namedSocket(values, i.Nearby), localSocket(values, serviceSocket)), clusterAddress(values)
+	i.Cookie = func() (authority.Cookie, error) { return cookieOf(values) }
+	return ctl.Run(i)
+}
+
+// namedSocket is that of the node on this machine that the settings name, as RABBITMQ_NODENAME does, unless they say where it is.
+func namedSocket(v *settings.Values, nearby nodes.List) string {
+	if !v.Said("node_name") || v.Said("data_dir") || v.Said("control_socket") {
+		return ""
 	}
-	return ctl.Run(ctl.Invocation{
-		Tool: tool, Args: args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Socket: socket,
-		PluginsFile: pluginsFile(), Version: version(), Compatible: compatible,
-	})
+	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // of several, none is taken
+		return n.Socket
+	}
+	return ""
 }
 
 // dataDir takes --data-dir out of a tool's arguments, as the setting that it is to the broker.

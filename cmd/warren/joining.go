@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // clusterBySettings tells whether the settings say which cluster the node is of: it is in that one whenever it starts.
@@ -69,24 +69,28 @@ func (s *server) found(cookie authority.Cookie) error {
 // join makes the node one of another node's cluster. Nothing is stopped or set aside before that node has taken the cookie. A broker that ran
 // is started again.
 func (p *program) join(ctx context.Context, o order) (string, error) {
-	name, _, _ := strings.Cut(o.Node, ":")
-	if p.last != nil && slices.Contains(p.last.Others, name) {
+	name, address, err := p.locate(o.Node)
+	if err != nil {
+		return "", err
+	}
+	known := cmp.Or(name, o.Node)
+	if p.clusteredWith(known) {
 		return "The node is already a member of this cluster", nil
 	}
 	if err := p.readSettings(); err != nil {
 		return "", err
 	}
 	switch v := p.values; {
-	case name == v.Text("node_name"):
+	case known == v.Text("node_name"):
 		return "", errors.New("a node cannot join itself")
 	case v.Text("cluster_listen") == "" || v.Boolean("ephemeral"):
-		return "", errors.New("this node does not listen for others: give all nodes cluster_listen and etcd, as docs/cluster.md shows")
+		return "", fmt.Errorf("this node %w", errNotListening)
 	case clusterBySettings(v):
 		return "The settings say which cluster this node is of: it is in that one whenever it runs.", nil
 	case v.Text("cluster_tls.certfile") != "":
 		return "", errors.New("a node with a certificate of cluster_tls is told its cluster by etcd_endpoints or etcd_members")
 	}
-	enter, err := p.admission(ctx, o)
+	enter, err := p.admission(ctx, o, name, address)
 	if err != nil {
 		return "", err
 	}
@@ -114,7 +118,7 @@ func (p *program) changeCluster(ctx context.Context, enter func() error) (string
 }
 
 // admission gets a token from the node that is to be joined, and gives what joins by it.
-func (p *program) admission(ctx context.Context, o order) (enter func() error, err error) {
+func (p *program) admission(ctx context.Context, o order, name, address string) (enter func() error, err error) {
 	names, err := certifiedNames(p.values)
 	if err != nil {
 		return nil, err
@@ -128,7 +132,6 @@ func (p *program) admission(ctx context.Context, o order) (enter func() error, e
 	if cookie == "" {
 		return nil, errors.New("this node has no cookie: give all nodes the same distributed_cookie or RABBITMQ_ERLANG_COOKIE, or use warren cluster join")
 	}
-	name, address := nodeAddress(o.Node, cmp.Or(p.values.Text("cluster_address"), p.values.Address("cluster_listen")))
 	token, signer, err := cookie.Token(ctx, address, name)
 	if err != nil {
 		return nil, fmt.Errorf("joining %s: %w; a node that listens on another port than this one is written NAME@HOST:PORT", o.Node, err)
@@ -136,19 +139,33 @@ func (p *program) admission(ctx context.Context, o order) (enter func() error, e
 	return func() error { return clusterDir(p.values).Rejoin(ctx, token, signer, names, time.Now()) }, nil
 }
 
-// nodeAddress reads [NAME@]HOST[:PORT]. Without a port it is that of this node's own address. The name is "" if none is written.
-func nodeAddress(node, own string) (name, address string) {
-	before, address, named := strings.Cut(node, "@")
-	if !named {
-		address = node
+// locate gives the name of a node that is to be joined, "" if that is not known, and where it listens.
+func (p *program) locate(node string) (name, address string, err error) {
+	near, err := nodes.OwnList().Find(node, "")
+	switch {
+	case err != nil:
+		return "", "", fmt.Errorf("%w; write HOST:PORT", err)
+	case near == nil:
+		name, address = nodes.Address(node, clusterAddress(p.values))
+		return name, address, nil
+	case near.Address == "" && near.Name != p.values.Text("node_name"):
+		return "", "", fmt.Errorf("%s %w", near.Name, errNotListening)
 	}
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
-		_, port, _ = net.SplitHostPort(own) // the node's certificate was made of it
+	return near.Name, near.Address, nil
+}
+
+var errNotListening = errors.New("does not listen for others: give all nodes cluster_listen and etcd, as docs/cluster.md shows")
+
+// clusterAddress is where the settings say that other nodes reach this one.
+func clusterAddress(v *settings.Values) string {
+	return cmp.Or(v.Text("cluster_address"), v.Address("cluster_listen"))
+}
+
+// clusteredWith tells whether a node of that name is in this one's cluster.
+func (p *program) clusteredWith(name string) bool {
+	last := p.last
+	if p.running != nil && p.running.cluster != nil {
+		last = p.running.cluster.Last()
 	}
-	if named {
-		name = before + "@" + host
-	}
-	return name, net.JoinHostPort(host, port)
+	return last != nil && slices.Contains(last.Others, name)
 }

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(insideKey) != "" {
 		os.Exit(m.Run())
 	}
+	os.Setenv("XDG_STATE_HOME", os.DevNull) // nodes of other tests have the same names: none is found by its name, unless a test says where
 	dir, err := os.MkdirTemp("", "warren")
 	if err == nil {
 		binary = filepath.Join(dir, "warren")

@@ -19,6 +19,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/journal"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // program is this process: its log and its control socket, which outlive a broker that is stopped and started again.
@@ -33,7 +34,9 @@ type program struct {
 	hangups chan os.Signal
 	orders  chan func(context.Context) // of the operator
 	damage  damage
-	socket  *controlSocket  // nil: there is none
+	socket  *controlSocket // nil: there is none
+	remote  *remote
+	unlist  func()          // takes the node out of the list of this machine; nil: it is not in it
 	running *server         // nil: the broker is stopped
 	last    *clustered.Last // of the cluster that the stopped node is of; nil: there is none
 	founds  bool            // it was reset with its certificate, and makes another one when it starts
@@ -62,7 +65,9 @@ func serve(args []string, from settings.Sources) (err error) {
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}
-	p.logger, p.undo = p.journal.Area("default"), []func() error{p.journal.Close}
+	p.logger = p.journal.Area("default")
+	p.remote = newRemote(p.logger)
+	p.undo = []func() error{p.journal.Close, p.remote.end}
 	err = p.startBroker(ctx, p.open)
 	if errors.Is(err, membership.ErrOldCopy) {
 		return p.again(err)
@@ -116,25 +121,45 @@ func (p *program) run(ctx context.Context) error {
 func (p *program) startBroker(ctx context.Context, opened func() error) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
-		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds,
+		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote,
 	}
+	p.remote.release()
 	err := s.start(ctx)
 	if err == nil {
 		err = opened()
 	}
 	if err == nil {
+		p.enlist(s)
 		err = s.announce(p.socket)
 	}
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
 	p.running, p.last, p.founds = s, nil, false
+	if s.cluster == nil { // its settings may have changed
+		p.remote.gate = nil
+	}
 	p.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
 	p.tellSupervisor(daemon.SdNotifyReady)
 	if isatty.IsTerminal(os.Stdout.Fd()) {
 		fmt.Print(s.greeting())
 	}
 	return nil
+}
+
+// enlist lets tools and other nodes on this machine find the node by its name.
+func (p *program) enlist(s *server) {
+	if p.socket == nil {
+		return
+	}
+	n := nodes.Node{Name: p.socket.node, Socket: p.socket.path}
+	if s.cluster != nil {
+		n.Address = s.cluster.Advertise
+	}
+	var err error
+	if p.unlist, err = nodes.OwnList().Enter(n); err != nil {
+		p.logger.Debug().Err(err).Msg("rabbitmqctl -n does not find this node by its name")
+	}
 }
 
 // startApp starts the broker again, with what the settings say now.
@@ -146,6 +171,9 @@ func (p *program) startApp(ctx context.Context) error {
 		return err
 	}
 	err := p.startBroker(ctx, func() error { return nil })
+	if err != nil {
+		p.remote.hold()
+	}
 	if errors.Is(err, membership.ErrOldCopy) {
 		p.damage.anew(err)
 	}
@@ -163,6 +191,7 @@ func (p *program) stopApp() error {
 	}
 	p.running = nil
 	err := s.close()
+	p.remote.hold()
 	p.logger.Info().Msg("the broker is stopped until rabbitmqctl start_app")
 	return err
 }
@@ -201,6 +230,9 @@ func (p *program) tellSupervisor(state string) {
 func (p *program) close() (err error) {
 	if p.running != nil {
 		err = p.running.close()
+	}
+	if p.unlist != nil {
+		p.unlist()
 	}
 	return errors.Join(err, closeAll(p.undo))
 }

@@ -145,7 +145,6 @@ func TestJoiningByCookie(t *testing.T) {
 	r.must(1, "join_cluster "+r.address(0))
 	r.has(1, "first")
 	r.expect(1, "join_cluster n1", 0, "already a member")
-	r.expect(1, "-n n1 stop_app", 69, "on the node itself")
 }
 
 // TestTheClusteringRunbook builds a cluster and takes it apart with RabbitMQ's commands. No step loses the message.
@@ -237,16 +236,6 @@ func TestReplicasByHand(t *testing.T) {
 	c.must(0, `set_policy size ^small$ {"target-group-size":3}`)
 	members("small", "[n1 n2 n3]")
 	c.has(1, "small")
-}
-
-func TestWhereANodeIsJoined(t *testing.T) {
-	for node, want := range map[string][2]string{
-		"rabbit@one": {"rabbit@one", "one:25672"}, "rabbit@one:7": {"rabbit@one", "one:7"}, "one": {"", "one:25672"}, "[::1]:7": {"", "[::1]:7"},
-	} {
-		if name, address := nodeAddress(node, "two:25672"); [2]string{name, address} != want {
-			t.Errorf("%s is %q at %s", node, name, address)
-		}
-	}
 }
 
 // TestTheCookieOfTheImage is read where Erlang keeps it, as editors save it.

@@ -46,6 +46,7 @@ type server struct {
 	closeAll []func() error  // in the order in which they were opened
 	pacer    *budget.Pacer
 	damage   *damage
+	remote   *remote
 	founds   bool              // it makes itself a certificate if it is new, also without a cookie
 	master   sealing.Service   // nil: there are no encrypted vhosts
 	trusted  *truststore.Store // nil: only authorities are trusted

@@ -22,8 +22,9 @@ import (
 // itself, and hands the rest to the broker while one runs.
 type controlSocket struct {
 	node    string
+	path    string
 	http    *http.Server
-	ended   chan struct{} // closed when nothing is served any more
+	serving sync.WaitGroup
 	closing chan struct{} // closed when no order is taken any more
 
 	mu     sync.Mutex // guards what follows
@@ -56,16 +57,17 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &controlSocket{node: p.values.Text("node_name"), ended: make(chan struct{}), closing: make(chan struct{})}
+	c := &controlSocket{node: p.values.Text("node_name"), path: path, closing: make(chan struct{})}
 	c.http = &http.Server{
-		Handler: logs.Guard(p.logger, p.routes(c)), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(p.logger, "", 0),
+		Handler: logs.Guard(p.logger, guardRemote(p.routes(c))), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(p.logger, "", 0),
 	}
-	go func() {
-		defer close(c.ended)
-		if err := c.http.Serve(trustedListener{l}); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			p.logger.Error().Err(err).Msg("the control socket has ended")
-		}
-	}()
+	for _, l := range []net.Listener{trustedListener{l}, p.remote} {
+		c.serving.Go(func() {
+			if err := c.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+				p.logger.Error().Err(err).Msg("the control socket has ended")
+			}
+		})
+	}
 	return c, nil
 }
 
@@ -225,6 +227,6 @@ func (c *controlSocket) close() error {
 	if err != nil {
 		err = c.http.Close()
 	}
-	<-c.ended
+	c.serving.Wait()
 	return err
 }

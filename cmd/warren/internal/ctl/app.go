@@ -10,14 +10,14 @@ import (
 
 // Commands that stop and start the broker within its process, and what is done in between.
 var appCommands = []*command{
-	{name: "stop_app", group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: cStopped("Stopping rabbit application on node %s ..."),
+	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: cStopped("Stopping rabbit application on node %s ..."),
 		run: func(c *call) (output, error) { return c.order("stop-app", object{}) }},
-	{name: "start_app", group: nodesGroup, help: "Starts the broker again", banner: cStopped("Starting node %s ..."), run: startApp},
-	{name: "reset", group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: cStopped("Resetting node %s ..."),
+	{name: "start_app", direct: true, group: nodesGroup, help: "Starts the broker again", banner: cStopped("Starting node %s ..."), run: startApp},
+	{name: "reset", direct: true, group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: cStopped("Resetting node %s ..."),
 		run: func(c *call) (output, error) { return reset(c, false) }},
-	{name: "force_reset", group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: cStopped("Forcefully resetting node %s ..."),
+	{name: "force_reset", direct: true, group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: cStopped("Forcefully resetting node %s ..."),
 		run: func(c *call) (output, error) { return reset(c, true) }},
-	{name: "join_cluster", group: clusterGroup, args: "<existing_cluster_member>[:<port>]", least: 1, most: 1, run: joinCluster,
+	{name: "join_cluster", direct: true, group: clusterGroup, args: "<existing_cluster_member>[:<port>]", least: 1, most: 1, run: joinCluster,
 		help: "Resets the node, and makes it one of the cluster of a node that has the same cookie",
 		banner: func(c *call) string {
 			return cStopped("Clustering node %s with " + strings.ReplaceAll(c.args[0], "%", "%%"))(c)
@@ -52,9 +52,6 @@ func (c *call) process() (name string, runs bool, err error) {
 	if s == nil {
 		return name, err == nil, err
 	}
-	if c.options.node != "" && !called(s.Node, c.options.node) {
-		return "", false, failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': the node here is '%s', and is stopped", c.options.node, s.Node)
-	}
 	return s.Node, false, nil
 }
 
@@ -71,6 +68,10 @@ func cStopped(format string) func(c *call) string {
 
 // order has the process do something, and shows what it says of it. A start waits for other nodes, and bounds that itself.
 func (c *call) order(what string, wish object) (output, error) {
+	if c.client.relayTo != "" {
+		return output{}, failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\nRun the command on the node itself",
+			c.client.relayTo, c.client.notDirect)
+	}
 	if _, _, err := c.process(); err != nil {
 		return output{}, err
 	}
@@ -86,8 +87,8 @@ func (c *call) order(what string, wish object) (output, error) {
 }
 
 func startApp(c *call) (output, error) {
-	if _, runs, err := c.process(); runs || err != nil {
-		return output{}, err
+	if _, runs, _ := c.process(); runs { // what else is wrong is said by order
+		return output{}, nil
 	}
 	return c.order("start-app", object{})
 }

@@ -18,12 +18,14 @@ import (
 
 // client asks a broker over HTTP.
 type client struct {
-	base     string // such as http://127.0.0.1:15672
-	user     *url.Userinfo
-	local    bool // over the socket, where no credentials are needed
-	http     http.Client
-	nodeName string
-	relayTo  string // the node that is meant, if it is not the one that is asked
+	base      string // such as http://127.0.0.1:15672
+	user      *url.Userinfo
+	local     bool // over the socket, where no credentials are needed
+	http      http.Client
+	nodeName  string
+	relayTo   string // the node that is meant, if it is not the one that is asked
+	notDirect error  // why that one is not asked itself, if that was tried
+	lost      error  // why there is nobody to ask
 }
 
 // defaultTimeout is how long a command may take.
@@ -48,32 +50,12 @@ func connect(c *call) (*client, error) {
 	if address != "" {
 		return newClient(address, timeout)
 	}
-	cl := socketClient(c.Socket, timeout)
-	cl.aim(c.options.node)
-	return cl, nil
+	home := socketClient(c.Socket, timeout)
+	if c.options.node == "" {
+		return home, nil
+	}
+	return c.aim(home, timeout), nil
 }
-
-// aim lets the local node hand on what is asked, if another node of its cluster is meant. It does not if nobody answers, or the
-// name is not known: who needs the node will say so.
-func (cl *client) aim(wanted string) {
-	if wanted == "" {
-		return
-	}
-	var o overviewOf
-	var nodes []nodeOf
-	if cl.get(api("overview"), &o) != nil || called(o.Node, wanted) || cl.get(api("nodes"), &nodes) != nil {
-		return
-	}
-	for _, n := range nodes {
-		if called(n.Name, wanted) {
-			cl.relayTo = n.Name
-			return
-		}
-	}
-}
-
-// called tells whether a node is meant by a name: its own, or the part before the @.
-func called(node, wanted string) bool { return node == wanted || strings.HasPrefix(node, wanted+"@") }
 
 // newClient asks over TCP: http://user:password@host:15672.
 func newClient(address string, timeout time.Duration) (*client, error) {
@@ -90,14 +72,21 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 
 // socketClient asks over a unix socket.
 func socketClient(path string, timeout time.Duration) *client {
-	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	cl := dialingClient(func(ctx context.Context) (net.Conn, error) {
 		if path == "" {
 			return nil, os.ErrNotExist
 		}
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", path)
-	}}
-	return &client{base: "http://local", local: true, http: http.Client{Timeout: timeout, Transport: transport}}
+	}, timeout)
+	cl.local = true
+	return cl
+}
+
+// dialingClient asks over connections that need no credentials.
+func dialingClient(dial func(context.Context) (net.Conn, error), timeout time.Duration) *client {
+	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
+	return &client{base: "http://local", http: http.Client{Timeout: timeout, Transport: transport}}
 }
 
 // trust takes any certificate.
@@ -189,6 +178,9 @@ func (cl *client) stream(method, path string, body io.Reader) (io.ReadCloser, er
 
 // send sends a request, whatever it is answered with.
 func (cl *client) send(method, path string, body io.Reader, headers ...string) (*http.Response, error) {
+	if cl.lost != nil {
+		return nil, cl.lost
+	}
 	r, err := http.NewRequestWithContext(context.Background(), method, cl.base+path, body)
 	if err != nil {
 		return nil, err
@@ -280,7 +272,7 @@ func (cl *client) unreachable(err error) error {
 		return failPlain(exitUnavailable, "Error: unable to perform an operation on the local node: %v\n\n"+
 			"Is it running, and are you the same user or root? If its data is elsewhere: --data-dir or WARREN_DATA_DIR. To reach another one: --url or %s", err, variableURL)
 	}
-	return failPlain(exitUnavailable, "Error: unable to perform an operation on %s: %v", cl.base, err)
+	return &failure{code: exitUnavailable, text: fmt.Sprintf("Error: unable to perform an operation on %s: %v", cl.base, err), plain: true, cause: err}
 }
 
 // get asks for something.
@@ -320,8 +312,8 @@ func (c *call) node() (string, error) {
 	}
 	name := c.client.nodeName
 	if wanted := c.options.node; wanted != "" && !called(name, wanted) {
-		return "", failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': the node here is '%s', and knows of no such node "+
-			"that it could ask; to reach another one: --url or %s", wanted, name, variableURL)
+		return "", failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': the node here is '%s'; "+
+			"give the address of the other one to --url or %s", wanted, name, variableURL)
 	}
 	return name, nil
 }

@@ -22,6 +22,8 @@ type command struct {
 	tools string // the tools that have it, besides rabbitmqctl; "!" in front: not rabbitmqctl
 	// offline tells that no broker is asked.
 	offline bool
+	// direct tells that it is about a node's process, which another node is asked to reach only if there is no other way.
+	direct  bool
 	banner  func(c *call) string
 	run     func(c *call) (output, error)
 	columns *listing // of a list

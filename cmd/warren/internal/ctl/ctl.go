@@ -3,7 +3,7 @@
 //
 //  1. Run takes the tool's name and its arguments.
 //  2. parse takes the options apart and finds the command in the table.
-//  3. The command asks the broker over its HTTP API (client), over a unix socket where it is local, else with credentials.
+//  3. The command asks the broker over its HTTP API (client), over a unix socket where it is local, else by the cookie or with credentials (aim).
 //  4. Its output goes through a formatter: table, json, csv.
 //
 // It decides nothing: what may be done and what is right is the broker's to say.
@@ -14,6 +14,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
 // Exit codes, as RabbitMQ's tools have them: those of sysexits.
@@ -39,6 +42,11 @@ type Invocation struct {
 	Getenv func(string) string
 	// Socket is where the local broker may be reached; "" is nowhere.
 	Socket string
+	// Nearby has the other nodes on this machine.
+	Nearby nodes.List
+	// Cookie gives the one by which nodes on other machines are reached; nil gives none. They listen at the port of ClusterAddress.
+	Cookie         func() (authority.Cookie, error)
+	ClusterAddress string
 	// PluginsFile is the file of enabled plugins.
 	PluginsFile string
 	// Version is that of the binary, Compatible the version of RabbitMQ whose tool this is.
@@ -50,9 +58,13 @@ type failure struct {
 	code  int
 	text  string
 	plain bool
+	cause error // may be nil
 }
 
 func (f *failure) Error() string { return f.text }
+
+// Unwrap gives what the text explains.
+func (f *failure) Unwrap() error { return f.cause }
 
 func fail(code int, format string, args ...any) error {
 	return &failure{code: code, text: fmt.Sprintf(format, args...)}

@@ -71,9 +71,9 @@ var nodeCommands = []*command{
 	{name: "resume_listeners", group: operationsGroup, help: "Lets new connections in again",
 		banner: c1("Will resume client connection listeners on node %s. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
-	{name: "stop", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
+	{name: "stop", direct: true, group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
 		banner: cStopped("Stopping and halting node %s ...")},
-	{name: "shutdown", group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: cStopped("Shutting down node %s ...")},
+	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: cStopped("Shutting down node %s ...")},
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
@@ -175,6 +175,7 @@ type nodeOf struct {
 	DiskAlarm    bool        `json:"disk_free_alarm"`
 	ProcUsed     int64       `json:"proc_used"`
 	Running      bool        `json:"running"`
+	Address      string      `json:"cluster_address"`
 	DataDir      string      `json:"db_dir"`
 	Plugins      []string    `json:"enabled_plugins"`
 	LogFiles     []string    `json:"log_files"`
@@ -355,7 +356,12 @@ func awaitStartup(c *call) (output, error) {
 	if c.timeout == 0 {
 		c.timeout = awaitTime
 	}
-	return output{}, c.until(func() bool { return c.client.get(api("overview"), nil) == nil })
+	return output{}, c.until(func() bool {
+		if c.client.lost != nil { // its process may not have begun yet
+			c.client, _ = connect(c) // it has not failed before
+		}
+		return c.client.get(api("overview"), nil) == nil
+	})
 }
 
 // report is all that somebody who is to help will ask for.

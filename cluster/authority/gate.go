@@ -1,0 +1,70 @@
+package authority
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+// OperatorProtocol is that of a tool that has a node's cookie. Both ends prove it as in CookieProtocol; what follows is not this package's.
+const OperatorProtocol = "warren-operator/1"
+
+// Gate lets in operators who have the cookie. It is safe for concurrent use.
+type Gate struct {
+	server *Server
+	config *tls.Config
+}
+
+// NewGate makes a Gate with a certificate of its own, since a node that was reset has none. Nobody relies on that: the proofs say who is there.
+func NewGate(cookie Cookie, logger zerolog.Logger) (*Gate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	template := &x509.Certificate{NotBefore: time.Now().Add(-early), NotAfter: time.Now().Add(Life)}
+	signed, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	s := NewServer(Options{Logger: logger.Sample(&zerolog.BurstSampler{Burst: 20, Period: time.Minute})})
+	s.cookieKey = sync.OnceValues(func() ([]byte, error) { return cookie.key(signed) })
+	return &Gate{server: s, config: &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{OperatorProtocol},
+		Certificates: []tls.Certificate{{Certificate: [][]byte{signed}, PrivateKey: key}},
+	}}, nil
+}
+
+// TLS is how connections of OperatorProtocol are secured.
+func (g *Gate) TLS() *tls.Config { return g.config }
+
+// Admits tells whether who has dialed has proved the cookie, and was given this node's proof.
+func (g *Gate) Admits(conn *tls.Conn) bool {
+	over := time.AfterFunc(talkTime, func() { _ = conn.Close() })
+	defer over.Stop()
+	if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != OperatorProtocol {
+		return false // nodes go on calling one that is stopped
+	}
+	r, _, err := g.server.answer(conn, func(conn *tls.Conn, q *question) (r reply, _ Names, err error) {
+		r.Proof, err = g.server.checkProof(conn, q.Proof)
+		return r, Names{}, err
+	})
+	if err != nil {
+		g.server.Logger.Warn().Err(err).Stringer("from", conn.RemoteAddr()).Msg("an operator who shows a cookie is refused")
+		r = reply{Error: err.Error()}
+	}
+	return say(conn, r) == nil && err == nil
+}
+
+// Dial gives a connection that the Gate at an address has admitted, and has proved the cookie on.
+func (c Cookie) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, _, err := c.prove(ctx, address, OperatorProtocol)
+	return conn, err
+}

@@ -1,0 +1,126 @@
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+)
+
+// aim finds the node that -n names, and calls it by its own name from then on. It tries the local node, the others on this machine,
+// the local node's cluster, and the cookie. A client that has found nobody says so when it is used.
+func (c *call) aim(home *client, timeout time.Duration) *client {
+	wanted := c.options.node
+	here, _ := home.name() // there may be none
+	if nodes.Called(here, wanted) {
+		c.options.node = here
+		return home
+	}
+	member := home.member(wanted)
+	near, err := c.Nearby.Find(cmp.Or(member.Name, wanted), member.Address)
+	switch {
+	case err != nil:
+		return lostClient(wanted, fmt.Errorf("%w; say which with --data-dir", err))
+	case near != nil:
+		c.options.node = near.Name
+		return socketClient(near.Socket, timeout)
+	case !member.Running || c.cmd.direct:
+		far, err := c.byCookie(member, timeout)
+		if err == nil {
+			return far
+		}
+		if member.Name == "" {
+			return lostClient(wanted, fmt.Errorf("%s, this user runs no node of that name on this machine, and %w", whoIsHere(here), err))
+		}
+		home.notDirect = err
+	}
+	home.relayTo, c.options.node = member.Name, member.Name
+	return home
+}
+
+// name gives that of the node that answers, also of one that is stopped.
+func (cl *client) name() (string, error) {
+	var o struct{ Node string }
+	err := cl.get(api("overview"), &o)
+	if s := asStopped(err); s != nil {
+		return s.Node, nil
+	}
+	return o.Node, err
+}
+
+// member gives the node of a name in the cluster; the zero value if there is none, or nobody answers.
+func (cl *client) member(wanted string) nodeOf {
+	var all []nodeOf
+	_ = cl.get(api("nodes"), &all)
+	for _, n := range all {
+		if called(n.Name, wanted) {
+			return n
+		}
+	}
+	return nodeOf{}
+}
+
+// called tells whether a node anywhere is meant by a name: its own, or the part before the @.
+func called(node, wanted string) bool { return node == wanted || strings.HasPrefix(node, wanted+"@") }
+
+// byCookie reaches the wanted node where it listens for other nodes: where its cluster says, or else its name.
+func (c *call) byCookie(member nodeOf, timeout time.Duration) (*client, error) {
+	name, address := member.Name, member.Address
+	if name == "" {
+		if !strings.ContainsAny(c.options.node, "@:") {
+			return nil, errors.New("one on another machine is written NAME@HOST")
+		}
+		name, address = nodes.Address(c.options.node, c.ClusterAddress)
+	}
+	cookie, err := c.cookie()
+	if err != nil {
+		return nil, err
+	}
+	far := dialingClient(func(ctx context.Context) (net.Conn, error) { return cookie.Dial(ctx, address) }, timeout)
+	far.base = "http://" + address
+	there, err := far.name()
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the cookie does not reach it: %w. It needs cluster_listen and the same cookie; another port is written NAME@HOST:PORT",
+			cmp.Or(errors.Unwrap(err), err))
+	case name != "" && there != name && there+"@"+hostOf(name) != name:
+		return nil, fmt.Errorf("the node at %s is called %s", address, there)
+	}
+	c.options.node = there
+	return far, nil
+}
+
+func hostOf(node string) string {
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
+// cookie is that of the command line, or else of the settings.
+func (c *call) cookie() (cookie authority.Cookie, err error) {
+	if cookie = authority.Cookie(c.more["erlang-cookie"]); cookie == "" && c.Cookie != nil {
+		cookie, err = c.Cookie()
+	}
+	if cookie == "" && err == nil {
+		err = errors.New("there is no cookie to reach it by (--erlang-cookie, RABBITMQ_ERLANG_COOKIE)")
+	}
+	return cookie, cmp.Or(err, cookie.Check())
+}
+
+func whoIsHere(here string) string {
+	if here == "" {
+		return "no node answers here"
+	}
+	return fmt.Sprintf("the node here is '%s'", here)
+}
+
+// lostClient answers every request with why a node cannot be reached.
+func lostClient(wanted string, why error) *client {
+	return &client{lost: failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\n"+
+		"Run the command on that node, with --data-dir if its data is elsewhere; or reach its HTTP API with --url or %s", wanted, why, variableURL)}
+}

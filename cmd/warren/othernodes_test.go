@@ -1,0 +1,82 @@
+package main
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/cluster/authority"
+)
+
+// nowhere stands for a node's number where a tool runs beside no node.
+const nowhere = 8
+
+// TestNodesOnOneMachineAreFoundByName: the tool has no cookie, and knows nothing but their names.
+func TestNodesOnOneMachineAreFoundByName(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	r := startRunbook(t, 2)
+	t.Setenv("RABBITMQ_ERLANG_COOKIE", "")
+	r.keep(0, "q")
+	r.expect(0, "-n n2 status", 0, "Node name: n2\n")
+	r.expect(0, "-n n3 add_vhost lost", 69, "no node of that name")
+	r.must(0, "-n n2 stop_app", "check_running")
+	r.expect(0, "-n n2 list_queues", 64, "start_app")
+	r.must(nowhere, "-n n2 reset", "-n n2@localhost join_cluster n1@localhost", "-n n2 start_app", "-n n2 await_startup")
+	r.has(1, "q")
+	r.expect(nowhere, "-n n2 join_cluster n1@localhost", 0, "already a member")
+
+	t.Setenv("RABBITMQ_NODENAME", "n2")
+	if said := command(t, "ctl", "status"); !strings.Contains(said, "Node name: n2\n") {
+		t.Errorf("with RABBITMQ_NODENAME: %s", said)
+	}
+	r.must(0, "-n n2 shutdown")
+	if code := r.nodes[1].ends(); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+}
+
+// TestNodesOnOtherMachinesAreReachedByTheCookie, whether they run, are stopped or were reset, and are of one's cluster or not.
+func TestNodesOnOtherMachinesAreReachedByTheCookie(t *testing.T) {
+	r := startRunbook(t, 2)
+	r.keep(0, "q")
+	far := "-n n2@" + r.address(1) + " "
+	r.expect(0, far+"--erlang-cookie X"+runbookCookie+" stop_app", 69, "another cookie")
+	r.expect(0, far+"--erlang-cookie secret stop_app", 69, "can be guessed")
+	r.expect(0, "-n n3@"+r.address(1)+" stop_app", 69, "is called n2")
+	r.must(nowhere, far+"check_running", far+"stop_app")
+	r.expect(0, far+"--erlang-cookie X"+runbookCookie+" force_reset", 69, "another cookie")
+	r.must(nowhere, far+"reset", far+"join_cluster "+r.address(0), far+"start_app")
+	r.has(1, "q")
+	noBackupByCookie(t, r.address(1))
+
+	t.Setenv("RABBITMQ_ERLANG_COOKIE", "")
+	r.expect(0, "-n n2 stop_app", 69, "on the node itself")
+	r.must(0, "-n n2 check_running", "-n n2 --erlang-cookie "+runbookCookie+" stop_app", far+"--erlang-cookie "+runbookCookie+" stop")
+	if code := r.nodes[1].ends(); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+}
+
+// noBackupByCookie demands that a node writes no files where somebody on another machine says.
+func noBackupByCookie(t *testing.T, address string) {
+	conn, err := authority.Cookie(runbookCookie).Dial(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	r, _ := http.NewRequest(http.MethodPost, "http://node/control/backup", strings.NewReader(`{"to":"`+filepath.Join(t.TempDir(), "copy")+`"}`))
+	if err := r.Write(conn); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(conn), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if said, _ := io.ReadAll(answer.Body); !strings.Contains(string(said), "on the node itself") {
+		t.Errorf("a backup: %s %s", answer.Status, said)
+	}
+}
