@@ -337,8 +337,9 @@ func drainAndRevive(t *testing.T, c *trio) {
 		if code != 0 {
 			t.Errorf("%d: %s", code, said)
 		}
-		return strings.Contains(said, "n1\t4\nn2\t4\nn3\t4\n")
+		return c.led(0, 0) == 4 && c.led(1, 0) == 4 && c.led(2, 0) == 4
 	})
+	c.expect(0, "rebalance quorum --vhost-pattern ^/$", 0, "Number of quorum queues")
 	if said, code := c.ctl(0, "transfer_leadership", "1", "n3"); code != 0 {
 		t.Errorf("%d: %s", code, said)
 	}

@@ -48,6 +48,8 @@ type Cluster struct {
 	Renew func(ctx context.Context, group, survivor uint64, lost []uint64) error
 	// Rebalance gives the groups that are led here to those that should lead them, and tells how many.
 	Rebalance func() int
+	// RebalanceGroups does so for some groups only.
+	RebalanceGroups func(groups []uint64) int
 }
 
 // Node is a node of the cluster.

@@ -18,6 +18,7 @@ type API struct {
 	askGroups    *cluster.Question[struct{}, []cluster.GroupMember]
 	askRefused   *cluster.Question[struct{}, []uint64]
 	askCondition *cluster.Question[struct{}, condition]
+	askRebalance *cluster.Question[[]uint64, outcome]
 	askOperate   *cluster.Question[string, outcome]
 }
 
@@ -28,6 +29,7 @@ func New(self *cluster.Self) *API {
 	s.askRefused = cluster.NewQuestion(self, "refused", 0, s.refusedHere)
 	s.askCondition = cluster.NewQuestion(self, "condition", 0, s.conditionHere)
 	s.askOperate = cluster.NewQuestion(self, "operate", operateTime, s.operateHere)
+	s.askRebalance = cluster.NewQuestion(self, "rebalance", operateTime, s.rebalanceHere)
 	return s
 }
 
@@ -58,7 +60,7 @@ func (s *API) Routes() []api.Route {
 		api.Delete("/warren/streams/{vhost}/{name}/replicas/delete", api.Administrator, setReplica("stream", false), "Remove a replica of a stream"),
 		api.Post("/queues/quorum/replicas/on/{node}/grow", api.Administrator, api.WithBody((*request).growReplicas, "vhost_pattern", "queue_pattern", "strategy"), "Add replicas of quorum queues on a node"),
 		api.Delete("/queues/quorum/replicas/on/{node}/shrink", api.Administrator, (*request).shrinkReplicas, "Remove the replicas of quorum queues on a node"),
-		api.Post("/rebalance/queues", api.Administrator, (*request).rebalance, "Spread the leaders of queues evenly"),
+		api.Post("/rebalance/queues", api.Administrator, (*request).rebalance, "Spread the leaders of queues evenly; type, vhost_pattern and queue_pattern in the query select queues"),
 		api.Get("/feature-flags", api.AnyUser, (*request).listFeatures, "Feature flags: RabbitMQ's are on, a format of Warren is once the upgrade to it is finalised"),
 		api.Put("/feature-flags/{name}/enable", api.Administrator, (*request).enableFeature, "Switch a feature on, or all: that finalises an upgrade"),
 		api.Get("/health/checks/alarms", api.AnyUser, (*request).checkAlarms, "No alarm is raised"),

@@ -96,20 +96,6 @@ func (q *request) moveLeader() (*api.Answer, error) {
 	return api.Done(api.Wrong(q.Nodes.Transfer(q.Context(), group, n.ID)))
 }
 
-// rebalance gives groups to those that should lead them, which nodes also do by themselves, one after another.
-func (q *request) rebalance() (*api.Answer, error) {
-	if q.Nodes.Single() {
-		return api.Done(nil)
-	}
-	said, _ := q.askOperate.Everywhere(q.Context(), doRebalance) // this node always answers
-	moved := 0
-	for _, o := range said {
-		moved += o.Count
-	}
-	q.Logger.Info().Int("groups", moved).Msg("leaderships are handed over")
-	return api.Done(nil)
-}
-
 // queueOf finds the queue of the path, which has to be of a type.
 func queueOf(kind string) func(*request) (*topology.Queue, error) {
 	return func(q *request) (*topology.Queue, error) {

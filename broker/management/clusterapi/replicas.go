@@ -9,6 +9,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // A queue's replicas are the members of its group: what is asked for one queue is done for all that share the group.
@@ -73,16 +74,26 @@ func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 
 // growing gives the groups of the quorum queues that a request to grow is about.
 func (q *request) growing(body api.Object) ([]uint64, error) {
-	vhosts, badVHosts := patternOf(body, "vhost_pattern")
-	queues, badQueues := patternOf(body, "queue_pattern")
 	strategy, err := api.Text(body, "strategy", "all")
-	if err = cmp.Or(badVHosts, badQueues, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	groups, holders := map[uint64]bool{}, q.holders()
+	holders := q.holders()
+	return q.groupsHolding(body, func(one *topology.Queue) bool {
+		return one.Type == "quorum" && (strategy != "even" || len(holders(one.Group))%2 == 0)
+	})
+}
+
+// groupsHolding gives the groups with a queue that is wanted, and matches the patterns of a request.
+func (q *request) groupsHolding(patterns api.Object, wanted func(*topology.Queue) bool) ([]uint64, error) {
+	vhosts, badVHosts := patternOf(patterns, "vhost_pattern")
+	queues, badQueues := patternOf(patterns, "queue_pattern")
+	if err := cmp.Or(badVHosts, badQueues); err != nil {
+		return nil, err
+	}
+	groups := map[uint64]bool{}
 	for one := range q.Catalog.Machines {
-		if one.Type == "quorum" && !groups[one.Group] && (strategy != "even" || len(holders(one.Group))%2 == 0) &&
-			vhosts.Match(one.VHost) && queues.Match(one.Name) {
+		if !groups[one.Group] && wanted(one) && vhosts.Match(one.VHost) && queues.Match(one.Name) {
 			groups[one.Group] = true
 		}
 	}

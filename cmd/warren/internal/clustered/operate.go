@@ -23,7 +23,11 @@ import (
 func (n *Node) shown() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Expiry: n.expiry,
-		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Rebalance: n.rebalance, Renew: n.renew,
+		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
+		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
+		RebalanceGroups: func(groups []uint64) int {
+			return n.rebalance(func(id uint64) bool { return slices.Contains(groups, id) })
+		},
 	}
 }
 
@@ -216,17 +220,25 @@ func (n *Node) transfer(ctx context.Context, group, to uint64) error {
 	return nil // who leads it sees it, and hands over
 }
 
-// rebalance hands over the groups that others should lead, and tells how many.
-func (n *Node) rebalance() (moved int) {
+// rebalance hands over those of the wanted groups that others should lead, waits a moment for these to do so, and tells how many.
+func (n *Node) rebalance(wanted func(group uint64) bool) int {
 	v := n.registry.View()
 	leaders := placement.Leaders(v)
+	var moved []uint64
 	for _, s := range n.host.Status() {
 		to := leaders[s.Group]
-		if s.Leader == n.Self.ID && to != n.Self.ID && v.Alive[to] && follows(&s, to) && n.host.Transfer(s.Group, to) == nil {
-			moved++
+		if wanted(s.Group) && s.Leader == n.Self.ID && to != n.Self.ID && v.Alive[to] && follows(&s, to) && n.host.Transfer(s.Group, to) == nil {
+			moved = append(moved, s.Group)
 		}
 	}
-	return moved
+	underWay := func(group uint64) bool {
+		_, _, leader := n.host.Members(group)
+		return leader != leaders[group]
+	}
+	for began := time.Now(); slices.ContainsFunc(moved, underWay) && time.Since(began) < handOverAgain; {
+		time.Sleep(handOverEvery)
+	}
+	return len(moved)
 }
 
 // handOverTime bounds handOver, handOverEvery is how often it looks.

@@ -27,8 +27,10 @@ var clusterCommands = []*command{
 	{name: "await_online_quorum_plus_one", group: operationsGroup, help: "Waits until the node can be stopped and every group goes on", tools: "!" + upgrade,
 		banner: c1("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node %s ..."), run: awaitQuorum},
 	{name: "rebalance", group: operationsGroup, args: "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]", least: 1, most: 1,
-		help: "Hands groups over so that every node leads as many", tools: "!" + queues, run: rebalance,
-		banner: func(c *call) string { return fmt.Sprintf("Rebalancing %s queues...", c.args[0]) }},
+		help: "Spreads the leaders of the groups that hold such queues", tools: "!" + queues, run: rebalance,
+		banner: func(c *call) string {
+			return fmt.Sprintf("Re-balancing leaders of %s...", or(queueKinds[c.args[0]], c.args[0]+" queues"))
+		}},
 	{name: "quorum_status", group: healthGroup, args: "[--vhost <vhost>] <queue>", least: 1, most: 1, help: "Displays the members of a quorum queue",
 		tools: "!" + diagnostics + " " + queues, run: quorumStatus,
 		banner: func(c *call) string { return fmt.Sprintf("Status of quorum queue %s on node ...", c.args[0]) }},
@@ -104,30 +106,6 @@ func awaitQuorum(c *call) (output, error) {
 			return output{}, failPlain(exitTempfail, "Error: %s", err)
 		}
 	}
-}
-
-func rebalance(c *call) (output, error) {
-	if !slices.Contains([]string{"all", "classic", "quorum", "stream"}, c.args[0]) {
-		return output{}, fail(exitUnavailable, "type %s is not supported. Try one of all, classic, quorum, stream.", c.args[0])
-	}
-	if err := c.client.do(http.MethodPost, api("rebalance", "queues"), nil, nil); err != nil {
-		return output{}, err
-	}
-	groups, err := c.groups()
-	counts := map[string]int{}
-	for _, g := range groups {
-		for _, m := range g.Members {
-			counts[m.Node] += 0
-		}
-		if g.Leader != "" {
-			counts[g.Leader]++
-		}
-	}
-	out := output{columns: []string{"Node name", "Number of groups led"}, rows: [][]any{}}
-	for _, name := range sortedNames(counts) {
-		out.rows = append(out.rows, []any{name, counts[name]})
-	}
-	return out, err
 }
 
 func sortedNames[V any](m map[string]V) (names []string) {
