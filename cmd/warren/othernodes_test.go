@@ -26,7 +26,12 @@ func TestNodesOnOneMachineAreFoundByName(t *testing.T) {
 	r.expect(0, "-n n2 list_queues", 64, "start_app")
 	r.must(nowhere, "-n n2 reset", "-n n2@localhost join_cluster n1@localhost", "-n n2 start_app", "-n n2 await_startup")
 	r.has(1, "q")
-	r.expect(nowhere, "-n n2 join_cluster n1@localhost", 0, "already a member")
+	resets := filepath.Join(r.dir, "n2", "reset-*")
+	before, _ := filepath.Glob(resets)
+	r.must(nowhere, "-n n2 join_cluster n1@localhost")
+	if after, _ := filepath.Glob(resets); len(after) != len(before) {
+		t.Errorf("a member that joins again is reset: %q", after)
+	}
 
 	t.Setenv("RABBITMQ_NODENAME", "n2")
 	if said := command(t, "ctl", "status"); !strings.Contains(said, "Node name: n2\n") {
