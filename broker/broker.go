@@ -225,7 +225,7 @@ func (b *Broker) startGroups() error {
 	authority := &auth.Authority{
 		Catalog: b.editor.Catalog, Anonymous: c.Anonymous, AnonymousPassword: c.AnonymousPassword, Allowed: c.Mechanisms, Audit: c.Audit,
 		Logger: c.area("user"), Chain: c.Logins.Chain, WebChain: c.Logins.WebChain, Remember: c.Logins.Remember,
-		CertificateName: c.Logins.CertificateName, WithoutBasic: c.Logins.WithoutBasic, Validate: c.Logins.Validate,
+		CertificateName: c.Logins.CertificateName, WithoutBasic: c.Logins.WithoutBasic, Validate: c.Logins.Validate, Opened: c.Logins.Opened,
 		Patience: c.Session.HandshakeTimeout * 4 / 5, // the client hears the answer
 	}
 	authority.SetLoopbackOnly(c.LoopbackOnly)

@@ -176,6 +176,7 @@ type Logins struct {
 	CertificateName func(*x509.Certificate) (string, error)
 	WithoutBasic    bool
 	Validate        func(password string) error
+	Opened          auth.Opened
 }
 
 // Encryption says who keeps the master key of encrypted vhosts.

@@ -49,6 +49,8 @@ type Authority struct {
 	WithoutBasic bool
 	// Validate refuses a new password that is not good enough. Nil: every password is.
 	Validate func(password string) error
+	// Opened are the exchanges that others than administrators may listen to.
+	Opened Opened
 	// Audit is told of every login.
 	Audit  *audit.Log
 	Logger zerolog.Logger

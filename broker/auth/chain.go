@@ -90,7 +90,7 @@ func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Princip
 			return Principal{}, err
 		}
 	}
-	p := Principal{user: who.Name}
+	p := Principal{user: who.Name, opened: a.Opened}
 	if !who.kept || !may.kept {
 		p.rights = newRights(a, who, may)
 	}

@@ -13,6 +13,7 @@ import (
 type Principal struct {
 	user     string
 	operator bool
+	opened   Opened
 	rights   *rights // nil: the Catalog alone says what they may do
 }
 
@@ -22,9 +23,13 @@ var System = topology.Unlimited("rmq-internal")
 // Name is the user's name.
 func (p Principal) Name() string { return p.user }
 
-// ofAll are exchanges through which the broker tells what happens in all vhosts, though they are in one: only administrators may
-// listen.
-var ofAll = []string{"amq.rabbitmq.event", "amq.rabbitmq.log"}
+// Opened says which of the exchanges that tell of all vhosts an operator has asked for, as one has to in RabbitMQ. Permissions say who may
+// listen to those; to the others only administrators may.
+type Opened struct{ Events, Log bool }
+
+func (o Opened) hides(exchange string) bool {
+	return exchange == "amq.rabbitmq.event" && !o.Events || exchange == "amq.rabbitmq.log" && !o.Log
+}
 
 // Authorize refuses what the user may not do with a resource of the vhost; kind is "queue" or "exchange".
 func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Operation, kind, name string) *protocol.Error {
@@ -34,7 +39,7 @@ func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Opera
 	if kind == "exchange" && name == "" {
 		name = "amq.default"
 	}
-	hidden := kind == "exchange" && o == topology.Read && slices.Contains(ofAll, name) && !p.HasTag(c, "administrator")
+	hidden := kind == "exchange" && o == topology.Read && p.opened.hides(name) && !p.HasTag(c, "administrator")
 	err := ErrRefused
 	if v := c.VHost(vhost); !hidden && v != nil {
 		if p.InCatalog() {

@@ -138,3 +138,28 @@ func TestPluginsThatAreNotThere(t *testing.T) {
 	}
 	p.stop()
 }
+
+// TestWhoMayListenToEventsAndTheLog: who has switched these exchanges on for RabbitMQ has listeners that are no administrators.
+func TestWhoMayListenToEventsAndTheLog(t *testing.T) {
+	for _, c := range []struct{ plugins, conf, open string }{
+		{"[rabbitmq_event_exchange].", "", "amq.rabbitmq.event"},
+		{"% rabbitmq_event_exchange\n[].", "log.exchange = true", "amq.rabbitmq.log"},
+	} {
+		i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+		write(t, i.dir, "enabled_plugins", c.plugins)
+		write(t, i.dir, "rabbitmq.conf", c.conf)
+		p := i.start()
+		i.must("rabbitmqctl set_user_tags guest")
+		for _, exchange := range []string{"amq.rabbitmq.event", "amq.rabbitmq.log"} {
+			ch := p.channel()
+			q, err := ch.QueueDeclare("", false, false, true, false, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := ch.QueueBind(q.Name, "#", exchange, false, nil); (err == nil) != (exchange == c.open) {
+				t.Errorf("%+v: binding to %s: %v", c, exchange, err)
+			}
+		}
+		p.stop()
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/metrics"
 	"github.com/warrenmq/warren/broker/sealing"
@@ -159,7 +160,11 @@ func (s *server) configure() (c broker.Config, err error) {
 	if s.trusted != nil {
 		go s.trusted.Refresh()
 	}
-	return configure.BrokerTrusting(s.values, s.trusted, failed)
+	c, err = configure.BrokerTrusting(s.values, s.trusted, failed)
+	c.Logins.Opened = auth.Opened{
+		Events: ctl.PluginEnabled(pluginsFile(), "rabbitmq_event_exchange"), Log: s.values.Said("log.exchange") && s.values.Boolean("log.exchange"),
+	}
+	return c, err
 }
 
 // announce lets the operator in, over the socket if there is one, and writes the file that others wait for.

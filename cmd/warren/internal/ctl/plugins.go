@@ -31,6 +31,9 @@ var (
 // MissingPlugins gives the plugins that a file of enabled plugins names and whose work Warren does not do.
 func MissingPlugins(file string) []string { return missing(readPlugins(file)) }
 
+// PluginEnabled tells whether a file of enabled plugins names one.
+func PluginEnabled(file, name string) bool { return slices.Contains(readPlugins(file), name) }
+
 func missing(names []string) (list []string) {
 	for _, name := range names {
 		if !slices.Contains(builtIn, name) {
@@ -106,7 +109,7 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	if enable && len(lacking) > 0 {
 		return output{}, fail(exitUnavailable, "Warren has no plugins, and does not do what these do: %s", strings.Join(lacking, ", "))
 	}
-	written := enable && addPlugins(c.PluginsFile, c.args) == nil // nothing here depends on it
+	written := enable && addPlugins(c.PluginsFile, c.args) == nil
 	if c.quiet {
 		return output{}, nil
 	}
@@ -122,14 +125,17 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	return output{text: text, value: object{"mode": "online", "enabled": c.args}}, nil
 }
 
-var pluginName = regexp.MustCompile(`rabbitmq_\w+`)
+var (
+	pluginName    = regexp.MustCompile(`rabbitmq_\w+`)
+	erlangComment = regexp.MustCompile(`%.*`)
+)
 
 func readPlugins(file string) []string {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil
 	}
-	return pluginName.FindAllString(string(plaintext.Of(text)), -1)
+	return pluginName.FindAllString(erlangComment.ReplaceAllString(string(plaintext.Of(text)), ""), -1)
 }
 
 var errNoChange = errors.New("nothing to write")
