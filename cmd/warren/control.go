@@ -31,14 +31,17 @@ func control(tool string, args []string, from settings.Sources) int {
 		fmt.Fprintln(os.Stderr, "warren:", err) // the broker may have other settings
 		return ctl.Run(i)
 	}
-	i.Socket, i.ClusterAddress = cmp.Or(namedSocket(values, i.Nearby), localSocket(values, serviceSocket)), clusterAddress(values)
+	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket), clusterAddress(values)
+	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !there(i.Socket) { // RabbitMQ's tools go by the name
+		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
+	}
 	i.Cookie = func() (authority.Cookie, error) { return cookieOf(values) }
 	return ctl.Run(i)
 }
 
-// namedSocket is that of the node on this machine that the settings name, as RABBITMQ_NODENAME does, unless they say where it is.
+// namedSocket is that of the node on this machine that has the name of the settings, unless they say where it is.
 func namedSocket(v *settings.Values, nearby nodes.List) string {
-	if !v.Said("node_name") || v.Said("data_dir") || v.Said("control_socket") {
+	if v.Said("data_dir") || v.Said("control_socket") {
 		return ""
 	}
 	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // of several, none is taken

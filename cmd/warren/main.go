@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,9 @@ func call(name string, args []string) int {
 	case "docker-entrypoint.sh":
 		return entrypoint(args)
 	case "rabbitmq-server":
+		if i := slices.Index(args, "-detached"); i >= 0 {
+			return complain(detach(slices.Delete(args, i, i+1)))
+		}
 		return complain(serve(args, configure.ContainerSources()))
 	case "rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-plugins", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade", "rabbitmqadmin":
 		return control(name, args, configure.ContainerSources())

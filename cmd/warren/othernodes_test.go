@@ -4,8 +4,12 @@ import (
 	"bufio"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/warrenmq/warren/cluster/authority"
@@ -84,4 +88,23 @@ func noBackupByCookie(t *testing.T, address string) {
 	if said, _ := io.ReadAll(answer.Body); !strings.Contains(string(said), "on the node itself") {
 		t.Errorf("a backup: %s %s", answer.Status, said)
 	}
+}
+
+// TestADetachedNodeIsFoundByItsDefaultName: the shell gets its prompt back, and its tools need not know where the data are.
+func TestADetachedNodeIsFoundByItsDefaultName(t *testing.T) {
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	if there("/var/lib/rabbitmq/mnesia/control.sock") || there(serviceSocket) {
+		t.Skip("the tools would find the broker that is installed on this machine")
+	}
+	pidFile := filepath.Join(i.dir, "pid")
+	t.Cleanup(func() {
+		text, _ := os.ReadFile(pidFile) // it is gone if the process has ended
+		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	})
+	i.must("rabbitmq-server -detached --pid-file", pidFile)
+	i.env = slices.DeleteFunc(i.env, func(v string) bool { return strings.HasPrefix(v, "RABBITMQ_MNESIA_BASE=") })
+	i.must("rabbitmqctl -n rabbit await_startup --timeout 30")
+	i.must("rabbitmqctl stop", pidFile)
 }
