@@ -2,11 +2,52 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 )
+
+// damagedFile flips a bit in one of the tables of a node: while it runs, or between a stop and a start.
+func damagedFile(c *cluster, r *rand.Rand) error {
+	n := c.one(r)
+	if r.IntN(2) == 0 {
+		return n.rot(r)
+	}
+	n.signal(syscall.SIGTERM)
+	return errors.Join(n.rot(r), c.back(n), c.strong())
+}
+
+// rot flips a bit of a table or blob, in its place.
+func (n *node) rot(r *rand.Rand) error {
+	tables, _ := filepath.Glob(filepath.Join(n.dir, "*.sst")) // the patterns are right
+	blobs, _ := filepath.Glob(filepath.Join(n.dir, "*.blob"))
+	files, which, where, bit := append(tables, blobs...), r.Uint64(), r.Int64(), r.IntN(8)
+	if len(files) == 0 {
+		return nil
+	}
+	file, err := os.OpenFile(files[which%uint64(len(files))], os.O_RDWR, 0)
+	if errors.Is(err, os.ErrNotExist) { // it was compacted just now
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer file.Close()
+	size, err := file.Seek(0, io.SeekEnd)
+	if err != nil || size == 0 {
+		return err
+	}
+	var octet [1]byte
+	if _, err := file.ReadAt(octet[:], where%size); err != nil {
+		return err
+	}
+	_, err = file.WriteAt([]byte{octet[0] ^ 1<<bit}, where%size)
+	return err
+}
 
 // A flipped bit is found when it is read, which may be minutes and many faults later. The node then gives up copies, and a fault of another node is
 // the second one for their groups. Such faults are made and judged like all others; their waits are listed by themselves.

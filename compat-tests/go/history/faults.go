@@ -3,10 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -192,37 +190,6 @@ func lostDirectory(c *cluster, r *rand.Rand) error {
 		return err
 	}
 	return errors.Join(c.back(n), c.strong())
-}
-
-// damagedFile flips a bit in one of the tables of a node that does not run.
-func damagedFile(c *cluster, r *rand.Rand) error {
-	n := c.one(r)
-	n.signal(syscall.SIGTERM)
-	var tables []string
-	err := filepath.WalkDir(n.dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && !strings.Contains(path, "etcd") && (strings.HasSuffix(path, ".sst") || strings.HasSuffix(path, ".blob")) {
-			tables = append(tables, path)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if len(tables) > 0 {
-		if err := flip(tables[r.IntN(len(tables))], r); err != nil {
-			return err
-		}
-	}
-	return errors.Join(c.back(n), c.strong())
-}
-
-func flip(file string, r *rand.Rand) error {
-	data, err := os.ReadFile(file)
-	if err != nil || len(data) == 0 {
-		return err
-	}
-	data[r.IntN(len(data))] ^= 1 << r.IntN(8)
-	return os.WriteFile(file, data, 0o600)
 }
 
 // oldDirectory gives a node a copy of its directory that was made a while before.
