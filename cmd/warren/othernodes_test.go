@@ -20,6 +20,9 @@ const nowhere = 8
 
 // TestNodesOnOneMachineAreFoundByName: the tool has no cookie, and knows nothing but their names.
 func TestNodesOnOneMachineAreFoundByName(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	r := startRunbook(t, 2)
 	t.Setenv("RABBITMQ_ERLANG_COOKIE", "")
