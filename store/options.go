@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -60,6 +61,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		FormatMajorVersion:          formatVersion,
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
+		L0StopWritesThreshold:       math.MaxInt32, // see pace.go
 		WALBytesPerSync:             0,
 		BytesPerSync:                1 << 20,
 		MaxOpenFiles:                o.Files,

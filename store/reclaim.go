@@ -24,6 +24,7 @@ type reclaimer struct {
 	flush  chan struct{} // one place: see flushIfDue
 	needed atomic.Int64  // bytes, as was told last
 	asked  *logFile      // the last that a flush was asked for; owner: Store.sync
+	tried  time.Time     // when it last compacted in spite of damage; owner: Store.reclaim
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -33,6 +34,8 @@ const (
 	// reclaimShare and reclaimLeast are how much more than is needed may lie on the disk, beside the write-ahead log.
 	reclaimShare = 16
 	reclaimLeast = 32 << 20
+	// stuckPause is how long it rests after damage has been in the way: most likely it still is.
+	stuckPause = time.Minute
 )
 
 func newReclaimer() *reclaimer {
@@ -59,10 +62,10 @@ const (
 	flushShare = 64
 )
 
-// flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old.
+// flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old. Tables that cannot be compacted are to be few.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
-	if log == r.asked || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
+	if log == r.asked || s.pacer.stuck.Load() || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
 		return
 	}
 	r.asked = log
@@ -95,6 +98,12 @@ func (s *Store) reclaim() {
 }
 
 func (s *Store) compactIfDue() error {
+	if now := s.disk.now(); s.pacer.stuck.Load() {
+		if now.Sub(s.reclaimer.tried) < stuckPause {
+			return nil
+		}
+		s.reclaimer.tried = now
+	}
 	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
 	if int64(m.DiskSpaceUsage())-int64(m.WAL.PhysicalSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil

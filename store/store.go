@@ -63,6 +63,7 @@ type Store struct {
 	lives     lives
 	commits   atomic.Uint64 // that somebody waits for
 	reclaimer *reclaimer
+	pacer     *pacer
 
 	mu      sync.Mutex // keeps commits in the order of their callbacks
 	pending chan commit
@@ -119,6 +120,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if !o.ReadOnly {
 		s.syncing.Go(s.sync)
 		s.reclaimer.done.Go(s.reclaim)
+		s.reclaimer.done.Go(s.pace)
 	}
 	return s, nil
 }
@@ -176,7 +178,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 			promised, err = beforeOpen(o.FS, dir, known)
 		}
 	}
-	s := &Store{dir: dir, lock: lock, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax)}
+	s := &Store{dir: dir, lock: lock, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
 	if err == nil {
 		err = d.blobs.lookFor(o.FS, dir, known)
@@ -189,6 +191,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	}
 	s.disk = d
 	options := pebbleOptions(o, d, lock)
+	s.pacer.listen(options.EventListener)
 	options.EventListener.WALCreated = func(info pebble.WALCreateInfo) { s.newest.Store(uint64(info.FileNum)) }
 	if s.DB, err = pebble.Open(dir, options); err != nil {
 		return nil, fmt.Errorf("opening the data directory %s: %w", dir, explainOpen(o.FS, dir, err))
