@@ -29,6 +29,7 @@ type node struct {
 	gone    []uint64 // groups whose logs say that this node is no member
 	free    map[uint64]bool
 	stuck   error
+	spared  bool
 	hidden  map[uint64]error // damage of served copies that only a search finds
 	forgot  uint64           // the group whose term cannot be read
 	done    []string
@@ -163,7 +164,12 @@ func (n *node) Anew(why error) { n.note("anew: %v", why) }
 func (*node) Look() {}
 
 // Spare implements Member.
-func (n *node) Spare() { n.note("spare") }
+func (n *node) Spare() {
+	if !n.spared {
+		n.note("spare")
+	}
+	n.spared = true
+}
 
 var three = Place{Members: []uint64{1, 2, 3}, First: []uint64{1, 2, 3}}
 
@@ -364,6 +370,9 @@ func TestWholeCopiesAreKeptUntilAllGroupsAgree(t *testing.T) {
 	n.free[1], n.free[3] = true, true
 	pass(4)
 	n.did("spare", "release 1? closed: false", "release 2? closed: false", "release 2? closed: false", "release 2? closed: false")
+	n.spared = false // an operator revives it
+	pass(1)
+	n.did("spare", "release 2? closed: false")
 	n.free[1], n.free[2] = false, true
 	if pass(20); len(n.served) != 3 {
 		t.Errorf("group 1 needs the node by now, and it has done this: %q", n.done)
