@@ -65,6 +65,8 @@ type Values struct {
 	Warnings []string
 	// Idle are the settings of RabbitMQ that mean nothing here, each with where it stands.
 	Idle []string
+	// Discovery are those of them by which RabbitMQ's nodes find each other.
+	Discovery []Value
 
 	set      map[string]Value
 	defaults map[string]string // in place of the list's
