@@ -25,6 +25,7 @@ type cluster struct {
 	served      func() error // waits until every load has a confirm
 	broken      atomic.Pointer[broken]
 	weak        bool // a node has given up copies because of damage, and the groups have not been whole since
+	second      bool // the fault at hand has met such groups
 }
 
 // node is a broker that is started again and again.

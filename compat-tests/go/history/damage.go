@@ -55,27 +55,35 @@ func (n *node) rot(r *rand.Rand) error {
 // copyGone is what a node logs when a copy of a group stops counting because of damage.
 var copyGone = []string{"copy of the group is no longer used", "the queues of this group refuse", "the data directory is damaged"}
 
-// lacksCopies tells, between two faults, whether groups have fewer copies because of damage.
+// killToLose kills a node, and tells whether its directory may be lost. It may not while a group lacks another copy because of damage: with two of
+// three lost for good, an operator has to decide.
+func (c *cluster) killToLose(n *node) bool {
+	c.lacksCopies()
+	n.signal(syscall.SIGKILL)
+	c.readLogs([]string{n.amqp})
+	return !c.weak
+}
+
+// lacksCopies tells, while all nodes run, whether groups have fewer copies because of damage.
 func (c *cluster) lacksCopies() bool {
-	if c.lostCopies(nil); c.weak {
+	if c.readLogs(c.broken.Load().nodes); c.weak {
 		said, err := c.nodes[0].call("GET", "warren/doctor", "")
 		c.weak = err != nil || strings.Contains(said, "group ") || strings.Contains(said, "does not")
 	}
 	return c.weak
 }
 
-// lostCopies tells whether a node other than those with these addresses has given up a copy since it was last asked.
-func (c *cluster) lostCopies(but []string) (lost bool) {
+// readLogs notes whether nodes have given up copies since the last time. hit are the addresses of those that the fault at hand is for.
+func (c *cluster) readLogs(hit []string) {
 	if c.etcd == nil {
-		return false
+		return
 	}
 	for _, n := range c.nodes {
 		logged := n.newInLog()
 		if slices.ContainsFunc(copyGone, func(words string) bool { return bytes.Contains(logged, []byte(words)) }) {
-			c.weak, lost = true, lost || !slices.Contains(but, n.amqp)
+			c.weak, c.second = true, c.second || !slices.Contains(hit, n.amqp)
 		}
 	}
-	return lost
 }
 
 // newInLog gives the whole lines that the node has logged since the last call. What cannot be read now is read then.

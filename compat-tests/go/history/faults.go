@@ -185,9 +185,10 @@ func flapping(c *cluster, r *rand.Rand) error {
 
 func lostDirectory(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
-	n.signal(syscall.SIGKILL)
-	if err := os.RemoveAll(n.dir); err != nil {
-		return err
+	if c.killToLose(n) {
+		if err := os.RemoveAll(n.dir); err != nil {
+			return err
+		}
 	}
 	return errors.Join(c.back(n), c.strong())
 }
@@ -204,11 +205,12 @@ func oldDirectory(c *cluster, r *rand.Rand) error {
 		return err
 	}
 	time.Sleep(2*time.Second + some(r, 5*time.Second))
-	n.signal(syscall.SIGKILL)
-	if err := errors.Join(os.RemoveAll(n.dir), os.Rename(copied, n.dir)); err != nil {
-		return err
+	if c.killToLose(n) {
+		if err := errors.Join(os.RemoveAll(n.dir), os.Rename(copied, n.dir)); err != nil {
+			return err
+		}
 	}
-	return errors.Join(c.back(n), c.strong())
+	return errors.Join(os.RemoveAll(copied), c.back(n), c.strong())
 }
 
 // fullDisk lets the files of a node grow no further for a while, as on a disk without room. It may end by itself: then it is
@@ -253,7 +255,7 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 
 // breakOne makes a fault, waits until everybody is served again, and tells the judge how long that took.
 func (w *world) breakOne(f fault) error {
-	second := w.cluster.lacksCopies()
+	w.cluster.second = w.cluster.lacksCopies()
 	made := madeFault{kind: f.name, began: time.Now()}
 	w.disk.take()
 	watch := w.watch()
@@ -265,7 +267,7 @@ func (w *world) breakOne(f fault) error {
 	}
 	made.longest, made.stayed = watch()
 	made.sync = w.disk.take()
-	if w.cluster.lostCopies(hit) || second {
+	if w.cluster.readLogs(hit); w.cluster.second {
 		made.kind += " beside damage"
 	}
 	for _, addr := range hit {
