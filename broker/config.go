@@ -85,6 +85,8 @@ type Config struct {
 	DiskReserve uint64
 	// DataDir is where the disk's free space is measured.
 	DataDir string
+	// Stuck tells of damage that keeps Log from giving space back, for the doctor. Default: there is none.
+	Stuck func() error
 
 	// MaxConnections is how many connections there may be. Default 0: no limit.
 	MaxConnections int

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -22,7 +23,7 @@ func (b *Broker) makeHTTP() {
 		Rules: c.ManagementRules, PathPrefix: c.ManagementPrefix, Answers: &b.budgets.Answers,
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
-			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.groups.copies.Stuck, Refused: b.groups.refused,
+			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
 			Dial: b.dialLocal, Deposit: b.Deposit, RenewLease: b.groups.renewLease, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.everyListener, Limits: b.limits,
 			Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
@@ -179,6 +180,17 @@ func (g *groups) list() []*group.Group {
 		}
 	}
 	return list
+}
+
+// stuck tells of damage that stays for as long as the data directory does, and what becomes of it.
+func (b *Broker) stuck() error {
+	if why := b.groups.copies.Stuck(); why != nil {
+		return fmt.Errorf("%w; the node begins anew as soon as its groups can do without it", why)
+	}
+	if stuck := b.config.Stuck; stuck != nil && stuck() != nil {
+		return fmt.Errorf("%w; the data directory grows from now on: move to a new one with warren backup and warren restore", stuck())
+	}
+	return nil
 }
 
 // everyListener gives all addresses that the broker listens on.

@@ -19,8 +19,8 @@ const (
 
 // pacer knows when commits may have to wait for compactions.
 type pacer struct {
-	flushed chan struct{} // one place
-	stuck   atomic.Bool   // a compaction has met damage
+	flushed chan struct{}         // one place
+	stuck   atomic.Pointer[error] // the damage that a compaction has met
 }
 
 func newPacer() *pacer { return &pacer{flushed: make(chan struct{}, 1)} }
@@ -34,10 +34,18 @@ func (p *pacer) listen(l *pebble.EventListener) {
 		}
 	}
 	l.CompactionEnd = func(info pebble.CompactionInfo) {
-		if errors.Is(Explain(info.Err), ErrDamaged) {
-			p.stuck.Store(true)
+		if err := Explain(info.Err); errors.Is(err, ErrDamaged) {
+			p.stuck.Store(&err)
 		}
 	}
+}
+
+// Stuck gives the damage that compactions have met since the directory was opened, nil if they have met none. What is removed around it stays on the disk.
+func (s *Store) Stuck() error {
+	if err := s.pacer.stuck.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // pace holds commits back while compactions are behind, until the store is closed.
@@ -59,5 +67,5 @@ func (s *Store) pace() {
 }
 
 func (s *Store) behind() bool {
-	return !s.pacer.stuck.Load() && s.DB.Metrics().Levels[0].Sublevels > depthMax
+	return s.Stuck() == nil && s.DB.Metrics().Levels[0].Sublevels > depthMax
 }

@@ -42,7 +42,7 @@ func TestWritesGoOnBesideADamagedTable(t *testing.T) {
 		written := s.layers(t, layers)
 		until(t, "everything is written", func() bool { return written.Load() == layers })
 		s.want(t, "a", fmt.Sprint(layers-1))
-		until(t, "a compaction has met the damage", s.pacer.stuck.Load)
+		until(t, "a compaction has met the damage", func() bool { return errors.Is(s.Stuck(), ErrDamaged) })
 		must(t, s.Close())
 	}
 }

@@ -65,7 +65,7 @@ const (
 // flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old. Tables that cannot be compacted are to be few.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
-	if log == r.asked || s.pacer.stuck.Load() || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
+	if log == r.asked || s.Stuck() != nil || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
 		return
 	}
 	r.asked = log
@@ -98,7 +98,7 @@ func (s *Store) reclaim() {
 }
 
 func (s *Store) compactIfDue() error {
-	if now := s.disk.now(); s.pacer.stuck.Load() {
+	if now := s.disk.now(); s.Stuck() != nil {
 		if now.Sub(s.reclaimer.tried) < stuckPause {
 			return nil
 		}

@@ -328,7 +328,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 		return err
 	}
 	opened := s.store
-	s.closeAll = append(s.closeAll, opened.Close)
+	s.closeAll, config.Stuck = append(s.closeAll, opened.Close), opened.Stuck
 	logs := raftlog.Options{
 		Node: config.Node, Store: opened, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
 	}

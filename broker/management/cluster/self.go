@@ -40,7 +40,7 @@ type Broker struct {
 	Copy func(group uint64) *group.Group
 	// Damage gives the groups of which what is stored is damaged, and where: see group.Serves. Nil: there are none.
 	Damage func() map[uint64]error
-	// Stuck tells of damage because of which the node has to begin anew. Nil: there is none.
+	// Stuck tells of damage that stays for as long as the data directory does. Nil: there is none.
 	Stuck func() error
 	// Dial opens an AMQP connection to the broker itself, on behalf of a peer.
 	Dial func(peer net.Addr) net.Conn
@@ -194,7 +194,7 @@ func (s *Self) Damages() []string {
 		list = append(list, OneLine(err))
 	}
 	if s.Stuck != nil && s.Stuck() != nil {
-		list = append(list, OneLine(s.Stuck())+"; it begins anew as soon as its groups can do without it")
+		list = append(list, OneLine(s.Stuck()))
 	}
 	slices.Sort(list)
 	return list
