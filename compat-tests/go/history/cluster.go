@@ -34,9 +34,10 @@ type node struct {
 	dir        string
 	amqp, http string
 	args       []string
-	inbound    *proxy // for what other nodes say to it
-	metadata   *proxy // for what it says to etcd
-	read       int64  // octets of its log that were searched for damage
+	inbound    *proxy        // for what other nodes say to it
+	metadata   *proxy        // for what it says to etcd
+	read       int64         // octets of its log that were searched for damage
+	rotten     []os.FileInfo // its files with a flipped bit
 
 	mu  sync.Mutex // guards what follows
 	cmd *exec.Cmd

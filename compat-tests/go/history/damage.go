@@ -12,9 +12,29 @@ import (
 	"syscall"
 )
 
+// oneDisk gives the node whose data the fault at hand harms: the one that still has a flipped bit, or any. A cluster of three promises to survive one
+// bad disk, and bits that nobody has read yet would add up to three.
+func (c *cluster) oneDisk(r *rand.Rand) *node {
+	n := c.one(r)
+	for _, other := range c.nodes {
+		other.rotten = slices.DeleteFunc(other.rotten, func(was os.FileInfo) bool {
+			is, err := os.Stat(filepath.Join(other.dir, was.Name()))
+			return err != nil || !os.SameFile(is, was)
+		})
+		if len(other.rotten) > 0 {
+			n = other
+		}
+	}
+	c.hits(n)
+	return n
+}
+
 // damagedFile flips a bit in one of the tables of a node: while it runs, or between a stop and a start.
 func damagedFile(c *cluster, r *rand.Rand) error {
-	n := c.one(r)
+	if err := c.strong(); err != nil {
+		return err
+	}
+	n := c.oneDisk(r)
 	if r.IntN(2) == 0 {
 		return n.rot(r)
 	}
@@ -37,15 +57,16 @@ func (n *node) rot(r *rand.Rand) error {
 		return err
 	}
 	defer file.Close()
-	size, err := file.Seek(0, io.SeekEnd)
-	if err != nil || size == 0 {
+	info, err := file.Stat()
+	if err != nil || info.Size() == 0 {
 		return err
 	}
+	n.rotten, where = append(n.rotten, info), where%info.Size()
 	var octet [1]byte
-	if _, err := file.ReadAt(octet[:], where%size); err != nil {
+	if _, err := file.ReadAt(octet[:], where); err != nil {
 		return err
 	}
-	_, err = file.WriteAt([]byte{octet[0] ^ 1<<bit}, where%size)
+	_, err = file.WriteAt([]byte{octet[0] ^ 1<<bit}, where)
 	return err
 }
 

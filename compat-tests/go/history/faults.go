@@ -184,7 +184,7 @@ func flapping(c *cluster, r *rand.Rand) error {
 }
 
 func lostDirectory(c *cluster, r *rand.Rand) error {
-	n := c.one(r)
+	n := c.oneDisk(r)
 	if c.killToLose(n) {
 		if err := os.RemoveAll(n.dir); err != nil {
 			return err
@@ -195,7 +195,7 @@ func lostDirectory(c *cluster, r *rand.Rand) error {
 
 // oldDirectory gives a node a copy of its directory that was made a while before.
 func oldDirectory(c *cluster, r *rand.Rand) error {
-	n := c.one(r)
+	n := c.oneDisk(r)
 	copied := n.dir + ".old"
 	n.signal(syscall.SIGTERM)
 	if err := os.CopyFS(copied, os.DirFS(n.dir)); err != nil {
