@@ -17,7 +17,7 @@ import (
 var own = []string{"authority", "valid", "revoke", "force"}
 
 // asking are flags of warren ctl and its other names.
-var asking = []string{"formatter", "url", "force"}
+var asking = []string{"formatter", "url", "force", "vhost-pattern", "queue-pattern"}
 
 // others are flags of other programs that these files call.
 var others = []string{
