@@ -63,7 +63,7 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 	if c.round == nil {
 		c.round = &round{refused: true}
 		c.Logger.Error().Err(c.stays).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
-		c.readAll()      // a damaged copy must not count as one while the node waits, or while another node gives up a whole one
+		c.readAll() // a damaged copy must not count as one while the node waits, or while another node gives up a whole one
 	}
 	c.Member.Spare() // again if it was revived: who leads must have led for a while before it lets a copy go
 	return c.reading.Load() == 0 && c.agreed()
