@@ -30,6 +30,7 @@ type node struct {
 	free    map[uint64]bool
 	stuck   error
 	spared  bool
+	beside  uint64           // the group that cannot be opened even when it is empty: the damage lies beside it
 	hidden  map[uint64]error // damage of served copies that only a search finds
 	forgot  uint64           // the group whose term cannot be read
 	done    []string
@@ -133,7 +134,9 @@ func (n *node) Drop(id uint64) error {
 	if n.stuck != nil {
 		return fmt.Errorf("%w: it stays", oplog.ErrDamaged)
 	}
-	delete(n.stored, id)
+	if id != n.beside {
+		delete(n.stored, id)
+	}
 	return nil
 }
 
@@ -401,6 +404,7 @@ func TestACopyThatCannotBeReplacedStaysClosed(t *testing.T) {
 	for what, spoil := range map[string]func(*node){
 		"it cannot be dropped":       func(*node) {},
 		"its promises are forgotten": func(n *node) { n.stuck, n.forgot = nil, 2 },
+		"the damage is met again":    func(n *node) { n.stuck, n.beside, n.stored[2] = nil, 2, errRotten },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n, pass := stuckNode(t)
@@ -412,6 +416,9 @@ func TestACopyThatCannotBeReplacedStaysClosed(t *testing.T) {
 			}
 			if done := strings.Join(n.done, ", "); len(n.served) != 2 || strings.Contains(done, "open") || n.forgot != 0 && strings.Contains(done, "drop") {
 				t.Errorf("%s: done was %s", what, done)
+			}
+			if asked := strings.Count(strings.Join(n.done, ", "), "release 2? closed: true"); asked != 1 { // each try reads all copies anew
+				t.Errorf("%s: it was tried %d times", what, asked)
 			}
 			n.free[1], n.free[3] = true, true
 			if pass(20); !strings.HasPrefix(n.done[len(n.done)-1], "anew") {

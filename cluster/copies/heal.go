@@ -14,6 +14,7 @@ import (
 type healing struct {
 	met     map[uint64]bool      // the groups whose damage is known
 	closed  map[uint64]time.Time // since when copies are closed that are to be dropped
+	spoilt  map[uint64]bool      // the groups whose copies cannot be replaced in this directory
 	stays   error                // what the node cannot be rid of
 	givesUp error                // why it gives up all its groups; nil: it does not
 	given   map[uint64]bool      // those it has given up
@@ -24,7 +25,7 @@ type healing struct {
 }
 
 func newHealing() healing {
-	return healing{met: map[uint64]bool{}, closed: map[uint64]time.Time{}, given: map[uint64]bool{}, eras: map[uint64]uint64{}}
+	return healing{met: map[uint64]bool{}, spoilt: map[uint64]bool{}, closed: map[uint64]time.Time{}, given: map[uint64]bool{}, eras: map[uint64]uint64{}}
 }
 
 // asking is what the leader of a group was asked about the copy here, which is damaged.
@@ -56,7 +57,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if damage == nil && !c.given[id] {
 		damage = c.givesUp
 	}
-	if damage == nil || len(l.Of(id).Members) < 3 {
+	if damage == nil || len(l.Of(id).Members) < 3 || c.spoilt[id] && c.givesUp == nil {
 		return nil
 	}
 	if !served && c.missed(id) {
@@ -99,9 +100,10 @@ func (c *Copies) missed(id uint64) bool {
 
 // replace drops a copy that is closed, and opens one that the others send; or none, if the node gives up all.
 func (c *Copies) replace(id uint64) error {
-	delete(c.closed, id)                                             // the group does without it
+	delete(c.closed, id) // the group does without it
+
 	if _, err := c.Member.Term(id); err != nil && c.givesUp == nil { // as the node that it is it cannot go on without knowing what it has promised
-		c.stays = cmp.Or(c.stays, err)
+		c.cannotReplace(id, err)
 		return nil
 	}
 	err := c.Member.Drop(id)
@@ -109,7 +111,7 @@ func (c *Copies) replace(id uint64) error {
 		return err
 	}
 	if err != nil && c.givesUp == nil {
-		c.stays = cmp.Or(c.stays, err)
+		c.cannotReplace(id, err)
 		return nil
 	}
 	c.note(id, nil)
@@ -121,10 +123,15 @@ func (c *Copies) replace(id uint64) error {
 	}
 	c.Logger.Warn().Uint64("group", id).Msg("the damaged copy of the group was dropped; the others send theirs")
 	err = c.open(id, nil)
-	if c.stays == nil { // nothing of it was left, and it is met again
-		c.stays = c.Refuses(id)
+	if again := c.Refuses(id); again != nil { // nothing of it was left, and it is met again
+		c.cannotReplace(id, again)
 	}
 	return err
+}
+
+// cannotReplace leaves a copy closed until the node begins anew.
+func (c *Copies) cannotReplace(id uint64, why error) {
+	c.stays, c.spoilt[id] = cmp.Or(c.stays, why), true
 }
 
 // released tells whether a group does without the copy here. Unless it does, its leader is asked until the next time.
