@@ -243,9 +243,6 @@ func (l *loading) line(one *placed) error {
 		return &ParseError{where, fmt.Sprintf("%s = %s is not possible in Warren: %s", one.key, one.value, why)}
 	case isKnown(one.key):
 		l.values.Idle = append(l.values.Idle, where+": "+one.key)
-		if strings.HasPrefix(one.key, "cluster_formation.") {
-			l.values.Discovery = append(l.values.Discovery, Value{Key: one.key, Text: one.value, Where: where})
-		}
 	default:
 		l.warn("%s: %s is not known%s", where, one.key, didYouMean(NearestKey(one.key)))
 	}

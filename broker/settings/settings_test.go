@@ -190,7 +190,7 @@ func TestImpossibleValuesSayWhere(t *testing.T) {
 func TestUnknownKeysAreNamedWithTheNearest(t *testing.T) {
 	dir := write(t, map[string]string{"c.conf": strings.Join([]string{
 		"hartbeat = 1", "disk_free_limt.absolute = 1GB", "loopback_user.guest = false", "listener.tcp.default = 5672",
-		"mqtt.listeners.tcp.default = 1883", "cluster_formation.classic_config.nodes.1 = a@b", "something_else_altogether = 1",
+		"mqtt.listeners.tcp.default = 1883", "cluster_formation.consul.host = b", "something_else_altogether = 1",
 		"node_port = 5672",
 	}, "\n")})
 	v := load(t, Sources{Files: []string{filepath.Join(dir, "c.conf")}, Environ: []string{"WARREN_DATADIR=x", "RABBITMQ_SERVICE_HOST=1"}})
@@ -208,7 +208,7 @@ func TestUnknownKeysAreNamedWithTheNearest(t *testing.T) {
 	if len(v.Warnings) != 7 || strings.Contains(all, "altogether is not known;") {
 		t.Errorf("warnings\n%s", all)
 	}
-	if idle := strings.Join(v.Idle, "\n"); len(v.Idle) != 2 || !strings.Contains(idle, "c.conf:5: mqtt.listeners.tcp.default") || !strings.Contains(idle, "nodes.1") {
+	if idle := strings.Join(v.Idle, "\n"); len(v.Idle) != 2 || !strings.Contains(idle, "c.conf:5: mqtt.listeners.tcp.default") || !strings.Contains(idle, "consul.host") {
 		t.Errorf("without a meaning here\n%s", idle)
 	}
 }

@@ -65,8 +65,6 @@ type Values struct {
 	Warnings []string
 	// Idle are the settings of RabbitMQ that mean nothing here, each with where it stands.
 	Idle []string
-	// Discovery are those of them by which RabbitMQ's nodes find each other.
-	Discovery []Value
 
 	set      map[string]Value
 	defaults map[string]string // in place of the list's
@@ -91,6 +89,18 @@ func (v *Values) fallback(s *Setting) string {
 	}
 	return s.Default
 }
+
+// WithDefaults gives the same values with further defaults, by the settings' names.
+func (v *Values) WithDefaults(defaults map[string]string) *Values {
+	with := *v
+	with.defaults = map[string]string{}
+	maps.Copy(with.defaults, v.defaults)
+	maps.Copy(with.defaults, defaults)
+	return &with
+}
+
+// Where tells where a setting was said, such as rabbitmq.conf:12.
+func (v *Values) Where(key string) string { return v.value(key).Where }
 
 // Said tells whether somebody said what the setting is.
 func (v *Values) Said(key string) bool { _, ok := v.set[key]; return ok }

@@ -70,29 +70,40 @@ func proofs(conn *tls.Conn, key []byte) (asking, answering []byte, err error) {
 // Token gets a token from the node at an address, which has to have the same cookie and, unless name is "", that name. It gives
 // the address to join at with it: a node that cannot sign names others, and these are asked in turn.
 func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signer string, err error) {
-	r, err := c.ask(ctx, address)
+	r, signer, err := c.findSigner(ctx, address, name, question{})
 	if err != nil {
 		return t, "", err
 	}
+	t, err = ParseToken(r.Token)
+	return t, signer, err
+}
+
+// findSigner gives the answer of a node that signs, and its address.
+func (c Cookie) findSigner(ctx context.Context, address, name string, q question) (r reply, signer string, err error) {
+	if r, err = c.ask(ctx, address, q); err != nil {
+		return r, "", err
+	}
 	if name != "" && r.Node != name {
-		return t, "", fmt.Errorf("the node at %s is called %s, not %s", address, r.Node, name)
+		return r, "", fmt.Errorf("the node at %s is called %s, not %s", address, r.Node, name)
+	}
+	if r.Waiting != nil {
+		return r, "", fmt.Errorf("the node at %s is in no cluster yet: it waits for its peers", address)
 	}
 	err = fmt.Errorf("%s cannot sign, and no node that can has answered", address)
 	for others := r.Others; r.Token == ""; others = others[1:] {
 		if len(others) == 0 {
-			return t, "", err
+			return r, "", err
 		}
 		var refused error
 		address = others[0]
-		r, refused = c.ask(ctx, address)
+		r, refused = c.ask(ctx, address, q)
 		err = errors.Join(err, refused)
 	}
-	t, err = ParseToken(r.Token)
-	return t, address, err
+	return r, address, nil
 }
 
-func (c Cookie) ask(ctx context.Context, address string) (reply, error) {
-	conn, r, err := c.prove(ctx, address, CookieProtocol)
+func (c Cookie) ask(ctx context.Context, address string, q question) (reply, error) {
+	conn, r, err := c.prove(ctx, address, CookieProtocol, q)
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -101,7 +112,7 @@ func (c Cookie) ask(ctx context.Context, address string) (reply, error) {
 
 // prove gives a connection on which both ends have proved the cookie. Who dials does so first, so that a node tells strangers nothing by
 // which they could guess.
-func (c Cookie) prove(ctx context.Context, address, protocol string) (net.Conn, reply, error) {
+func (c Cookie) prove(ctx context.Context, address, protocol string, q question) (net.Conn, reply, error) {
 	if err := c.Check(); err != nil {
 		return nil, reply{}, err
 	}
@@ -110,15 +121,14 @@ func (c Cookie) prove(ctx context.Context, address, protocol string) (net.Conn, 
 		InsecureSkipVerify: true, //nolint:gosec // the proof in the answer verifies who is at the other end of this connection
 	}
 	var expected []byte
-	conn, r, err := begin(ctx, address, config, func(conn *tls.Conn) (q *question, err error) {
+	conn, r, err := begin(ctx, address, config, func(conn *tls.Conn) (*question, error) {
 		chain := conn.ConnectionState().PeerCertificates
 		key, err := c.key(chain[len(chain)-1].Raw)
 		if err != nil {
 			return nil, err
 		}
-		q = &question{}
 		q.Proof, expected, err = proofs(conn, key)
-		return q, err
+		return &q, err
 	})
 	if err != nil {
 		return nil, reply{}, err
@@ -158,6 +168,11 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 	}
 	if err != nil {
 		return r, names, err
+	}
+	if q.Signs && s.Shares {
+		if r.Authority, err = pair(a.key, a.certificate.Raw); err != nil {
+			return r, names, err
+		}
 	}
 	t, err := s.Dir.NewToken(a, s.Now(), cookieTokenLife)
 	r.Token = t.String()

@@ -80,3 +80,24 @@ func TestWhoAnswersProvesTheCookieToo(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestWhoEntersSignsIfTheClusterShares its key, and belongs to it in either case.
+func TestWhoEntersSignsIfTheClusterShares(t *testing.T) {
+	for _, shares := range []bool{false, true} {
+		s := newSigner(t)
+		s.mu.Lock()
+		s.Shares = shares
+		s.mu.Unlock()
+		withCookie(s, testCookie)
+		dir := Dir(t.TempDir())
+		if err := dir.Enter(t.Context(), "X"+testCookie, s.address, here, time.Now()); err == nil || dir.Belongs() {
+			t.Errorf("with another cookie: %v", err)
+		}
+		if err := dir.Enter(t.Context(), testCookie, s.address, here, time.Now()); err != nil || !dir.Belongs() {
+			t.Fatal(err)
+		}
+		if a, err := dir.Authority(); (err == nil) != shares || shares && a.Fingerprint() != s.authority.Fingerprint() {
+			t.Errorf("shares %v: %v", shares, err)
+		}
+	}
+}

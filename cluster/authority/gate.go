@@ -25,6 +25,10 @@ type Gate struct {
 
 // NewGate makes a Gate with a certificate of its own, since a node that was reset has none. Nobody relies on that: the proofs say who is there.
 func NewGate(cookie Cookie, logger zerolog.Logger) (*Gate, error) {
+	return newGate(cookie, OperatorProtocol, logger)
+}
+
+func newGate(cookie Cookie, protocol string, logger zerolog.Logger) (*Gate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -37,7 +41,7 @@ func NewGate(cookie Cookie, logger zerolog.Logger) (*Gate, error) {
 	s := NewServer(Options{Logger: logger.Sample(&zerolog.BurstSampler{Burst: 20, Period: time.Minute})})
 	s.cookieKey = sync.OnceValues(func() ([]byte, error) { return cookie.key(signed) })
 	return &Gate{server: s, config: &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{OperatorProtocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},
 		Certificates: []tls.Certificate{{Certificate: [][]byte{signed}, PrivateKey: key}},
 	}}, nil
 }
@@ -46,18 +50,21 @@ func NewGate(cookie Cookie, logger zerolog.Logger) (*Gate, error) {
 func (g *Gate) TLS() *tls.Config { return g.config }
 
 // Admits tells whether who has dialed has proved the cookie, and was given this node's proof.
-func (g *Gate) Admits(conn *tls.Conn) bool {
+func (g *Gate) Admits(conn *tls.Conn) bool { return g.tell(conn, "an operator", reply{}) }
+
+// tell gives an answer to who proves the cookie.
+func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
 	over := time.AfterFunc(talkTime, func() { _ = conn.Close() })
 	defer over.Stop()
-	if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != OperatorProtocol {
+	if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != g.config.NextProtos[0] {
 		return false // nodes go on calling one that is stopped
 	}
-	r, _, err := g.server.answer(conn, func(conn *tls.Conn, q *question) (r reply, _ Names, err error) {
-		r.Proof, err = g.server.checkProof(conn, q.Proof)
-		return r, Names{}, err
+	r, _, err := g.server.answer(conn, func(conn *tls.Conn, q *question) (_ reply, _ Names, err error) {
+		told.Proof, err = g.server.checkProof(conn, q.Proof)
+		return told, Names{}, err
 	})
 	if err != nil {
-		g.server.Logger.Warn().Err(err).Stringer("from", conn.RemoteAddr()).Msg("an operator who shows a cookie is refused")
+		g.server.Logger.Warn().Err(err).Stringer("from", conn.RemoteAddr()).Msg(who + " who shows a cookie is refused")
 		r = reply{Error: err.Error()}
 	}
 	return say(conn, r) == nil && err == nil
@@ -65,6 +72,6 @@ func (g *Gate) Admits(conn *tls.Conn) bool {
 
 // Dial gives a connection that the Gate at an address has admitted, and has proved the cookie on.
 func (c Cookie) Dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, _, err := c.prove(ctx, address, OperatorProtocol)
+	conn, _, err := c.prove(ctx, address, OperatorProtocol, question{})
 	return conn, err
 }

@@ -38,6 +38,7 @@ type question struct {
 	Secret  []byte `json:"secret,omitempty"`
 	Request []byte `json:"request"`         // PKCS #10, in DER
 	Proof   []byte `json:"proof,omitempty"` // of its cookie
+	Signs   bool   `json:"signs,omitempty"` // with the cookie: it asks for the authority's key too
 }
 
 // reply is what it is told.
@@ -46,10 +47,12 @@ type reply struct {
 	Certificate []byte `json:"certificate,omitempty"` // in DER
 	Joined      Joined `json:"joined"`
 	// Who has shown the cookie is told the node's proof of it, its name, and a token or else the addresses of other nodes.
-	Proof  []byte   `json:"proof,omitempty"`
-	Node   string   `json:"node,omitempty"`
-	Token  string   `json:"token,omitempty"`
-	Others []string `json:"others,omitempty"`
+	Proof     []byte   `json:"proof,omitempty"`
+	Node      string   `json:"node,omitempty"`
+	Token     string   `json:"token,omitempty"`
+	Others    []string `json:"others,omitempty"`
+	Authority []byte   `json:"authority,omitempty"` // certificate and key in PEM, for who is to sign
+	Waiting   *Waiting `json:"waiting,omitempty"`   // in place of all that: the node is in no cluster yet
 }
 
 func say(w io.Writer, what any) error {

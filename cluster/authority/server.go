@@ -24,6 +24,7 @@ type Options struct {
 	Now      func() time.Time // nil: time.Now
 	Tell     func() Joined    // what who joins has to know
 	Cookie   Cookie           // by which nodes get a token; "": none do
+	Shares   bool             // who has the cookie may have the authority's key
 	Node     string           // this node's name
 	Others   func() []string  // where the other nodes listen, of which some may sign
 	Logger   zerolog.Logger

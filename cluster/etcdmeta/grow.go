@@ -36,8 +36,8 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 		members := list.Members
 		known := slices.IndexFunc(members, func(m *etcdserverpb.Member) bool { return slices.Contains(m.PeerURLs, peer) })
 		if known >= 0 && members[known].Name != "" {
-			return true, fmt.Errorf("etcd has a member %s at %s, and its data is not here: remove it (etcdctl member remove %x) before another takes its place",
-				members[known].Name, peer, members[known].ID)
+			return true, fmt.Errorf("etcd has a member %s at %s, and its data is not here: run rabbitmqctl forget_cluster_node %[1]s on another node "+
+				"(or etcdctl member remove %[3]x), and start this one again", members[known].Name, peer, members[known].ID)
 		}
 		if slices.ContainsFunc(members, func(m *etcdserverpb.Member) bool { return m.Name == o.Name }) {
 			return true, fmt.Errorf("etcd has a member %s already: give this node another node_name", o.Name)

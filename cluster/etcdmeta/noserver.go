@@ -7,6 +7,9 @@ import (
 	"errors"
 )
 
+// CanEmbed tells whether this build has an etcd of its own.
+const CanEmbed = false
+
 // Embedded is what a build with the tag noetcd does not have.
 type Embedded struct{}
 

@@ -21,6 +21,9 @@ import (
 	"github.com/rs/zerolog"
 )
 
+// CanEmbed tells whether this build has an etcd of its own.
+const CanEmbed = true
+
 // Embedded is a member of etcd in this process.
 type Embedded struct {
 	server *embed.Etcd

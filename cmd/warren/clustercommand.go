@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
 )
 
 var errClusterUsage = errors.New("usage: warren cluster init [--authority FILE] [FLAGS] | token [--valid TIME] [--revoke] [FLAGS] | join TOKEN ADDRESS [FLAGS] | recover [--force] [FLAGS]")
@@ -72,10 +73,14 @@ func (c *clusterCall) parse(args []string) error {
 			c.args, args = append(c.args, args[0]), args[1:]
 		}
 	}
-	if c.values, err = settings.Load(from); err == nil {
-		c.dir = clusterDir(c.values)
+	if c.values, err = settings.Load(from); err != nil {
+		return err
 	}
-	return err
+	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far
+		c.values = c.values.WithDefaults(plan.Defaults)
+	}
+	c.dir = clusterDir(c.values)
+	return nil
 }
 
 // own takes the command's own flags out of its arguments.

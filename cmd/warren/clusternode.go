@@ -68,6 +68,14 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	return nil
 }
 
+// clusterAddress is where other nodes reach this one; "" if it is alone.
+func (s *server) clusterAddress() string {
+	if s.cluster == nil {
+		return ""
+	}
+	return s.cluster.Advertise
+}
+
 // inBackground runs f until what it gives is called, which waits for it.
 func inBackground(f func(context.Context)) func() error {
 	ctx, stop := context.WithCancel(context.Background())

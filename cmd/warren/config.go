@@ -26,7 +26,7 @@ func config(args []string) error {
 	case "effective":
 		from := configure.OwnSources()
 		from.Flags, from.Prompt = flags, askPassphrase
-		values, err := settings.Load(from)
+		values, err := loadSettings(from)
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func control(tool string, args []string, from settings.Sources) int {
 	}
 	from.Partial = true
 	from.Flags, i.Args = dataDir(args)
-	values, err := settings.Load(from)
+	values, err := loadSettings(from)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err) // the broker may have other settings
 		return ctl.Run(i)

@@ -55,10 +55,16 @@ func (s *server) found(cookie authority.Cookie) error {
 		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || there(dir.NodeFile()) {
 		return nil
 	}
+	return beginCluster(v)
+}
+
+// beginCluster makes an authority, and the node's certificate.
+func beginCluster(v *settings.Values) error {
 	names, err := certifiedNames(v)
 	if err != nil {
 		return err
 	}
+	dir := clusterDir(v)
 	a, err := dir.Create(time.Now())
 	if err == nil {
 		_, err = dir.Issue(a, names, time.Now(), v.Duration("cluster_tls.lifetime"))
@@ -94,7 +100,7 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	ran := p.running != nil
+	ran := p.running != nil || p.search != nil
 	said, err := p.changeCluster(ctx, enter)
 	if ran {
 		err = errors.Join(err, p.startApp(ctx))
@@ -154,7 +160,7 @@ func (p *program) locate(node string) (name, address string, err error) {
 	return near.Name, near.Address, nil
 }
 
-var errNotListening = errors.New("does not listen for others: give all nodes cluster_listen and etcd, as docs/cluster.md shows")
+var errNotListening = errors.New("does not listen for others: give all nodes peer discovery, or cluster_listen and etcd, as docs/cluster.md shows")
 
 // clusterAddress is where the settings say that other nodes reach this one.
 func clusterAddress(v *settings.Values) string {

@@ -38,6 +38,7 @@ type program struct {
 	remote  *remote
 	unlist  func()          // takes the node out of the list of this machine; nil: it is not in it
 	running *server         // nil: the broker is stopped
+	search  *search         // nil: the node does not wait for its peers
 	last    *clustered.Last // of the cluster that the stopped node is of; nil: there is none
 	founds  bool            // it was reset with its certificate, and makes another one when it starts
 	undo    []func() error  // in the order in which they were opened
@@ -55,7 +56,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
 	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
 	p.damage.init()
-	if p.values, err = settings.Load(from); err != nil {
+	if p.values, err = loadSettings(from); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -68,7 +69,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	p.logger = p.journal.Area("default")
 	p.remote = newRemote(p.logger)
 	p.undo = []func() error{p.journal.Close, p.remote.end}
-	err = p.startBroker(ctx, p.open)
+	err = p.begin(ctx, p.open)
 	if errors.Is(err, membership.ErrOldCopy) {
 		return p.again(err)
 	}
@@ -78,7 +79,22 @@ func serve(args []string, from settings.Sources) (err error) {
 	return p.run(ctx)
 }
 
-// open opens what is the process's, once its first broker holds the data directory.
+// begin starts a broker, unless the node has to find its cluster first. opened is called in either case.
+func (p *program) begin(ctx context.Context, opened func() error) (err error) {
+	if p.search, err = p.openSearch(); err != nil {
+		return err
+	}
+	if p.search == nil {
+		return p.startBroker(ctx, opened)
+	}
+	if err := opened(); err != nil {
+		return errors.Join(err, p.endSearch())
+	}
+	p.enlist(clusterAddress(p.values))
+	return nil
+}
+
+// open opens what is the process's, once its first broker holds the data directory, or the node waits for its peers.
 func (p *program) open() (err error) {
 	if p.socket, err = p.openSocket(configure.ControlSocket(p.values)); err != nil {
 		return err
@@ -105,6 +121,10 @@ func (p *program) run(ctx context.Context) error {
 			p.reload()
 		case order := <-p.orders:
 			order(ctx)
+		case <-p.search.due():
+			if err := p.askPeers(ctx); err != nil && ctx.Err() == nil {
+				return errors.Join(err, p.close())
+			}
 		case why := <-p.damage.hopeless:
 			p.stop()
 			return p.again(why)
@@ -129,7 +149,7 @@ func (p *program) startBroker(ctx context.Context, opened func() error) error {
 		err = opened()
 	}
 	if err == nil {
-		p.enlist(s)
+		p.enlist(s.clusterAddress())
 		err = s.announce(p.socket)
 	}
 	if err != nil {
@@ -147,15 +167,12 @@ func (p *program) startBroker(ctx context.Context, opened func() error) error {
 	return nil
 }
 
-// enlist lets tools and other nodes on this machine find the node by its name.
-func (p *program) enlist(s *server) {
+// enlist lets tools and other nodes on this machine find the node by its name. address is where it listens for nodes, if it does.
+func (p *program) enlist(address string) {
 	if p.socket == nil {
 		return
 	}
-	n := nodes.Node{Name: p.socket.node, Socket: p.socket.path}
-	if s.cluster != nil {
-		n.Address = s.cluster.Advertise
-	}
+	n := nodes.Node{Name: p.socket.node, Socket: p.socket.path, Address: address}
 	var err error
 	if p.unlist, err = nodes.OwnList().Enter(n); err != nil {
 		p.logger.Debug().Err(err).Msg("rabbitmqctl -n does not find this node by its name")
@@ -167,11 +184,14 @@ func (p *program) startApp(ctx context.Context) error {
 	if p.running != nil {
 		return nil
 	}
-	if err := p.readSettings(); err != nil {
+	if err := errors.Join(p.endSearch(), p.readSettings()); err != nil {
 		return err
 	}
-	err := p.startBroker(ctx, func() error { return nil })
-	if err != nil {
+	err := p.begin(ctx, func() error { return nil })
+	if err == nil {
+		err = p.awaitPeers(ctx)
+	}
+	if err != nil && p.search == nil {
 		p.remote.hold()
 	}
 	if errors.Is(err, membership.ErrOldCopy) {
@@ -183,8 +203,11 @@ func (p *program) startApp(ctx context.Context) error {
 // stopApp stops the broker as SIGTERM does, and leaves the process.
 func (p *program) stopApp() error {
 	s := p.running
+	if s == nil && p.search != nil {
+		defer p.remote.hold()
+	}
 	if s == nil {
-		return nil
+		return p.endSearch()
 	}
 	if s.cluster != nil {
 		p.last = s.cluster.Last()
@@ -198,7 +221,7 @@ func (p *program) stopApp() error {
 
 // readSettings reads the settings again for a broker that is to start. Its data stay where the control socket was opened for.
 func (p *program) readSettings() error {
-	values, err := settings.Load(p.from)
+	values, err := loadSettings(p.from)
 	if err != nil {
 		return err
 	}
@@ -214,6 +237,8 @@ func (p *program) readSettings() error {
 func (p *program) reload() {
 	if p.running != nil {
 		p.running.reload()
+	} else if p.search != nil {
+		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
 	} else if err := p.readSettings(); err != nil {
 		p.logger.Error().Err(err).Msg("the settings stay as they are")
 	}
@@ -234,7 +259,7 @@ func (p *program) close() (err error) {
 	if p.unlist != nil {
 		p.unlist()
 	}
-	return errors.Join(err, closeAll(p.undo))
+	return errors.Join(err, p.endSearch(), closeAll(p.undo))
 }
 
 // closeAll ends what is open, the last first.

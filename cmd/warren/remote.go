@@ -59,7 +59,7 @@ func (r *remote) addDoor(doors map[string]transport.Door) {
 // hold listens for operators alone where a broker that is stopped has listened, until release.
 func (r *remote) hold() {
 	gate := r.gate
-	if gate == nil {
+	if gate == nil || r.standIn != nil {
 		return
 	}
 	l, err := net.Listen("tcp", r.address)

@@ -24,7 +24,7 @@ const departTime = 30 * time.Second
 
 // reset takes the stopped node out of its cluster, and sets its data aside. It says where to.
 func (p *program) reset(ctx context.Context, o order) (said string, err error) {
-	if p.running != nil {
+	if p.running != nil || p.search != nil {
 		return "", errors.New("the broker is running: stop it with rabbitmqctl stop_app")
 	}
 	dir := p.values.Text("data_dir")

@@ -153,11 +153,6 @@ func (s *server) logStart() {
 
 // configure makes the broker's Config, and begins to read what its listeners need.
 func (s *server) configure() (c broker.Config, err error) {
-	if warning, err := configure.Discovery(s.values); err != nil {
-		return c, err
-	} else if warning != "" {
-		s.logger.Warn().Msg(warning)
-	}
 	failed := func(err error) { s.logger.Warn().Msg(err.Error()) }
 	if s.trusted, err = configure.OpenTrustStore(s.values, failed); err != nil {
 		return c, err
@@ -236,7 +231,7 @@ func (s *server) reload() {
 	s.mu.Lock()
 	from := s.from
 	s.mu.Unlock()
-	values, err := settings.Load(from)
+	values, err := loadSettings(from)
 	if err == nil {
 		err = s.take(values)
 	}

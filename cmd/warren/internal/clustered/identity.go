@@ -33,7 +33,7 @@ func CheckAlone(dir string) error {
 	if !Known(dir) {
 		return nil
 	}
-	return fmt.Errorf("%s: %w: start it with cluster_listen and etcd as before, or with another data_dir", dir, ErrAlone)
+	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir", dir, ErrAlone)
 }
 
 // checkIdentity refuses a directory that has lost who it is: what it holds was promised under another number than it would get.

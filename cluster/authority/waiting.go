@@ -1,0 +1,64 @@
+package authority
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+// Waiting is what a node that is in no cluster yet tells those who have its cookie.
+type Waiting struct {
+	Node    string `json:"node"`
+	Process string `json:"process"` // random: it tells two nodes of one name apart
+	Seed    string `json:"seed"`    // the node that it expects to begin the cluster
+}
+
+// Newcomer answers CookieProtocol for a node that is in no cluster yet. It is safe for concurrent use.
+type Newcomer struct{ gate *Gate }
+
+// NewNewcomer makes a Newcomer, with a certificate like that of a Gate.
+func NewNewcomer(cookie Cookie, logger zerolog.Logger) (*Newcomer, error) {
+	gate, err := newGate(cookie, CookieProtocol, logger)
+	return &Newcomer{gate}, err
+}
+
+// Answer tells who has dialed that this node waits, if they prove the cookie.
+func (n *Newcomer) Answer(conn net.Conn, w Waiting) {
+	n.gate.tell(tls.Server(conn, n.gate.config), "a peer", reply{Node: w.Node, Waiting: &w})
+}
+
+// Meet asks the node at an address whether it waits; nil: it is in a cluster.
+func (c Cookie) Meet(ctx context.Context, address string) (*Waiting, error) {
+	r, err := c.ask(ctx, address, question{})
+	return r.Waiting, err
+}
+
+// Enter joins the cluster of the node at an address by the cookie. If that cluster shares its authority's key, this node can sign
+// afterwards. The key is kept last: with a certificate, and without word of a cluster, it is the mark of a node that has begun one.
+func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Names, now time.Time) error {
+	r, signer, err := cookie.findSigner(ctx, address, "", question{Signs: true})
+	if err != nil {
+		return err
+	}
+	t, err := ParseToken(r.Token)
+	if err != nil {
+		return err
+	}
+	if err := d.Rejoin(ctx, t, signer, names, now); err != nil || r.Authority == nil {
+		return err
+	}
+	return WriteFile(d.authorityFile(), r.Authority)
+}
+
+// Belongs tells whether the node has begun a cluster or joined one. What a crash leaves of either is neither; what cannot be read counts.
+func (d Dir) Belongs() bool {
+	has := func(file string) bool {
+		_, err := readFile(file)
+		return !errors.Is(err, ErrNone)
+	}
+	return has(d.joinedFile()) || has(d.authorityFile()) && has(d.NodeFile())
+}

@@ -1,0 +1,213 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+	"github.com/warrenmq/warren/store"
+)
+
+// loadSettings reads the settings, with the defaults of peer discovery if that makes the node one of a cluster.
+func loadSettings(from settings.Sources) (*settings.Values, error) {
+	v, err := settings.Load(from)
+	if err != nil {
+		return nil, err
+	}
+	plan := discovery.Read(v)
+	if plan == nil || plan.Obstacle != nil || v.Said("cluster_listen") {
+		return v, nil
+	}
+	if why, _ := whyAlone(v, plan); why != nil { // the name is the same after a reset
+		return v.WithDefaults(map[string]string{"node_name": plan.Self}), nil
+	}
+	return v.WithDefaults(plan.Defaults), nil
+}
+
+// discovers tells whether the nodes find each other by peer discovery.
+func discovers(v *settings.Values) bool {
+	plan := discovery.Read(v)
+	return plan != nil && plan.Obstacle == nil
+}
+
+// inCluster tells whether the data directory is that of a node of a cluster.
+func inCluster(v *settings.Values) bool {
+	return clustered.Known(v.Text("data_dir")) || clusterDir(v).Belongs()
+}
+
+// whyAlone says what keeps peer discovery from making the node one of a cluster. That is fatal for a new node that is clearly
+// meant to have peers: it would take messages that it has to give up to join them.
+func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) {
+	if inCluster(v) {
+		return plan.Obstacle, false
+	}
+	if stored, _ := storedNames(v.Text("data_dir")); len(stored) > 0 && !v.Boolean("ephemeral") { // the store says why it cannot be read
+		return errors.New("it has the data of a broker that was alone. To begin the cluster with them, run warren cluster init and restart it; " +
+			"to join without them, run rabbitmqctl stop_app, reset and start_app"), false
+	}
+	cookie, err := cookieOf(v)
+	switch {
+	case plan.Obstacle != nil:
+		return plan.Obstacle, plan.Listed
+	case err == nil && cookie == "":
+		return errors.New("it has no cookie: give all nodes the same RABBITMQ_ERLANG_COOKIE or distributed_cookie"), plan.Listed
+	case err == nil:
+		err = cookie.Check()
+	}
+	if err == nil && !etcdmeta.CanEmbed {
+		err = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
+	}
+	return err, plan.Listed || plan.Size > 1
+}
+
+// search is a new node that waits for its peers before it starts a broker.
+//
+// owner: program.run
+type search struct {
+	*discovery.Search
+	next   *time.Timer
+	reason string // why it waits
+	logged time.Time
+}
+
+// openSearch gives nil if the node knows its cluster, or is to be alone.
+func (p *program) openSearch() (*search, error) {
+	v := p.values
+	plan := discovery.Read(v)
+	if plan == nil || inCluster(v) {
+		return nil, nil
+	}
+	switch why, fatal := whyAlone(v, plan); {
+	case why == nil:
+	case v.Said("cluster_listen") || plan.Solitary(): // other settings say what cluster it is of, or it misses nobody
+		return nil, nil
+	case fatal:
+		return nil, fmt.Errorf("%s: this node is to be in a cluster, and cannot: %w; or remove cluster_formation.* to run one node", plan.Where, why)
+	default:
+		p.logger.Warn().Msgf("%s: this node is alone in spite of peer discovery: %v", plan.Where, why)
+		return nil, nil
+	}
+	cookie, err := cookieOf(v)
+	if err := errors.Join(err, prepareDir(v.Text("data_dir"))); err != nil {
+		return nil, err
+	}
+	p.remote.release()
+	s, err := discovery.Open(plan, discovery.Options{
+		Cookie: cookie, Listen: v.Address("cluster_listen"), Address: clusterAddress(v), Nearby: nodes.OwnList(),
+		Resolve: net.DefaultResolver.LookupNetIP, Logger: p.logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &search{Search: s, next: time.NewTimer(0)}, nil
+}
+
+// prepareDir makes a data directory without a store, which would be that of a broker alone. It refuses one of another program.
+func prepareDir(dir string) error {
+	s, err := store.Open(dir, store.Options{ReadOnly: true})
+	if err == nil {
+		return s.Close()
+	}
+	if errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrInUse) {
+		return err
+	}
+	return os.MkdirAll(dir, 0o700)
+}
+
+// due tells when the peers are to be asked; never, if there is no search.
+func (s *search) due() <-chan time.Time {
+	if s == nil {
+		return nil
+	}
+	return s.next.C
+}
+
+// Bounds of the pause between two rounds of asking, and of that between two lines of the log that give the same reason.
+const (
+	askPauseLeast = 50 * time.Millisecond
+	logPause      = time.Minute
+)
+
+// askPeers asks once, and starts the broker if the node has its cluster then.
+func (p *program) askPeers(ctx context.Context) error {
+	s := p.search
+	err := p.findCluster(ctx)
+	if err == nil {
+		if err := p.endSearch(); err != nil {
+			return err
+		}
+		return p.startBroker(ctx, func() error { return nil })
+	}
+	if ctx.Err() == nil && (err.Error() != s.reason || time.Since(s.logged) >= logPause) {
+		s.reason, s.logged = err.Error(), time.Now()
+		p.logger.Warn().Msg("the node waits for its peers: " + s.reason)
+	}
+	s.next.Reset(max(time.Duration(p.values.Number("cluster_formation.discovery_retry_interval"))*time.Millisecond, askPauseLeast))
+	return nil
+}
+
+// findCluster gets the node its certificate, or says why it has to wait.
+func (p *program) findCluster(ctx context.Context) error {
+	if inCluster(p.values) { // the operator has run warren cluster init or join
+		return nil
+	}
+	verdict := p.search.Ask(ctx)
+	if verdict.Begin {
+		p.logger.Info().Msg("peer discovery: no peer is in a cluster, and this node begins one")
+		return beginCluster(p.values)
+	}
+	if verdict.Wait != "" {
+		return errors.New(verdict.Wait)
+	}
+	names, err := certifiedNames(p.values)
+	if err != nil {
+		return err
+	}
+	for _, address := range verdict.Join {
+		if err = clusterDir(p.values).Enter(ctx, p.search.Cookie, address, names, time.Now()); err == nil {
+			p.logger.Info().Str("peer", address).Msg("peer discovery: this node joins the cluster of a peer")
+			break
+		}
+	}
+	return err
+}
+
+// startAppTime is how long start_app waits for peers before it answers. The node goes on waiting.
+const startAppTime = 30 * time.Second
+
+// awaitPeers asks until the broker has started, if the node waits.
+func (p *program) awaitPeers(ctx context.Context) error {
+	late := time.NewTimer(startAppTime)
+	defer late.Stop()
+	for p.search != nil {
+		select {
+		case <-p.search.due():
+			if err := p.askPeers(ctx); err != nil {
+				return err
+			}
+		case <-late.C:
+			return errors.New("the node starts as soon as it has found its cluster: " + p.search.reason)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (p *program) endSearch() error {
+	s := p.search
+	if s == nil {
+		return nil
+	}
+	p.search = nil
+	s.next.Stop()
+	return s.Close()
+}

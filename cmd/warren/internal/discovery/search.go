@@ -1,0 +1,199 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+)
+
+// Options are what a Search needs beside its Plan.
+type Options struct {
+	Cookie  authority.Cookie
+	Listen  string     // the node's cluster port; its peers have the same, unless Nearby or their names say otherwise
+	Address string     // where they reach it
+	Nearby  nodes.List // the nodes on this machine
+	// Resolve gives the addresses of Plan.Hostname, as net.Resolver.LookupNetIP does.
+	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	Logger  zerolog.Logger
+}
+
+// Search is a node that waits for its peers. It answers them in the background.
+type Search struct {
+	Options
+	plan     *Plan
+	self     atomic.Pointer[authority.Waiting] // what they are told
+	listener net.Listener
+	stop     context.CancelFunc
+	runs     sync.WaitGroup
+}
+
+// Verdict is what a node does after it has asked its peers: one of three things.
+type Verdict struct {
+	Join  []string // addresses of nodes that are in a cluster
+	Begin bool     // it is to begin the cluster
+	Wait  string   // for what
+}
+
+// Open listens for peers.
+func Open(plan *Plan, o Options) (*Search, error) {
+	newcomer, err := authority.NewNewcomer(o.Cookie, o.Logger)
+	if err != nil {
+		return nil, err
+	}
+	s := &Search{Options: o, plan: plan}
+	s.self.Store(&authority.Waiting{Node: plan.Self, Process: rand.Text(), Seed: cmp.Or(plan.Seed, plan.Self)})
+	if s.listener, err = net.Listen("tcp", o.Listen); err != nil {
+		return nil, fmt.Errorf("listening for other nodes: %w", err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	for range answeringMax {
+		s.runs.Go(func() { s.answer(ctx, newcomer) })
+	}
+	return s, nil
+}
+
+// askTime bounds asking the DNS, and asking the peers.
+const askTime = 5 * time.Second
+
+// Ask asks all peers at once. One goroutine calls it.
+func (s *Search) Ask(ctx context.Context) Verdict {
+	addresses, err := s.addresses(ctx)
+	if err != nil {
+		return Verdict{Wait: err.Error()}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	answers := make([]answer, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() {
+			w, err := s.Cookie.Meet(ctx, address)
+			answers[i] = answer{address, w, err}
+		})
+	}
+	asking.Wait()
+	self := *s.self.Load()
+	self.Seed = s.plan.seed(answers)
+	s.self.Store(&self)
+	return s.plan.judge(self, answers)
+}
+
+// Close frees the port.
+func (s *Search) Close() error {
+	s.stop()
+	defer s.runs.Wait()
+	return s.listener.Close()
+}
+
+// answeringMax is how many peers are answered at a time; the others wait in the listener's backlog.
+const answeringMax = 8
+
+func (s *Search) answer(ctx context.Context, newcomer *authority.Newcomer) {
+	for ctx.Err() == nil {
+		conn, err := s.listener.Accept()
+		if err != nil {
+			select { // closed, or out of files for now
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+			continue
+		}
+		keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
+		newcomer.Answer(conn, *s.self.Load())
+		keep()
+		_ = conn.Close()
+	}
+}
+
+// addresses are where the peers listen now. This node's own may be among them.
+func (s *Search) addresses(ctx context.Context) (list []string, err error) {
+	for _, peer := range s.plan.Peers {
+		_, address := nodes.Address(peer, s.Address)
+		if near, _ := s.Nearby.Find(peer, ""); near != nil && near.Address != "" { // of several, none is taken
+			address = near.Address
+		}
+		list = append(list, address)
+	}
+	if s.plan.Hostname == "" {
+		return list, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	ips, err := s.Resolve(ctx, "ip", s.plan.Hostname)
+	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }) { // the others are the same nodes
+		ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !ip.Unmap().Is4() })
+	}
+	for _, ip := range ips {
+		_, address := nodes.Address(ip.Unmap().String(), s.Address)
+		list = append(list, address)
+	}
+	slices.Sort(list)
+	return list, err
+}
+
+// answer is what a peer says: that it waits, that it is in a cluster if waiting and err are nil, or nothing.
+type answer struct {
+	address string
+	waiting *authority.Waiting
+	err     error
+}
+
+// seed gives the node that is to begin the cluster.
+func (p *Plan) seed(answers []answer) string {
+	least := p.Self
+	for _, a := range answers {
+		if a.waiting != nil {
+			least = min(least, a.waiting.Node)
+		}
+	}
+	return cmp.Or(p.Seed, least)
+}
+
+// judge lets the seed begin a cluster only if nothing says that there is one, or that another node might begin one.
+func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
+	var reasons []string
+	waiting, doubt := map[string]string{self.Node: self.Process}, false
+	for _, a := range answers {
+		switch w := a.waiting; {
+		case a.err != nil:
+			reasons, doubt = append(reasons, a.err.Error()), doubt || p.Hostname != "" || !absent(a.err)
+		case w == nil:
+			v.Join = append(v.Join, a.address)
+		case cmp.Or(waiting[w.Node], w.Process) != w.Process:
+			reasons, doubt = append(reasons, "two nodes are called "+w.Node), true
+		case w.Seed != self.Seed && w.Node != self.Node:
+			reasons, doubt = append(reasons, fmt.Sprintf("%s expects %s to begin it", w.Node, w.Seed)), true
+		default:
+			waiting[w.Node] = w.Process
+		}
+	}
+	if len(v.Join) > 0 {
+		return v
+	}
+	if self.Seed == self.Node && !doubt && len(waiting) >= p.Size {
+		return Verdict{Begin: true}
+	}
+	state := fmt.Sprintf("%s begins the cluster when %d nodes wait (%s), and %d do", self.Seed, p.Size, sizeKey, len(waiting))
+	return Verdict{Wait: strings.Join(append([]string{state}, reasons...), "; ")}
+}
+
+// absent tells whether nobody was there. Whoever is there and gives no answer may be in a cluster.
+func absent(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial"
+}
