@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -136,7 +137,7 @@ func (a *admin) connect(flags map[string]string) error {
 			return nil
 		}
 	}
-	u := url.URL{Scheme: "http", Host: or(flags["host"], "localhost") + ":" + or(flags["port"], "15672"), Path: flags["path-prefix"]}
+	u := url.URL{Scheme: "http", Host: cmp.Or(flags["host"], "localhost") + ":" + cmp.Or(flags["port"], "15672"), Path: flags["path-prefix"]}
 	if flags["ssl"] != "" {
 		u.Scheme = "https"
 	}
@@ -152,7 +153,7 @@ func (a *admin) connect(flags map[string]string) error {
 		u = *parsed
 	}
 	if flags["username"] != "" || u.User == nil {
-		u.User = url.UserPassword(or(flags["username"], "guest"), or(flags["password"], "guest"))
+		u.User = url.UserPassword(cmp.Or(flags["username"], "guest"), cmp.Or(flags["password"], "guest"))
 	}
 	cl, err := newClient(u.String(), adminTimeout)
 	if err != nil {
@@ -163,13 +164,6 @@ func (a *admin) connect(flags map[string]string) error {
 	}
 	a.client = cl
 	return nil
-}
-
-func or(value, other string) string {
-	if value == "" {
-		return other
-	}
-	return value
 }
 
 // run does what verb and noun say.
@@ -215,9 +209,9 @@ func (a *admin) explain(err error) error {
 	var f *failure
 	switch {
 	case errors.As(err, &r) && r.status == http.StatusNotFound:
-		return fmt.Errorf("Not found: %s", or(r.reason, "there is no such object")) //nolint:staticcheck // RabbitMQ's words
+		return fmt.Errorf("Not found: %s", cmp.Or(r.reason, "there is no such object")) //nolint:staticcheck // RabbitMQ's words
 	case errors.As(err, &r):
-		return fmt.Errorf("%s: %s", or(r.title, "bad_request"), r.Error())
+		return fmt.Errorf("%s: %s", cmp.Or(r.title, "bad_request"), r.Error())
 	case errors.As(err, &f) && f.code == exitData:
 		return fmt.Errorf("Access refused: %s", f.text) //nolint:staticcheck // RabbitMQ's words
 	}
@@ -229,6 +223,14 @@ func (a *admin) say(format string, args ...any) {
 	if !a.quiet {
 		fmt.Fprintf(a.Stdout, format+"\n", args...)
 	}
+}
+
+// done says a text unless there is an error, which it gives back.
+func (a *admin) done(err error, text string) error {
+	if err == nil {
+		a.say("%s", text)
+	}
+	return err
 }
 
 // want gives values that must be there.
@@ -245,12 +247,7 @@ func (a *admin) want(keys ...string) ([]string, error) {
 }
 
 // host is the vhost in question.
-func (a *admin) host() string {
-	if v := a.values["vhost"]; v != "" {
-		return v
-	}
-	return or(a.vhost, "/")
-}
+func (a *admin) host() string { return cmp.Or(a.values["vhost"], a.vhost, "/") }
 
 func (a *admin) publish() error {
 	v, err := a.want("routing_key")
@@ -265,23 +262,18 @@ func (a *admin) publish() error {
 		}
 		payload = string(text)
 	}
-	properties, err := decoded(or(a.values["properties"], "{}"))
+	properties, err := decoded(cmp.Or(a.values["properties"], "{}"))
 	if err != nil {
 		return err
 	}
 	var answer struct{ Routed bool }
-	err = a.client.do(http.MethodPost, api("exchanges", a.host(), or(a.values["exchange"], "amq.default"), "publish"), object{
-		"routing_key": v[0], "payload": payload, "properties": properties, "payload_encoding": or(a.values["payload_encoding"], "string"),
+	err = a.client.do(http.MethodPost, api("exchanges", a.host(), cmp.Or(a.values["exchange"], "amq.default"), "publish"), object{
+		"routing_key": v[0], "payload": payload, "properties": properties, "payload_encoding": cmp.Or(a.values["payload_encoding"], "string"),
 	}, &answer)
-	switch {
-	case err != nil:
-		return err
-	case answer.Routed:
-		a.say("Message published")
-	default:
-		a.say("Message published but NOT routed")
+	if answer.Routed {
+		return a.done(err, "Message published")
 	}
-	return nil
+	return a.done(err, "Message published but NOT routed")
 }
 
 func (a *admin) get() error {
@@ -291,7 +283,7 @@ func (a *admin) get() error {
 	}
 	var rows []object
 	if err := a.client.do(http.MethodPost, api("queues", a.host(), v[0], "get"), object{
-		"count": json.Number(or(a.values["count"], "1")), "ackmode": or(a.values["ackmode"], "ack_requeue_true"), "encoding": or(a.values["encoding"], "auto"),
+		"count": json.Number(cmp.Or(a.values["count"], "1")), "ackmode": cmp.Or(a.values["ackmode"], "ack_requeue_true"), "encoding": cmp.Or(a.values["encoding"], "auto"),
 	}, &rows); err != nil {
 		return err
 	}
@@ -308,12 +300,9 @@ func (a *admin) export() error {
 	if len(a.names) != 1 {
 		return errors.New("export wants a file")
 	}
-	path := api("definitions")
-	if a.vhost != "" {
-		path = api("definitions", a.vhost)
-	}
+
 	var raw json.RawMessage
-	if err := a.client.get(path, &raw); err != nil {
+	if err := a.client.get(a.definitions(), &raw); err != nil {
 		return err
 	}
 	if a.names[0] == "-" {
@@ -327,6 +316,14 @@ func (a *admin) export() error {
 	return nil
 }
 
+// definitions is the path of those of the vhost, or of all if none is named.
+func (a *admin) definitions() string {
+	if a.vhost == "" {
+		return api("definitions")
+	}
+	return api("definitions", a.vhost)
+}
+
 func (a *admin) where() string {
 	if a.client.local {
 		return "localhost"
@@ -335,9 +332,9 @@ func (a *admin) where() string {
 }
 
 // read gives the content of a file, or of the standard input.
-func (a *admin) read(name string) ([]byte, error) {
+func (i *Invocation) read(name string) ([]byte, error) {
 	if name == "-" {
-		return io.ReadAll(a.Stdin)
+		return io.ReadAll(i.Stdin)
 	}
 	return os.ReadFile(name)
 }
@@ -350,11 +347,8 @@ func (a *admin) load() error {
 	if err != nil {
 		return err
 	}
-	path := api("definitions")
-	if a.vhost != "" {
-		path = api("definitions", a.vhost)
-	}
-	if err := a.client.do(http.MethodPost, path, text, nil); err != nil {
+
+	if err := a.client.do(http.MethodPost, a.definitions(), text, nil); err != nil {
 		return err
 	}
 	a.say("Uploaded definitions from %q to %s. The import process may take some time. Consult server logs to track progress.", a.where(), a.names[0])

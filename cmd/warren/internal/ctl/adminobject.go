@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -38,10 +39,8 @@ var decoders = map[string]bool{
 
 // decoded reads a value of the command line as JSON.
 func decoded(text string) (any, error) {
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
 	var value any
-	if err := decoder.Decode(&value); err != nil {
+	if err := decode([]byte(text), &value); err != nil {
 		return nil, fmt.Errorf("Could not parse JSON:\n  %s", text) //nolint:staticcheck // RabbitMQ's words
 	}
 	return value, nil
@@ -109,11 +108,7 @@ func (a *admin) declare(noun string) error {
 		arguments, _ := body["arguments"].(object)
 		arguments["x-queue-type"] = t
 	}
-	if err := a.client.put(path, body); err != nil {
-		return err
-	}
-	a.say("%s declared", noun)
-	return nil
+	return a.done(a.client.put(path, body), noun+" declared")
 }
 
 func (a *admin) bind() error {
@@ -121,19 +116,22 @@ func (a *admin) bind() error {
 	if err != nil {
 		return err
 	}
-	arguments, err := decoded(or(a.values["arguments"], "{}"))
+	arguments, err := decoded(cmp.Or(a.values["arguments"], "{}"))
 	if err != nil {
 		return err
 	}
+
+	err = a.client.do(http.MethodPost, a.binding(v), object{"routing_key": a.values["routing_key"], "arguments": arguments}, nil)
+	return a.done(err, "binding declared")
+}
+
+// binding is the path of bindings by their source and destination, and of one by its key behind these.
+func (a *admin) binding(v []string) string {
 	to := "q"
 	if a.values["destination_type"] == "exchange" {
 		to = "e"
 	}
-	err = a.client.do(http.MethodPost, api("bindings", a.host(), "e", v[0], to, v[1]), object{"routing_key": a.values["routing_key"], "arguments": arguments}, nil)
-	if err == nil {
-		a.say("binding declared")
-	}
-	return err
+	return api(append([]string{"bindings", a.host(), "e", v[0], to}, v[1:]...)...)
 }
 
 func (a *admin) remove(noun string) error {
@@ -143,11 +141,8 @@ func (a *admin) remove(noun string) error {
 		if err != nil {
 			return err
 		}
-		to := "q"
-		if a.values["destination_type"] == "exchange" {
-			to = "e"
-		}
-		path = api("bindings", a.host(), "e", v[0], to, v[1], v[2])
+
+		path = a.binding(v)
 	} else {
 		k, known := kinds[noun]
 		if !known {
@@ -162,11 +157,7 @@ func (a *admin) remove(noun string) error {
 	if a.values["idempotently"] == "true" {
 		err = ignoreMissing(err)
 	}
-	if err != nil {
-		return err
-	}
-	a.say("%s deleted", noun)
-	return nil
+	return a.done(err, noun+" deleted")
 }
 
 func (a *admin) close(noun string) error {
@@ -177,10 +168,7 @@ func (a *admin) close(noun string) error {
 	if err == nil {
 		err = a.client.remove(api("connections", v[0]))
 	}
-	if err == nil {
-		a.say("connection closed")
-	}
-	return err
+	return a.done(err, "connection closed")
 }
 
 func (a *admin) purge(noun string) error {
@@ -191,10 +179,7 @@ func (a *admin) purge(noun string) error {
 	if err == nil {
 		err = a.client.remove(api("queues", a.host(), v[0], "contents"))
 	}
-	if err == nil {
-		a.say("queue purged")
-	}
-	return err
+	return a.done(err, "queue purged")
 }
 
 // adminLists are the lists there are, with their columns if none are asked for; those that know vhosts end in "@".
@@ -254,12 +239,7 @@ func (a *admin) display(rows []object, columns []string) error {
 	if len(a.names) > 0 {
 		columns = a.names
 	}
-	texts := make([][]string, len(rows))
-	for i, row := range rows {
-		for _, name := range columns {
-			texts[i] = append(texts[i], adminText(column{name, name}.of(row)))
-		}
-	}
+	texts := each(tabulate(rows, columns...).rows, func(row []any) []string { return each(row, adminText) })
 	switch a.format {
 	case "tsv":
 		return writeTSV(a.Stdout, columns, texts)
@@ -287,11 +267,7 @@ func adminText(value any) string {
 	case bool:
 		return map[bool]string{true: "True", false: "False"}[v]
 	case []any:
-		parts := make([]string, len(v))
-		for i, e := range v {
-			parts[i] = text(e)
-		}
-		return strings.Join(parts, " ")
+		return strings.Join(each(v, text), " ")
 	}
 	return text(value)
 }

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -57,11 +58,7 @@ func (a *admin) command(line []string) error {
 	if problem := c.cmd.check(c); problem != "" {
 		return usage("%s", problem)
 	}
-	out, err := c.cmd.run(c)
-	if err != nil {
-		return err
-	}
-	return out.write(c)
+	return c.cmd.perform(c)
 }
 
 // firstKeys are the keys of the first version whose names differ from the second's options, by these.
@@ -84,7 +81,7 @@ func asFirst(args []string) []string {
 	if asOwn[verb+" "+noun] != "" { // admin.run knows
 		return slices.Concat(args[:at], []string{verb, noun}, pairs("", options))
 	}
-	noun = or(secondNames[verb+" "+noun], noun)
+	noun = cmp.Or(secondNames[verb+" "+noun], noun)
 	swapped := !slices.Contains(adminVerbs, verb) && slices.Contains(adminVerbs, noun)
 	if swapped {
 		verb, noun = noun, verb
@@ -151,7 +148,7 @@ func pairs(noun string, options []string) (list []string) {
 		default:
 			value, options = options[0], options[1:]
 		}
-		key := or(firstKeys[name], strings.ReplaceAll(name, "-", "_"))
+		key := cmp.Or(firstKeys[name], strings.ReplaceAll(name, "-", "_"))
 		switch {
 		case key == "file":
 			list = append(list, value)

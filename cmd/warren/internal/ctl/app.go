@@ -3,25 +3,22 @@ package ctl
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 )
 
 // Commands that stop and start the broker within its process, and what is done in between.
 var appCommands = []*command{
-	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: cStopped("Stopping rabbit application on node %s ..."),
+	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: says("Stopping rabbit application on node {process} ..."),
 		run: func(c *call) (output, error) { return c.order("stop-app", object{}) }},
-	{name: "start_app", direct: true, group: nodesGroup, help: "Starts the broker again", banner: cStopped("Starting node %s ..."), run: startApp},
-	{name: "reset", direct: true, group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: cStopped("Resetting node %s ..."),
+	{name: "start_app", direct: true, group: nodesGroup, help: "Starts the broker again", banner: says("Starting node {process} ..."), run: startApp},
+	{name: "reset", direct: true, group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: says("Resetting node {process} ..."),
 		run: func(c *call) (output, error) { return reset(c, false) }},
-	{name: "force_reset", direct: true, group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: cStopped("Forcefully resetting node %s ..."),
+	{name: "force_reset", direct: true, group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: says("Forcefully resetting node {process} ..."),
 		run: func(c *call) (output, error) { return reset(c, true) }},
 	{name: "join_cluster", direct: true, group: clusterGroup, args: "<existing_cluster_member>[:<port>]", least: 1, most: 1, run: joinCluster,
-		help: "Resets the node, and makes it one of the cluster of a node that has the same cookie",
-		banner: func(c *call) string {
-			return cStopped("Clustering node %s with " + strings.ReplaceAll(c.args[0], "%", "%%"))(c)
-		}},
+		help:   "Resets the node, and makes it one of the cluster of a node that has the same cookie",
+		banner: says("Clustering node {process} with {1}")},
 }
 
 // stopped is the answer of a process whose broker is stopped.
@@ -38,11 +35,9 @@ func (*stopped) Error() string {
 func (s *stopped) Unwrap() error { return failPlain(exitUsage, "%s", s.Error()) }
 
 // asStopped gives the answer that an error is, or nil.
-func asStopped(err error) (s *stopped) {
-	if errors.As(err, &s) {
-		return s
-	}
-	return nil
+func asStopped(err error) *stopped {
+	s, _ := errors.AsType[*stopped](err)
+	return s
 }
 
 // process is node for commands that need no running broker.
@@ -53,17 +48,6 @@ func (c *call) process() (name string, runs bool, err error) {
 		return name, err == nil, err
 	}
 	return s.Node, false, nil
-}
-
-// cStopped is c1 for such commands.
-func cStopped(format string) func(c *call) string {
-	return func(c *call) string {
-		name, _, err := c.process()
-		if err != nil {
-			return "" // the command itself will say so
-		}
-		return fmt.Sprintf(format, name)
-	}
 }
 
 // order has the process do something, and shows what it says of it. A start waits for other nodes, and bounds that itself.

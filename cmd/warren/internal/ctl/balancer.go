@@ -73,18 +73,11 @@ func list(text string) []string {
 	return strings.Split(text, ",")
 }
 
-// clusterNode is a node as the HTTP API shows it.
-type clusterNode struct {
-	Name, Zone string
-	Running    bool
-	Address    string `json:"cluster_address"`
-}
-
 // haproxy asks for the nodes that live, and where they listen. Those stay that were known, as long as they belong to the cluster: whether they serve is
 // for the balancer to find out, and the node that is asked may be the one that is cut off.
 func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) {
 	var o overviewOf
-	var nodes []clusterNode
+	var nodes []nodeOf
 	if err := c.client.get(api("overview"), &o); err != nil {
 		return nil, err
 	}
@@ -104,7 +97,7 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 }
 
 // balanced is the node as a balancer sees it.
-func (n *clusterNode) balanced(listeners []listener) balance.Node {
+func (n *nodeOf) balanced(listeners []listener) balance.Node {
 	host, _, _ := net.SplitHostPort(n.Address) // a node that is alone has none
 	b := balance.Node{Name: n.Name, Zone: n.Zone}
 	for _, l := range listeners {

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -36,14 +37,7 @@ const variableURL = "WARREN_URL"
 
 // connect finds the broker: by --url, by the variable, over the local socket.
 func connect(c *call) (*client, error) {
-	timeout := defaultTimeout
-	if c.timeout > 0 {
-		timeout = time.Duration(c.timeout * float64(time.Second))
-	}
-	address := c.url
-	if address == "" {
-		address = c.Getenv(variableURL)
-	}
+	timeout, address := duration(c.seconds()), cmp.Or(c.url, c.Getenv(variableURL))
 	if c.cmd.offline {
 		return nil, nil
 	}
@@ -109,11 +103,18 @@ func (r *refusal) Error() string {
 
 // status gives the status of a refusal, 0 of anything else.
 func status(err error) int {
-	var r *refusal
-	if errors.As(err, &r) {
+	if r, is := errors.AsType[*refusal](err); is {
 		return r.status
 	}
 	return 0
+}
+
+// ifMissing gives instead in place of an answer that there is no such thing.
+func ifMissing(err, instead error) error {
+	if status(err) == http.StatusNotFound {
+		return instead
+	}
+	return err
 }
 
 // bodyMax bounds what is read of an answer.
@@ -137,13 +138,10 @@ func (cl *client) do(method, path string, in, out any, headers ...string) error 
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, bodyMax))
+	defer answer.Close()
+	text, err := io.ReadAll(io.LimitReader(answer, bodyMax))
 	if err != nil {
 		return cl.unreachable(err)
-	}
-	if answer.StatusCode/100 != 2 {
-		return refused(answer.StatusCode, text)
 	}
 	if raw, ok := out.(*json.RawMessage); ok {
 		*raw = text
@@ -152,6 +150,11 @@ func (cl *client) do(method, path string, in, out any, headers ...string) error 
 	if out == nil || len(text) == 0 {
 		return nil
 	}
+	return decode(text, out)
+}
+
+// decode reads JSON, and leaves its numbers as they are written.
+func decode(text []byte, out any) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	return decoder.Decode(out)
@@ -161,23 +164,11 @@ func (cl *client) do(method, path string, in, out any, headers ...string) error 
 func (cl *client) stream(method, path string, body io.Reader) (io.ReadCloser, error) {
 	patient := *cl
 	patient.http.Timeout = 0
-	answer, err := patient.send(method, path, body, "Content-Type", "application/x-ndjson")
-	if err != nil {
-		return nil, err
-	}
-	if answer.StatusCode/100 == 2 {
-		return answer.Body, nil
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, bodyMax))
-	if err != nil {
-		return nil, cl.unreachable(err)
-	}
-	return nil, refused(answer.StatusCode, text)
+	return patient.send(method, path, body, "Content-Type", "application/x-ndjson")
 }
 
-// send sends a request, whatever it is answered with.
-func (cl *client) send(method, path string, body io.Reader, headers ...string) (*http.Response, error) {
+// send sends a request, and gives the body of the answer unless that is a refusal.
+func (cl *client) send(method, path string, body io.Reader, headers ...string) (io.ReadCloser, error) {
 	if cl.lost != nil {
 		return nil, cl.lost
 	}
@@ -202,7 +193,15 @@ func (cl *client) send(method, path string, body io.Reader, headers ...string) (
 	if err != nil {
 		return nil, cl.unreachable(err)
 	}
-	return answer, nil
+	if answer.StatusCode/100 == 2 {
+		return answer.Body, nil
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(answer.Body, bodyMax))
+	if err != nil {
+		return nil, cl.unreachable(err)
+	}
+	return nil, refused(answer.StatusCode, text)
 }
 
 func refused(code int, text []byte) error {
@@ -225,10 +224,7 @@ func refused(code int, text []byte) error {
 		}
 	}
 	if code == http.StatusUnauthorized {
-		if r.reason == "" {
-			r.reason = "the broker wants other credentials"
-		}
-		return fail(exitData, "%s", r.reason)
+		return fail(exitData, "%s", cmp.Or(r.reason, "the broker wants other credentials"))
 	}
 	return r
 }
@@ -260,12 +256,10 @@ func characters(value any) string {
 
 // unreachable explains that nobody answers.
 func (cl *client) unreachable(err error) error {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	if timeout, is := errors.AsType[net.Error](err); is && timeout.Timeout() {
 		return fail(exitTempfail, "the operation timed out")
 	}
-	var inner *url.Error
-	if errors.As(err, &inner) {
+	if inner, is := errors.AsType[*url.Error](err); is {
 		err = inner.Err
 	}
 	if cl.local {
@@ -287,14 +281,7 @@ func (cl *client) remove(path string, headers ...string) error {
 }
 
 // api makes a path of words.
-func api(words ...string) string {
-	var b strings.Builder
-	b.WriteString("/api")
-	for _, w := range words {
-		b.WriteString("/" + url.PathEscape(w))
-	}
-	return b.String()
-}
+func api(words ...string) string { return "/api/" + strings.Join(each(words, url.PathEscape), "/") }
 
 // node gives the name of the node that answers, and checks that it is the one that is meant.
 func (c *call) node() (string, error) {

@@ -1,56 +1,48 @@
 package ctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 )
 
 var clusterCommands = []*command{
 	{name: "cluster_status", group: clusterGroup, help: "Displays all the nodes in the cluster, together with the currently running nodes",
-		tools: diagnostics, run: clusterStatus, banner: c1("Cluster status of node %s ...")},
+		tools: diagnostics, run: clusterStatus, banner: says("Cluster status of node {node} ...")},
 	{name: "forget_cluster_node", group: clusterGroup, args: "<existing_cluster_member_node>", least: 1, most: 1,
 		help:   "Takes a node that does not run out of the cluster, for good",
-		banner: func(c *call) string { return fmt.Sprintf("Removing node %s from the cluster", c.args[0]) },
-		run: func(c *call) (output, error) {
-			return output{}, as(exitUnavailable, c.client.remove(api("warren", "nodes", c.args[0])))
-		}},
+		banner: says("Removing node {1} from the cluster"),
+		run:    request(http.MethodDelete, "warren/nodes/{1}", exitUnavailable)},
 	{name: "drain", group: operationsGroup, help: "Puts the node in maintenance mode: it leads nothing, and takes no clients", tools: "!" + upgrade,
-		banner: c1("Will put node %s into maintenance mode. The node will no longer serve any client traffic!"),
+		banner: says("Will put node {node} into maintenance mode. The node will no longer serve any client traffic!"),
 		run:    drain},
 	{name: "revive", group: operationsGroup, help: "Ends maintenance mode", tools: "!" + upgrade,
-		banner: c1("Will put node %s back into regular operating mode. The node will again serve client traffic."),
+		banner: says("Will put node {node} back into regular operating mode. The node will again serve client traffic."),
 		run:    func(c *call) (output, error) { return output{}, c.atNode("revive") }},
 	{name: "await_online_quorum_plus_one", group: operationsGroup, help: "Waits until the node can be stopped and every group goes on", tools: "!" + upgrade,
-		banner: c1("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node %s ..."), run: awaitQuorum},
+		banner: says("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node {node} ..."), run: awaitQuorum},
 	{name: "rebalance", group: operationsGroup, args: "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]", least: 1, most: 1,
 		help: "Spreads the leaders of the groups that hold such queues", tools: "!" + queues, run: rebalance,
 		banner: func(c *call) string {
-			return fmt.Sprintf("Re-balancing leaders of %s...", or(queueKinds[c.args[0]], c.args[0]+" queues"))
+			return fmt.Sprintf("Re-balancing leaders of %s...", cmp.Or(queueKinds[c.args[0]], c.args[0]+" queues"))
 		}},
 	{name: "quorum_status", group: healthGroup, args: "[--vhost <vhost>] <queue>", least: 1, most: 1, help: "Displays the members of a quorum queue",
-		tools: "!" + diagnostics + " " + queues, run: quorumStatus,
-		banner: func(c *call) string { return fmt.Sprintf("Status of quorum queue %s on node ...", c.args[0]) }},
+		tools: "!" + diagnostics + " " + queues, run: members("queues/quorum/{vhost}/{1}/status"),
+		banner: says("Status of quorum queue {1} on node ...")},
 	{name: "stream_status", group: healthGroup, args: "[--vhost <vhost>] [--tracking] <stream>", least: 1, most: 1, help: "Displays the members of a stream",
-		tools: "!" + diagnostics + " " + queues + " " + streams, run: func(c *call) (output, error) {
-			return members(c, api("warren", "streams", c.host(), c.args[0], "status"))
-		},
-		banner: func(c *call) string { return fmt.Sprintf("Status of stream %s on node ...", c.args[0]) }},
+		tools: "!" + diagnostics + " " + queues + " " + streams, run: members("warren/streams/{vhost}/{1}/status"),
+		banner: says("Status of stream {1} on node ...")},
 	{name: "peek", group: messagesGroup, args: "[--vhost <vhost>] <queue> <position>", least: 2, most: 2, help: "Shows the message at a position of a queue; the first is 1",
 		tools: "!" + queues, run: peek,
-		banner: func(c *call) string {
-			return fmt.Sprintf("Peeking at queue %s at position %s ...", c.args[0], c.args[1])
-		}},
+		banner: says("Peeking at queue {1} at position {2} ...")},
 	{name: "transfer_leadership", group: clusterGroup, args: "<group> <node>", least: 2, most: 2, help: "Makes a member the leader of a group, for good",
-		tools: queues, banner: func(c *call) string { return fmt.Sprintf("Group %s goes to %s ...", c.args[0], c.args[1]) },
-		run: func(c *call) (output, error) {
-			return output{}, asData(c.client.do(http.MethodPost, api("warren", "groups", c.args[0], "leader", c.args[1]), nil, nil))
-		}},
+		tools: queues, banner: says("Group {1} goes to {2} ..."),
+		run: request(http.MethodPost, "warren/groups/{1}/leader/{2}", exitData)},
 	{name: "list_groups", group: listsGroup, help: "Lists the groups of queues: who leads, and how far the members are", tools: diagnostics + " " + queues,
-		banner: constant("Listing groups ..."), run: listGroups},
+		banner: says("Listing groups ..."), run: listGroups},
 	{name: "doctor", group: healthGroup, help: "Says what is wrong, and what to do; exits with 1 if anything is", tools: diagnostics, run: doctor},
 }
 
@@ -92,53 +84,28 @@ func awaitQuorum(c *call) (output, error) {
 	if _, err := c.node(); err != nil {
 		return output{}, err
 	}
-	ticker := time.NewTicker(awaitEvery)
-	defer ticker.Stop()
-	over := time.After(time.Duration(c.seconds() * float64(time.Second)))
+	again, over := time.Tick(awaitEvery), time.After(duration(c.seconds()))
 	for {
 		err := c.client.get(api("health", "checks", "node-is-quorum-critical"), nil)
 		if status(err) != http.StatusServiceUnavailable {
 			return output{}, err
 		}
 		select {
-		case <-ticker.C:
+		case <-again:
 		case <-over:
 			return output{}, failPlain(exitTempfail, "Error: %s", err)
 		}
 	}
 }
 
-func sortedNames[V any](m map[string]V) (names []string) {
-	for name := range m {
-		names = append(names, name)
+// members lists who holds a queue, by a path.
+func members(path string) func(*call) (output, error) {
+	return func(c *call) (output, error) {
+		var rows []object
+		err := c.client.get(c.path(path), &rows)
+		return tabulate(rows, "Node Name", "Raft State", "Membership", "Last Log Index", "Last Written", "Last Applied", "Commit Index", "Snapshot Index", "Term",
+			"Machine Version", "Group Size"), asData(err)
 	}
-	slices.Sort(names)
-	return names
-}
-
-func quorumStatus(c *call) (output, error) {
-	return members(c, api("queues", "quorum", c.host(), c.args[0], "status"))
-}
-
-// members lists who holds a queue.
-func members(c *call, path string) (output, error) {
-	var rows []object
-	err := c.client.get(path, &rows)
-	var r *refusal
-	if errors.As(err, &r) {
-		return output{}, fail(exitData, "%s", r.Error())
-	}
-	out := output{columns: []string{
-		"Node Name", "Raft State", "Membership", "Last Log Index", "Last Written", "Last Applied", "Commit Index", "Snapshot Index", "Term", "Machine Version", "Group Size",
-	}, rows: [][]any{}}
-	for _, row := range rows {
-		values := make([]any, len(out.columns))
-		for i, name := range out.columns {
-			values[i] = row[name]
-		}
-		out.rows = append(out.rows, values)
-	}
-	return out, err
 }
 
 // groupOf is a group as the API shows it.
@@ -188,7 +155,7 @@ func (g *groupOf) shown() (members []string) {
 
 func listGroups(c *call) (output, error) {
 	groups, err := c.groups()
-	out := output{columns: []string{"group", "leader", "size", "members", "term", "queues", "status"}, rows: [][]any{}}
+	out := output{columns: []string{"group", "leader", "size", "members", "term", "queues", "status"}}
 	for i := range groups {
 		g := &groups[i]
 		out.rows = append(out.rows, []any{g.Group, g.Leader, g.Size, g.shown(), g.Term, g.Queues, g.stands()})
@@ -216,17 +183,14 @@ func doctor(c *call) (output, error) {
 	for _, f := range found.Findings {
 		fmt.Fprintf(&b, "%s: %s\n    %s\n", f.Severity, f.What, f.Do)
 	}
-	if len(found.Findings) == 0 {
-		b.WriteString("nothing is wrong")
-		if found.Groups > 0 { // there is a cluster
-			fmt.Fprintf(&b, " with %d nodes and %d groups", found.Nodes, found.Groups)
-		}
+	if len(found.Findings) > 0 {
+		return output{}, errors.Join(output{text: b.String(), value: found}.write(c), &failure{code: 1})
 	}
-	out := output{text: b.String(), value: found}
-	if len(found.Findings) == 0 {
-		return out, nil
+	b.WriteString("nothing is wrong")
+	if found.Groups > 0 { // there is a cluster
+		fmt.Fprintf(&b, " with %d nodes and %d groups", found.Nodes, found.Groups)
 	}
-	return output{}, errors.Join(out.write(c), &failure{code: 1})
+	return output{text: b.String(), value: found}, nil
 }
 
 // clusterStatus shows the nodes, as RabbitMQ's tools do, and the groups.
@@ -273,7 +237,7 @@ func clusterStatus(c *call) (output, error) {
 	lines = nil
 	for i := range groups {
 		g := &groups[i]
-		lines = append(lines, fmt.Sprintf("Group: %d, leader: %s, size: %d, members: %s, queues: %d, status: %s", g.Group, or(g.Leader, "none"), g.Size, strings.Join(g.shown(), " "), g.Queues, g.Status))
+		lines = append(lines, fmt.Sprintf("Group: %d, leader: %s, size: %d, members: %s, queues: %d, status: %s", g.Group, cmp.Or(g.Leader, "none"), g.Size, strings.Join(g.shown(), " "), g.Queues, g.Status))
 	}
 	if len(lines) > 0 {
 		section(&b, "Groups", lines...)
@@ -306,7 +270,7 @@ func (s *statusOf) add(n *nodeOf, own string) {
 		return
 	}
 	s.running = append(s.running, n.Name)
-	s.versionLines = append(s.versionLines, fmt.Sprintf("%s: RabbitMQ %s (%s)", n.Name, n.Version, or(n.Own, own)))
+	s.versionLines = append(s.versionLines, fmt.Sprintf("%s: RabbitMQ %s (%s)", n.Name, n.Version, cmp.Or(n.Own, own)))
 	s.versions[n.Name] = object{"rabbitmq_name": "RabbitMQ", "rabbitmq_version": n.Version}
 	s.coreLines = append(s.coreLines, fmt.Sprintf("Node: %s, available CPU cores: %d", n.Name, n.Processors))
 	s.cores[n.Name] = n.Processors

@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/warrenmq/warren/broker/settings"
 )
 
 // command is one line of the table.
@@ -25,6 +23,7 @@ type command struct {
 	// direct tells that it is about a node's process, which another node is asked to reach only if there is no other way.
 	direct  bool
 	banner  func(c *call) string
+	needs   func(c *call) error // what has to be there before it runs; may be nil
 	run     func(c *call) (output, error)
 	columns *listing // of a list
 }
@@ -85,6 +84,25 @@ func (cmd *command) check(c *call) string {
 	return ""
 }
 
+// perform runs the command, and shows its output.
+func (cmd *command) perform(c *call) error {
+	if cmd.needs != nil {
+		if err := cmd.needs(c); err != nil {
+			return err
+		}
+	}
+	out, err := cmd.run(c)
+	if err != nil {
+		return err
+	}
+	return out.write(c)
+}
+
+// request is a command that is one request to a path (call.path), and shows nothing. A refusal has the exit code.
+func request(method, path string, code int) func(*call) (output, error) {
+	return func(c *call) (output, error) { return output{}, as(code, c.client.do(method, c.path(path), nil, nil)) }
+}
+
 // argument and optional are parts of a usage.
 var argument, optional = regexp.MustCompile(`<[^>]+>`), regexp.MustCompile(`\[[^\]]*\]`)
 
@@ -124,17 +142,10 @@ func help(i Invocation, args []string) int {
 func overview(i Invocation, w io.Writer) {
 	fmt.Fprintf(w, "\nUsage\n\n%s [--node <node>] [--timeout <timeout>] [--longnames] [--quiet] <command> [<command options>]\n\nAvailable commands:\n", i.Tool)
 	groups := map[string][]*command{}
-	var order []string
-	for _, cmd := range commands {
-		if cmd.in(i.Tool) {
-			if groups[cmd.group] == nil {
-				order = append(order, cmd.group)
-			}
-			groups[cmd.group] = append(groups[cmd.group], cmd)
-		}
+	for _, cmd := range commandsOf(i.Tool) {
+		groups[cmd.group] = append(groups[cmd.group], cmd)
 	}
-	slices.Sort(order)
-	for _, group := range order {
+	for _, group := range sorted(groups) {
 		fmt.Fprintf(w, "\n%s:\n\n", group)
 		for _, cmd := range groups[group] {
 			fmt.Fprintf(w, "   %-32s %s\n", cmd.name, cmd.help)
@@ -143,15 +154,14 @@ func overview(i Invocation, w io.Writer) {
 	fmt.Fprintf(w, "\nUse '%s help <command>' to learn more about a specific command\n", i.Tool)
 }
 
-// nearest gives the command that is most like a word.
-func nearest(tool, word string) string {
-	var names []string
-	for _, cmd := range commands {
-		if cmd.in(tool) {
-			names = append(names, cmd.name)
-		}
-	}
-	return settings.Nearest(word, names)
+// commandsOf gives the commands that a tool has.
+func commandsOf(tool string) []*command {
+	return slices.DeleteFunc(slices.Clone(commands), func(cmd *command) bool { return !cmd.in(tool) })
+}
+
+// namesOf gives their names.
+func namesOf(tool string) []string {
+	return each(commandsOf(tool), func(cmd *command) string { return cmd.name })
 }
 
 // elsewhere are commands of RabbitMQ that Warren has no use for, and why.

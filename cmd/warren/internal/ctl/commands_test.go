@@ -3,6 +3,7 @@ package ctl
 import (
 	"bytes"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -76,5 +77,25 @@ func TestAdminsSecondVersion(t *testing.T) {
 		if stdout, stderr, code := f.run("rabbitmqadmin", strings.Fields(c.args)...); code != 0 || !strings.Contains(stdout, c.says) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)
 		}
+	}
+}
+
+// TestBannersHaveTheirArguments: none names an argument that may be missing, or a place that there is not.
+func TestBannersHaveTheirArguments(t *testing.T) {
+	for _, cmd := range commands {
+		c := &call{cmd: cmd, args: slices.Repeat([]string{"%s"}, cmd.least), client: &client{nodeName: "n@h"}}
+		if cmd.banner == nil {
+			continue
+		}
+		if text := cmd.banner(c); text == "" || strings.ContainsAny(text, "{}") || strings.Contains(text, "%!") {
+			t.Errorf("%s: %q", cmd.name, text)
+		}
+	}
+}
+
+// TestNoBannerWithoutItsNode: what would stand behind the name is not printed alone.
+func TestNoBannerWithoutItsNode(t *testing.T) {
+	if stdout, _, code := newFake(t, nil).run("rabbitmqctl", "set_disk_free_limit", "1GB"); stdout != "" || code == exitOK {
+		t.Errorf("exit code %d, %q", code, stdout)
 	}
 }

@@ -5,9 +5,9 @@ import "fmt"
 // Commands that show, or forget, what a node has counted.
 var countCommands = []*command{
 	{name: "list_node_auth_attempt_stats", group: listsGroup, args: "[--by-source]", help: "Lists how often clients have tried to log in to the node", tools: diagnostics,
-		banner: c1("Listing authentication attempts for node \"%s\" ..."), run: loginAttempts},
+		banner: says("Listing authentication attempts for node \"{node}\" ..."), run: loginAttempts},
 	{name: "reset_node_auth_attempt_metrics", group: configGroup, help: "Counts anew how often clients try to log in", tools: "!" + diagnostics,
-		banner: c1("Reset auth attempt metrics on node %s ..."),
+		banner: says("Reset auth attempt metrics on node {node} ..."),
 		run: func(c *call) (output, error) {
 			name, err := c.node()
 			if err == nil {
@@ -16,7 +16,7 @@ var countCommands = []*command{
 			return output{}, err
 		}},
 	{name: "message_size_stats", group: listsGroup, help: "Displays how large the messages are that were published on the node", tools: "!" + diagnostics,
-		banner: c1("Gathering message size statistics using node %s ..."), run: messageSizes},
+		banner: says("Gathering message size statistics using node {node} ..."), run: messageSizes},
 }
 
 func loginAttempts(c *call) (output, error) {
@@ -29,18 +29,8 @@ func loginAttempts(c *call) (output, error) {
 		path, columns = path+"/source", append([]string{"remote_address", "username"}, columns...)
 	}
 	var rows []object
-	if err := c.client.get(path, &rows); err != nil {
-		return output{}, err
-	}
-	out := output{columns: columns, rows: [][]any{}}
-	for _, row := range rows {
-		values := make([]any, len(columns))
-		for i, column := range columns {
-			values[i] = row[column]
-		}
-		out.rows = append(out.rows, values)
-	}
-	return out, nil
+	err = c.client.get(path, &rows)
+	return tabulate(rows, columns...), err
 }
 
 func messageSizes(c *call) (output, error) {

@@ -15,6 +15,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
@@ -125,6 +126,14 @@ type call struct {
 	client *client
 }
 
+// first is the first argument, or what stands for it if there is none.
+func (c *call) first(otherwise string) string {
+	if len(c.args) == 0 {
+		return otherwise
+	}
+	return c.args[0]
+}
+
 func (c *call) do() int {
 	client, err := connect(c)
 	if err == nil {
@@ -134,10 +143,7 @@ func (c *call) do() int {
 				fmt.Fprintln(c.Stdout, text)
 			}
 		}
-		var out output
-		if out, err = c.cmd.run(c); err == nil {
-			err = out.write(c)
-		}
+		err = c.cmd.perform(c)
 	}
 	return c.complain(err)
 }
@@ -169,7 +175,7 @@ func unknown(i Invocation, name string) int {
 		return exitUnavailable
 	}
 	fmt.Fprintf(i.Stderr, "\nCommand '%s' not found. \n", name)
-	if near := nearest(i.Tool, name); near != "" {
+	if near := settings.Nearest(name, namesOf(i.Tool)); near != "" {
 		fmt.Fprintf(i.Stderr, "Did you mean '%s'? \n\n", near)
 		return exitUsage
 	}

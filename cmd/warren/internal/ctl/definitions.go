@@ -3,7 +3,6 @@ package ctl
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,7 +20,7 @@ var definitionCommands = []*command{
 		}},
 	{name: "import_definitions", group: definitionsGroup, args: "<file_path> [--format <json>] [--timeout <timeout>]", most: 1, help: "Imports definitions in JSON",
 		run: importDefinitions, banner: func(c *call) string {
-			if len(c.args) == 0 || c.args[0] == "-" {
+			if c.first("-") == "-" {
 				return "Importing definitions in JSON from standard input ..."
 			}
 			return fmt.Sprintf("Importing definitions in JSON from a file at %q ...", c.args[0])
@@ -33,24 +32,19 @@ func exportDefinitions(c *call) (output, error) {
 	if err := c.client.get(api("definitions"), &raw); err != nil {
 		return output{}, err
 	}
-	if dir := filepath.Dir(c.args[0]); c.args[0] != "-" {
-		if _, err := os.Stat(dir); os.IsNotExist(err) {
-			return output{}, failPlain(exitData, "Error (argument validation): Bad argument: Directory %s does not exist", dir)
-		}
-	}
 	if c.args[0] == "-" {
 		_, err := c.Stdout.Write(raw)
 		return output{}, err
+	}
+	if _, err := os.Stat(filepath.Dir(c.args[0])); os.IsNotExist(err) {
+		return output{}, failPlain(exitData, "Error (argument validation): Bad argument: Directory %s does not exist", filepath.Dir(c.args[0]))
 	}
 	return output{}, os.WriteFile(c.args[0], raw, 0o600) // it holds the hashes of passwords
 }
 
 func importDefinitions(c *call) (output, error) {
-	var text []byte
-	var err error
-	if len(c.args) == 0 || c.args[0] == "-" {
-		text, err = io.ReadAll(c.Stdin)
-	} else if text, err = os.ReadFile(c.args[0]); os.IsNotExist(err) {
+	text, err := c.read(c.first("-"))
+	if os.IsNotExist(err) {
 		return output{}, failPlain(exitData, "Error (argument validation): Bad argument: File %s does not exist", c.args[0])
 	}
 	if err != nil {

@@ -16,40 +16,41 @@ const howEncrypted = " [--cipher <cipher>] [--hash <hash>] [--iterations <iterat
 var encryptCommands = []*command{
 	{name: "encrypt_conf_value", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
 		help:   "Encrypts a value of a configuration file; without a passphrase the first line of the standard input is it",
-		banner: constant("Encrypting value to be used in rabbitmq.conf..."),
+		banner: says("Encrypting value to be used in rabbitmq.conf..."),
 		run: func(c *call) (output, error) {
 			text, err := c.encrypt(c.args[0])
 			return output{text: "encrypted:" + text}, err
 		}},
 	{name: "decrypt_conf_value", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Decrypts an encrypted value of a configuration file", banner: constant("Decrypting a rabbitmq.conf string value..."), run: (*call).decrypt},
+		help: "Decrypts an encrypted value of a configuration file", banner: says("Decrypting a rabbitmq.conf string value..."), run: (*call).decrypt},
 	{name: "encode", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Encrypts a value, in the form of an advanced.config", banner: constant("Encrypting value to be used in advanced.config..."),
+		help: "Encrypts a value, in the form of an advanced.config", banner: says("Encrypting value to be used in advanced.config..."),
 		run: func(c *call) (output, error) {
 			text, err := c.encrypt(erlangText(c.args[0]))
 			return output{text: fmt.Sprintf("{encrypted,<<%q>>}", text)}, err
 		}},
 	{name: "decode", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Decrypts an encrypted value of an advanced.config", banner: constant("Decrypting an advanced.config (Erlang term) value..."), run: (*call).decrypt},
+		help: "Decrypts an encrypted value of an advanced.config", banner: says("Decrypting an advanced.config (Erlang term) value..."), run: (*call).decrypt},
 	{name: "list_ciphers", group: configGroup, tools: diagnostics, offline: true, help: "Lists the ciphers that values may be encrypted with",
-		banner: constant("Listing supported ciphers ..."), run: func(*call) (output, error) { return names(settings.Ciphers()), nil }},
+		banner: says("Listing supported ciphers ..."), run: func(*call) (output, error) { return names(settings.Ciphers()), nil }},
 	{name: "list_hashes", group: configGroup, tools: diagnostics, offline: true, help: "Lists the hashes that keys for encrypted values may be made with",
-		banner: constant("Listing supported hash algorithms ..."), run: func(*call) (output, error) { return names(settings.Hashes()), nil }},
+		banner: says("Listing supported hash algorithms ..."), run: func(*call) (output, error) { return names(settings.Hashes()), nil }},
 }
 
 func names(list []string) output {
 	return output{text: "[" + strings.Join(list, ",") + "]", value: list}
 }
 
-// encryption is what the options say.
-func (c *call) encryption() (e settings.Encryption, err error) {
+// encryption is what the options say, and the passphrase.
+func (c *call) encryption() (e settings.Encryption, passphrase string, err error) {
 	e = settings.Encryption{Cipher: c.more["cipher"], Hash: c.more["hash"]}
 	if text := c.more["iterations"]; text != "" {
 		if e.Iterations, err = strconv.Atoi(text); err != nil {
-			return e, fail(exitUsage, "--iterations %s: that is no number", text)
+			return e, "", fail(exitUsage, "--iterations %s: that is no number", text)
 		}
 	}
-	return e, nil
+	passphrase, err = c.passphrase()
+	return e, passphrase, err
 }
 
 // passphrase is the second argument, or the first line of the standard input.
@@ -69,11 +70,7 @@ func (c *call) passphrase() (string, error) {
 }
 
 func (c *call) encrypt(value string) (string, error) {
-	e, err := c.encryption()
-	if err != nil {
-		return "", err
-	}
-	passphrase, err := c.passphrase()
+	e, passphrase, err := c.encryption()
 	if err != nil {
 		return "", err
 	}
@@ -96,11 +93,7 @@ func erlangText(text string) string {
 }
 
 func (c *call) decrypt() (output, error) {
-	e, err := c.encryption()
-	if err != nil {
-		return output{}, err
-	}
-	passphrase, err := c.passphrase()
+	e, passphrase, err := c.encryption()
 	if err != nil {
 		return output{}, err
 	}

@@ -27,11 +27,7 @@ func formats(features []object) (lines []string) {
 		}
 		why := "nobody has finalised the upgrade"
 		if held, _ := f["held_back_by"].([]any); len(held) > 0 {
-			var words []string
-			for _, one := range held {
-				words = append(words, fmt.Sprint(one))
-			}
-			why = strings.Join(words, "; ")
+			why = strings.Join(each(held, func(one any) string { return fmt.Sprint(one) }), "; ")
 		}
 		lines = append(lines, fmt.Sprintf("Format: %s, state: %s, because %s", f["name"], f["state"], why))
 	}

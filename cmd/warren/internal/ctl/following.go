@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,7 +16,7 @@ var followCommands = []*command{
 	{name: "consume_event_stream", group: listsGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
 		help: "Prints what happens in the broker, an object of JSON each; the pattern is that of a topic",
 		run: func(c *call) (output, error) {
-			return output{}, c.follow("amq.rabbitmq.event", or(c.more["pattern"], "#"), eventLine)
+			return output{}, c.follow("amq.rabbitmq.event", cmp.Or(c.more["pattern"], "#"), eventLine)
 		}},
 	{name: "log_tail_stream", group: listsGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
 		run: func(c *call) (output, error) {
@@ -53,7 +54,7 @@ func (c *call) follow(exchange, pattern string, line func(*told) (string, error)
 		if err != nil || !(seconds > 0 && seconds <= timeoutMax) {
 			return fail(exitUsage, "--duration %s: that is no number of seconds", text)
 		}
-		over = time.Duration(seconds * float64(time.Second))
+		over = duration(seconds)
 	}
 	const vhost = "/"
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())
@@ -129,7 +130,7 @@ func peekedMessage(text json.RawMessage) (output, error) {
 	}
 	o := output{columns: []string{"keys", "values"}, rows: [][]any{
 		{"routing_keys", m.RoutingKey}, {"exchange", m.Exchange}, {fmt.Sprintf("payload (max %d bytes)", peeked), m.Payload},
-		{"header.x-delivery-count", or(m.Deliveries.String(), "0")},
+		{"header.x-delivery-count", cmp.Or(m.Deliveries.String(), "0")},
 	}}
 	for _, name := range sorted(m.Properties.Headers) {
 		if name != "x-delivery-count" {

@@ -16,14 +16,10 @@ import (
 // Commands of upgrades and of scripts. Where there is nothing to do they say so, and succeed: whoever calls them goes on.
 var furtherCommands = slices.Concat([]*command{
 	{name: "await_online_nodes", group: clusterGroup, args: "<count>", least: 1, most: 1, help: "Waits for <count> nodes to join the cluster",
-		banner: func(c *call) string {
-			return c1("Will wait for at least " + strings.ReplaceAll(c.args[0], "%", "%%") + " nodes to join the cluster of %s.")(c)
-		}, run: awaitNodes},
+		banner: says("Will wait for at least {1} nodes to join the cluster of {node}."), run: awaitNodes},
 	{name: "post_upgrade", group: operationsGroup, help: "Runs post-upgrade tasks: leaders are spread evenly", tools: "!" + upgrade,
-		banner: constant("Executing post upgrade tasks...\nRebalancing queue masters..."),
-		run: func(c *call) (output, error) {
-			return output{}, c.client.do(http.MethodPost, api("rebalance", "queues"), nil, nil)
-		}},
+		banner: says("Executing post upgrade tasks...\nRebalancing queue masters..."),
+		run:    request(http.MethodPost, "rebalance/queues", exitSoftware)},
 	{name: "list_policies_that_match", group: policiesGroup, args: "[--object-type <type>] <name>", least: 1, most: 1,
 		help: "Lists all policies matching a queue/exchange (only the highest priority policy is active)", tools: "!" + diagnostics,
 		banner: func(c *call) string {
@@ -39,22 +35,20 @@ var furtherCommands = slices.Concat([]*command{
 			return checkAPI(strings.TrimPrefix(api(path...), "/api/health/checks/"), "Node %s reported all quorum queues as having responsive leader replicas")(c)
 		}},
 	{name: "tls_versions", group: healthGroup, help: "Lists TLS versions supported (but not necessarily allowed) on the target node", tools: "!" + diagnostics, offline: true,
-		banner: constant("Listing all TLS versions supported by the runtime..."),
+		banner: says("Listing all TLS versions supported by the runtime..."),
 		run: func(*call) (output, error) {
 			return output{text: "tlsv1.3\ntlsv1.2", value: object{"versions": []string{"tlsv1.3", "tlsv1.2"}}}, nil
 		}},
 	{name: "refresh_trust_store", group: operationsGroup, help: "Reads the certificates of the trust store anew",
-		banner: c1("Refreshing trust store certificates on node %s..."),
+		banner: says("Refreshing trust store certificates on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("trust-store", nil) }},
 	{name: "clear_auth_backend_cache", group: accessGroup, help: "Has back ends of logins asked anew, on all nodes",
-		banner: constant("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), run: forgetLogins},
+		banner: says("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), run: forgetLogins},
 	{name: "list_trust_store_certificates", group: listsGroup, help: "Lists the certificates of the trust store", tools: diagnostics,
-		banner: c1("Listing trust store certificates on node %s..."), run: trustedCertificates},
+		banner: says("Listing trust store certificates on node {node}..."), run: trustedCertificates},
 	{name: "log_tail", group: healthGroup, args: "[--number|-N <number>]", help: "Prints the last N lines of the log on the node", tools: "!" + diagnostics, run: logTail},
 	{name: "restart_vhost", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Does nothing: a vhost runs as long as the node does",
-		banner: func(c *call) string {
-			return c1("Trying to restart vhost '" + strings.ReplaceAll(c.host(), "%", "%%") + "' on node '%s' ...")(c)
-		},
+		banner: says("Trying to restart vhost '{vhost}' on node '{node}' ..."),
 		run: func(c *call) (output, error) {
 			if c.vhostExists(c.host()) != nil {
 				return output{}, fail(exitSoftware, "Failed to start vhost '%s': there is none", c.host())
@@ -108,20 +102,9 @@ func awaitNodes(c *call) (output, error) {
 	if err != nil || count < 1 {
 		return output{}, fail(exitData, "%q is no number of nodes", c.args[0])
 	}
-	if c.timeout == 0 {
-		c.timeout = awaitTime
-	}
-	err = c.until(func() bool {
-		var nodes []struct{ Running bool }
-		running := 0
-		if c.client.get(api("nodes"), &nodes) == nil {
-			for _, n := range nodes {
-				if n.Running {
-					running++
-				}
-			}
-		}
-		return running >= count
+	err = c.await(func() bool {
+		running, _ := only(c, api("nodes"), func(n object) bool { return n["running"] == true }) // who does not answer is asked again
+		return len(running) >= count
 	})
 	if err != nil {
 		return output{}, fail(exitSoftware, "timed out while waiting. Not enough nodes joined the cluster.")
@@ -130,7 +113,7 @@ func awaitNodes(c *call) (output, error) {
 }
 
 // objectType is of what kind the name is that policies are asked for.
-func (c *call) objectType() string { return or(c.more["object-type"], "queue") }
+func (c *call) objectType() string { return cmp.Or(c.more["object-type"], "queue") }
 
 // matchingPolicies lists the policies that fit a queue or an exchange that is there, the one in force first.
 func matchingPolicies(c *call) (output, error) {
@@ -140,10 +123,7 @@ func matchingPolicies(c *call) (output, error) {
 	}
 	var of struct{ Type string }
 	if err := c.client.get(api(kind+"s", c.host(), c.args[0]), &of); err != nil {
-		if status(err) == http.StatusNotFound {
-			err = failPlain(exitData, "Object (queue, stream, exchange, etc) was not found")
-		}
-		return output{}, err
+		return output{}, ifMissing(err, errNoObject)
 	}
 	rows, err := only(c, api("policies", c.host()), func(p object) bool {
 		text, _ := p["pattern"].(string)
@@ -151,20 +131,8 @@ func matchingPolicies(c *call) (output, error) {
 		fits := to == "all" || to == kind+"s" || kind == "queue" && (to == of.Type+"s" || to == of.Type+"_queues")
 		return fits && pattern.Stored(text).Match(c.args[0])
 	})
-	if err != nil {
-		return output{}, err
-	}
 	slices.SortStableFunc(rows, func(a, b object) int { return cmp.Compare(priorityOf(b), priorityOf(a)) })
-	out := output{columns: []string{"name", "pattern", "apply-to", "definition", "priority"}}
-	for _, p := range rows {
-		row := make([]any, len(out.columns))
-		for i, name := range out.columns {
-			row[i] = columnsOf(name)[0].of(p)
-		}
-		row[3] = column{"definition", "definition$"}.of(p)
-		out.rows = append(out.rows, row)
-	}
-	return out, nil
+	return show(rows, columnsOf("name pattern apply-to definition=$ priority")), err
 }
 
 func priorityOf(policy object) int64 {
@@ -178,7 +146,7 @@ const tailBytes = 1 << 20
 
 // logTail shows the end of the first log file.
 func logTail(c *call) (output, error) {
-	lines, err := strconv.Atoi(or(c.more["number"], "50"))
+	lines, err := strconv.Atoi(cmp.Or(c.more["number"], "50"))
 	if err != nil || lines < 1 {
 		return output{}, fail(exitUsage, "%q is no number of lines", c.more["number"])
 	}
@@ -240,17 +208,7 @@ func trustedCertificates(c *call) (output, error) {
 	if _, err := c.node(); err != nil {
 		return output{}, err
 	}
-	var list []map[string]string
-	if err := c.client.get("/control/trust-store", &list); err != nil {
-		return output{}, asData(err)
-	}
-	o := output{columns: []string{"name", "serial", "subject", "issuer", "validity"}}
-	for _, one := range list {
-		row := make([]any, len(o.columns))
-		for i, column := range o.columns {
-			row[i] = one[column]
-		}
-		o.rows = append(o.rows, row)
-	}
-	return o, nil
+	var list []object
+	err := c.client.get("/control/trust-store", &list)
+	return tabulate(list, "name", "serial", "subject", "issuer", "validity"), asData(err)
 }

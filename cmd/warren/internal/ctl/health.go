@@ -1,8 +1,8 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,7 +16,7 @@ const healthGroup = "Monitoring, observability and health checks"
 var healthCommands = []*command{
 	{name: "ping", group: healthGroup, help: "Checks that the broker answers", tools: diagnostics,
 		banner: func(c *call) string {
-			return cStopped("Will ping %s. This only checks that it answers. " + fmt.Sprintf("Timeout: %.0f ms.", c.seconds()*1000))(c)
+			return c.fill(fmt.Sprintf("Will ping {process}. This only checks that it answers. Timeout: %.0f ms.", c.seconds()*1000))
 		},
 		run: func(c *call) (output, error) {
 			if _, _, err := c.process(); err != nil {
@@ -25,10 +25,10 @@ var healthCommands = []*command{
 			return output{text: "Ping succeeded", value: object{"result": "ok"}}, nil
 		}},
 	{name: "check_running", group: healthGroup, help: "Checks that the broker is running", tools: "!" + diagnostics, run: checkRunning,
-		banner: c1("Checking if RabbitMQ is running on node %s ...")},
+		banner: says("Checking if RabbitMQ is running on node {node} ...")},
 	{name: "is_running", group: healthGroup, help: "Tells whether the broker is running", tools: "!" + diagnostics, run: checkRunning,
-		banner: c1("Asking node %s for its status ...")},
-	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: c1("Asking node %s for its boot status ..."),
+		banner: says("Asking node {node} for its status ...")},
+	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: says("Asking node {node} for its boot status ..."),
 		run: func(c *call) (output, error) {
 			name, _, err := c.process()
 			return say("RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
@@ -39,10 +39,10 @@ var healthCommands = []*command{
 			return say("This command is DEPRECATED and is a no-op."), err
 		}},
 	{name: "check_local_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics, run: checkAlarms("Node %s reported no local alarms", false),
-		banner: c1("Asking node %s to report any local resource alarms ...")},
+		banner: says("Asking node {node} to report any local resource alarms ...")},
 	{name: "check_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics,
-		run: checkAlarms("Node %s reported no alarms, local or clusterwide", true), banner: c1("Asking node %s to report any local resource alarms ...")},
-	{name: "alarms", group: healthGroup, help: "Lists resource alarms", tools: "!" + diagnostics, banner: c1("Asking node %s to report any known resource alarms ..."),
+		run: checkAlarms("Node %s reported no alarms, local or clusterwide", true), banner: says("Asking node {node} to report any local resource alarms ...")},
+	{name: "alarms", group: healthGroup, help: "Lists resource alarms", tools: "!" + diagnostics, banner: says("Asking node {node} to report any known resource alarms ..."),
 		run: func(c *call) (output, error) {
 			o, n, err := c.self()
 			if err != nil {
@@ -58,42 +58,32 @@ var healthCommands = []*command{
 			return output{text: fmt.Sprintf("Node %s reported alarms:\n\n%s", o.Node, strings.Join(all, "\n")), value: object{"result": "ok", "local": own, "global": all}}, nil
 		}},
 	{name: "check_port_connectivity", group: healthGroup, args: "[--address <address>]", help: "Connects to all listeners", tools: "!" + diagnostics, run: checkConnectivity,
-		banner: c1("Testing TCP connections to all active listeners on node %s using hostname resolution ...")},
+		banner: says("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
 	{name: "check_port_listener", group: healthGroup, args: "<port>", least: 1, most: 1, help: "Checks that somebody listens on a port", tools: "!" + diagnostics, run: checkPort,
-		banner: func(c *call) string {
-			return c1("Asking node %s if there's an active listener on port " + c.args[0] + " ...")(c)
-		}},
+		banner: says("Asking node {node} if there's an active listener on port {1} ...")},
 	{name: "check_protocol_listener", group: healthGroup, args: "<protocol>", least: 1, most: 1, help: "Checks that a protocol is listened for", tools: "!" + diagnostics, run: checkProtocol,
-		banner: func(c *call) string {
-			return c1("Asking node %s if there's an active listener for protocol " + strings.ReplaceAll(c.args[0], "%", "%%") + " ...")(c)
-		}},
-	{name: "listeners", group: healthGroup, help: "Lists listeners", tools: diagnostics, run: listListeners, banner: c1("Asking node %s to report its protocol listeners ...")},
+		banner: says("Asking node {node} if there's an active listener for protocol {1} ...")},
+	{name: "listeners", group: healthGroup, help: "Lists listeners", tools: diagnostics, run: listListeners, banner: says("Asking node {node} to report its protocol listeners ...")},
 	{name: "check_virtual_hosts", group: healthGroup, help: "Checks that all vhosts are running", tools: "!" + diagnostics,
-		banner: c1("Checking if all vhosts are running on node %s ..."), run: checkAPI("virtual-hosts", "Node %s reported all vhosts as running")},
+		banner: says("Checking if all vhosts are running on node {node} ..."), run: checkAPI("virtual-hosts", "Node %s reported all vhosts as running")},
 	{name: "check_if_node_is_quorum_critical", group: healthGroup, help: "Checks whether queues would lose their quorum without the node",
-		tools: "!" + diagnostics + " " + queues, banner: c1("Checking if node %s is critical for quorum of any queues/streams ..."),
+		tools: "!" + diagnostics + " " + queues, banner: says("Checking if node {node} is critical for quorum of any queues/streams ..."),
 		run: checkAPI("node-is-quorum-critical", "Node %s reported no queues, streams with minimum quorum")},
 	{name: "check_if_new_quorum_queue_replicas_have_finished_initial_sync", group: healthGroup, help: "Checks that new members of groups have caught up",
-		tools: "!" + diagnostics + " " + queues, banner: c1("Checking if node %s runs promotable replicas of any queues ..."),
+		tools: "!" + diagnostics + " " + queues, banner: says("Checking if node {node} runs promotable replicas of any queues ..."),
 		run: checkAPI("reached-target-cluster-size", "Node %s reported no queues with promotable replicas")},
 	{name: "has_reached_target_cluster_size", group: healthGroup, help: "Checks that the nodes there are to be are there, and that groups have their size",
-		tools: diagnostics + " " + upgrade, banner: c1("Checking if target cluster size has been reached on node %s ..."),
+		tools: diagnostics + " " + upgrade, banner: says("Checking if target cluster size has been reached on node {node} ..."),
 		run: checkAPI("reached-target-cluster-size", "Target cluster size has been reached on node %s")},
 	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate ends soon", tools: "!" + diagnostics,
 		run: func(c *call) (output, error) {
-			unit, within := c.more["unit"], c.more["within"]
-			if unit == "" {
-				unit = "weeks"
-			}
-			if within == "" {
-				within = "4"
-			}
+			unit, within := cmp.Or(c.more["unit"], "weeks"), cmp.Or(c.more["within"], "4")
 			return checkAPI("certificate-expiration/"+within+"/"+unit, "No certificates are expiring within "+within+" "+unit+".")(c)
 		}},
 	{name: "memory_breakdown", group: healthGroup, args: "[--unit <unit>]", help: "Shows what memory is used for", tools: "!" + diagnostics,
-		banner: c1("Reporting memory breakdown on node %s..."), run: memoryBreakdown},
+		banner: says("Reporting memory breakdown on node {node}..."), run: memoryBreakdown},
 	{name: "server_version", group: healthGroup, help: "Displays the version of RabbitMQ whose behaviour the broker shows", tools: "!" + diagnostics,
-		banner: c1("Asking node %s for its RabbitMQ version..."),
+		banner: says("Asking node {node} for its RabbitMQ version..."),
 		run: func(c *call) (output, error) {
 			o, err := c.overview()
 			return say("%s", o.Version), err
@@ -156,9 +146,8 @@ func checkAPI(path, fine string) func(c *call) (output, error) {
 			return output{}, err
 		}
 		err = c.client.get("/api/health/checks/"+path, nil)
-		var r *refusal
-		if errors.As(err, &r) && r.status == http.StatusServiceUnavailable {
-			return output{}, failPlain(exitUnavailable, "%s", r.Error())
+		if status(err) == http.StatusServiceUnavailable {
+			return output{}, failPlain(exitUnavailable, "%s", err)
 		}
 		return output{text: strings.ReplaceAll(fine, "%s", name), value: object{"result": "ok"}}, asData(err)
 	}
@@ -224,9 +213,7 @@ var aliases = map[string]string{
 
 func checkProtocol(c *call) (output, error) {
 	wanted := strings.ToLower(c.args[0])
-	if other := aliases[wanted]; other != "" {
-		wanted = other
-	}
+	wanted = cmp.Or(aliases[wanted], wanted)
 	name, list, err := c.listeners()
 	if err != nil {
 		return output{}, err
@@ -236,12 +223,10 @@ func checkProtocol(c *call) (output, error) {
 		if l.Protocol == wanted {
 			return output{text: fmt.Sprintf("A listener for protocol %s is running on node %s.", c.args[0], name), value: object{"result": "ok", "protocol": c.args[0]}}, nil
 		}
-		if !slices.Contains(found, l.Protocol) {
-			found = append(found, l.Protocol)
-		}
+		found = append(found, l.Protocol)
 	}
 	slices.Sort(found)
-	return output{}, fail(exitUnavailable, "No listener for protocol %s is active on node %s. Found listeners for the following protocols: %s", c.args[0], name, strings.Join(found, ", "))
+	return output{}, fail(exitUnavailable, "No listener for protocol %s is active on node %s. Found listeners for the following protocols: %s", c.args[0], name, strings.Join(slices.Compact(found), ", "))
 }
 
 func memoryBreakdown(c *call) (output, error) {
@@ -271,12 +256,6 @@ func memoryBreakdown(c *call) (output, error) {
 
 func listListeners(c *call) (output, error) {
 	name, list, err := c.listeners()
-	if err != nil {
-		return output{}, err
-	}
-	lines, objects := []string{}, []object{}
-	for _, l := range list {
-		lines, objects = append(lines, l.String()), append(objects, l.object())
-	}
-	return output{text: strings.Join(lines, "\n"), value: object{"result": "ok", "node": name, "listeners": objects}}, nil
+	value := object{"result": "ok", "node": name, "listeners": append([]object{}, each(list, listener.object)...)}
+	return output{text: strings.Join(each(list, listener.String), "\n"), value: value}, err
 }

@@ -3,32 +3,24 @@ package ctl
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 )
 
 var jobCommands = []*command{
 	{name: "retry_dead_letters", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--match <conditions>] [--no-wait]", least: 1, most: 1, tools: "!",
-		help: "Sends dead letters back to the queues in which they died",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Sending dead letters from queue '%s' in vhost '%s' back to where they died ...", c.args[0], c.host())
-		},
-		run: func(c *call) (output, error) { return c.move(c.more["match"], "origin") }},
+		help:   "Sends dead letters back to the queues in which they died",
+		banner: says("Sending dead letters from queue '{1}' in vhost '{vhost}' back to where they died ..."),
+		run:    func(c *call) (output, error) { return c.move(c.more["match"], "origin") }},
 	{name: "move_messages", group: messagesGroup, least: 1, most: 2, tools: "!",
-		args: "<queue> (<new queue> [--to-vhost <vhost>] | --exchange <exchange> [--routing-key <key>]) [--vhost <vhost>] [--match <conditions>] [--no-wait]",
-		help: "Moves messages to another queue, or publishes them again",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Moving messages out of queue '%s' in vhost '%s' ...", c.args[0], c.host())
-		},
-		run: (*call).moveElsewhere},
+		args:   "<queue> (<new queue> [--to-vhost <vhost>] | --exchange <exchange> [--routing-key <key>]) [--vhost <vhost>] [--match <conditions>] [--no-wait]",
+		help:   "Moves messages to another queue, or publishes them again",
+		banner: says("Moving messages out of queue '{1}' in vhost '{vhost}' ..."),
+		run:    (*call).moveElsewhere},
 	{name: "delete_messages", group: messagesGroup, args: "<queue> <conditions> [--vhost <vhost>] [--no-wait]", least: 2, most: 2, tools: "!",
-		help: "Deletes the messages of a queue that match; purge_queue deletes all",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Deleting messages of queue '%s' in vhost '%s' that match %s ...", c.args[0], c.host(), c.args[1])
-		},
+		help:   "Deletes the messages of a queue that match; purge_queue deletes all",
+		banner: says("Deleting messages of queue '{1}' in vhost '{vhost}' that match {2} ..."),
 		run: func(c *call) (output, error) {
 			if strings.TrimSpace(c.args[1]) == "" {
 				return output{}, fail(exitUsage, "there are no conditions: purge_queue deletes all messages")
@@ -36,13 +28,11 @@ var jobCommands = []*command{
 			return c.move(c.args[1], "nowhere")
 		}},
 	{name: "list_jobs", group: messagesGroup, most: 0, tools: "!", help: "Lists what moves messages, and how far it is",
-		banner: func(*call) string { return "Listing jobs ..." },
+		banner: says("Listing jobs ..."),
 		run: func(c *call) (output, error) {
 			var list []jobOf
-			if err := c.client.get(api("jobs"), &list); err != nil {
-				return output{}, asData(err)
-			}
-			return jobTable(list...), nil
+			err := c.client.get(api("jobs"), &list)
+			return jobTable(list...), asData(err)
 		}},
 	jobCommand("pause_job", "Lets a job rest", http.MethodPut, map[string]string{"state": "paused"}),
 	jobCommand("resume_job", "Lets a job go on that was paused", http.MethodPut, map[string]string{"state": "running"}),
@@ -54,10 +44,8 @@ func jobCommand(name, help, method string, body any) *command {
 	return &command{name: name, group: messagesGroup, args: "<job>", least: 1, most: 1, tools: "!", help: help,
 		run: func(c *call) (output, error) {
 			var j jobOf
-			if err := c.client.do(method, api("jobs", c.args[0]), body, &j); err != nil {
-				return output{}, noJob(err)
-			}
-			return jobTable(j), nil
+			err := c.client.do(method, api("jobs", c.args[0]), body, &j)
+			return jobTable(j), noJob(err)
 		}}
 }
 
@@ -155,15 +143,10 @@ func (j *jobOf) why() string {
 		return j.Problem
 	}
 	var list []string
-	for _, reason := range slices.Sorted(maps.Keys(j.Because)) {
+	for _, reason := range sorted(j.Because) {
 		list = append(list, fmt.Sprintf("%s: %d", strings.ReplaceAll(reason, "_", " "), j.Because[reason]))
 	}
 	return strings.Join(list, ", ")
 }
 
-func noJob(err error) error {
-	if status(err) == http.StatusNotFound {
-		return fail(exitData, "there is no such job")
-	}
-	return asData(err)
-}
+func noJob(err error) error { return asData(ifMissing(err, fail(exitData, "there is no such job"))) }

@@ -1,11 +1,13 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
 // listing is a list command: where its rows come from, and what they have.
@@ -13,8 +15,8 @@ type listing struct {
 	name, args, help, group string
 	tools                   string
 	banner                  func(c *call) string
-	// path is where the rows are.
-	path func(c *call) string
+	// path is where the rows are, as call.path takes it.
+	path string
 	// base are the columns if none are asked for; more are others that there are. "column=field.field" takes a field of
 	// another name, "column={}" the table of arguments of that name.
 	base, more string
@@ -42,68 +44,66 @@ const connectionColumns = "pid=name name port host peer_port peer_host ssl ssl_p
 
 var listings = []listing{
 	{name: "list_queues", group: listsGroup, args: "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...] [--timeout <timeout>]",
-		help: "Lists queues and their properties", path: func(c *call) string { return api("queues", c.host()) },
+		help: "Lists queues and their properties", path: "queues/{vhost}",
 		banner: func(c *call) string {
 			return fmt.Sprintf("Timeout: %.1f seconds ...\nListing queues for vhost %s ...", c.seconds(), c.host())
 		},
 		base: "name messages", more: queueColumns, absent: nothing, rows: queuesListed},
 	{name: "list_unresponsive_queues", group: listsGroup, args: "[--local] [--queue-timeout <seconds>] [<column> ...] [--no-table-headers]",
-		help: "Lists queues that do not answer", banner: func(c *call) string { return fmt.Sprintf("Listing unresponsive queues for vhost %s ...", c.host()) },
+		help: "Lists queues that do not answer", banner: says("Listing unresponsive queues for vhost {vhost} ..."),
 		base: "name", more: "durable auto_delete arguments={} pid=node", absent: nothing, rows: queuesAway},
 	{name: "list_exchanges", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists exchanges",
-		path:   func(c *call) string { return api("exchanges", c.host()) },
-		banner: func(c *call) string { return fmt.Sprintf("Listing exchanges for vhost %s ...", c.host()) },
+		path:   "exchanges/{vhost}",
+		banner: says("Listing exchanges for vhost {vhost} ..."),
 		base:   "name type", more: "name type durable auto_delete internal arguments={} policy user_who_performed_action vhost",
 		absent: nothing},
 	{name: "list_bindings", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all bindings on a vhost",
-		path:   func(c *call) string { return api("bindings", c.host()) },
-		banner: func(c *call) string { return fmt.Sprintf("Listing bindings for vhost %s...", c.host()) },
+		path:   "bindings/{vhost}",
+		banner: says("Listing bindings for vhost {vhost}..."),
 		base:   "source_name=source source_kind=~exchange destination_name=destination destination_kind=destination_type routing_key arguments={}",
 		absent: nothing},
 	{name: "list_connections", group: listsGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists AMQP connections for the node",
-		path: func(*call) string { return api("connections") }, banner: constant("Listing connections ..."),
+		path: "connections", banner: says("Listing connections ..."),
 		base: "user peer_host peer_port state", more: connectionColumns},
 	{name: "list_channels", group: listsGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists all channels in the node",
-		path: func(*call) string { return api("channels") }, banner: constant("Listing channels ..."),
+		path: "channels", banner: says("Listing channels ..."),
 		base: "pid=name user consumer_count messages_unacknowledged",
 		more: "connection=connection_details.name name number vhost transactional confirm messages_uncommitted acks_uncommitted messages_unconfirmed " +
 			"prefetch_count global_prefetch_count state"},
 	{name: "list_consumers", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all consumers for a vhost",
-		path:   func(c *call) string { return api("consumers", c.host()) },
-		banner: func(c *call) string { return fmt.Sprintf("Listing consumers in vhost %s ...", c.host()) },
+		path:   "consumers/{vhost}",
+		banner: says("Listing consumers in vhost {vhost} ..."),
 		base:   "queue_name=queue.name channel_pid=channel_details.name consumer_tag ack_required prefetch_count active arguments={}",
 		more:   "activity_status exclusive", absent: nothing},
 	{name: "list_users", group: usersGroup, args: "[--no-table-headers]", help: "List user names and tags", fixed: true,
-		path: func(*call) string { return api("users") }, banner: constant("Listing users ..."), base: "user=name tags"},
+		path: "users", banner: says("Listing users ..."), base: "user=name tags"},
 	{name: "list_vhosts", group: accessGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists virtual hosts",
-		path: func(*call) string { return api("vhosts") }, banner: constant("Listing vhosts ..."), base: "name",
+		path: "vhosts", banner: says("Listing vhosts ..."), base: "name",
 		more: "description tags default_queue_type tracing cluster_state={} metadata={} protected_from_deletion"},
 	{name: "list_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists user permissions in a virtual host", fixed: true,
-		path:   func(c *call) string { return api("vhosts", c.host(), "permissions") },
-		banner: func(c *call) string { return fmt.Sprintf("Listing permissions for vhost %q ...", c.host()) },
+		path:   "vhosts/{vhost}/permissions",
+		banner: says("Listing permissions for vhost {vhost:q} ..."),
 		base:   "user configure write read", absent: noVHost},
 	{name: "list_user_permissions", group: accessGroup, args: "[--no-table-headers] <username>", help: "Lists permissions of a user across all virtual hosts", fixed: true,
-		path:   func(c *call) string { return api("users", c.args[0], "permissions") },
-		banner: func(c *call) string { return fmt.Sprintf("Listing permissions for user %q ...", c.args[0]) },
+		path:   "users/{1}/permissions",
+		banner: says("Listing permissions for user {1:q} ..."),
 		base:   "vhost configure write read", absent: noUser},
 	{name: "list_topic_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists topic permissions in a virtual host", fixed: true,
-		path:   func(c *call) string { return api("vhosts", c.host(), "topic-permissions") },
-		banner: func(c *call) string { return fmt.Sprintf("Listing topic permissions for vhost %q ...", c.host()) },
+		path:   "vhosts/{vhost}/topic-permissions",
+		banner: says("Listing topic permissions for vhost {vhost:q} ..."),
 		base:   "user exchange write read", absent: noVHost},
 	{name: "list_user_topic_permissions", group: accessGroup, args: "[--no-table-headers] <username>", help: "Lists user topic permissions", fixed: true,
-		path:   func(c *call) string { return api("users", c.args[0], "topic-permissions") },
-		banner: func(c *call) string { return fmt.Sprintf("Listing topic permissions for user %q ...", c.args[0]) },
+		path:   "users/{1}/topic-permissions",
+		banner: says("Listing topic permissions for user {1:q} ..."),
 		base:   "vhost exchange write read", absent: noUser},
 	{name: "list_policies", group: policiesGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists all policies in a virtual host", fixed: true,
-		path:   func(c *call) string { return api("policies", c.host()) },
-		banner: func(c *call) string { return fmt.Sprintf("Listing policies for vhost %q ...", c.host()) },
+		path:   "policies/{vhost}",
+		banner: says("Listing policies for vhost {vhost:q} ..."),
 		base:   "vhost name pattern apply-to definition=$ priority", absent: noVHost},
 	{name: "list_operator_policies", group: policiesGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists operator policy overrides for a virtual host", fixed: true,
-		path: func(c *call) string { return api("operator-policies", c.host()) },
-		banner: func(c *call) string {
-			return fmt.Sprintf("Listing operator policy overrides for vhost %q ...", c.host())
-		},
-		base: "vhost name pattern apply-to definition=$ priority", absent: noVHost},
+		path:   "operator-policies/{vhost}",
+		banner: says("Listing operator policy overrides for vhost {vhost:q} ..."),
+		base:   "vhost name pattern apply-to definition=$ priority", absent: noVHost},
 	{name: "list_parameters", group: parametersGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists runtime parameters for a virtual host", fixed: true,
 		rows: func(c *call) ([]object, error) {
 			if err := c.noSuchVHost(); err != nil {
@@ -111,15 +111,15 @@ var listings = []listing{
 			}
 			return only(c, api("parameters"), func(o object) bool { return o["vhost"] == c.host() })
 		},
-		banner: func(c *call) string { return fmt.Sprintf("Listing runtime parameters for vhost %q ...", c.host()) },
+		banner: says("Listing runtime parameters for vhost {vhost:q} ..."),
 		base:   "component name value=$"},
 	{name: "list_global_parameters", group: parametersGroup, args: "[--no-table-headers]", help: "Lists global runtime parameters", fixed: true,
-		path: func(*call) string { return api("global-parameters") }, banner: constant("Listing global runtime parameters ..."), base: "name value=$"},
+		path: "global-parameters", banner: says("Listing global runtime parameters ..."), base: "name value=$"},
 	{name: "list_feature_flags", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists feature flags",
-		path: func(*call) string { return api("feature-flags") }, banner: constant("Listing feature flags ..."), base: "name state",
+		path: "feature-flags", banner: says("Listing feature flags ..."), base: "name state",
 		more: "stability provided_by desc doc_url"},
 	{name: "list_deprecated_features", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists deprecated features",
-		path: func(*call) string { return api("deprecated-features") }, banner: constant("Listing deprecated features ..."), base: "name deprecation_phase state",
+		path: "deprecated-features", banner: says("Listing deprecated features ..."), base: "name deprecation_phase state",
 		more: "provided_by desc doc_url"},
 }
 
@@ -136,21 +136,16 @@ func away(q object) bool {
 	return q["state"] == "down" || q["state"] == "minority" || q["state"] == "stopped"
 }
 
-func constant(text string) func(*call) string { return func(*call) string { return text } }
-
 // nothing: in a vhost that does not exist there is none, which is no error to RabbitMQ's tools.
 func nothing(*call) error { return nil }
 
-func noVHost(c *call) error { return failPlain(exitData, "Virtual host '%s' does not exist", c.host()) }
+func noVHost(c *call) error { return unknownVHost(c.host()) }
 func noUser(c *call) error  { return fail(exitUnavailable, "User %q does not exist", c.args[0]) } // RabbitMQ: 69 here, 67 elsewhere
 
 // seconds is the timeout.
-func (c *call) seconds() float64 {
-	if c.timeout > 0 {
-		return c.timeout
-	}
-	return defaultTimeout.Seconds()
-}
+func (c *call) seconds() float64 { return cmp.Or(c.timeout, defaultTimeout.Seconds()) }
+
+func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
 // listCommands are the commands of the listings.
 func listCommands() (list []*command) {
@@ -170,6 +165,8 @@ func listCommands() (list []*command) {
 
 // column is where a column's value comes from.
 type column struct{ name, field string }
+
+func (col column) title() string { return col.name }
 
 func columnsOf(text string) (list []column) {
 	for word := range strings.FieldsSeq(text) {
@@ -193,13 +190,7 @@ func (l *listing) all() []column {
 	return list
 }
 
-func (l *listing) names() (names []string) {
-	for _, c := range l.all() {
-		names = append(names, c.name)
-	}
-	slices.Sort(names)
-	return names
-}
+func (l *listing) names() []string { return slices.Sorted(slices.Values(each(l.all(), column.title))) }
 
 // wanted gives the names of columns in arguments, between blanks or commas.
 func wanted(args []string) []string {
@@ -230,28 +221,20 @@ func (l *listing) run(c *call) (output, error) {
 		}
 	}
 	rows, err := l.objects(c)
-	if err != nil {
-		return output{}, err
-	}
-	out := output{}
-	for _, col := range columns {
-		out.columns = append(out.columns, col.name)
-	}
-	for _, row := range rows {
-		values := make([]any, len(columns))
-		for i, col := range columns {
-			values[i] = col.of(row)
-		}
-		out.rows = append(out.rows, values)
-	}
-	return out, nil
+	return show(rows, columns), err
+}
+
+// show is an output of objects under columns.
+func show(objects []object, columns []column) output {
+	row := func(o object) []any { return each(columns, func(col column) any { return col.of(o) }) }
+	return output{columns: each(columns, column.title), rows: each(objects, row)}
 }
 
 func (l *listing) objects(c *call) (rows []object, err error) {
 	if l.rows != nil {
 		rows, err = l.rows(c)
 	} else {
-		err = c.client.get(l.path(c), &rows)
+		err = c.client.get(c.path(l.path), &rows)
 	}
 	if status(err) == http.StatusNotFound && l.absent != nil {
 		return nil, l.absent(c)

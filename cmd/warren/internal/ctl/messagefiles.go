@@ -23,11 +23,9 @@ var messageFileCommands = []*command{
 		},
 		run: exportMessages},
 	{name: "import_messages", group: messagesGroup, args: "<file_path | \"-\"> [<queue> [--vhost <vhost>] | --home]", least: 1, most: 2, tools: "!",
-		help: "Puts exported messages back into the queues that they were in, into another, or with --home into those in which they died",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Importing messages from %q ...", c.args[0])
-		},
-		run: importMessages},
+		help:   "Puts exported messages back into the queues that they were in, into another, or with --home into those in which they died",
+		banner: says("Importing messages from {1:q} ..."),
+		run:    importMessages},
 }
 
 // exportMessages writes a file that is there when it is whole and on the disk: whoever deletes the messages then loses none.

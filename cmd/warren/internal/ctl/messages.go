@@ -3,9 +3,7 @@ package ctl
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -18,23 +16,17 @@ const messagesGroup = "Messages"
 
 var messageCommands = []*command{
 	{name: "browse_queue", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--offset <n>] [--since <time>] [--count <n>] [--match <conditions>]", least: 1, most: 1, tools: "!",
-		help: "Shows messages of a queue and takes none",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Messages of queue '%s' in vhost '%s' ...", c.args[0], c.host())
-		},
-		run: func(c *call) (output, error) { return c.browse(c.more["match"], "50") }},
+		help:   "Shows messages of a queue and takes none",
+		banner: says("Messages of queue '{1}' in vhost '{vhost}' ..."),
+		run:    func(c *call) (output, error) { return c.browse(c.more["match"], "50") }},
 	{name: "list_deaths", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--match <conditions>]", least: 1, most: 1, tools: "!",
-		help: "Tells where the dead letters of a queue died, why and when",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Deaths of the messages in queue '%s' in vhost '%s' ...", c.args[0], c.host())
-		},
-		run: (*call).listDeaths},
+		help:   "Tells where the dead letters of a queue died, why and when",
+		banner: says("Deaths of the messages in queue '{1}' in vhost '{vhost}' ..."),
+		run:    (*call).listDeaths},
 	{name: "search_queue", group: messagesGroup, args: "<queue> <conditions> [--vhost <vhost>] [--count <n>]", least: 2, most: 2, tools: "!",
-		help: "Finds messages in a queue, such as: search_queue orders 'headers.customer = 42 and age > 1h'",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Searching queue '%s' in vhost '%s' for %s ...", c.args[0], c.host(), c.args[1])
-		},
-		run: func(c *call) (output, error) { return c.browse(c.args[1], "1000") }},
+		help:   "Finds messages in a queue, such as: search_queue orders 'headers.customer = 42 and age > 1h'",
+		banner: says("Searching queue '{1}' in vhost '{vhost}' for {2} ..."),
+		run:    func(c *call) (output, error) { return c.browse(c.args[1], "1000") }},
 }
 
 // deathsOf is dead letters that have died alike.
@@ -104,9 +96,7 @@ const payloadWidth = 80
 
 // browse shows messages that match, as many as --count says. The broker looks through some at a time.
 func (c *call) browse(match, count string) (output, error) {
-	if given := c.more["count"]; given != "" {
-		count = given
-	}
+	count = cmp.Or(c.more["count"], count)
 	most, err := strconv.Atoi(count)
 	if err != nil || most < 1 {
 		return output{}, fail(exitUsage, "--count %s: that is no number of messages", count)
@@ -188,8 +178,5 @@ func (m *messageOf) line(whole bool) string {
 }
 
 func noQueue(err error) error {
-	if status(err) == http.StatusNotFound {
-		return fail(exitData, "there is no such queue")
-	}
-	return asData(err)
+	return asData(ifMissing(err, fail(exitData, "there is no such queue")))
 }

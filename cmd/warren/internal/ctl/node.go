@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,24 +18,23 @@ const nodesGroup, clusterGroup, configGroup = "Nodes", "Cluster", "Configuration
 
 var nodeCommands = []*command{
 	{name: "status", group: listsGroup, help: "Displays status of a node", tools: diagnostics, run: nodeStatus,
-		banner: cStopped("Status of node %s ...")},
+		banner: says("Status of node {process} ...")},
 	{name: "environment", group: configGroup, help: "Displays the settings in force", tools: diagnostics, run: environment,
-		banner: c1("Application environment of node %s ...")},
+		banner: says("Application environment of node {node} ...")},
 	{name: "set_cluster_name", group: configGroup, args: "<name>", least: 1, most: 1, help: "Sets the cluster name",
-		banner: func(c *call) string { return fmt.Sprintf("Setting cluster name to %s ...", c.args[0]) },
+		banner: says("Setting cluster name to {1} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.client.put(api("cluster-name"), object{"name": c.args[0]})
 		}},
 	{name: "set_log_level", group: configGroup, args: "<log_level> | <category> <log_level>", least: 1, most: 2, help: "Sets log level in the running node",
-		banner: func(c *call) string { return fmt.Sprintf("Setting log level to %q ...", c.args[len(c.args)-1]) },
+		banner: says("Setting log level to {last:q} ..."),
 		run: func(c *call) (output, error) {
 			wish := object{"level": c.args[len(c.args)-1], "area": "default"}
 			if len(c.args) == 2 {
 				wish["area"] = c.args[0]
 			}
 			err := c.control("log-level", wish)
-			var f *failure
-			if errors.As(err, &f) && f.code == exitData {
+			if f, is := errors.AsType[*failure](err); is && f.code == exitData {
 				if f.code = exitUsage; len(c.args) == 1 { // as RabbitMQ has it
 					f.code = exitUnavailable
 				}
@@ -42,64 +42,49 @@ var nodeCommands = []*command{
 			return output{}, err
 		}},
 	{name: "set_vm_memory_high_watermark", group: configGroup, args: "<fraction> | absolute <value>", least: 1, most: 2,
-		help: "Sets the memory from which on publishers are blocked, until the broker ends",
-		banner: func(c *call) string {
-			return c1("Setting memory threshold on %s to ")(c) + c.args[len(c.args)-1] + " ..."
-		},
+		help:   "Sets the memory from which on publishers are blocked, until the broker ends",
+		banner: says("Setting memory threshold on {node} to {last} ..."),
 		run: func(c *call) (output, error) {
 			return limit(c, "absolute", "vm_memory_high_watermark.relative", "vm_memory_high_watermark.absolute")
 		}},
 	{name: "set_disk_free_limit", group: configGroup, args: "<disk_limit> | mem_relative <fraction>", least: 1, most: 2,
-		help: "Sets the free disk space below which publishers are blocked, until the broker ends",
-		banner: func(c *call) string {
-			return c1("Setting disk free limit on %s to ")(c) + c.args[len(c.args)-1] + " ..."
-		},
+		help:   "Sets the free disk space below which publishers are blocked, until the broker ends",
+		banner: says("Setting disk free limit on {node} to {last} ..."),
 		run: func(c *call) (output, error) {
 			return limit(c, "mem_relative", diskLimit, "disk_free_limit.relative")
 		}},
 	{name: "deactivate_free_disk_space_monitoring", group: operationsGroup, help: "Lets publishers go on however little disk is free, until the broker ends", tools: diagnostics,
-		banner: c1("Deactivating free disk space monitoring on node %s..."),
+		banner: says("Deactivating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: "0"}) }},
 	{name: "activate_free_disk_space_monitoring", group: operationsGroup, help: "Heeds the limit of free disk space again that the settings have", tools: diagnostics,
-		banner: c1("[Re-]activating free disk space monitoring on node %s..."),
+		banner: says("[Re-]activating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: nil}) }},
-	{name: "rotate_logs", group: nodesGroup, help: "Opens log files anew, and reads the settings again", banner: c1("Rotating logs for node %s ..."),
+	{name: "rotate_logs", group: nodesGroup, help: "Opens log files anew, and reads the settings again", banner: says("Rotating logs for node {node} ..."),
 		run: func(c *call) (output, error) { return output{}, c.control("reload", nil) }},
 	{name: "suspend_listeners", group: operationsGroup, help: "Lets no new connections in, on no listener, until resume_listeners",
-		banner: c1("Will suspend client connection listeners on node %s. The node will no longer accept client connections!"),
+		banner: says("Will suspend client connection listeners on node {node}. The node will no longer accept client connections!"),
 		run:    func(c *call) (output, error) { return output{}, c.control("suspend-listeners", nil) }},
 	{name: "resume_listeners", group: operationsGroup, help: "Lets new connections in again",
-		banner: c1("Will resume client connection listeners on node %s. The node will now accept client connections"),
+		banner: says("Will resume client connection listeners on node {node}. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
 	{name: "stop", direct: true, group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
-		banner: cStopped("Stopping and halting node %s ...")},
-	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: cStopped("Shutting down node %s ...")},
+		banner: says("Stopping and halting node {process} ...")},
+	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: says("Shutting down node {process} ...")},
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
-		run: func(c *call) (output, error) { return say("%s", or(c.Compatible, c.Version)), nil }},
-	{name: "log_location", group: listsGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: c1("Log file location(s) on node %s ..."),
+		run: func(c *call) (output, error) { return say("%s", cmp.Or(c.Compatible, c.Version)), nil }},
+	{name: "log_location", group: listsGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: says("Log file location(s) on node {node} ..."),
 		run: func(c *call) (output, error) {
 			_, n, err := c.self()
 			return output{text: strings.Join(n.LogFiles, "\n"), value: object{"paths": n.LogFiles}}, err
 		}},
 	{name: "report", group: listsGroup, help: "A server status report, for support", tools: diagnostics, run: report,
-		banner: c1("Reporting server status of node %s ...")},
+		banner: says("Reporting server status of node {node} ...")},
 }
 
 // diskLimit is the setting of how much of the disk has to be free.
 const diskLimit = "disk_free_limit.absolute"
-
-// c1 is a banner that has the node's name in it.
-func c1(format string) func(c *call) string {
-	return func(c *call) string {
-		name, err := c.node()
-		if err != nil {
-			return "" // the command itself will say so
-		}
-		return fmt.Sprintf(format, name)
-	}
-}
 
 // overviewOf is what a node says of the whole.
 type overviewOf struct {
@@ -175,6 +160,7 @@ type nodeOf struct {
 	DiskAlarm    bool        `json:"disk_free_alarm"`
 	ProcUsed     int64       `json:"proc_used"`
 	Running      bool        `json:"running"`
+	Zone         string      `json:"zone"`
 	Address      string      `json:"cluster_address"`
 	DataDir      string      `json:"db_dir"`
 	Plugins      []string    `json:"enabled_plugins"`
@@ -211,7 +197,7 @@ func inUnit(bytes int64, unit string) string {
 
 // unit is what sizes are shown in.
 func (c *call) unit() (string, error) {
-	unit := strings.ToLower(or(c.more["unit"], "gb"))
+	unit := strings.ToLower(cmp.Or(c.more["unit"], "gb"))
 	if sizeUnits[unit] == 0 {
 		return "", fail(exitUsage, "unit '%s' is not supported; there are bytes, kb, mb, gb and tb", unit)
 	}
@@ -226,12 +212,7 @@ func section(b *strings.Builder, title string, lines ...string) {
 	fmt.Fprintf(b, "%s\n\n%s\n\n", title, strings.Join(lines, "\n"))
 }
 
-func bullets(list []string) (lines []string) {
-	for _, e := range list {
-		lines = append(lines, " * "+e)
-	}
-	return lines
-}
+func bullets(list []string) []string { return each(list, func(e string) string { return " * " + e }) }
 
 func nodeStatus(c *call) (output, error) {
 	unit, err := c.unit()
@@ -264,15 +245,8 @@ func nodeStatus(c *call) (output, error) {
 	section(&b, "Free Disk Space", "Low free disk space watermark: "+inUnit(n.DiskLimit, unit), "Free disk space: "+inUnit(n.DiskFree, unit))
 	section(&b, "Totals", fmt.Sprintf("Connection count: %d", o.Totals.Connections), fmt.Sprintf("Queue count: %d", o.Totals.Queues),
 		fmt.Sprintf("Virtual host count: %d", len(vhosts)))
-	lines, listeners := []string{}, []object{}
-	for _, l := range o.own() {
-		lines, listeners = append(lines, l.String()), append(listeners, l.object())
-	}
-	section(&b, "Listeners", lines...)
-	alarms := n.alarms()
-	if alarms == nil {
-		alarms = []string{}
-	}
+	section(&b, "Listeners", each(o.own(), listener.String)...)
+	listeners, alarms := append([]object{}, each(o.own(), listener.object)...), append([]string{}, n.alarms()...)
 	return output{text: b.String(), value: object{
 		"pid": n.PID, "uptime": n.Uptime / 1000, "rabbitmq_version": o.Version, "product_version": o.Product, "is_under_maintenance": n.BeingDrained,
 		"active_plugins": n.Plugins, "data_directory": n.DataDir, "config_files": n.ConfigFiles, "log_files": n.LogFiles, "alarms": alarms, "damage": n.Damage,
@@ -336,12 +310,10 @@ const pollEvery = 50 * time.Millisecond
 
 // until waits until something holds, no longer than the command's timeout.
 func (c *call) until(holds func() bool) error {
-	again := time.NewTicker(pollEvery)
-	defer again.Stop()
-	over := time.After(time.Duration(c.seconds() * float64(time.Second)))
+	again, over := time.Tick(pollEvery), time.After(duration(c.seconds()))
 	for !holds() {
 		select {
-		case <-again.C:
+		case <-again:
 		case <-over:
 			return fail(exitTempfail, "timed out")
 		}
@@ -349,14 +321,17 @@ func (c *call) until(holds func() bool) error {
 	return nil
 }
 
-// awaitTime is how long await_startup waits if nobody says.
+// awaitTime is how many seconds are waited for what takes long, if nobody says.
 const awaitTime = 300
 
+// await is until for such things.
+func (c *call) await(holds func() bool) error {
+	c.timeout = cmp.Or(c.timeout, awaitTime)
+	return c.until(holds)
+}
+
 func awaitStartup(c *call) (output, error) {
-	if c.timeout == 0 {
-		c.timeout = awaitTime
-	}
-	return output{}, c.until(func() bool {
+	return output{}, c.await(func() bool {
 		if c.client.lost != nil { // its process may not have begun yet
 			c.client, _ = connect(c) // it has not failed before
 		}
@@ -374,11 +349,7 @@ func report(c *call) (output, error) {
 		if cmd.banner != nil {
 			fmt.Fprintln(&b, cmd.banner(&inner))
 		}
-		out, err := cmd.run(&inner)
-		if err == nil {
-			err = out.write(&inner)
-		}
-		if err != nil {
+		if err := cmd.perform(&inner); err != nil {
 			fmt.Fprintln(&b, err)
 		}
 		b.WriteString("\n")
@@ -389,8 +360,7 @@ func report(c *call) (output, error) {
 // reach tells whether a port answers, as seen from here.
 func reach(l listener, timeout time.Duration) error {
 	host := l.IP
-	switch host {
-	case "", "::", "0.0.0.0":
+	if l.iface() == "[::]" {
 		host = "127.0.0.1"
 	}
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, strconv.Itoa(l.Port)), timeout)

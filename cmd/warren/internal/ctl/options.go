@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -139,9 +140,4 @@ func (o *options) machine() bool {
 func (o *options) has(name string) bool { return o.more[name] == "true" }
 
 // host is the vhost in question.
-func (o *options) host() string {
-	if o.vhost == "" {
-		return "/"
-	}
-	return o.vhost
-}
+func (o *options) host() string { return cmp.Or(o.vhost, "/") }

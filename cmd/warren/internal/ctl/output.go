@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -25,6 +26,19 @@ type output struct {
 
 // say is an output of one text.
 func say(format string, args ...any) output { return output{text: fmt.Sprintf(format, args...)} }
+
+// tabulate is an output of objects, with a column for each of some fields.
+func tabulate(objects []object, fields ...string) output {
+	return show(objects, each(fields, func(name string) column { return column{name, name} }))
+}
+
+// each gives what f makes of every element of a list; nil if there is none.
+func each[T, U any](list []T, f func(T) U) (made []U) {
+	for _, one := range list {
+		made = append(made, f(one))
+	}
+	return made
+}
 
 func (o output) write(c *call) error {
 	switch {
@@ -59,26 +73,25 @@ func marshal(value any) (string, error) {
 }
 
 func (o output) writeRows(c *call) error {
-	switch c.formatter {
-	case "json", "json_stream":
+	switch {
+	case c.formatter == "json" || c.formatter == "json_stream":
 		return o.writeObjects(c.Stdout, c.formatter == "json")
-	case "csv":
-		return o.writeCSV(c)
-	case "pretty_table":
-		if len(o.rows) == 0 {
-			return nil
-		}
+	case len(o.rows) == 0:
+		return nil
+	case c.formatter == "pretty_table":
 		return writeBox(c.Stdout, o.columns, o.texts(), false)
 	}
-	if len(o.rows) == 0 {
-		return nil
+	rows := o.texts()
+	if !c.silent && !c.noHeaders {
+		rows = slices.Insert(rows, 0, o.columns)
 	}
 	var b strings.Builder
-	if !c.silent && !c.noHeaders {
-		b.WriteString(strings.Join(o.columns, "\t") + "\n")
-	}
-	for _, row := range o.texts() {
-		b.WriteString(strings.Join(row, "\t") + "\n")
+	for _, row := range rows {
+		if c.formatter == "csv" {
+			b.WriteString(strings.Join(each(row, csvField), ",") + "\n")
+		} else {
+			b.WriteString(strings.Join(row, "\t") + "\n")
+		}
 	}
 	_, err := io.WriteString(c.Stdout, b.String())
 	return err
@@ -114,35 +127,14 @@ func (o output) writeObjects(w io.Writer, array bool) error {
 	return err
 }
 
-func (o output) writeCSV(c *call) error {
-	if len(o.rows) == 0 {
-		return nil
-	}
-	rows := o.texts()
-	if !c.silent && !c.noHeaders {
-		rows = slices.Insert(rows, 0, o.columns)
-	}
-	for _, row := range rows { // every field stands in quotes
-		for i, field := range row {
-			row[i] = `"` + strings.ReplaceAll(httpapi.Inert(field), `"`, `""`) + `"`
-		}
-		if _, err := fmt.Fprintln(c.Stdout, strings.Join(row, ",")); err != nil {
-			return err
-		}
-	}
-	return nil
+// csvField puts a field in quotes: all stand in them.
+func csvField(field string) string {
+	return `"` + strings.ReplaceAll(httpapi.Inert(field), `"`, `""`) + `"`
 }
 
 // texts gives the rows as people read them.
 func (o output) texts() [][]string {
-	rows := make([][]string, len(o.rows))
-	for i, row := range o.rows {
-		rows[i] = make([]string, len(row))
-		for j, value := range row {
-			rows[i][j] = text(value)
-		}
-	}
-	return rows
+	return each(o.rows, func(row []any) []string { return each(row, text) })
 }
 
 // table is a table of arguments, which has its own form.
@@ -156,11 +148,7 @@ func text(value any) string {
 	case string:
 		return escape(v)
 	case []any:
-		parts := make([]string, len(v))
-		for i, e := range v {
-			parts[i] = text(e)
-		}
-		return "[" + strings.Join(parts, ", ") + "]"
+		return "[" + strings.Join(each(v, text), ", ") + "]"
 	case []string:
 		return "[" + strings.Join(v, ", ") + "]"
 	case table:
@@ -190,38 +178,29 @@ func term(value any) string {
 	case string:
 		return `"` + v + `"`
 	case object:
-		parts := []string{}
-		for _, key := range sorted(v) {
-			parts = append(parts, fmt.Sprintf("{%q,%s}", key, term(v[key])))
-		}
+		parts := each(sorted(v), func(key string) string { return fmt.Sprintf("{%q,%s}", key, term(v[key])) })
 		return "[" + strings.Join(parts, ",") + "]"
 	case []any:
-		parts := make([]string, len(v))
-		for i, e := range v {
-			parts[i] = term(e)
-		}
-		return "[" + strings.Join(parts, ",") + "]"
+		return "[" + strings.Join(each(v, term), ",") + "]"
 	}
 	return fmt.Sprint(value)
 }
 
 // asJSON gives tables of arguments the form [["key","longstr","value"]].
 func asJSON(value any) any {
-	if raw, ok := value.(json.RawMessage); ok {
-		return string(raw) // RabbitMQ's tools give it as a text
-	}
-	t, ok := value.(table)
-	if !ok {
-		if value == nil {
-			return ""
+	switch v := value.(type) {
+	case nil:
+		return ""
+	case json.RawMessage:
+		return string(v) // RabbitMQ's tools give it as a text
+	case table:
+		list := []any{}
+		for _, key := range sorted(v) {
+			list = append(list, []any{key, typeOf(v[key]), v[key]})
 		}
-		return value
+		return list
 	}
-	list := []any{}
-	for _, key := range sorted(object(t)) {
-		list = append(list, []any{key, typeOf(t[key]), t[key]})
-	}
-	return list
+	return value
 }
 
 func typeOf(value any) string {
@@ -243,14 +222,7 @@ func typeOf(value any) string {
 	return "void"
 }
 
-func sorted(o object) []string {
-	keys := make([]string, 0, len(o))
-	for key := range o {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys
-}
+func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // writeBox draws a table with lines around its fields; titles may be centred.
 func writeBox(w io.Writer, columns []string, rows [][]string, centred bool) error {
@@ -297,10 +269,5 @@ func writeTSV(w io.Writer, columns []string, rows [][]string) error {
 	if err := out.Write(columns); err != nil {
 		return err
 	}
-	for _, row := range rows {
-		for i := range row {
-			row[i] = httpapi.Inert(row[i])
-		}
-	}
-	return out.WriteAll(rows)
+	return out.WriteAll(each(rows, func(row []string) []string { return each(row, httpapi.Inert) }))
 }

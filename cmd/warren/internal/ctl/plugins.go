@@ -34,13 +34,8 @@ func MissingPlugins(file string) []string { return missing(readPlugins(file)) }
 // PluginEnabled tells whether a file of enabled plugins names one.
 func PluginEnabled(file, name string) bool { return slices.Contains(readPlugins(file), name) }
 
-func missing(names []string) (list []string) {
-	for _, name := range names {
-		if !slices.Contains(builtIn, name) {
-			list = append(list, name)
-		}
-	}
-	return list
+func missing(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(builtIn, name) })
 }
 
 var pluginCommands = []*command{
@@ -61,10 +56,7 @@ var pluginCommands = []*command{
 }
 
 func listPlugins(c *call) (output, error) {
-	pattern := ".*"
-	if len(c.args) > 0 {
-		pattern = c.args[0]
-	}
+	pattern := c.first(".*")
 	matches, err := regexp.Compile(pattern)
 	if err != nil {
 		return output{}, fail(exitData, "%v", err)
@@ -167,10 +159,8 @@ func addPlugins(file string, names []string) error {
 }
 
 func pluginsEnabled(c *call) (output, error) {
-	for _, name := range c.args {
-		if !slices.Contains(builtIn, name) {
-			return output{}, failPlain(exitUnavailable, "Plugin %s is not enabled", name)
-		}
+	if lacking := missing(c.args); len(lacking) > 0 {
+		return output{}, failPlain(exitUnavailable, "Plugin %s is not enabled", lacking[0])
 	}
 	if len(c.args) == 1 {
 		return say("Plugin %s is enabled", c.args[0]), nil

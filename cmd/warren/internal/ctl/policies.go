@@ -1,10 +1,9 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 )
 
@@ -18,40 +17,28 @@ var policyCommands = []*command{
 		least: 3, most: 3, help: "Sets an operator policy that overrides a subset of arguments in user policies", banner: policyBanner("operator policy override"),
 		run: func(c *call) (output, error) { return output{}, c.setPolicy("operator-policies") }},
 	{name: "clear_policy", group: policiesGroup, args: "[--vhost <vhost>] <name>", least: 1, most: 1, help: "Clears (removes) a policy",
-		banner: func(c *call) string { return fmt.Sprintf("Clearing policy %q on vhost %q ...", c.args[0], c.host()) },
-		run:    func(c *call) (output, error) { return output{}, c.clearParameter("policies", c.host(), c.args[0]) }},
+		banner: says("Clearing policy {1:q} on vhost {vhost:q} ..."),
+		run:    clearParameter("policies/{vhost}/{1}")},
 	{name: "clear_operator_policy", group: policiesGroup, args: "[--vhost <vhost>] <name>", least: 1, most: 1, help: "Clears an operator policy",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Clearing operator policy %q on vhost %q ...", c.args[0], c.host())
-		},
-		run: func(c *call) (output, error) {
-			return output{}, c.clearParameter("operator-policies", c.host(), c.args[0])
-		}},
+		banner: says("Clearing operator policy {1:q} on vhost {vhost:q} ..."),
+		run:    clearParameter("operator-policies/{vhost}/{1}")},
 	{name: "set_parameter", group: parametersGroup, args: "[--vhost <vhost>] <component_name> <name> <value>", least: 3, most: 3, help: "Sets a runtime parameter.",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting runtime parameter %q for component %q to \"%s\" in vhost %q ...", c.args[1], c.args[0], c.args[2], c.host())
-		},
+		banner: says("Setting runtime parameter {2:q} for component {1:q} to \"{3}\" in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.setParameter(c.args[2], api("parameters", c.args[0], c.host(), c.args[1]),
 				object{"component": c.args[0], "vhost": c.host(), "name": c.args[1]})
 		}},
 	{name: "clear_parameter", group: parametersGroup, args: "[--vhost <vhost>] <component_name> <name>", least: 2, most: 2, help: "Clears a runtime parameter.",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Clearing runtime parameter %q for component %q on vhost %q ...", c.args[1], c.args[0], c.host())
-		},
-		run: func(c *call) (output, error) {
-			return output{}, c.clearParameter("parameters", c.args[0], c.host(), c.args[1])
-		}},
+		banner: says("Clearing runtime parameter {2:q} for component {1:q} on vhost {vhost:q} ..."),
+		run:    clearParameter("parameters/{1}/{vhost}/{2}")},
 	{name: "set_global_parameter", group: parametersGroup, args: "<name> <value>", least: 2, most: 2, help: "Sets a runtime parameter.",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting global runtime parameter %q to \"%s\" ...", c.args[0], c.args[1])
-		},
+		banner: says("Setting global runtime parameter {1:q} to \"{2}\" ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.setParameter(c.args[1], api("global-parameters", c.args[0]), object{"name": c.args[0]})
 		}},
 	{name: "clear_global_parameter", group: parametersGroup, args: "<name>", least: 1, most: 1, help: "Clears a global runtime parameter",
-		banner: func(c *call) string { return fmt.Sprintf("Clearing global runtime parameter %q ...", c.args[0]) },
-		run:    func(c *call) (output, error) { return output{}, c.clearParameter("global-parameters", c.args[0]) }},
+		banner: says("Clearing global runtime parameter {1:q} ..."),
+		run:    clearParameter("global-parameters/{1}")},
 }
 
 func policyBanner(what string) func(c *call) string {
@@ -60,12 +47,7 @@ func policyBanner(what string) func(c *call) string {
 	}
 }
 
-func (c *call) priority() string {
-	if p, given := c.more["priority"]; given {
-		return p
-	}
-	return "0"
-}
+func (c *call) priority() string { return cmp.Or(c.more["priority"], "0") }
 
 func (c *call) setPolicy(kind string) error {
 	definition, err := parseObject(c.args[2])
@@ -92,11 +74,10 @@ func (c *call) inVHost(err error) error {
 
 // invalid gives a refusal as RabbitMQ's tools give what does not pass its checks.
 func invalid(err error) error {
-	var r *refusal
-	if !errors.As(err, &r) {
+	if status(err) == 0 {
 		return err
 	}
-	reason := strings.TrimSpace(r.Error())
+	reason := strings.TrimSpace(err.Error())
 	if !strings.HasPrefix(reason, "Validation failed") {
 		reason = "Validation failed\n\n" + reason
 	}
@@ -104,20 +85,19 @@ func invalid(err error) error {
 }
 
 func (c *call) setParameter(value, path string, parameter object) error {
-	decoder := json.NewDecoder(strings.NewReader(value))
-	decoder.UseNumber()
 	var v any
-	if err := decoder.Decode(&v); err != nil {
-		return fail(exitUnavailable, "Could not parse JSON document: {error,{failed_to_decode_json,<<%q>>}}", value)
+	if decode([]byte(value), &v) != nil {
+		return notJSON(value)
 	}
 	parameter["value"] = v
 	return invalid(c.client.put(path, parameter))
 }
 
-func (c *call) clearParameter(words ...string) error {
-	err := c.client.remove(api(words...))
-	if status(err) == http.StatusNotFound {
-		return fail(exitUnavailable, "Parameter does not exist")
+// clearParameter removes the policy or parameter at a path.
+func clearParameter(path string) func(*call) (output, error) {
+	return func(c *call) (output, error) {
+		return output{}, invalid(ifMissing(c.client.remove(c.path(path)), errNoParameter))
 	}
-	return invalid(err)
 }
+
+var errNoParameter = fail(exitUnavailable, "Parameter does not exist")

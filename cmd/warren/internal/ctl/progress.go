@@ -50,13 +50,11 @@ func (p *progress) during(work func() error, far func() string) error {
 	done := make(chan error, 1)
 	go func() { done <- work() }()
 	defer p.end()
-	ticker := time.NewTicker(duringEvery)
-	defer ticker.Stop()
-	for {
+	for again := time.Tick(duringEvery); ; {
 		select {
 		case err := <-done:
 			return err
-		case <-ticker.C:
+		case <-again:
 			p.say("%s", far())
 		}
 	}

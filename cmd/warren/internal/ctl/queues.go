@@ -11,13 +11,9 @@ const queuesGroup, operationsGroup = "Queues", "Operations"
 
 var queueCommands = []*command{
 	{name: "purge_queue", group: queuesGroup, args: "<queue> [--vhost <vhost>]", least: 1, most: 1, help: "Purges a queue (removes all messages in it)",
-		banner: func(c *call) string { return fmt.Sprintf("Purging queue '%s' in vhost '%s' ...", c.args[0], c.host()) },
+		banner: says("Purging queue '{1}' in vhost '{vhost}' ..."),
 		run: func(c *call) (output, error) {
-			err := c.client.remove(api("queues", c.host(), c.args[0], "contents"))
-			if status(err) == http.StatusNotFound {
-				err = failPlain(exitData, "Object (queue, stream, exchange, etc) was not found")
-			}
-			return output{}, asData(err)
+			return output{}, asData(ifMissing(c.client.remove(api("queues", c.host(), c.args[0], "contents")), errNoObject))
 		}},
 	{name: "delete_queue", group: queuesGroup, args: "[--vhost <vhost>] <queue_name> [--if-empty|-e] [--if-unused|-u]", least: 1, most: 1, help: "Deletes a queue",
 		banner: func(c *call) string {
@@ -30,13 +26,10 @@ var queueCommands = []*command{
 			return fmt.Sprintf("Deleting queue '%s' on vhost '%s' %s...", c.args[0], c.host(), strings.Join(only, "and "))
 		}, run: deleteQueue},
 	{name: "close_connection", group: operationsGroup, args: "<connection name> <explanation>", least: 2, most: 2, help: "Closes a connection, by its name",
-		banner: func(c *call) string { return fmt.Sprintf("Closing connection %s, reason: %s...", c.args[0], c.args[1]) },
+		banner: says("Closing connection {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
 			err := c.client.remove(api("connections", c.args[0]), "X-Reason", c.args[1])
-			if status(err) == http.StatusNotFound {
-				err = fail(exitUnavailable, "there is no connection %q", c.args[0])
-			}
-			return output{}, err
+			return output{}, ifMissing(err, fail(exitUnavailable, "there is no connection %q", c.args[0]))
 		}},
 	{name: "close_all_connections", group: operationsGroup, args: "[--vhost <vhost> --limit <limit>] [-n <node> --global] [--per-connection-delay <delay>] <explanation>",
 		least: 1, most: 1, help: "Closes all connections of a vhost, or with --global of the node",
@@ -50,14 +43,14 @@ var queueCommands = []*command{
 			return say("Closed %d connections", n), err
 		}},
 	{name: "close_all_user_connections", group: operationsGroup, args: "<username> <explanation>", least: 2, most: 2, help: "Closes all connections of a user",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Closing connections of user %s, reason: %s...", c.args[0], c.args[1])
-		},
+		banner: says("Closing connections of user {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
 			_, err := c.closeConnections(c.args[1], func(o object) bool { return o["user"] == c.args[0] })
 			return output{}, err
 		}},
 }
+
+var errNoObject = failPlain(exitData, "Object (queue, stream, exchange, etc) was not found")
 
 func deleteQueue(c *call) (output, error) {
 	path := api("queues", c.host(), c.args[0])
@@ -74,11 +67,8 @@ func deleteQueue(c *call) (output, error) {
 	if err == nil {
 		err = c.client.remove(path + "?" + strings.Join(query, "&"))
 	}
-	if status(err) == http.StatusNotFound {
-		return output{}, fail(exitUsage, "No such queue was found")
-	}
 	if err != nil || q.Messages == nil {
-		return output{}, asData(err)
+		return output{}, asData(ifMissing(err, fail(exitUsage, "No such queue was found")))
 	}
 	return say("Queue was successfully deleted with %v ready messages", q.Messages), nil
 }

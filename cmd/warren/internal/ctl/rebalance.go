@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,7 +25,7 @@ func rebalance(c *call) (output, error) {
 	}
 	var patterns [2]*pattern.Pattern
 	for i, of := range []string{"vhost", "queue"} {
-		text := or(c.more[of+"-pattern"], ".*")
+		text := cmp.Or(c.more[of+"-pattern"], ".*")
 		var err error
 		if patterns[i], err = pattern.Compile(text); err != nil {
 			return output{}, fail(exitData, "--%s-pattern: %v", of, err)
@@ -52,7 +53,7 @@ type led struct{ VHost, Name, Type, Leader, Node string }
 func countLeaders(list []led) output {
 	counts, kinds := map[string]map[string]int{}, map[string]bool{}
 	for _, q := range list {
-		node := or(q.Leader, q.Node)
+		node := cmp.Or(q.Leader, q.Node)
 		if counts[node] == nil {
 			counts[node] = map[string]int{}
 		}
@@ -61,12 +62,12 @@ func countLeaders(list []led) output {
 	}
 	delete(counts, "") // nobody leads these now
 	out := output{columns: []string{"Node name"}}
-	for _, kind := range sortedNames(kinds) {
+	for _, kind := range sorted(kinds) {
 		out.columns = append(out.columns, "Number of "+queueKinds[kind])
 	}
-	for _, node := range sortedNames(counts) {
+	for _, node := range sorted(counts) {
 		row := []any{node}
-		for _, kind := range sortedNames(kinds) {
+		for _, kind := range sorted(kinds) {
 			row = append(row, counts[node][kind])
 		}
 		out.rows = append(out.rows, row)
@@ -77,7 +78,7 @@ func countLeaders(list []led) output {
 // summary shows a table in a box unless something else is asked for, and as JSON within a result.
 func (c *call) summary(table output) (output, error) {
 	if c.formatter != "json" {
-		c.formatter = or(c.formatter, "pretty_table")
+		c.formatter = cmp.Or(c.formatter, "pretty_table")
 		return table, nil
 	}
 	rows := []object{}

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,7 +21,7 @@ var recoverCommands = []*command{
 		}, run: func(c *call) (output, error) {
 			var said recovered
 			err := c.renew(c.args[0], "give-up", &said)
-			return say("group %d begins anew with nothing, without %s", said.Group, or(strings.Join(said.Lost, ", "), "anybody")), err
+			return say("group %d begins anew with nothing, without %s", said.Group, cmp.Or(strings.Join(said.Lost, ", "), "anybody")), err
 		}},
 }
 

@@ -1,7 +1,7 @@
 package ctl
 
 import (
-	"fmt"
+	"cmp"
 	"net/http"
 	"slices"
 )
@@ -10,10 +10,10 @@ import (
 var replicaCommands = []*command{
 	{name: "grow", group: clusterGroup, args: "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--errors-only]", least: 2, most: 2, tools: "!" + queues + " " + streams,
 		help: "Gives quorum queues a replica on a node, with all queues of their groups", run: grow,
-		banner: func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...", c.args[1], c.args[0]) }},
+		banner: says("Growing {2} quorum queues on {1}...")},
 	{name: "shrink", group: clusterGroup, args: "<node> [--errors-only]", least: 1, most: 1, tools: "!" + queues + " " + streams,
 		help: "Moves a node's replicas to other nodes, until grow", run: shrink,
-		banner: func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...", c.args[0]) }},
+		banner: says("Shrinking quorum queues on {1}...")},
 	memberCommand("add_member", queues, true), memberCommand("delete_member", queues, false),
 	memberCommand("add_replica", streams, true), memberCommand("delete_replica", streams, false),
 	{name: "force_boot", group: clusterGroup, help: "Does nothing: nodes start in any order", offline: true,
@@ -32,7 +32,7 @@ func grow(c *call) (output, error) {
 	if c.args[1] != "all" && c.args[1] != "even" {
 		return output{}, fail(exitUsage, "the strategy %q is neither all nor even", c.args[1])
 	}
-	body := object{"strategy": c.args[1], "vhost_pattern": or(c.more["vhost-pattern"], ".*"), "queue_pattern": or(c.more["queue-pattern"], ".*")}
+	body := object{"strategy": c.args[1], "vhost_pattern": cmp.Or(c.more["vhost-pattern"], ".*"), "queue_pattern": cmp.Or(c.more["queue-pattern"], ".*")}
 	if err := c.client.do(http.MethodPost, api("queues", "quorum", "replicas", "on", c.args[0], "grow"), body, nil); err != nil {
 		return output{}, asData(err)
 	}
@@ -53,10 +53,7 @@ func shrink(c *call) (output, error) {
 
 // awaitMoves waits until no replica is on its way.
 func (c *call) awaitMoves() error {
-	if c.timeout == 0 {
-		c.timeout = awaitTime
-	}
-	err := c.until(func() bool {
+	err := c.await(func() bool {
 		groups, err := c.groups()
 		return err == nil && !slices.ContainsFunc(groups, func(g groupOf) bool { return g.Moving })
 	})
@@ -73,7 +70,7 @@ func (c *call) afterMoves(result func(*replicated) string) (output, error) {
 	}
 	var list []replicated
 	err := c.client.get(api("queues")+"?columns=vhost,name,members", &list)
-	out := output{columns: []string{"vhost", "name", "size", "result"}, rows: [][]any{}}
+	out := output{columns: []string{"vhost", "name", "size", "result"}}
 	for _, q := range list {
 		if said := result(&q); len(q.Members) > 0 && (said != "ok" || !c.has("errors-only")) {
 			out.rows = append(out.rows, []any{q.VHost, q.Name, len(q.Members), said})

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,42 +18,37 @@ import (
 var surroundingCommands = []*command{
 	{name: "resolve_hostname", group: healthGroup, args: "<hostname> [--address-family <ipv4 | ipv6>]", least: 1, most: 1, help: "Resolves a hostname to a set of addresses",
 		tools: "!" + diagnostics, offline: true, run: resolveHostname},
-	{name: "discover_peers", group: healthGroup, help: "Lists the nodes of the cluster", tools: "!" + diagnostics, banner: constant("Discovering peers nodes ..."),
+	{name: "discover_peers", group: healthGroup, help: "Lists the nodes of the cluster", tools: "!" + diagnostics, banner: says("Discovering peers nodes ..."),
 		run: func(c *call) (output, error) {
 			var nodes []nodeOf
 			err := c.client.get(api("nodes"), &nodes)
-			var names []string
-			for _, n := range nodes {
-				names = append(names, n.Name)
-			}
+			names := each(nodes, func(n nodeOf) string { return n.Name })
 			return output{text: strings.Join(names, "\n"), value: names}, err
 		}},
 	{name: "list_network_interfaces", group: listsGroup, help: "Lists the network interfaces of this machine", tools: "!" + diagnostics, offline: true,
 		run: networkInterfaces},
 	{name: "cipher_suites", group: listsGroup, args: "[--format <openssl | go>] [--all]", help: "Lists the cipher suites that TLS connections may have; with --all the weak ones too",
-		tools: "!" + diagnostics, offline: true, banner: constant("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
+		tools: "!" + diagnostics, offline: true, banner: says("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
 	{name: "certificates", group: configGroup, help: "Displays the certificates that the listeners show", tools: "!" + diagnostics,
-		banner: c1("Certificates of node %s ..."), run: ownCertificates},
+		banner: says("Certificates of node {node} ..."), run: ownCertificates},
 	{name: "os_env", group: configGroup, help: "Lists the variables of the broker's environment that it heeds", tools: "!" + diagnostics,
-		banner: c1("Listing RabbitMQ-specific environment variables defined on node %s..."), run: brokerEnvironment},
+		banner: says("Listing RabbitMQ-specific environment variables defined on node {node}..."), run: brokerEnvironment},
 	{name: "metadata_store_status", group: clusterGroup, help: "Displays who holds the metadata", tools: "!" + diagnostics + " " + queues,
-		banner: c1("Status of metadata store on node %s ..."), run: metadataStore},
+		banner: says("Status of metadata store on node {node} ..."), run: metadataStore},
 	{name: "autocomplete", group: "Help", args: "<prefix>", most: 1, help: "Provides command name autocomplete variants",
 		tools: strings.Join([]string{diagnostics, plugins, queues}, " "), offline: true, run: autocomplete},
 	{name: "check_if_any_deprecated_features_are_used", group: healthGroup, help: "Checks that no deprecated feature is in use", tools: diagnostics,
-		banner: constant("Checking if any deprecated features are used ..."),
+		banner: says("Checking if any deprecated features are used ..."),
 		run: func(c *call) (output, error) {
-			var used []struct{ Name string }
+			type feature struct{ Name string }
+			var used []feature
 			if err := c.client.get(api("deprecated-features", "used"), &used); err != nil {
 				return output{}, err
 			}
 			if len(used) == 0 {
 				return output{text: "Cluster reported no deprecated features in use", value: object{"result": "ok"}}, nil
 			}
-			var names []string
-			for _, one := range used {
-				names = append(names, one.Name)
-			}
+			names := each(used, func(one feature) string { return one.Name })
 			return output{}, failPlain(exitUnavailable, "Cluster reported deprecated features in use: %s", strings.Join(names, ", "))
 		}},
 }
@@ -131,8 +125,8 @@ func ownCertificates(c *call) (output, error) {
 	if err := c.client.get("/control/settings", &settings); err != nil {
 		return output{}, asData(err)
 	}
-	o := output{columns: []string{"setting", "file", "subject", "issuer", "not_before", "not_after"}, rows: [][]any{}}
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
+	o := output{columns: []string{"setting", "file", "subject", "issuer", "not_before", "not_after"}}
+	for _, key := range sorted(settings) {
 		if !strings.HasSuffix(key, "certfile") || settings[key] == "" {
 			continue
 		}
@@ -185,10 +179,7 @@ func brokerEnvironment(c *call) (output, error) {
 
 // metadataStore says where the metadata is: on the node itself, or in etcd, which the settings name.
 func metadataStore(c *call) (output, error) {
-	var nodes []struct {
-		Name    string
-		Running bool
-	}
+	var nodes []nodeOf
 	if err := c.client.get(api("nodes"), &nodes); err != nil {
 		return output{}, err
 	}
@@ -207,14 +198,10 @@ func metadataStore(c *call) (output, error) {
 }
 
 func autocomplete(c *call) (output, error) {
-	prefix := ""
-	if len(c.args) > 0 {
-		prefix = c.args[0]
-	}
 	var names []string
-	for _, cmd := range commands {
-		if cmd.in(c.Tool) && strings.HasPrefix(cmd.name, prefix) {
-			names = append(names, cmd.name)
+	for _, name := range namesOf(c.Tool) {
+		if strings.HasPrefix(name, c.first("")) {
+			names = append(names, name)
 		}
 	}
 	return output{text: strings.Join(names, "\n"), value: names}, nil

@@ -6,7 +6,7 @@ import (
 
 var usageCommands = []*command{
 	{name: "usage", group: accessGroup, args: "[--from <time>] [--to <time>] [--group-by vhost,user,hour]", tools: "!",
-		help: "Shows what users have used of vhosts: messages, bytes, connections, requests", banner: constant("Listing usage ..."), run: listUsage},
+		help: "Shows what users have used of vhosts: messages, bytes, connections, requests", banner: says("Listing usage ..."), run: listUsage},
 }
 
 // usageColumns are the columns of a bill.
@@ -22,16 +22,6 @@ func listUsage(c *call) (output, error) {
 		}
 	}
 	var rows []object
-	if err := c.client.get(api("usage")+"?"+query.Encode(), &rows); err != nil {
-		return output{}, err
-	}
-	out := output{columns: usageColumns, rows: [][]any{}}
-	for _, row := range rows {
-		line := make([]any, len(usageColumns))
-		for i, column := range usageColumns {
-			line[i] = row[column]
-		}
-		out.rows = append(out.rows, line)
-	}
-	return out, nil
+	err := c.client.get(api("usage")+"?"+query.Encode(), &rows)
+	return tabulate(rows, usageColumns...), err
 }

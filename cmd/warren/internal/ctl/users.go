@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -20,18 +21,14 @@ const usersGroup, accessGroup = "Users", "Access Control"
 var userCommands = []*command{
 	{name: "add_user", group: usersGroup, args: "<username> [<password>] [<password_hash> --pre-hashed-password]", least: 1, most: 2,
 		help: "Creates a new user. This user will have no permissions for any virtual hosts by default.", run: addUser,
-		banner: func(c *call) string { return fmt.Sprintf("Adding user %q ...", c.args[0]) }},
+		banner: says("Adding user {1:q} ...")},
 	{name: "delete_user", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Removes a user",
-		banner: func(c *call) string { return fmt.Sprintf("Deleting user %q ...", c.args[0]) },
+		banner: says("Deleting user {1:q} ..."),
 		run: func(c *call) (output, error) {
-			err := c.client.remove(api("users", c.args[0]))
-			if status(err) == http.StatusNotFound {
-				err = nil // as RabbitMQ's tool: whoever is not there is deleted
-			}
-			return output{}, err
+			return output{}, ignoreMissing(c.client.remove(api("users", c.args[0]))) // as RabbitMQ's tool: whoever is not there is deleted
 		}},
 	{name: "change_password", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2, help: "Changes the user password",
-		banner: func(c *call) string { return fmt.Sprintf("Changing password for user %q ...", c.args[0]) },
+		banner: says("Changing password for user {1:q} ..."),
 		run: func(c *call) (output, error) {
 			password, err := c.password()
 			if err != nil {
@@ -40,39 +37,26 @@ var userCommands = []*command{
 			return output{}, c.changeUser(func(u object) { delete(u, "password_hash"); delete(u, "hashing_algorithm"); u["password"] = password })
 		}},
 	{name: "clear_password", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Clears (resets) password and disables password login for a user",
-		banner: func(c *call) string { return fmt.Sprintf("Clearing password for user %q ...", c.args[0]) },
-		run: func(c *call) (output, error) {
-			if err := c.userExists(c.args[0]); err != nil {
-				return output{}, err
-			}
+		banner: says("Clearing password for user {1:q} ..."),
+		needs:  namedUser, run: func(c *call) (output, error) {
 			return output{}, c.changeUser(func(u object) { u["password_hash"] = "" })
 		}},
 	{name: "set_user_tags", group: usersGroup, args: "<username> <tag> [...]", least: 1, most: -1, help: "Sets user tags",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting tags for user %q to [%s] ...", c.args[0], strings.Join(c.args[1:], ", "))
-		},
+		banner: says("Setting tags for user {1:q} to [{rest}] ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.changeUser(func(u object) { u["tags"] = strings.Join(c.args[1:], ",") })
 		}},
 	{name: "authenticate_user", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2,
 		help: "Attempts to authenticate a user. Exits with a non-zero code if authentication fails.", run: authenticate,
-		banner: func(c *call) string { return fmt.Sprintf("Authenticating user %q ...", c.args[0]) }},
+		banner: says("Authenticating user {1:q} ...")},
 	{name: "set_user_limits", group: usersGroup, args: "<username> <definition>", least: 2, most: 2, help: "Sets user limits",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting user limits to \"%s\" for user %q ...", c.args[1], c.args[0])
-		},
-		run: func(c *call) (output, error) {
-			if err := c.userExists(c.args[0]); err != nil {
-				return output{}, err
-			}
+		banner: says("Setting user limits to \"{2}\" for user {1:q} ..."),
+		needs:  namedUser, run: func(c *call) (output, error) {
 			return output{}, c.setLimits("user-limits", c.args[0], c.args[1])
 		}},
 	{name: "clear_user_limits", group: usersGroup, args: "<username> <limit_type> | all", least: 2, most: 2, help: "Clears user connection/channel limits",
-		banner: func(c *call) string { return fmt.Sprintf("Clearing %q limit for user %q ...", c.args[1], c.args[0]) },
-		run: func(c *call) (output, error) {
-			if err := c.userExists(c.args[0]); err != nil {
-				return output{}, err
-			}
+		banner: says("Clearing {2:q} limit for user {1:q} ..."),
+		needs:  namedUser, run: func(c *call) (output, error) {
 			return output{}, c.clearLimits(c.args[0], c.args[1])
 		}},
 	{name: "list_user_limits", group: usersGroup, tools: diagnostics, args: "[--user <username> | --global]", help: "Displays configured user limits",
@@ -80,31 +64,27 @@ var userCommands = []*command{
 			if c.has("global") {
 				return "Listing limits for all users ..."
 			}
-			return fmt.Sprintf("Listing limits for user %q ...", or(c.more["user"], "guest"))
+			return fmt.Sprintf("Listing limits for user %q ...", cmp.Or(c.more["user"], "guest"))
 		},
 		run: func(c *call) (output, error) {
 			if c.has("global") {
 				return c.listLimits("user-limits", "user", "")
 			}
-			user := or(c.more["user"], "guest")
+			user := cmp.Or(c.more["user"], "guest")
 			if err := c.userExists(user); err != nil {
 				return output{}, err
 			}
 			return c.listLimits("user-limits", "user", user)
 		}},
 	{name: "set_permissions", group: accessGroup, args: "[--vhost <vhost>] <username> <conf> <write> <read>", least: 4, most: 4,
-		help: "Sets user permissions for a vhost",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting permissions for user %q in vhost %q ...", c.args[0], c.host())
-		},
+		help:   "Sets user permissions for a vhost",
+		banner: says("Setting permissions for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.permit(api("permissions", c.host(), c.args[0]), object{"configure": c.args[1], "write": c.args[2], "read": c.args[3]})
 		}},
 	{name: "set_permissions_globally", group: accessGroup, args: "<username> <conf> <write> <read>", least: 4, most: 4,
-		help: "Sets user permissions for all virtual hosts.",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting permissions for user %q in all virtual hosts ...", c.args[0])
-		},
+		help:   "Sets user permissions for all virtual hosts.",
+		banner: says("Setting permissions for user {1:q} in all virtual hosts ..."),
 		run: func(c *call) (output, error) {
 			var vhosts []object
 			if err := c.client.get(api("vhosts"), &vhosts); err != nil {
@@ -118,17 +98,13 @@ var userCommands = []*command{
 			return output{}, nil
 		}},
 	{name: "clear_permissions", group: accessGroup, args: "[--vhost <vhost>] <username>", least: 1, most: 1, help: "Revokes user permissions for a vhost",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Clearing permissions for user %q in vhost %q ...", c.args[0], c.host())
-		},
+		banner: says("Clearing permissions for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, ignoreMissing(c.client.remove(api("permissions", c.host(), c.args[0])))
 		}},
 	{name: "set_topic_permissions", group: accessGroup, args: "[--vhost <vhost>] <username> <exchange> <write> <read>", least: 4, most: 4,
-		help: "Sets user topic permissions for an exchange",
-		banner: func(c *call) string {
-			return fmt.Sprintf("Setting topic permissions on %q for user %q in vhost %q ...", c.args[1], c.args[0], c.host())
-		},
+		help:   "Sets user topic permissions for an exchange",
+		banner: says("Setting topic permissions on {2:q} for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.permit(api("topic-permissions", c.host(), c.args[0]), object{"exchange": c.args[1], "write": c.args[2], "read": c.args[3]})
 		}},
@@ -149,12 +125,7 @@ var userCommands = []*command{
 		run: hashPassword},
 }
 
-func ignoreMissing(err error) error {
-	if status(err) == http.StatusNotFound {
-		return nil
-	}
-	return err
-}
+func ignoreMissing(err error) error { return ifMissing(err, nil) }
 
 // password is the argument behind the first, or a line of standard input.
 func (c *call) password() (string, error) {
@@ -199,11 +170,8 @@ func (c *call) changeUser(change func(u object)) error {
 	path := api("users", c.args[0])
 	var u object
 	err := c.client.get(path, &u)
-	if status(err) == http.StatusNotFound {
-		return fail(exitNoUser, "User %q does not exist", c.args[0])
-	}
 	if err != nil {
-		return err
+		return ifMissing(err, fail(exitNoUser, "User %q does not exist", c.args[0]))
 	}
 	delete(u, "name")
 	delete(u, "limits")
@@ -221,8 +189,7 @@ func authenticate(c *call) (output, error) {
 	as.user = url.UserPassword(c.args[0], password)
 	err = as.get(api("whoami"), nil)
 	if err != nil && !strings.Contains(err.Error(), "Not management user") && !strings.Contains(err.Error(), "via localhost") {
-		var f *failure
-		if errors.As(err, &f) && f.code == exitData {
+		if f, is := errors.AsType[*failure](err); is && f.code == exitData {
 			return output{}, fail(exitData, "Error: failed to authenticate user \"%s\"\nuser '%s' - invalid credentials", c.args[0], c.args[0])
 		}
 		return output{}, err
@@ -248,12 +215,10 @@ func (c *call) permit(path string, wish object) error {
 
 // userExists is an error if it does not.
 func (c *call) userExists(name string) error {
-	err := c.client.get(api("users", name), nil)
-	if status(err) == http.StatusNotFound {
-		return fail(exitUnavailable, "User %q does not exist", name)
-	}
-	return err
+	return ifMissing(c.client.get(api("users", name), nil), fail(exitUnavailable, "User %q does not exist", name))
 }
+
+func namedUser(c *call) error { return c.userExists(c.args[0]) }
 
 // setLimits sets each limit of a JSON object.
 func (c *call) setLimits(kind, name, definition string) error {
@@ -315,8 +280,7 @@ func asData(err error) error { return as(exitData, err) }
 
 // as gives a refusal the exit code that RabbitMQ's tools have for it.
 func as(code int, err error) error {
-	var r *refusal
-	if errors.As(err, &r) {
+	if r, is := errors.AsType[*refusal](err); is {
 		return fail(code, "%s", r.Error())
 	}
 	return err
@@ -325,12 +289,14 @@ func as(code int, err error) error {
 // parseObject reads a JSON object of the command line.
 func parseObject(text string) (object, error) {
 	var o object
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	if err := decoder.Decode(&o); err != nil || o == nil {
-		return nil, fail(exitUnavailable, "Could not parse JSON document: {error,{failed_to_decode_json,<<%q>>}}", text)
+	if decode([]byte(text), &o) != nil || o == nil {
+		return nil, notJSON(text)
 	}
 	return o, nil
+}
+
+func notJSON(text string) error {
+	return fail(exitUnavailable, "Could not parse JSON document: {error,{failed_to_decode_json,<<%q>>}}", text)
 }
 
 // hashPassword makes a record that definitions and --pre-hashed-password take, of RabbitMQ and of Warren.
