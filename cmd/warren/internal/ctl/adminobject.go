@@ -105,7 +105,10 @@ func (a *admin) declare(noun string) error {
 		}
 	}
 	if t := a.values["queue_type"]; t != "" && noun == "queue" {
-		arguments, _ := body["arguments"].(object)
+		arguments, is := body["arguments"].(object)
+		if !is {
+			return usage("Argument \"arguments\" is no JSON object")
+		}
 		arguments["x-queue-type"] = t
 	}
 	return a.done(a.client.put(path, body), noun+" declared")

@@ -355,6 +355,8 @@ func TestAdmin(t *testing.T) {
 		"frobnicate":                        `Subcommand "frobnicate" not recognised.`,
 		"-X":                                "no such option",
 		"declare queue name=q arguments=no": "Could not parse JSON",
+
+		"declare queue name=q arguments=[] queue_type=quorum": "is no JSON object",
 	} {
 		if _, stderr, code := f.run("rabbitmqadmin", strings.Fields(args)...); code != 1 || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit code %d, %q", args, code, stderr)
