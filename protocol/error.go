@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -96,12 +97,7 @@ func PreconditionFailed(format string, args ...any) *Error {
 }
 
 // Name returns the upper-case name of a reply code, or "UNKNOWN".
-func Name(code uint16) string {
-	if name, ok := codeNames[code]; ok {
-		return name
-	}
-	return "UNKNOWN"
-}
+func Name(code uint16) string { return cmp.Or(codeNames[code], "UNKNOWN") }
 
 // Error returns the code and the reply text.
 func (e *Error) Error() string {

@@ -22,6 +22,12 @@ type Method interface {
 // MethodID is the class id and the method id of a method, class<<16 | method.
 type MethodID uint32
 
+// methodKind is the specification's name of a method, and what makes an empty one.
+type methodKind struct {
+	name  string
+	empty func() Method
+}
+
 const methodHead = 4
 
 // Class returns the class-id, for a close.
@@ -31,11 +37,11 @@ func (id MethodID) Class() uint16 { return uint16(id >> 16) }
 func (id MethodID) Method() uint16 { return uint16(id) }
 
 // Known tells whether AMQP, with RabbitMQ's extensions, has such a method.
-func (id MethodID) Known() bool { return methodName(id) != "" }
+func (id MethodID) Known() bool { return methods[id].name != "" }
 
 // String returns the specification's name, such as "basic.publish".
 func (id MethodID) String() string {
-	if name := methodName(id); name != "" {
+	if name := methods[id].name; name != "" {
 		return name
 	}
 	return fmt.Sprintf("method %d.%d", id.Class(), id.Method())
@@ -67,8 +73,8 @@ func DecodeMethod(payload []byte) (Method, error) {
 
 // NewMethod makes an empty method, or gives [ErrUnknownMethod].
 func NewMethod(id MethodID) (Method, error) {
-	if m := newMethod(id); m != nil {
-		return m, nil
+	if kind, known := methods[id]; known {
+		return kind.empty(), nil
 	}
 	return nil, &Error{Code: ErrUnknownMethod.Code, Text: ErrUnknownMethod.Text, Method: id}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -12,7 +14,7 @@ import (
 // sample returns the method with every field set, to values that differ from
 // field to field; round says which of several samples.
 func sample(id MethodID, round int) Method {
-	m := newMethod(id)
+	m := methods[id].empty()
 	v := reflect.ValueOf(m).Elem()
 	for i := range v.NumField() {
 		n := uint64(i + round)
@@ -72,9 +74,9 @@ func TestEveryMethodIsNamed(t *testing.T) {
 		t.Errorf("%d methods, want 66", len(allMethods))
 	}
 	for _, id := range allMethods {
-		m := newMethod(id)
+		m := methods[id].empty()
 		if m == nil || m.ID() != id {
-			t.Fatalf("newMethod(%v) = %T", id, m)
+			t.Fatalf("an empty %v is a %T", id, m)
 		}
 		goName := strings.ToLower(reflect.TypeOf(m).Elem().Name())
 		if name := strings.NewReplacer(".", "", "-", "").Replace(id.String()); name != goName {
@@ -146,9 +148,9 @@ func TestEveryMethodRefusesWrongLengths(t *testing.T) {
 	for _, id := range allMethods {
 		args := sample(id, 0).AppendArgs(nil)
 		for n := range args {
-			wantRefusal(t, newMethod(id).Decode(args[:n]), CodeFrameError, id, "cannot decode ")
+			wantRefusal(t, methods[id].empty().Decode(args[:n]), CodeFrameError, id, "cannot decode ")
 		}
-		wantRefusal(t, newMethod(id).Decode(append(args, 0)), CodeFrameError, id, "cannot decode ")
+		wantRefusal(t, methods[id].empty().Decode(append(args, 0)), CodeFrameError, id, "cannot decode ")
 	}
 }
 
@@ -241,3 +243,6 @@ func wantPanic(t *testing.T, text string, f func()) {
 	}()
 	f()
 }
+
+// allMethods are the ids in order.
+var allMethods = slices.Sorted(maps.Keys(methods))

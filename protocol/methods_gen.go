@@ -74,213 +74,74 @@ const (
 	TxRollbackOkID             MethodID = 90<<16 | 31
 )
 
-// allMethods lists the ids in the order of the table.
-var allMethods = [...]MethodID{
-	ConnectionStartID,
-	ConnectionStartOkID,
-	ConnectionSecureID,
-	ConnectionSecureOkID,
-	ConnectionTuneID,
-	ConnectionTuneOkID,
-	ConnectionOpenID,
-	ConnectionOpenOkID,
-	ConnectionCloseID,
-	ConnectionCloseOkID,
-	ConnectionBlockedID,
-	ConnectionUnblockedID,
-	ConnectionUpdateSecretID,
-	ConnectionUpdateSecretOkID,
-	ChannelOpenID,
-	ChannelOpenOkID,
-	ChannelFlowID,
-	ChannelFlowOkID,
-	ChannelCloseID,
-	ChannelCloseOkID,
-	AccessRequestID,
-	AccessRequestOkID,
-	ExchangeDeclareID,
-	ExchangeDeclareOkID,
-	ExchangeDeleteID,
-	ExchangeDeleteOkID,
-	ExchangeBindID,
-	ExchangeBindOkID,
-	ExchangeUnbindID,
-	ExchangeUnbindOkID,
-	QueueDeclareID,
-	QueueDeclareOkID,
-	QueueBindID,
-	QueueBindOkID,
-	QueuePurgeID,
-	QueuePurgeOkID,
-	QueueDeleteID,
-	QueueDeleteOkID,
-	QueueUnbindID,
-	QueueUnbindOkID,
-	BasicQosID,
-	BasicQosOkID,
-	BasicConsumeID,
-	BasicConsumeOkID,
-	BasicCancelID,
-	BasicCancelOkID,
-	BasicPublishID,
-	BasicReturnID,
-	BasicDeliverID,
-	BasicGetID,
-	BasicGetOkID,
-	BasicGetEmptyID,
-	BasicAckID,
-	BasicRejectID,
-	BasicRecoverAsyncID,
-	BasicRecoverID,
-	BasicRecoverOkID,
-	BasicNackID,
-	ConfirmSelectID,
-	ConfirmSelectOkID,
-	TxSelectID,
-	TxSelectOkID,
-	TxCommitID,
-	TxCommitOkID,
-	TxRollbackID,
-	TxRollbackOkID,
-}
-
-// methodName returns the specification's name, or "".
-func methodName(id MethodID) string {
-	switch id {
-	case ConnectionStartID:
-		return "connection.start"
-	case ConnectionStartOkID:
-		return "connection.start-ok"
-	case ConnectionSecureID:
-		return "connection.secure"
-	case ConnectionSecureOkID:
-		return "connection.secure-ok"
-	case ConnectionTuneID:
-		return "connection.tune"
-	case ConnectionTuneOkID:
-		return "connection.tune-ok"
-	case ConnectionOpenID:
-		return "connection.open"
-	case ConnectionOpenOkID:
-		return "connection.open-ok"
-	case ConnectionCloseID:
-		return "connection.close"
-	case ConnectionCloseOkID:
-		return "connection.close-ok"
-	case ConnectionBlockedID:
-		return "connection.blocked"
-	case ConnectionUnblockedID:
-		return "connection.unblocked"
-	case ConnectionUpdateSecretID:
-		return "connection.update-secret"
-	case ConnectionUpdateSecretOkID:
-		return "connection.update-secret-ok"
-	case ChannelOpenID:
-		return "channel.open"
-	case ChannelOpenOkID:
-		return "channel.open-ok"
-	case ChannelFlowID:
-		return "channel.flow"
-	case ChannelFlowOkID:
-		return "channel.flow-ok"
-	case ChannelCloseID:
-		return "channel.close"
-	case ChannelCloseOkID:
-		return "channel.close-ok"
-	case AccessRequestID:
-		return "access.request"
-	case AccessRequestOkID:
-		return "access.request-ok"
-	case ExchangeDeclareID:
-		return "exchange.declare"
-	case ExchangeDeclareOkID:
-		return "exchange.declare-ok"
-	case ExchangeDeleteID:
-		return "exchange.delete"
-	case ExchangeDeleteOkID:
-		return "exchange.delete-ok"
-	case ExchangeBindID:
-		return "exchange.bind"
-	case ExchangeBindOkID:
-		return "exchange.bind-ok"
-	case ExchangeUnbindID:
-		return "exchange.unbind"
-	case ExchangeUnbindOkID:
-		return "exchange.unbind-ok"
-	case QueueDeclareID:
-		return "queue.declare"
-	case QueueDeclareOkID:
-		return "queue.declare-ok"
-	case QueueBindID:
-		return "queue.bind"
-	case QueueBindOkID:
-		return "queue.bind-ok"
-	case QueuePurgeID:
-		return "queue.purge"
-	case QueuePurgeOkID:
-		return "queue.purge-ok"
-	case QueueDeleteID:
-		return "queue.delete"
-	case QueueDeleteOkID:
-		return "queue.delete-ok"
-	case QueueUnbindID:
-		return "queue.unbind"
-	case QueueUnbindOkID:
-		return "queue.unbind-ok"
-	case BasicQosID:
-		return "basic.qos"
-	case BasicQosOkID:
-		return "basic.qos-ok"
-	case BasicConsumeID:
-		return "basic.consume"
-	case BasicConsumeOkID:
-		return "basic.consume-ok"
-	case BasicCancelID:
-		return "basic.cancel"
-	case BasicCancelOkID:
-		return "basic.cancel-ok"
-	case BasicPublishID:
-		return "basic.publish"
-	case BasicReturnID:
-		return "basic.return"
-	case BasicDeliverID:
-		return "basic.deliver"
-	case BasicGetID:
-		return "basic.get"
-	case BasicGetOkID:
-		return "basic.get-ok"
-	case BasicGetEmptyID:
-		return "basic.get-empty"
-	case BasicAckID:
-		return "basic.ack"
-	case BasicRejectID:
-		return "basic.reject"
-	case BasicRecoverAsyncID:
-		return "basic.recover-async"
-	case BasicRecoverID:
-		return "basic.recover"
-	case BasicRecoverOkID:
-		return "basic.recover-ok"
-	case BasicNackID:
-		return "basic.nack"
-	case ConfirmSelectID:
-		return "confirm.select"
-	case ConfirmSelectOkID:
-		return "confirm.select-ok"
-	case TxSelectID:
-		return "tx.select"
-	case TxSelectOkID:
-		return "tx.select-ok"
-	case TxCommitID:
-		return "tx.commit"
-	case TxCommitOkID:
-		return "tx.commit-ok"
-	case TxRollbackID:
-		return "tx.rollback"
-	case TxRollbackOkID:
-		return "tx.rollback-ok"
-	}
-	return ""
+// methods are all that there are.
+var methods = map[MethodID]methodKind{
+	ConnectionStartID:          {"connection.start", func() Method { return &ConnectionStart{} }},
+	ConnectionStartOkID:        {"connection.start-ok", func() Method { return &ConnectionStartOk{} }},
+	ConnectionSecureID:         {"connection.secure", func() Method { return &ConnectionSecure{} }},
+	ConnectionSecureOkID:       {"connection.secure-ok", func() Method { return &ConnectionSecureOk{} }},
+	ConnectionTuneID:           {"connection.tune", func() Method { return &ConnectionTune{} }},
+	ConnectionTuneOkID:         {"connection.tune-ok", func() Method { return &ConnectionTuneOk{} }},
+	ConnectionOpenID:           {"connection.open", func() Method { return &ConnectionOpen{} }},
+	ConnectionOpenOkID:         {"connection.open-ok", func() Method { return &ConnectionOpenOk{} }},
+	ConnectionCloseID:          {"connection.close", func() Method { return &ConnectionClose{} }},
+	ConnectionCloseOkID:        {"connection.close-ok", func() Method { return &ConnectionCloseOk{} }},
+	ConnectionBlockedID:        {"connection.blocked", func() Method { return &ConnectionBlocked{} }},
+	ConnectionUnblockedID:      {"connection.unblocked", func() Method { return &ConnectionUnblocked{} }},
+	ConnectionUpdateSecretID:   {"connection.update-secret", func() Method { return &ConnectionUpdateSecret{} }},
+	ConnectionUpdateSecretOkID: {"connection.update-secret-ok", func() Method { return &ConnectionUpdateSecretOk{} }},
+	ChannelOpenID:              {"channel.open", func() Method { return &ChannelOpen{} }},
+	ChannelOpenOkID:            {"channel.open-ok", func() Method { return &ChannelOpenOk{} }},
+	ChannelFlowID:              {"channel.flow", func() Method { return &ChannelFlow{} }},
+	ChannelFlowOkID:            {"channel.flow-ok", func() Method { return &ChannelFlowOk{} }},
+	ChannelCloseID:             {"channel.close", func() Method { return &ChannelClose{} }},
+	ChannelCloseOkID:           {"channel.close-ok", func() Method { return &ChannelCloseOk{} }},
+	AccessRequestID:            {"access.request", func() Method { return &AccessRequest{} }},
+	AccessRequestOkID:          {"access.request-ok", func() Method { return &AccessRequestOk{} }},
+	ExchangeDeclareID:          {"exchange.declare", func() Method { return &ExchangeDeclare{} }},
+	ExchangeDeclareOkID:        {"exchange.declare-ok", func() Method { return &ExchangeDeclareOk{} }},
+	ExchangeDeleteID:           {"exchange.delete", func() Method { return &ExchangeDelete{} }},
+	ExchangeDeleteOkID:         {"exchange.delete-ok", func() Method { return &ExchangeDeleteOk{} }},
+	ExchangeBindID:             {"exchange.bind", func() Method { return &ExchangeBind{} }},
+	ExchangeBindOkID:           {"exchange.bind-ok", func() Method { return &ExchangeBindOk{} }},
+	ExchangeUnbindID:           {"exchange.unbind", func() Method { return &ExchangeUnbind{} }},
+	ExchangeUnbindOkID:         {"exchange.unbind-ok", func() Method { return &ExchangeUnbindOk{} }},
+	QueueDeclareID:             {"queue.declare", func() Method { return &QueueDeclare{} }},
+	QueueDeclareOkID:           {"queue.declare-ok", func() Method { return &QueueDeclareOk{} }},
+	QueueBindID:                {"queue.bind", func() Method { return &QueueBind{} }},
+	QueueBindOkID:              {"queue.bind-ok", func() Method { return &QueueBindOk{} }},
+	QueuePurgeID:               {"queue.purge", func() Method { return &QueuePurge{} }},
+	QueuePurgeOkID:             {"queue.purge-ok", func() Method { return &QueuePurgeOk{} }},
+	QueueDeleteID:              {"queue.delete", func() Method { return &QueueDelete{} }},
+	QueueDeleteOkID:            {"queue.delete-ok", func() Method { return &QueueDeleteOk{} }},
+	QueueUnbindID:              {"queue.unbind", func() Method { return &QueueUnbind{} }},
+	QueueUnbindOkID:            {"queue.unbind-ok", func() Method { return &QueueUnbindOk{} }},
+	BasicQosID:                 {"basic.qos", func() Method { return &BasicQos{} }},
+	BasicQosOkID:               {"basic.qos-ok", func() Method { return &BasicQosOk{} }},
+	BasicConsumeID:             {"basic.consume", func() Method { return &BasicConsume{} }},
+	BasicConsumeOkID:           {"basic.consume-ok", func() Method { return &BasicConsumeOk{} }},
+	BasicCancelID:              {"basic.cancel", func() Method { return &BasicCancel{} }},
+	BasicCancelOkID:            {"basic.cancel-ok", func() Method { return &BasicCancelOk{} }},
+	BasicPublishID:             {"basic.publish", func() Method { return &BasicPublish{} }},
+	BasicReturnID:              {"basic.return", func() Method { return &BasicReturn{} }},
+	BasicDeliverID:             {"basic.deliver", func() Method { return &BasicDeliver{} }},
+	BasicGetID:                 {"basic.get", func() Method { return &BasicGet{} }},
+	BasicGetOkID:               {"basic.get-ok", func() Method { return &BasicGetOk{} }},
+	BasicGetEmptyID:            {"basic.get-empty", func() Method { return &BasicGetEmpty{} }},
+	BasicAckID:                 {"basic.ack", func() Method { return &BasicAck{} }},
+	BasicRejectID:              {"basic.reject", func() Method { return &BasicReject{} }},
+	BasicRecoverAsyncID:        {"basic.recover-async", func() Method { return &BasicRecoverAsync{} }},
+	BasicRecoverID:             {"basic.recover", func() Method { return &BasicRecover{} }},
+	BasicRecoverOkID:           {"basic.recover-ok", func() Method { return &BasicRecoverOk{} }},
+	BasicNackID:                {"basic.nack", func() Method { return &BasicNack{} }},
+	ConfirmSelectID:            {"confirm.select", func() Method { return &ConfirmSelect{} }},
+	ConfirmSelectOkID:          {"confirm.select-ok", func() Method { return &ConfirmSelectOk{} }},
+	TxSelectID:                 {"tx.select", func() Method { return &TxSelect{} }},
+	TxSelectOkID:               {"tx.select-ok", func() Method { return &TxSelectOk{} }},
+	TxCommitID:                 {"tx.commit", func() Method { return &TxCommit{} }},
+	TxCommitOkID:               {"tx.commit-ok", func() Method { return &TxCommitOk{} }},
+	TxRollbackID:               {"tx.rollback", func() Method { return &TxRollback{} }},
+	TxRollbackOkID:             {"tx.rollback-ok", func() Method { return &TxRollbackOk{} }},
 }
 
 // HasContent says whether a content header and body follow the method (spec 4.2.6).
@@ -290,145 +151,6 @@ func (id MethodID) HasContent() bool {
 		return true
 	}
 	return false
-}
-
-// newMethod returns an empty method, or nil for an unknown id.
-func newMethod(id MethodID) Method {
-	switch id {
-	case ConnectionStartID:
-		return &ConnectionStart{}
-	case ConnectionStartOkID:
-		return &ConnectionStartOk{}
-	case ConnectionSecureID:
-		return &ConnectionSecure{}
-	case ConnectionSecureOkID:
-		return &ConnectionSecureOk{}
-	case ConnectionTuneID:
-		return &ConnectionTune{}
-	case ConnectionTuneOkID:
-		return &ConnectionTuneOk{}
-	case ConnectionOpenID:
-		return &ConnectionOpen{}
-	case ConnectionOpenOkID:
-		return &ConnectionOpenOk{}
-	case ConnectionCloseID:
-		return &ConnectionClose{}
-	case ConnectionCloseOkID:
-		return &ConnectionCloseOk{}
-	case ConnectionBlockedID:
-		return &ConnectionBlocked{}
-	case ConnectionUnblockedID:
-		return &ConnectionUnblocked{}
-	case ConnectionUpdateSecretID:
-		return &ConnectionUpdateSecret{}
-	case ConnectionUpdateSecretOkID:
-		return &ConnectionUpdateSecretOk{}
-	case ChannelOpenID:
-		return &ChannelOpen{}
-	case ChannelOpenOkID:
-		return &ChannelOpenOk{}
-	case ChannelFlowID:
-		return &ChannelFlow{}
-	case ChannelFlowOkID:
-		return &ChannelFlowOk{}
-	case ChannelCloseID:
-		return &ChannelClose{}
-	case ChannelCloseOkID:
-		return &ChannelCloseOk{}
-	case AccessRequestID:
-		return &AccessRequest{}
-	case AccessRequestOkID:
-		return &AccessRequestOk{}
-	case ExchangeDeclareID:
-		return &ExchangeDeclare{}
-	case ExchangeDeclareOkID:
-		return &ExchangeDeclareOk{}
-	case ExchangeDeleteID:
-		return &ExchangeDelete{}
-	case ExchangeDeleteOkID:
-		return &ExchangeDeleteOk{}
-	case ExchangeBindID:
-		return &ExchangeBind{}
-	case ExchangeBindOkID:
-		return &ExchangeBindOk{}
-	case ExchangeUnbindID:
-		return &ExchangeUnbind{}
-	case ExchangeUnbindOkID:
-		return &ExchangeUnbindOk{}
-	case QueueDeclareID:
-		return &QueueDeclare{}
-	case QueueDeclareOkID:
-		return &QueueDeclareOk{}
-	case QueueBindID:
-		return &QueueBind{}
-	case QueueBindOkID:
-		return &QueueBindOk{}
-	case QueuePurgeID:
-		return &QueuePurge{}
-	case QueuePurgeOkID:
-		return &QueuePurgeOk{}
-	case QueueDeleteID:
-		return &QueueDelete{}
-	case QueueDeleteOkID:
-		return &QueueDeleteOk{}
-	case QueueUnbindID:
-		return &QueueUnbind{}
-	case QueueUnbindOkID:
-		return &QueueUnbindOk{}
-	case BasicQosID:
-		return &BasicQos{}
-	case BasicQosOkID:
-		return &BasicQosOk{}
-	case BasicConsumeID:
-		return &BasicConsume{}
-	case BasicConsumeOkID:
-		return &BasicConsumeOk{}
-	case BasicCancelID:
-		return &BasicCancel{}
-	case BasicCancelOkID:
-		return &BasicCancelOk{}
-	case BasicPublishID:
-		return &BasicPublish{}
-	case BasicReturnID:
-		return &BasicReturn{}
-	case BasicDeliverID:
-		return &BasicDeliver{}
-	case BasicGetID:
-		return &BasicGet{}
-	case BasicGetOkID:
-		return &BasicGetOk{}
-	case BasicGetEmptyID:
-		return &BasicGetEmpty{}
-	case BasicAckID:
-		return &BasicAck{}
-	case BasicRejectID:
-		return &BasicReject{}
-	case BasicRecoverAsyncID:
-		return &BasicRecoverAsync{}
-	case BasicRecoverID:
-		return &BasicRecover{}
-	case BasicRecoverOkID:
-		return &BasicRecoverOk{}
-	case BasicNackID:
-		return &BasicNack{}
-	case ConfirmSelectID:
-		return &ConfirmSelect{}
-	case ConfirmSelectOkID:
-		return &ConfirmSelectOk{}
-	case TxSelectID:
-		return &TxSelect{}
-	case TxSelectOkID:
-		return &TxSelectOk{}
-	case TxCommitID:
-		return &TxCommit{}
-	case TxCommitOkID:
-		return &TxCommitOk{}
-	case TxRollbackID:
-		return &TxRollback{}
-	case TxRollbackOkID:
-		return &TxRollbackOk{}
-	}
-	return nil
 }
 
 // ConnectionStart is connection.start (10,10): it opens the handshake: the version, the server's properties, what it offers (spec 1.4.2.1).

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -13,9 +14,8 @@ func emit(methods []method) []byte {
 	fmt.Fprintln(out, "\npackage protocol")
 	fmt.Fprintln(out, "\nimport \"encoding/binary\"")
 	emitIDs(out, methods)
-	emitNames(out, methods)
+	emitTable(out, methods)
 	emitContent(out, methods)
-	emitNew(out, methods)
 	for _, m := range methods {
 		emitType(out, m)
 		emitAppend(out, m)
@@ -30,20 +30,14 @@ func emitIDs(out *bytes.Buffer, methods []method) {
 		fmt.Fprintf(out, "%sID MethodID = %d<<16 | %d\n", m.goName(), m.classID, m.number)
 	}
 	fmt.Fprintln(out, ")")
-	fmt.Fprintln(out, "\n// allMethods lists the ids in the order of the table.\nvar allMethods = [...]MethodID{")
-	for _, m := range methods {
-		fmt.Fprintf(out, "%sID,\n", m.goName())
-	}
-	fmt.Fprintln(out, "}")
 }
 
-func emitNames(out *bytes.Buffer, methods []method) {
-	fmt.Fprintln(out, "\n// methodName returns the specification's name, or \"\".")
-	fmt.Fprintln(out, "func methodName(id MethodID) string {\nswitch id {")
+func emitTable(out *bytes.Buffer, methods []method) {
+	fmt.Fprintln(out, "\n// methods are all that there are.\nvar methods = map[MethodID]methodKind{")
 	for _, m := range methods {
-		fmt.Fprintf(out, "case %sID: return %q\n", m.goName(), m.wireName())
+		fmt.Fprintf(out, "%sID: {%q, func() Method { return &%[1]s{} }},\n", m.goName(), m.wireName())
 	}
-	fmt.Fprintln(out, "}\nreturn \"\"\n}")
+	fmt.Fprintln(out, "}")
 }
 
 func emitContent(out *bytes.Buffer, methods []method) {
@@ -58,15 +52,6 @@ func emitContent(out *bytes.Buffer, methods []method) {
 	fmt.Fprintf(out, "case %s: return true\n}\nreturn false\n}\n", strings.Join(ids, ", "))
 }
 
-func emitNew(out *bytes.Buffer, methods []method) {
-	fmt.Fprintln(out, "\n// newMethod returns an empty method, or nil for an unknown id.")
-	fmt.Fprintln(out, "func newMethod(id MethodID) Method {\nswitch id {")
-	for _, m := range methods {
-		fmt.Fprintf(out, "case %sID: return &%s{}\n", m.goName(), m.goName())
-	}
-	fmt.Fprintln(out, "}\nreturn nil\n}")
-}
-
 func emitType(out *bytes.Buffer, m method) {
 	fmt.Fprintf(out, "\n// %s is %s (%d,%d): it %s", m.goName(), m.wireName(), m.classID, m.number, m.doc)
 	if m.spec != "" {
@@ -77,7 +62,7 @@ func emitType(out *bytes.Buffer, m method) {
 		answers := m.class + "." + strings.Join(m.replies, " or "+m.class+".")
 		fmt.Fprintf(out, "\n// It is answered by %s.", answers)
 	}
-	if m.borrow && m.hasStrings() {
+	if m.borrow && slices.ContainsFunc(m.fields, field.isString) {
 		fmt.Fprint(out, "\n// Decode borrows its strings from the frame, and takes any octets for them.")
 	}
 	fmt.Fprintf(out, "\ntype %s struct {\n", m.goName())
@@ -92,12 +77,8 @@ func emitType(out *bytes.Buffer, m method) {
 }
 
 func emitAppend(out *bytes.Buffer, m method) {
-	receiver := "m "
-	if !m.hasNamed() {
-		receiver = ""
-	}
 	fmt.Fprintf(out, "\n// AppendArgs appends the arguments of %s to dst.\n", m.wireName())
-	fmt.Fprintf(out, "func (%s*%s) AppendArgs(dst []byte) []byte {\n", receiver, m.goName())
+	fmt.Fprintf(out, "func (%s*%s) AppendArgs(dst []byte) []byte {\n", m.receiver(), m.goName())
 	for i := 0; i < len(m.fields); {
 		f := m.fields[i]
 		if f.kind == "bit" {
@@ -113,12 +94,8 @@ func emitAppend(out *bytes.Buffer, m method) {
 }
 
 func emitDecode(out *bytes.Buffer, m method) {
-	receiver := "m "
-	if !m.hasNamed() {
-		receiver = ""
-	}
 	fmt.Fprintf(out, "\n// Decode reads the arguments of %s; see [Method].\n", m.wireName())
-	fmt.Fprintf(out, "func (%s*%s) Decode(args []byte) error {\n", receiver, m.goName())
+	fmt.Fprintf(out, "func (%s*%s) Decode(args []byte) error {\n", m.receiver(), m.goName())
 	fmt.Fprintln(out, "a := arguments{rest: args}")
 	for i := 0; i < len(m.fields); {
 		f := m.fields[i]
@@ -138,24 +115,15 @@ func emitDecode(out *bytes.Buffer, m method) {
 	fmt.Fprintf(out, "return a.finish(%sID, args)\n}\n", m.goName())
 }
 
-// hasNamed says whether any field is not reserved.
-func (m method) hasNamed() bool {
-	for _, f := range m.fields {
-		if !f.reserved() {
-			return true
-		}
+// receiver names the method in its functions, unless all its fields are reserved.
+func (m method) receiver() string {
+	if slices.ContainsFunc(m.fields, func(f field) bool { return !f.reserved() }) {
+		return "m "
 	}
-	return false
+	return ""
 }
 
-func (m method) hasStrings() bool {
-	for _, f := range m.fields {
-		if f.kind == "shortstr" || f.kind == "longstr" {
-			return true
-		}
-	}
-	return false
-}
+func (f field) isString() bool { return f.kind == "shortstr" || f.kind == "longstr" }
 
 // bitRun returns the bits at the start of fields: those that share an octet.
 func bitRun(fields []field) []field {
@@ -198,7 +166,7 @@ var goTypes = map[string]string{
 }
 
 func goType(f field, borrow bool) string {
-	if borrow && (f.kind == "shortstr" || f.kind == "longstr") {
+	if borrow && f.isString() {
 		return "[]byte"
 	}
 	return goTypes[f.kind]
@@ -206,7 +174,7 @@ func goType(f field, borrow bool) string {
 
 // reader names the method of arguments that reads the field.
 func reader(f field, borrow bool) string {
-	if borrow && (f.kind == "shortstr" || f.kind == "longstr") {
+	if borrow && f.isString() {
 		return f.kind + "Bytes"
 	}
 	return f.kind
@@ -223,12 +191,8 @@ func appendField(f field) string {
 	switch f.kind {
 	case "octet":
 		return fmt.Sprintf("append(dst, %s)", name)
-	case "short":
-		return fmt.Sprintf("binary.BigEndian.AppendUint16(dst, %s)", name)
-	case "long":
-		return fmt.Sprintf("binary.BigEndian.AppendUint32(dst, %s)", name)
-	case "longlong":
-		return fmt.Sprintf("binary.BigEndian.AppendUint64(dst, %s)", name)
+	case "short", "long", "longlong":
+		return fmt.Sprintf("binary.BigEndian.AppendUint%d(dst, %s)", 8*zeroWidths[f.kind], name)
 	case "shortstr":
 		return fmt.Sprintf("appendShortstr(dst, %s)", name)
 	}
