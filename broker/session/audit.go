@@ -1,7 +1,6 @@
 package session
 
 import (
-	"net"
 	"strconv"
 
 	"github.com/warrenmq/warren/broker/audit"
@@ -13,11 +12,7 @@ func (s *Session) audit(action, name string, messages uint64) {
 	if log == nil {
 		return
 	}
-	from := s.conn.RemoteAddr().String()
-	if host, _, err := net.SplitHostPort(from); err == nil {
-		from = host
-	}
-	e := audit.Event{Action: action, User: s.principal.Name(), From: from, VHost: s.vhost, Name: name}
+	e := audit.Event{Action: action, User: s.principal.Name(), From: source(s.conn.RemoteAddr()), VHost: s.vhost, Name: name}
 	if messages > 0 {
 		e.Detail = strconv.FormatUint(messages, 10) + " messages"
 	}

@@ -9,9 +9,12 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// readable gives a queue that the user may read from, named by a method of the channel.
+// readable gives a queue that the user may read from, named by a method of the channel that streams do not have.
 func (r *reader) readable(c *channel, given string, id protocol.MethodID) *topology.Queue {
 	q, refusal := r.mayRead(c, given)
+	if refusal == nil && q.Type == "stream" {
+		refusal = protocol.Errorf(protocol.CodeNotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", id, q.Name, q.VHost)
+	}
 	if refusal != nil {
 		r.fail(c, refusal, id)
 		return nil
@@ -133,21 +136,9 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 	if q == nil {
 		return
 	}
-	if r.refusesStream(c, q, "basic.get", m.ID()) {
-		return
-	}
 	r.take(c, topology.DeliverRate, 1, time.Now())
 	r.park(c)
 	r.before(func(w *writer) { w.get(c, q, m.NoAck) })
-}
-
-// refusesStream refuses what cannot be done with a stream.
-func (r *reader) refusesStream(c *channel, q *topology.Queue, what string, method protocol.MethodID) bool {
-	if q.Type != "stream" {
-		return false
-	}
-	r.fail(c, protocol.Errorf(protocol.CodeNotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name, q.VHost), method)
-	return true
 }
 
 func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
@@ -159,9 +150,6 @@ func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
 	}
 	q := r.readable(c, m.Queue, m.ID())
 	if q == nil {
-		return
-	}
-	if r.refusesStream(c, q, "queue.purge", m.ID()) {
 		return
 	}
 	r.park(c)
@@ -189,11 +177,10 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 			r.reply(c, &protocol.QueueDeleteOk{})
 		}
 		return
-	case refusal != nil:
-		r.fail(c, refusal, m.ID())
-		return
+	case refusal == nil:
+		refusal = q.CheckDelete(m.IfUnused, m.IfEmpty)
 	}
-	if refusal := q.CheckDelete(m.IfUnused, m.IfEmpty); refusal != nil {
+	if refusal != nil {
 		r.fail(c, refusal, m.ID())
 		return
 	}

@@ -257,7 +257,7 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 		q = r.queue(name)
 	}
 	if q == nil {
-		return nil, protocol.NotFound("no queue '%s' in vhost '%s'", name, r.vhost)
+		return nil, r.missing(name)
 	}
 	return q, q.Locked(r.owner())
 }

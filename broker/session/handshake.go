@@ -108,6 +108,16 @@ func (r *reader) next() (protocol.Method, error) {
 	}
 }
 
+// expect reads the one method that may come in a state of the handshake.
+func expect[M protocol.Method](r *reader, state string) (M, error) {
+	m, err := r.next()
+	wanted, is := m.(M)
+	if err == nil && !is {
+		err = unexpected(state, m)
+	}
+	return wanted, err
+}
+
 // borne gives what is wrong with a method. The broker itself may name what no client can: things of such names were made over HTTP, and
 // have to be deleted some day.
 func (r *reader) borne(err error) error {
@@ -122,13 +132,9 @@ func (r *reader) start() error {
 		VersionMajor: 0, VersionMinor: 9, ServerProperties: protocol.AppendTable(make([]byte, 0, handshakeBytes/2), r.serverProperties()),
 		Mechanisms: r.env.Authority.Mechanisms(r.secured() != nil), Locales: "en_US",
 	})
-	m, err := r.next()
+	ok, err := expect[*protocol.ConnectionStartOk](r, "starting")
 	if err != nil {
 		return err
-	}
-	ok, is := m.(*protocol.ConnectionStartOk)
-	if !is {
-		return unexpected("starting", m)
 	}
 	r.client = readClientProperties(ok.ClientProperties)
 	r.mechanism = ok.Mechanism
@@ -207,13 +213,9 @@ func (r *reader) tune() error {
 	r.write(0, &protocol.ConnectionTune{
 		ChannelMax: r.env.ChannelMax, FrameMax: r.env.FrameMax, Heartbeat: r.env.Heartbeat,
 	})
-	m, err := r.next()
+	ok, err := expect[*protocol.ConnectionTuneOk](r, "tuning")
 	if err != nil {
 		return err
-	}
-	ok, is := m.(*protocol.ConnectionTuneOk)
-	if !is {
-		return unexpected("tuning", m)
 	}
 	if refusal := negotiate("channel_max", uint32(ok.ChannelMax), uint32(r.env.ChannelMax), 1); refusal != nil {
 		return refusal
@@ -243,16 +245,12 @@ func negotiate(name string, client, offered, lowest uint32) *protocol.Error {
 
 // open enters the vhost.
 func (r *reader) open() error {
-	m, err := r.next()
+	wish, err := expect[*protocol.ConnectionOpen](r, "opening")
 	if err != nil {
 		return err
 	}
-	wish, is := m.(*protocol.ConnectionOpen)
-	if !is {
-		return unexpected("opening", m)
-	}
 	if refusal := r.admit(wish.VirtualHost); refusal != nil {
-		refusal.Method = m.ID()
+		refusal.Method = wish.ID()
 		return refusal
 	}
 	if err := r.openKeys(wish.VirtualHost); err != nil {

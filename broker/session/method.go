@@ -35,7 +35,7 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) error {
 	return nil
 }
 
-// other handles what is not on the hot path, a room at a time.
+// other handles what is not on the hot path.
 func (r *reader) other(c *channel, m protocol.Method) {
 	switch m := m.(type) {
 	case *protocol.ChannelOpen:
@@ -54,13 +54,6 @@ func (r *reader) other(c *channel, m protocol.Method) {
 		r.exchangeBind(c, m)
 	case *protocol.ExchangeUnbind:
 		r.exchangeUnbind(c, m)
-	default:
-		r.queueMethod(c, m)
-	}
-}
-
-func (r *reader) queueMethod(c *channel, m protocol.Method) {
-	switch m := m.(type) {
 	case *protocol.QueueDeclare:
 		r.queueDeclare(c, m)
 	case *protocol.QueueDelete:
@@ -71,13 +64,6 @@ func (r *reader) queueMethod(c *channel, m protocol.Method) {
 		r.queueBind(c, m)
 	case *protocol.QueueUnbind:
 		r.queueUnbind(c, m)
-	default:
-		r.basicMethod(c, m)
-	}
-}
-
-func (r *reader) basicMethod(c *channel, m protocol.Method) {
-	switch m := m.(type) {
 	case *protocol.BasicQos:
 		r.basicQos(c, m)
 	case *protocol.BasicConsume:

@@ -291,11 +291,9 @@ func (r *reader) cancelReplies(c *channel, m *protocol.BasicCancel) bool {
 
 // declareReplies answers a declaration of a direct reply-to name: it tells whether somebody waits there.
 func (r *reader) declareReplies(c *channel, m *protocol.QueueDeclare) {
-	if m.Queue != topology.DirectReplyTo {
-		if !r.repliesTo(m.Queue) {
-			r.fail(c, protocol.NotFound("no queue '%s' in vhost '%s'", m.Queue, r.vhost), m.ID())
-			return
-		}
+	if m.Queue != topology.DirectReplyTo && !r.repliesTo(m.Queue) {
+		r.fail(c, r.missing(m.Queue), m.ID())
+		return
 	}
 	c.queue, c.named = m.Queue, true
 	if !m.NoWait {

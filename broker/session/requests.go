@@ -22,9 +22,9 @@ func (w *writer) open(c *channel) *writerChannel {
 	return o
 }
 
-// missing is the refusal for a queue that is gone meanwhile.
-func (w *writer) missing(name string) *protocol.Error {
-	return protocol.NotFound("no queue '%s' in vhost '%s'", name, w.vhost)
+// missing is the refusal for a queue that is not there.
+func (s *Session) missing(name string) *protocol.Error {
+	return protocol.NotFound("no queue '%s' in vhost '%s'", name, s.vhost)
 }
 
 // unavailable is the refusal for a queue whose group has no leader.
