@@ -243,9 +243,13 @@ func (f *Forwarder) fetch(id queue.ID) {
 		return
 	}
 	o.fetching, o.more = true, false // what comes meanwhile wakes it again
-	next, most := o.next, min(fetchBytes, o.share-o.bytes)
+	f.ask(id, o.next, min(fetchBytes, o.share-o.bytes), nil)
+}
+
+// ask has the group collect letters of a queue, and hand them to the forwarder: those that are to be tried again, or all if again is nil.
+func (f *Forwarder) ask(id queue.ID, from uint64, most int, again map[uint64]bool) {
 	err := f.group.Do(func(s *queue.Set) {
-		b := f.collect(s, id, next, most, func(uint64) bool { return true })
+		b := f.collect(s, id, from, most, again)
 		f.mu.Lock()
 		f.letters = append(f.letters, b)
 		f.mu.Unlock()
@@ -258,8 +262,8 @@ func (f *Forwarder) fetch(id queue.ID) {
 
 // collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many. It
 // runs on the group's goroutine.
-func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, wanted func(uint64) bool) batch {
-	b, size := batch{}, 0
+func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, again map[uint64]bool) batch {
+	b, size := batch{again: again}, 0
 	b.from, _ = s.Origin(id)
 	b.from.ID = id
 	if b.lost = !f.group.Leading(); b.lost {
@@ -267,7 +271,7 @@ func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, wa
 	}
 	s.Outbox(id, from, func(d queue.DeadLetter) bool {
 		for ; d.Count > 0; d.Number, d.Count, d.Offset = d.Number+1, d.Count-1, d.Offset+d.Stride {
-			if !wanted(d.Number) {
+			if again != nil && !again[d.Number] {
 				continue
 			}
 			if len(b.letters) == fetchMax || size > most {

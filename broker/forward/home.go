@@ -61,11 +61,7 @@ func Revive(m *message.Message) {
 	properties := protocol.Properties(m.Props)
 	if raw, has := properties.Headers(); has {
 		headers := drop(raw.Decode(), deathMarks...)
-		if len(headers) == 0 {
-			m.Props = protocol.AppendWithHeaders(nil, properties, nil)
-		} else {
-			m.Props = protocol.AppendWithHeaders(nil, properties, headers.Raw())
-		}
+		m.Props = protocol.AppendWithHeaders(nil, properties, headers.Raw()) // without any, the property goes
 	}
 	if _, expires := protocol.Properties(m.Props).Expiration(); expires {
 		m.Props = protocol.AppendWithout(nil, protocol.Properties(m.Props), protocol.FlagExpiration)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"maps"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -56,22 +57,7 @@ func (f *Forwarder) pause(id queue.ID, o *outbox) {
 // fetchStuck fetches some of the letters that were put aside, in the order of their numbers.
 func (f *Forwarder) fetchStuck(id queue.ID) {
 	o := f.outbox(id)
-	numbers := make(map[uint64]bool, len(o.stuck))
-	for number := range o.stuck {
-		numbers[number] = true
-	}
-	from := o.tried + 1
-	err := f.group.Do(func(s *queue.Set) {
-		b := f.collect(s, id, from, fetchBytes, func(number uint64) bool { return numbers[number] })
-		b.again = numbers
-		f.mu.Lock()
-		f.letters = append(f.letters, b)
-		f.mu.Unlock()
-		f.arrived.Signal()
-	})
-	if err != nil {
-		f.env.Logger.Debug().Err(err).Msg("refused dead letters cannot be fetched")
-	}
+	f.ask(id, o.tried+1, fetchBytes, maps.Clone(o.stuck))
 }
 
 // sendAgain publishes letters that were refused, and goes on with the next of them. What was wanted and is not there has left
