@@ -15,8 +15,6 @@ import (
 
 const markPrefix = "mark/"
 
-func markKey(id uint64) string { return markPrefix + strconv.FormatUint(id, 10) }
-
 // ErrOldCopy is returned for a node whose data directory is an old copy.
 var ErrOldCopy = errors.New("the data directory is an old copy: this node has gone on since it was made")
 
@@ -60,10 +58,5 @@ func (r *Registry) Mark(ctx context.Context, n Node, number uint64) error {
 	if v.joined[n.ID] != n.Life {
 		return ErrTwice
 	}
-	known := knownPrefix + n.UUID
-	_, err := r.store.Commit(ctx, meta.Txn{
-		Guards: []meta.Guard{{Key: known, Revision: v.revisions[known]}},
-		Ops:    []meta.Op{{Key: markKey(n.ID), Value: strconv.AppendUint(nil, number, 10)}},
-	}, nil)
-	return err
+	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)}, meta.Op{Key: numbered(markPrefix, n.ID), Value: strconv.AppendUint(nil, number, 10)})
 }

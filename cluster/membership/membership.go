@@ -12,6 +12,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,6 +105,26 @@ const (
 	controllerKey = "controller"
 	formatKey     = "format"
 )
+
+// numbered is the key of a node or a group.
+func numbered(prefix string, id uint64) string { return prefix + strconv.FormatUint(id, 10) }
+
+// guard holds as long as a key is as the View has it.
+func (v *View) guard(key string) meta.Guard { return meta.Guard{Key: key, Revision: v.revisions[key]} }
+
+// commit writes, if the guards hold.
+func (r *Registry) commit(ctx context.Context, guards []meta.Guard, ops ...meta.Op) error {
+	_, err := r.store.Commit(ctx, meta.Txn{Guards: guards, Ops: ops}, nil)
+	return err
+}
+
+// claim writes a key, unless somebody else has.
+func (r *Registry) claim(ctx context.Context, op meta.Op) error {
+	if err := r.commit(ctx, []meta.Guard{{Key: op.Key}}, op); !errors.Is(err, meta.ErrConflict) {
+		return err
+	}
+	return nil
+}
 
 // maxNode is the highest number of a node: it is part of the numbers of its own groups.
 const maxNode = 1<<32 - 1
@@ -263,7 +284,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 		}
 		key := knownPrefix + n.UUID
 		t := meta.Txn{
-			Guards: []meta.Guard{{Key: key, Revision: v.revisions[key]}, {Key: nameKey(n.ID), Revision: v.revisions[nameKey(n.ID)]}},
+			Guards: []meta.Guard{v.guard(key), v.guard(nameKey(n.ID))},
 			Ops:    []meta.Op{{Key: key, Value: value}, {Key: nameKey(n.ID), Value: []byte(n.UUID)}},
 		}
 		v.begin(&t, n.Begins)
@@ -279,7 +300,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 			if groups := v.Alone(old.ID); len(groups) > 0 {
 				return n, fmt.Errorf("group %d is nowhere but on the node that was called %s before, in another data directory: give this one another name; if that directory is lost for good, give_up_group helps", groups[0], n.Name)
 			}
-			t.Guards = append(t.Guards, meta.Guard{Key: knownPrefix + old.UUID, Revision: v.revisions[knownPrefix+old.UUID]})
+			t.Guards = append(t.Guards, v.guard(knownPrefix+old.UUID))
 			t.Ops = append(t.Ops, removal(&old)...)
 		}
 		if _, err = r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {
@@ -309,7 +330,7 @@ func (v *View) Alone(node uint64) (groups []uint64) {
 	return groups
 }
 
-func nameKey(id uint64) string { return "name/" + strconv.FormatUint(id, 10) }
+func nameKey(id uint64) string { return numbered("name/", id) }
 
 // numberFor gives the number of an identity, the next free one if it has none.
 func (v *View) numberFor(uuid string) uint64 {
@@ -321,12 +342,7 @@ func (v *View) numberFor(uuid string) uint64 {
 			}
 		}
 	}
-	for id, n := range v.Nodes {
-		if n.UUID == uuid {
-			return id
-		}
-	}
-	return highest + 1
+	return cmp.Or(v.Identify(uuid), highest+1)
 }
 
 // Live shows a node as alive for as long as its lease holds. It is called again when the lease was lost.
@@ -335,16 +351,11 @@ func (r *Registry) Live(ctx context.Context, n Node) error {
 	if err != nil {
 		return err
 	}
-	known := knownPrefix + n.UUID
-	revision := r.View().revisions[known]
-	if revision == 0 {
+	known := r.View().guard(knownPrefix + n.UUID)
+	if known.Revision == 0 {
 		return ErrForgotten
 	}
-	_, err = r.store.Commit(ctx, meta.Txn{
-		Guards: []meta.Guard{{Key: known, Revision: revision}},
-		Ops:    []meta.Op{{Key: alivePrefix + strconv.FormatUint(n.ID, 10), Value: value, Ephemeral: true}},
-	}, nil)
-	return err
+	return r.commit(ctx, []meta.Guard{known}, meta.Op{Key: numbered(alivePrefix, n.ID), Value: value, Ephemeral: true})
 }
 
 // ErrForgotten is returned for a node that does not belong to the cluster any more.
@@ -352,36 +363,19 @@ var ErrForgotten = errors.New("the cluster has forgotten this node, or another h
 
 // Control makes the node the one that decides, if there is none. It goes with the node's lease.
 func (r *Registry) Control(ctx context.Context, id uint64) error {
-	_, err := r.store.Commit(ctx, meta.Txn{
-		Guards: []meta.Guard{{Key: controllerKey}},
-		Ops:    []meta.Op{{Key: controllerKey, Value: strconv.AppendUint(nil, id, 10), Ephemeral: true}},
-	}, nil)
-	if errors.Is(err, meta.ErrConflict) {
-		return nil // somebody else does
-	}
-	return err
+	return r.claim(ctx, meta.Op{Key: controllerKey, Value: strconv.AppendUint(nil, id, 10), Ephemeral: true})
 }
 
-// Place writes groups, each guarded by what v knows of it. The error is meta.ErrConflict if v is too old.
-func (r *Registry) Place(ctx context.Context, v *View, groups map[uint64]Group) error {
-	var t meta.Txn
-	if err := place(&t, v, groups); err != nil {
-		return err
-	}
-	_, err := r.store.Commit(ctx, t, nil)
-	return err
-}
-
-// place adds groups to a transaction.
-func place(t *meta.Txn, v *View, groups map[uint64]Group) error {
+// Place writes groups, each guarded by what v knows of it, and all by further guards. The error is meta.ErrConflict if v is too old.
+func (r *Registry) Place(ctx context.Context, v *View, groups map[uint64]Group, guards ...meta.Guard) error {
+	var ops []meta.Op
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
-		key := groupPrefix + strconv.FormatUint(id, 10)
+		key := numbered(groupPrefix, id)
 		value, err := json.Marshal(groups[id])
 		if err != nil {
 			return err
 		}
-		t.Guards = append(t.Guards, meta.Guard{Key: key, Revision: v.revisions[key]})
-		t.Ops = append(t.Ops, meta.Op{Key: key, Value: value})
+		guards, ops = append(guards, v.guard(key)), append(ops, meta.Op{Key: key, Value: value})
 	}
-	return nil
+	return r.commit(ctx, guards, ops...)
 }

@@ -24,11 +24,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	if groups := v.Alone(id); len(groups) > 0 {
 		return fmt.Errorf("node %s alone holds group %d: the messages in it would be lost", n.Name, groups[0])
 	}
-	number := strconv.FormatUint(id, 10)
-	_, err := r.store.Commit(ctx, meta.Txn{
-		Guards: []meta.Guard{{Key: knownPrefix + n.UUID, Revision: v.revisions[knownPrefix+n.UUID]}, {Key: alivePrefix + number}},
-		Ops:    removal(&n),
-	}, nil)
+	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: numbered(alivePrefix, id)}}, removal(&n)...)
 	if errors.Is(err, meta.ErrConflict) {
 		return fmt.Errorf("node %s has just started", n.Name)
 	}
@@ -37,8 +33,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 
 // removal deletes what is known of a node.
 func removal(n *Node) (ops []meta.Op) {
-	number := strconv.FormatUint(n.ID, 10)
-	for _, key := range []string{knownPrefix + n.UUID, drainedPrefix + number, vacatedPrefix + number, markKey(n.ID)} {
+	for _, key := range []string{knownPrefix + n.UUID, numbered(drainedPrefix, n.ID), numbered(vacatedPrefix, n.ID), numbered(markPrefix, n.ID)} {
 		ops = append(ops, meta.Op{Key: key, Delete: true})
 	}
 	return ops
@@ -64,12 +59,12 @@ func (r *Registry) Vacate(ctx context.Context, id uint64, on bool) error {
 const flagAttempts = 3
 
 func (r *Registry) setFlag(ctx context.Context, prefix string, id uint64, on bool) (err error) {
-	op := meta.Op{Key: prefix + strconv.FormatUint(id, 10), Value: []byte("1")}
+	op := meta.Op{Key: numbered(prefix, id), Value: []byte("1")}
 	if !on {
 		op.Value, op.Delete = nil, true
 	}
 	for range flagAttempts {
-		if _, err = r.store.Commit(ctx, meta.Txn{Ops: []meta.Op{op}}, nil); !errors.Is(err, meta.ErrUnavailable) {
+		if err = r.commit(ctx, nil, op); !errors.Is(err, meta.ErrUnavailable) {
 			break
 		}
 	}
@@ -78,10 +73,7 @@ func (r *Registry) setFlag(ctx context.Context, prefix string, id uint64, on boo
 
 // Leave notes that a node is about to end: nothing is handed over to it. It goes with the node's lease.
 func (r *Registry) Leave(ctx context.Context, id uint64) error {
-	_, err := r.store.Commit(ctx, meta.Txn{Ops: []meta.Op{{
-		Key: leavingPrefix + strconv.FormatUint(id, 10), Value: []byte("1"), Ephemeral: true,
-	}}}, nil)
-	return err
+	return r.commit(ctx, nil, meta.Op{Key: numbered(leavingPrefix, id), Value: []byte("1"), Ephemeral: true})
 }
 
 // Prefer makes a member the one that should lead a group.
@@ -108,18 +100,14 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 	g.Members, g.First, g.Prefer, g.From, g.Kept = slices.Clone(first), slices.Clone(first), 0, 0, survivor
 	g.Added, g.Barred = nil, nil
 	g.Era++
-	t := meta.Txn{}
+	var away []meta.Guard
 	for _, id := range lost {
-		key := alivePrefix + strconv.FormatUint(id, 10)
 		if v.Alive[id] {
 			return fmt.Errorf("node %s lives", v.Nodes[id].Name)
 		}
-		t.Guards = append(t.Guards, meta.Guard{Key: key})
+		away = append(away, meta.Guard{Key: numbered(alivePrefix, id)})
 	}
-	if err := place(&t, v, map[uint64]Group{group: g}); err != nil {
-		return err
-	}
-	_, err := r.store.Commit(ctx, t, nil)
+	err := r.Place(ctx, v, map[uint64]Group{group: g}, away...)
 	if errors.Is(err, meta.ErrConflict) {
 		return fmt.Errorf("group %d, or one of its members, has just changed: look again", group)
 	}
@@ -131,12 +119,7 @@ func (r *Registry) Want(ctx context.Context, size int) error {
 	if r.View().Sizes[size] {
 		return nil
 	}
-	key := sizePrefix + strconv.Itoa(size)
-	_, err := r.store.Commit(ctx, meta.Txn{Guards: []meta.Guard{{Key: key}}, Ops: []meta.Op{{Key: key, Value: []byte("1")}}}, nil)
-	if errors.Is(err, meta.ErrConflict) {
-		return nil // somebody else has noted it
-	}
-	return err
+	return r.claim(ctx, meta.Op{Key: sizePrefix + strconv.Itoa(size), Value: []byte("1")})
 }
 
 // Await waits for a View that is as asked for. The error is that of ctx.
@@ -156,7 +139,7 @@ func (r *Registry) Await(ctx context.Context, is func(*View) bool) (*View, error
 
 // Changed tells whether a group was written since another View.
 func (v *View) Changed(since *View, group uint64) bool {
-	key := groupPrefix + strconv.FormatUint(group, 10)
+	key := numbered(groupPrefix, group)
 	return v.revisions[key] != since.revisions[key]
 }
 

@@ -46,15 +46,11 @@ func (r *Registry) Finalise(ctx context.Context, to format.Version) error {
 		if behind := v.Behind(to); len(behind) > 0 {
 			return fmt.Errorf("node %s does not know format %d: bring it to %s, or forget it", behind[0], to, format.Needs(to))
 		}
-		t := meta.Txn{
-			Guards: []meta.Guard{{Key: formatKey, Revision: v.revisions[formatKey]}},
-			Ops:    []meta.Op{formatOp(to)},
-		}
+		guards := []meta.Guard{v.guard(formatKey)}
 		for _, id := range slices.Sorted(maps.Keys(v.Nodes)) { // a start writes the node's key anew
-			key := knownPrefix + v.Nodes[id].UUID
-			t.Guards = append(t.Guards, meta.Guard{Key: key, Revision: v.revisions[key]})
+			guards = append(guards, v.guard(knownPrefix+v.Nodes[id].UUID))
 		}
-		if _, err := r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {
+		if err := r.commit(ctx, guards, formatOp(to)); !errors.Is(err, meta.ErrConflict) {
 			return err
 		}
 		select {
