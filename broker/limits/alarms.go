@@ -26,6 +26,11 @@ const (
 // String is the word in reasons and in the API.
 func (k Kind) String() string { return [...]string{"memory", "disk"}[k] }
 
+// kindSet is alarms, a bit for each kind.
+type kindSet byte
+
+func (s kindSet) has(k Kind) bool { return s&(1<<k) != 0 }
+
 // Alarms is the alarms that are raised. It is safe for concurrent use; the zero value has none.
 type Alarms struct {
 	// Changed is told of every alarm that is raised or cleared; nil if nobody wants to know. It must not wait.
@@ -34,9 +39,9 @@ type Alarms struct {
 	active atomic.Bool
 
 	mu      sync.Mutex
-	raised  [kinds]bool
-	others  map[uint64][kinds]bool // alarms of other nodes
-	cleared chan struct{}          // closed when the last alarm is cleared
+	raised  kindSet
+	others  map[uint64]kindSet // alarms of other nodes
+	cleared chan struct{}      // closed when the last alarm is cleared
 }
 
 // Active tells whether any alarm is raised, here or on another node.
@@ -46,7 +51,7 @@ func (a *Alarms) Active() bool { return a.active.Load() }
 func (a *Alarms) Raised(k Kind) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.raised[k]
+	return a.raised.has(k)
 }
 
 // Set raises or clears an alarm, and tells whether that changed anything.
@@ -61,18 +66,17 @@ func (a *Alarms) Set(k Kind, on bool) (changed bool) {
 func (a *Alarms) set(k Kind, on bool) (changed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.raised[k] == on {
+	if a.raised.has(k) == on {
 		return false
 	}
-	a.raised[k] = on
+	a.raised ^= 1 << k
 	a.judge()
 	return true
 }
 
 // judge makes known whether an alarm is raised anywhere. The lock is held.
 func (a *Alarms) judge() {
-	low := a.low()
-	any := low != [kinds]bool{}
+	any := a.low() != 0
 	switch {
 	case any && a.cleared == nil:
 		a.cleared = make(chan struct{})
@@ -84,43 +88,29 @@ func (a *Alarms) judge() {
 }
 
 // low is what runs low on any node. The lock is held.
-func (a *Alarms) low() [kinds]bool {
+func (a *Alarms) low() kindSet {
 	low := a.raised
 	for _, other := range a.others {
-		for k := range kinds {
-			low[k] = low[k] || other[k]
-		}
+		low |= other
 	}
 	return low
 }
 
 // Bits are the alarms that are raised here, a bit for each: what other nodes are told.
-func (a *Alarms) Bits() (bits byte) {
+func (a *Alarms) Bits() byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for k := range kinds {
-		if a.raised[k] {
-			bits |= 1 << k
-		}
-	}
-	return bits
+	return byte(a.raised)
 }
 
 // Other takes the Bits of another node: they hold publishers back here too, as RabbitMQ has it.
 func (a *Alarms) Other(node uint64, bits byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var raised [kinds]bool
-	for k := range kinds {
-		raised[k] = bits&(1<<k) != 0
-	}
 	if a.others == nil {
-		a.others = map[uint64][kinds]bool{}
+		a.others = map[uint64]kindSet{}
 	}
-	a.others[node] = raised
-	if raised == [kinds]bool{} {
-		delete(a.others, node)
-	}
+	a.others[node] = kindSet(bits) & (1<<kinds - 1) // a newer node may know more kinds
 	a.judge()
 }
 
@@ -128,7 +118,7 @@ func (a *Alarms) Other(node uint64, bits byte) {
 func (a *Alarms) Keep(lives func(node uint64) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.others, func(node uint64, _ [kinds]bool) bool { return !lives(node) })
+	maps.DeleteFunc(a.others, func(node uint64, _ kindSet) bool { return !lives(node) })
 	a.judge()
 }
 
@@ -139,7 +129,7 @@ func (a *Alarms) Others(f func(node uint64, k Kind)) {
 	a.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		for k := range kinds {
-			if others[node][k] {
+			if others[node].has(k) {
 				f(node, k)
 			}
 		}
@@ -154,9 +144,9 @@ func (a *Alarms) Cleared() (cleared <-chan struct{}, reason string) {
 		return nil, ""
 	}
 	var words []string
-	for k, low := range a.low() {
-		if low {
-			words = append(words, Kind(k).String())
+	for k := range kinds {
+		if a.low().has(k) {
+			words = append(words, k.String())
 		}
 	}
 	return a.cleared, "low on " + strings.Join(words, " & ")
