@@ -2,9 +2,8 @@ package browse
 
 import (
 	"context"
-	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2/simplelru"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
@@ -16,8 +15,7 @@ import (
 // Heads tells the timestamps of the first messages of queues. What lies on the disk is read once, and remembered by its place. It is safe for
 // concurrent use.
 type Heads struct {
-	mu    sync.Mutex
-	known *lru.LRU[queue.ID, head]
+	known *lru.Cache[queue.ID, head]
 }
 
 // head is the first message of a queue that was read from the disk.
@@ -33,7 +31,7 @@ const (
 
 // NewHeads makes a Heads that knows nothing yet.
 func NewHeads() *Heads {
-	known, _ := lru.NewLRU[queue.ID, head](headsKnown, nil) // an error means that the size is wrong
+	known, _ := lru.New[queue.ID, head](headsKnown) // an error means that the size is wrong
 	return &Heads{known: known}
 }
 
@@ -73,8 +71,6 @@ func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) 
 }
 
 func (h *Heads) remembered(id queue.ID, at runs.Place) (timestamp uint64, known bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	one, is := h.known.Get(id)
 	return one.timestamp, is && one.Place == at
 }
@@ -90,8 +86,6 @@ func (h *Heads) read(id queue.ID, v *group.View) (timestamp uint64) {
 		return false
 	})
 	if failed == nil && !first.InMemory() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
 		h.known.Add(id, head{first.Place, timestamp})
 	}
 	return timestamp

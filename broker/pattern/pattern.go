@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2/simplelru"
+	lru "github.com/hashicorp/golang-lru/v2"
 )
 
 // Pattern is a regular expression. It is safe for concurrent use; a nil Pattern matches nothing.
@@ -37,23 +37,23 @@ const shortMax = 500
 
 // compiled are patterns by their texts: the one that somebody has asked for names is the one that a policy gets. What is in it is the
 // same for everybody. The least recently used is forgotten.
-var compiled = struct {
-	mu   sync.Mutex
-	list *lru.LRU[string, *Pattern]
-}{}
+var compiled, _ = lru.New[string, *Pattern](compiledMax) // the size is right
 
 const compiledMax = 1024
 
 // Compile reads a pattern; the error is for the one who wrote it.
 func Compile(text string) (*Pattern, error) {
-	if p := recall(text, nil); p != nil {
+	if p, known := compiled.Get(text); known {
 		return p, nil
 	}
 	p, err := compileNew(text)
 	if err != nil {
 		return nil, err
 	}
-	return recall(text, p), nil
+	if first, known, _ := compiled.PeekOrAdd(text, p); known { // somebody else was faster
+		return first, nil
+	}
+	return p, nil
 }
 
 // Empty is the pattern that the empty name has alone, written as nothing: a permission for no name that there is.
@@ -64,22 +64,6 @@ func Stored(text string) *Pattern {
 	p, err := Compile(text)
 	if err != nil {
 		return &Pattern{text: text}
-	}
-	return p
-}
-
-// recall gives the pattern of a text that is known, or makes p known.
-func recall(text string, p *Pattern) *Pattern {
-	compiled.mu.Lock()
-	defer compiled.mu.Unlock()
-	if compiled.list == nil {
-		compiled.list, _ = lru.NewLRU[string, *Pattern](compiledMax, nil) // the size is right
-	}
-	if known, ok := compiled.list.Get(text); ok {
-		return known
-	}
-	if p != nil {
-		compiled.list.Add(text, p)
 	}
 	return p
 }
