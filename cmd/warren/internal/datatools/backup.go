@@ -1,6 +1,7 @@
 package datatools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,21 +31,18 @@ func Backup(args []string) error {
 	if len(args) == 2 && args[0] == "verify" {
 		return verifyBackup(args[1])
 	}
-	values, rest, err := ofRunning(args)
-	if err != nil {
-		return err
-	}
-	if len(rest) != 1 || rest[0] == "verify" {
-		return errBackupUsage
+	values, file, err := ofRunning(args, errBackupUsage)
+	if err != nil || file == "verify" {
+		return cmp.Or(err, errBackupUsage)
 	}
 	ctx, stop := untilInterrupted()
 	defer stop()
-	if err := mayWrite(rest[0]); err != nil {
+	if err := mayWrite(file); err != nil {
 		return err
 	}
 	nodes, end, err := stores(ctx, values)
 	if err == nil {
-		err = errors.Join(writeBackup(ctx, nodes, rest[0], leaveFree(values, rest[0])), end())
+		err = errors.Join(writeBackup(ctx, nodes, file, leaveFree(values, file)), end())
 	}
 	return plainly(ctx, err, "there is no backup")
 }
@@ -93,19 +91,11 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 		_ = os.Remove(to.Name()) // it says itself that it is not whole
 		return fmt.Errorf("there is no backup: %w", err)
 	}
-	if err := syncDir(filepath.Dir(file)); err != nil {
+	if err := backup.SyncDir(filepath.Dir(file)); err != nil {
 		return err
 	}
 	fmt.Printf("%s: %s, written in %.1f s\n", file, describeBackup(&r), time.Since(began).Seconds())
 	return incomplete(&r)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 func describeBackup(r *backup.Result) string {

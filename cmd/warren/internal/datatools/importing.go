@@ -21,14 +21,11 @@ const (
 
 // importStore puts messages that were exported into the queues of a running broker.
 func importStore(args []string) error {
-	values, rest, err := ofRunning(args)
+	values, file, err := ofRunning(args, errStoreUsage)
 	if err != nil {
 		return err
 	}
-	if len(rest) != 1 {
-		return errStoreUsage
-	}
-	from, _, err := input(context.Background(), rest[0])
+	from, _, err := input(context.Background(), file)
 	if err != nil {
 		return err
 	}
@@ -44,7 +41,7 @@ func importStore(args []string) error {
 			shown.end()
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %s imported, then: %w", rest[0], plural(done, "message"), err)
+			return fmt.Errorf("%s: %s imported, then: %w", file, plural(done, "message"), err)
 		}
 		if done += count; count == 0 {
 			_, err := fmt.Fprintf(os.Stdout, "%s imported\n", plural(done, "message"))

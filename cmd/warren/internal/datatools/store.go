@@ -8,6 +8,7 @@ package datatools
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -78,18 +79,14 @@ func verdict(dir string, r *archive.Result) error {
 
 // exportStore writes what is readable, and says what is not.
 func exportStore(args []string, out io.Writer) error {
-	values, rest, err := ofRunning(args)
+	values, dir, err := ofRunning(args, errStoreUsage)
 	if err != nil {
 		return err
-	}
-	if len(rest) != 1 {
-		return errStoreUsage
 	}
 	master, err := configure.OpenMaster(context.Background(), values)
 	if err != nil {
 		return err
 	}
-	dir := rest[0]
 	shown := newProgress(0)
 	shown.terminal = shown.terminal && !isatty.IsTerminal(os.Stdout.Fd()) // else the line would stand among the messages
 	r, err := archive.Export(dir, master, &told{Writer: out, shown: shown})
@@ -113,14 +110,11 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 
 // backupStore asks the running broker to copy its data directory.
 func backupStore(args []string) error {
-	values, rest, err := ofRunning(args)
+	values, path, err := ofRunning(args, errStoreUsage)
 	if err != nil {
 		return err
 	}
-	if len(rest) != 1 {
-		return errStoreUsage
-	}
-	to, err := filepath.Abs(rest[0])
+	to, err := filepath.Abs(path)
 	if err != nil {
 		return err
 	}
@@ -128,14 +122,17 @@ func backupStore(args []string) error {
 	return post(client, socket, "backup", "application/x-www-form-urlencoded", []byte(url.Values{"to": {to}}.Encode()))
 }
 
-// ofRunning reads the settings of a running broker from flags and files, and gives the other arguments.
-func ofRunning(args []string) (values *settings.Values, rest []string, err error) {
+// ofRunning reads the settings of a running broker from flags and files, and gives the one other argument; usage if there is not just one.
+func ofRunning(args []string, usage error) (values *settings.Values, path string, err error) {
 	from := configure.OwnSources()
 	from.Partial = true
-	if from.Flags, rest, err = settings.ReadFlags(args); err == nil {
+	if from.Flags, args, err = settings.ReadFlags(args); err == nil {
 		values, err = settings.Load(from)
 	}
-	return values, rest, err
+	if err != nil || len(args) != 1 {
+		return nil, "", cmp.Or(err, usage)
+	}
+	return values, args[0], nil
 }
 
 // operatorClient speaks to the running broker that the settings are of, over its socket.
