@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
@@ -148,15 +150,7 @@ func (o *openPublish) takes(channel uint16, number uint64, targets []ID) bool {
 	if len(targets) != len(o.targets) {
 		return false
 	}
-	if len(targets) == 0 || &targets[0] == &o.targets[0] {
-		return true
-	}
-	for i := range targets {
-		if targets[i] != o.targets[i] {
-			return false
-		}
-	}
-	return true
+	return len(targets) == 0 || &targets[0] == &o.targets[0] || slices.Equal(targets, o.targets)
 }
 
 // singular are the flags of records that the machine must look at one by one.

@@ -141,18 +141,6 @@ func (f *field) equals(with *field) bool {
 	}
 }
 
-// size is how many bytes append appends.
-func (f *field) size() int {
-	switch {
-	case f.number != nil:
-		return 8
-	case f.text != nil:
-		return len(*f.text)
-	default:
-		return 1
-	}
-}
-
 func (f *field) append(dst []byte) []byte {
 	switch {
 	case f.number != nil:
@@ -188,8 +176,9 @@ func (c *Config) append(dst []byte) []byte {
 	dst = append(dst, 0)
 	for i := range mine {
 		if f := &mine[i]; !f.equals(&theirs[i]) {
-			dst = le.AppendUint32(append(dst, f.tag), uint32(f.size()))
-			dst = f.append(dst)
+			value := len(dst) + 5
+			dst = f.append(append(dst, f.tag, 0, 0, 0, 0))
+			le.PutUint32(dst[value-4:], uint32(len(dst)-value))
 			dst[at]++
 		}
 	}

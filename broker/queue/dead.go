@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"math/bits"
 
 	"github.com/warrenmq/warren/broker/ledger"
@@ -24,23 +25,9 @@ const (
 )
 
 // String is the word in x-death.
-func (r Reason) String() string {
-	switch r {
-	case Rejected:
-		return "rejected"
-	case ExpiredTTL:
-		return "expired"
-	case MaxLength:
-		return "maxlen"
-	case DeliveryLimit:
-		return "delivery_limit"
-	case Due:
-		return "due"
-	case Moved:
-		return "moved"
-	}
-	return "unknown"
-}
+func (r Reason) String() string { return cmp.Or(reasonWords[r], "unknown") }
+
+var reasonWords = [256]string{Rejected: "rejected", ExpiredTTL: "expired", MaxLength: "maxlen", DeliveryLimit: "delivery_limit", Due: "due", Moved: "moved"}
 
 // dead is messages in a queue's outbox.
 type dead struct {

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -86,14 +88,7 @@ func (s *Set) Pending(visit func(Effect)) {
 
 // IDs gives the queues that are here, in order.
 func (s *Set) IDs() []ID {
-	ids := s.ids()
-	live := ids[:0]
-	for _, id := range ids {
-		if s.live(id) != nil {
-			live = append(live, id)
-		}
-	}
-	return live
+	return slices.DeleteFunc(s.ids(), func(id ID) bool { return s.live(id) == nil })
 }
 
 // Live visits the spans in the entries from <= index < to that some queue still needs.
