@@ -261,16 +261,14 @@ func (b *Broker) startGroups() error {
 		delivered = sync.OnceFunc(c.Delivered)
 	}
 	b.connect(inboxes, first)
+	var caughtUp func(done func())
 	if c.Cluster != nil {
+		caughtUp = c.Cluster.CaughtUp
 		env.Replies.Send, env.Replies.Ask = b.peers.Reply, b.waits
 		env.Replies.Old = env.Old
 		stirred := b.registry.Share(b.config.Cluster.FirstSession, b.peers.TellCounts)
 		b.sessions.Go(func() { b.tellTallies(stirred) })
 		b.sessions.Go(b.exchangeShares)
-	}
-	var caughtUp func(done func())
-	if c.Cluster != nil {
-		caughtUp = c.Cluster.CaughtUp
 	}
 	return b.groups.begin(opening{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
 		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -237,12 +238,7 @@ func (c *Config) Validate() error {
 }
 
 // setIfZero gives a field its default.
-func setIfZero[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
-}
+func setIfZero[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) setDefaults() {
 	setIfZero(&c.Listen, "127.0.0.1:5672")

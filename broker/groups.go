@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -270,9 +271,7 @@ func (g *groups) close() error {
 	g.running.Wait()
 	var failed error
 	for _, opened := range *g.open.Load() {
-		if err := opened.Close(); err != nil {
-			failed = err
-		}
+		failed = cmp.Or(opened.Close(), failed)
 	}
 	return failed
 }

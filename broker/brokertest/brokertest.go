@@ -16,6 +16,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -83,7 +84,7 @@ func Start(t testing.TB, options ...Option) *Broker {
 	for _, option := range options {
 		option(&w)
 	}
-	b := &Broker{faults: newFaults(), t: t, user: url.UserPassword(w.user, w.password), vhost: w.config.Defaults.VHost}
+	b := &Broker{faults: newFaults(), t: t, user: url.UserPassword(w.user, w.password), vhost: cmp.Or(w.config.Defaults.VHost, "/")}
 	c := &w.config
 	if w.user != "guest" || w.password != "guest" {
 		c.Defaults.User, c.DefaultPassword = w.user, w.password
@@ -112,11 +113,7 @@ func (b *Broker) Addr() string { return b.broker.Addr().String() }
 
 // URL is what a client library connects to: amqp://guest:guest@127.0.0.1:41231/%2F.
 func (b *Broker) URL() string {
-	vhost := b.vhost
-	if vhost == "" {
-		vhost = "/"
-	}
-	return "amqp://" + b.user.String() + "@" + b.Addr() + "/" + url.PathEscape(vhost)
+	return "amqp://" + b.user.String() + "@" + b.Addr() + "/" + url.PathEscape(b.vhost)
 }
 
 // APIURL is where the HTTP API is, with the first user's credentials: http://guest:guest@127.0.0.1:41232. It is "" without

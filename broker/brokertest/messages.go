@@ -81,11 +81,7 @@ const (
 )
 
 func (b *Broker) queuePath(queue string) string {
-	vhost := b.vhost
-	if vhost == "" {
-		vhost = "/"
-	}
-	return "/api/queues/" + url.PathEscape(vhost) + "/" + url.PathEscape(queue)
+	return "/api/queues/" + url.PathEscape(b.vhost) + "/" + url.PathEscape(queue)
 }
 
 // call asks the broker for something that it has, and fails the test if it has not.

@@ -62,8 +62,7 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	}
 	c.size = frame
 	if _, err = c.Call(0, &protocol.ConnectionOpen{VirtualHost: vhost}); err != nil {
-		var refusal *protocol.Error
-		if errors.As(err, &refusal) {
+		if _, refused := errors.AsType[*protocol.Error](err); refused {
 			return ErrVHost
 		}
 		return err
