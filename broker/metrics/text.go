@@ -32,9 +32,7 @@ const (
 
 // head begins a metric: its series follow.
 func (p *page) head(name string, k kind, help string) {
-	p.text = append(append(append(append(p.text, "# TYPE "...), name...), ' '), k...)
-	p.text = append(append(append(append(p.text, "\n# HELP "...), name...), ' '), help...)
-	p.text = append(p.text, '\n')
+	p.text = fmt.Appendf(p.text, "# TYPE %s %s\n# HELP %s %s\n", name, k, name, help)
 }
 
 // series writes one number. labels is empty or made by label.
@@ -85,20 +83,12 @@ func label(pairs ...string) string {
 			text = append(text, ',')
 		}
 		text = append(append(text, pairs[i]...), '=', '"')
-		for _, c := range []byte(strings.ToValidUTF8(pairs[i+1], "\uFFFD")) {
-			switch c {
-			case '\n':
-				text = append(text, '\\', 'n')
-			case '"', '\\':
-				text = append(text, '\\', c)
-			default:
-				text = append(text, c)
-			}
-		}
-		text = append(text, '"')
+		text = append(append(text, escapes.Replace(strings.ToValidUTF8(pairs[i+1], "\uFFFD"))...), '"')
 	}
 	return string(text)
 }
+
+var escapes = strings.NewReplacer("\n", `\n`, `"`, `\"`, `\`, `\\`)
 
 // metric is a number that every object of a kind has.
 type metric[T any] struct {
