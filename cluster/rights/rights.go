@@ -184,15 +184,12 @@ func (r *Rights) Wait(stop <-chan struct{}, patience time.Duration) bool {
 		if left <= 0 {
 			return false
 		}
-		over := time.NewTimer(left)
 		select {
 		case <-held:
-		case <-over.C:
+		case <-time.After(left):
 		case <-stop:
-			over.Stop()
 			return false
 		}
-		over.Stop()
 	}
 }
 

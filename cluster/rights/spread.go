@@ -20,16 +20,13 @@ func (r *Rights) Spread(ctx context.Context, revision int64) error {
 		if done {
 			return nil
 		}
-		again := time.NewTimer(min(wait, tellAgain))
 		select {
 		case <-c.news:
-		case <-again.C:
+		case <-time.After(min(wait, tellAgain)):
 			r.tell(c, nodes)
 		case <-ctx.Done():
-			again.Stop()
 			return ErrUnknown
 		}
-		again.Stop()
 	}
 }
 
@@ -90,10 +87,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 	if slices.ContainsFunc(behind, func(node uint64) bool { return slices.Contains(alive, node) }) {
 		until = max(until, began+Lasts) // it may have asked etcd just before
 	}
-	if until <= now {
-		return 0, true
-	}
-	return until - now, false
+	return max(until-now, 0), until <= now
 }
 
 // answered takes what a node says of a change, for which several may wait.

@@ -56,10 +56,9 @@ func parse(args []string) (*options, error) {
 		fmt.Fprintf(os.Stdout, "usage: warren perf [FLAGS]\n\nPuts a load on a broker, and says how it copes: messages a second, and how long they take.\n\n%s", f.FlagUsages())
 	}
 	var uri string
-	var uris []string
 	seconds, every, latency := 0, 1, 0
 	f.StringVarP(&uri, "uri", "h", "amqp://guest:guest@127.0.0.1:5672", "the broker, its user, password and vhost")
-	f.StringSliceVarP(&uris, "uris", "H", nil, "several brokers, which are used in turn")
+	f.StringSliceVarP(&o.uris, "uris", "H", nil, "several brokers, which are used in turn")
 	f.IntVarP(&o.producers, "producers", "x", 1, "how many publish")
 	f.IntVarP(&o.consumers, "consumers", "y", 1, "how many consume")
 	f.IntVarP(&o.size, "size", "s", 0, "bytes of a message's body, 12 at least: it says when it was due")
@@ -99,8 +98,7 @@ func parse(args []string) (*options, error) {
 	if err := f.Parse(spelled(args)); err != nil {
 		return nil, err
 	}
-	o.uris = uris
-	if len(uris) == 0 {
+	if len(o.uris) == 0 {
 		o.uris = []string{uri}
 	}
 	o.lasts, o.interval, o.latency = time.Duration(seconds)*time.Second, time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond

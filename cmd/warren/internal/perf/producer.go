@@ -148,10 +148,8 @@ func (p *producer) due(ctx context.Context, out *[]byte) (at time.Time, goesOn b
 }
 
 func rest(ctx context.Context, wait time.Duration) bool {
-	over := time.NewTimer(wait)
-	defer over.Stop()
 	select {
-	case <-over.C:
+	case <-time.After(wait):
 		return true
 	case <-ctx.Done():
 		return false
