@@ -112,6 +112,7 @@ linters:
             - "**/protocol/*.go"
             - "**/store/keys/*.go"
             - "**/broker/message/*.go"
+            - "**/broker/property/*.go"
             - "**/broker/ledger/*.go"
             - "**/broker/queue/*.go"
             - "**/broker/queue/codec/*.go"
@@ -206,9 +207,12 @@ linters:
           {list-mode: lax, files: ["**/broker/message/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
              github.com/warrenmq/warren/store/oplog$]}
+        broker-property:
+          {list-mode: lax, files: ["**/broker/property/*.go"], deny: *others, allow: [github.com/warrenmq/warren/protocol$]}
         broker-jsonline:
           {list-mode: lax, files: ["**/broker/jsonline/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/jsonline$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/protocol$,
+           allow: [github.com/warrenmq/warren/broker/jsonline$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/property$,
+             github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-ledger:
           {list-mode: lax, files: ["**/broker/ledger/*.go"], deny: *others,
@@ -368,7 +372,8 @@ linters:
            allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/events$,
              github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/broker/sealing$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/broker/property$,
+             github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-session:
           {list-mode: lax, files: ["**/broker/session/*.go"], deny: *others,
@@ -392,6 +397,7 @@ linters:
         broker-management-fields:
           {list-mode: lax, files: ["**/broker/management/fields/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/fields$,
+             github.com/warrenmq/warren/broker/property$,
              github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management-cluster:
           {list-mode: lax, files: ["**/broker/management/cluster/*.go"], deny: *others,

@@ -3,6 +3,7 @@ package events
 import (
 	"bytes"
 
+	"github.com/warrenmq/warren/broker/property"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -95,31 +96,17 @@ func keys(p *Passing) protocol.Array {
 
 // properties are those of a message as a table.
 func properties(p protocol.Properties) protocol.Table {
-	list := p.Decode()
 	t := protocol.Table{}
-	for _, one := range []struct {
-		flag  protocol.PropertyFlags
-		name  string
-		value any
-	}{
-		{protocol.FlagContentType, "content_type", list.ContentType},
-		{protocol.FlagContentEncoding, "content_encoding", list.ContentEncoding},
-		{protocol.FlagHeaders, "headers", list.Headers.Decode()},
-		{protocol.FlagDeliveryMode, "delivery_mode", int32(list.DeliveryMode)},
-		{protocol.FlagPriority, "priority", int32(list.Priority)},
-		{protocol.FlagCorrelationID, "correlation_id", list.CorrelationID},
-		{protocol.FlagReplyTo, "reply_to", list.ReplyTo},
-		{protocol.FlagExpiration, "expiration", list.Expiration},
-		{protocol.FlagMessageID, "message_id", list.MessageID},
-		{protocol.FlagTimestamp, "timestamp", int64(list.Timestamp)},
-		{protocol.FlagType, "type", list.Type},
-		{protocol.FlagUserID, "user_id", list.UserID},
-		{protocol.FlagAppID, "app_id", list.AppID},
-		{protocol.FlagClusterID, "cluster_id", list.ClusterID},
-	} {
-		if list.Present&one.flag != 0 {
-			t = append(t, protocol.Field{Key: one.name, Value: one.value})
+	for name, value := range property.Of(p) {
+		switch v := value.(type) {
+		case protocol.RawTable:
+			value = v.Decode()
+		case uint8:
+			value = int32(v)
+		case uint64:
+			value = int64(v)
 		}
+		t = append(t, protocol.Field{Key: name, Value: value})
 	}
 	return t
 }

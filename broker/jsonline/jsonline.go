@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/property"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -63,23 +64,6 @@ func (w *Writer) Write(m *Message) error {
 	})
 }
 
-// shortStrings are the properties that are short strings, by their names.
-var shortStrings = []struct {
-	name string
-	get  func(protocol.Properties) ([]byte, bool)
-}{
-	{"content_type", protocol.Properties.ContentType},
-	{"content_encoding", protocol.Properties.ContentEncoding},
-	{"correlation_id", protocol.Properties.CorrelationID},
-	{"reply_to", protocol.Properties.ReplyTo},
-	{"expiration", protocol.Properties.Expiration},
-	{"message_id", protocol.Properties.MessageID},
-	{"type", protocol.Properties.Type},
-	{"user_id", protocol.Properties.UserID},
-	{"app_id", protocol.Properties.AppID},
-	{"cluster_id", protocol.Properties.ClusterID},
-}
-
 // properties are AMQP's, by the names of the HTTP API. Those that cannot be parsed are given as they are.
 func properties(raw []byte) map[string]any {
 	p, err := protocol.ParseProperties(raw)
@@ -87,32 +71,23 @@ func properties(raw []byte) map[string]any {
 		return map[string]any{"raw": raw}
 	}
 	all := map[string]any{}
-	for _, s := range shortStrings {
-		if value, ok := s.get(p); ok {
-			all[s.name] = text(value)
+	for name, value := range property.Of(p) {
+		switch v := value.(type) {
+		case protocol.RawTable:
+			value = table(v)
+		case string:
+			value = text([]byte(v))
 		}
-	}
-	if headers, ok := p.Headers(); ok {
-		all["headers"] = table(headers)
-	}
-	if mode, ok := p.DeliveryMode(); ok {
-		all["delivery_mode"] = mode
-	}
-	if priority, ok := p.Priority(); ok {
-		all["priority"] = priority
-	}
-	if timestamp, ok := p.Timestamp(); ok {
-		all["timestamp"] = timestamp
+		all[name] = value
 	}
 	return all
 }
 
 func table(t protocol.RawTable) map[string]any {
 	all := map[string]any{}
-	t.Each(func(key []byte, v protocol.RawValue) bool {
+	for key, v := range t.Each {
 		all[string(key)] = value(v)
-		return true
-	})
+	}
 	return all
 }
 
@@ -122,10 +97,9 @@ func value(v protocol.RawValue) any {
 	}
 	if a, ok := v.Array(); ok {
 		list := []any{}
-		a.Each(func(v protocol.RawValue) bool {
+		for v := range a.Each {
 			list = append(list, value(v))
-			return true
-		})
+		}
 		return list
 	}
 	if b, ok := v.Bytes(); ok {

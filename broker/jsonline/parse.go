@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/property"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -101,25 +103,14 @@ func (l *line) readable() (m message.Message, err error) {
 	return m, nil
 }
 
-// texts are where the properties are that are short strings, by their names.
-var texts = map[string]struct {
-	flag protocol.PropertyFlags
-	at   func(*protocol.PropertyList) *string
-}{
-	"content_type":     {protocol.FlagContentType, func(l *protocol.PropertyList) *string { return &l.ContentType }},
-	"content_encoding": {protocol.FlagContentEncoding, func(l *protocol.PropertyList) *string { return &l.ContentEncoding }},
-	"correlation_id":   {protocol.FlagCorrelationID, func(l *protocol.PropertyList) *string { return &l.CorrelationID }},
-	"reply_to":         {protocol.FlagReplyTo, func(l *protocol.PropertyList) *string { return &l.ReplyTo }},
-	"expiration":       {protocol.FlagExpiration, func(l *protocol.PropertyList) *string { return &l.Expiration }},
-	"message_id":       {protocol.FlagMessageID, func(l *protocol.PropertyList) *string { return &l.MessageID }},
-	"type":             {protocol.FlagType, func(l *protocol.PropertyList) *string { return &l.Type }},
-	"user_id":          {protocol.FlagUserID, func(l *protocol.PropertyList) *string { return &l.UserID }},
-	"app_id":           {protocol.FlagAppID, func(l *protocol.PropertyList) *string { return &l.AppID }},
-	"cluster_id":       {protocol.FlagClusterID, func(l *protocol.PropertyList) *string { return &l.ClusterID }},
-}
-
 func setProperty(l *protocol.PropertyList, name string, value any) error {
-	if text, is := texts[name]; is {
+	var into any
+	if i := slices.IndexFunc(property.All, func(p property.Property) bool { return p.Name == name }); i >= 0 {
+		into = property.All[i].In(l)
+		l.Present |= property.All[i].Flag
+	}
+	switch into := into.(type) {
+	case *string:
 		s, ok := plain(value).(string)
 		if b, is := plain(value).([]byte); is {
 			s, ok = string(b), true
@@ -127,30 +118,26 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 		if !ok || len(s) > math.MaxUint8 {
 			return errors.New("it is no short text")
 		}
-		*text.at(l) = s
-		l.Present |= text.flag
+		*into = s
 		return nil
-	}
-	if name == "headers" {
+	case *protocol.RawTable:
 		t, ok := plain(value).(protocol.Table)
 		if !ok {
 			return errors.New("they are no table")
 		}
-		l.Headers, l.Present = t.Raw(), l.Present|protocol.FlagHeaders
+		*into = t.Raw()
 		return nil
 	}
 	number, _ := value.(json.Number)
 	n, err := strconv.ParseUint(number.String(), 10, 64)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case name == "delivery_mode" && n <= math.MaxUint8:
-		l.DeliveryMode, l.Present = uint8(n), l.Present|protocol.FlagDeliveryMode
-	case name == "priority" && n <= math.MaxUint8:
-		l.Priority, l.Present = uint8(n), l.Present|protocol.FlagPriority
-	case name == "timestamp":
-		l.Timestamp, l.Present = n, l.Present|protocol.FlagTimestamp
-	default:
+	}
+	if small, is := into.(*uint8); is && n <= math.MaxUint8 {
+		*small = uint8(n)
+	} else if large, is := into.(*uint64); is {
+		*large = n
+	} else {
 		return errors.New("there is no such property, or it is too large")
 	}
 	return nil

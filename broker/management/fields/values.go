@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/property"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -143,73 +144,48 @@ func Arguments(body api.Object) (protocol.RawTable, error) {
 	return nil, api.BadRequest("arguments should be an object")
 }
 
-// property is a message property: its name in JSON, and where its text is.
-type property struct {
-	name string
-	flag protocol.PropertyFlags
-	in   func(*protocol.PropertyList) any // a pointer to its field
-}
-
-var properties = []property{
-	{"content_type", protocol.FlagContentType, func(l *protocol.PropertyList) any { return &l.ContentType }},
-	{"content_encoding", protocol.FlagContentEncoding, func(l *protocol.PropertyList) any { return &l.ContentEncoding }},
-	{"headers", protocol.FlagHeaders, func(l *protocol.PropertyList) any { return &l.Headers }},
-	{"delivery_mode", protocol.FlagDeliveryMode, func(l *protocol.PropertyList) any { return &l.DeliveryMode }},
-	{"priority", protocol.FlagPriority, func(l *protocol.PropertyList) any { return &l.Priority }},
-	{"correlation_id", protocol.FlagCorrelationID, func(l *protocol.PropertyList) any { return &l.CorrelationID }},
-	{"reply_to", protocol.FlagReplyTo, func(l *protocol.PropertyList) any { return &l.ReplyTo }},
-	{"expiration", protocol.FlagExpiration, func(l *protocol.PropertyList) any { return &l.Expiration }},
-	{"message_id", protocol.FlagMessageID, func(l *protocol.PropertyList) any { return &l.MessageID }},
-	{"timestamp", protocol.FlagTimestamp, func(l *protocol.PropertyList) any { return &l.Timestamp }},
-	{"type", protocol.FlagType, func(l *protocol.PropertyList) any { return &l.Type }},
-	{"user_id", protocol.FlagUserID, func(l *protocol.PropertyList) any { return &l.UserID }},
-	{"app_id", protocol.FlagAppID, func(l *protocol.PropertyList) any { return &l.AppID }},
-	{"cluster_id", protocol.FlagClusterID, func(l *protocol.PropertyList) any { return &l.ClusterID }},
-}
-
 // ReadProperties encodes the properties of a message from JSON.
 func ReadProperties(o api.Object) (protocol.Properties, error) {
 	var l protocol.PropertyList
-	for i := range properties {
-		p := &properties[i]
-		value, given := o[p.name]
+	for _, p := range property.All {
+		value, given := o[p.Name]
 		if !given {
 			continue
 		}
-		if err := p.read(&l, value); err != nil {
+		if err := readProperty(p, &l, value); err != nil {
 			return nil, err
 		}
-		l.Present |= p.flag
+		l.Present |= p.Flag
 	}
 	return l.Append(nil), nil
 }
 
-// read reads one property.
-func (p *property) read(l *protocol.PropertyList, value any) error {
+// readProperty reads one property.
+func readProperty(p property.Property, l *protocol.PropertyList, value any) error {
 	n, isInteger := api.Integer(value)
-	switch into := p.in(l).(type) {
+	switch into := p.In(l).(type) {
 	case *protocol.RawTable:
 		o, isObject := value.(api.Object)
 		if !isObject {
-			return api.BadRequest([]any{"not_object", p.name})
+			return api.BadRequest([]any{"not_object", p.Name})
 		}
 		t, err := readTable(o)
 		*into = t.Raw()
 		return err
 	case *uint8:
 		if !isInteger || n < 0 || n > math.MaxUint8 {
-			return api.BadRequest([]any{"not_int", p.name})
+			return api.BadRequest([]any{"not_int", p.Name})
 		}
 		*into = uint8(n)
 	case *uint64:
 		if !isInteger {
-			return api.BadRequest([]any{"not_int", p.name})
+			return api.BadRequest([]any{"not_int", p.Name})
 		}
 		*into = uint64(n)
 	case *string:
 		s, isText := value.(string)
 		if !isText || len(s) > math.MaxUint8 {
-			return api.BadRequest([]any{"not_string", p.name})
+			return api.BadRequest([]any{"not_string", p.Name})
 		}
 		*into = s
 	}
@@ -218,23 +194,15 @@ func (p *property) read(l *protocol.PropertyList, value any) error {
 
 // Properties shows the properties of a message; none are an empty list, as RabbitMQ has it.
 func Properties(raw protocol.Properties) any {
-	l := raw.Decode()
 	o := api.Object{}
-	for i := range properties {
-		p := &properties[i]
-		if l.Present&p.flag == 0 {
-			continue
+	for name, value := range property.Of(raw) {
+		switch v := value.(type) {
+		case protocol.RawTable:
+			value = Object(v.Decode())
+		case string:
+			value = Readable([]byte(v))
 		}
-		switch value := p.in(&l).(type) {
-		case *protocol.RawTable:
-			o[p.name] = Object(value.Decode())
-		case *uint8:
-			o[p.name] = *value
-		case *uint64:
-			o[p.name] = *value
-		case *string:
-			o[p.name] = Readable([]byte(*value))
-		}
+		o[name] = value
 	}
 	if len(o) == 0 {
 		return []any{}
