@@ -23,18 +23,14 @@ func (s *Set) answerAgain(c Command) {
 			return
 		}
 		s.answer(c.Request, Done, 0)
-	case *Declare:
-		s.answer(c.Request, Done, 0)
+	case *Declare, *Down, *Leave:
+		s.answer(RequestOf(c), Done, 0)
 	case *Purge:
 		outcome := Done
 		if s.live(c.Queue) == nil {
 			outcome = NoQueue
 		}
 		s.answer(c.Request, outcome, 0)
-	case *Down:
-		s.answer(c.Request, Done, 0)
-	case *Leave:
-		s.answer(c.Request, Done, 0)
 	}
 }
 

@@ -83,6 +83,13 @@ func (b *Batch) Add(c Command) {
 	le.PutUint32(b.data[at+2:], uint32(len(b.data)-at-commandHead))
 }
 
+// Encode gives a batch of one command.
+func Encode(c Command) []byte {
+	var b Batch
+	b.Add(c)
+	return b.Bytes()
+}
+
 // Append appends commands that are encoded already.
 func (b *Batch) Append(commands []byte) {
 	b.close()

@@ -1,6 +1,10 @@
 package queue
 
-import "github.com/warrenmq/warren/store/format"
+import (
+	"slices"
+
+	"github.com/warrenmq/warren/store/format"
+)
 
 // A session of a cluster may hand in a batch again, because it has not heard how it went. What was taken is in the queue, or was;
 // what was refused left no trace. So the machine remembers refusals until the session has heard of them.
@@ -17,13 +21,8 @@ type refusal struct {
 func (s *Set) applyHeard(h *Heard) {
 	ses := s.session(s.from)
 	ses.asksAgain = true
-	kept := ses.refusals[:0]
-	for _, r := range ses.refusals {
-		if r.seq > h.Seq {
-			kept = append(kept, r)
-		}
-	}
-	if ses.refusals = kept; len(kept) == 0 {
+	ses.refusals = slices.DeleteFunc(ses.refusals, func(r refusal) bool { return r.seq <= h.Seq })
+	if len(ses.refusals) == 0 {
 		ses.refusals = nil
 	}
 }

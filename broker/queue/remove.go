@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/ledger"
@@ -130,11 +131,9 @@ func sortSessions(list []*session) {
 	})
 }
 
-func sortedIDs(set map[ID]bool) []ID {
-	ids := make([]ID, 0, len(set))
-	for id := range set {
-		ids = append(ids, id)
-	}
+// sortedIDs gives the keys in order, for whatever must not depend on the order of a map.
+func sortedIDs[V any](set map[ID]V) []ID {
+	ids := slices.AppendSeq(make([]ID, 0, len(set)), maps.Keys(set))
 	slices.Sort(ids)
 	return ids
 }

@@ -15,6 +15,7 @@ package queue
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
@@ -259,22 +260,12 @@ func (s *Set) settle(q *queue) {
 	s.arm(q)
 }
 
-// ids gives the queues in order, for whatever must not depend on the order of a map.
-func (s *Set) ids() []ID {
-	ids := make([]ID, 0, len(s.queues))
-	for id := range s.queues {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+// ids gives the queues in order.
+func (s *Set) ids() []ID { return sortedIDs(s.queues) }
 
 // sorted gives a session's consumers in order.
 func (ses *session) sorted() []*consumer {
-	list := make([]*consumer, 0, len(ses.consumers))
-	for _, c := range ses.consumers {
-		list = append(list, c)
-	}
+	list := slices.AppendSeq(make([]*consumer, 0, len(ses.consumers)), maps.Values(ses.consumers))
 	slices.SortFunc(list, func(a, b *consumer) int { return cmp.Compare(a.id, b.id) })
 	return list
 }

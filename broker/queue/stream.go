@@ -67,12 +67,7 @@ func (c *consumer) wants(r *runs.Run) bool {
 	if r.Deliveries == 0 {
 		return c.unfiltered
 	}
-	for _, hash := range c.filters {
-		if hash == r.Deliveries {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(c.filters, r.Deliveries)
 }
 
 // read sends messages of a stream to a reader. They stay where they are.
