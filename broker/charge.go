@@ -36,9 +36,7 @@ func (b *Broker) newCharge(id uint64, list []queue.AccountUsage) *charge {
 }
 
 func (c *charge) propose(seq uint64, command queue.Command) error {
-	var b queue.Batch
-	b.Add(command)
-	return c.way.Propose(oplog.Batch{From: oplog.Origin{Node: c.key.Node, Session: c.key.Session, Seq: seq}, Data: b.Bytes()})
+	return c.way.Propose(oplog.Batch{From: oplog.Origin{Node: c.key.Node, Session: c.key.Session, Seq: seq}, Data: queue.Encode(command)})
 }
 
 // Post implements group.Inbox.

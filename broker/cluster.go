@@ -228,8 +228,7 @@ func (b *Broker) tellTallies(stirred <-chan struct{}) {
 
 // exchangeShares moves the limits of rates to the nodes where clients are. Until all nodes know of that, each has the limits for itself.
 func (b *Broker) exchangeShares() {
-	pause := time.NewTicker(limits.ExchangePause)
-	defer pause.Stop()
+	pause := time.Tick(limits.ExchangePause)
 	for {
 		if b.config.Upgrade.Format() >= format.V3 {
 			b.registry.Rates.Divide(b.config.Node, b.config.Cluster.FirstSession)
@@ -237,7 +236,7 @@ func (b *Broker) exchangeShares() {
 				b.peers.TellCounts()
 			}
 		}
-		if !b.await(pause.C) {
+		if !b.await(pause) {
 			return
 		}
 	}

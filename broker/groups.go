@@ -148,11 +148,9 @@ func (g *groups) renewLease(q *topology.Queue) {
 	if c == nil {
 		return
 	}
-	var b queue.Batch
-	b.Add(c)
 	to, err := g.links.Handle(q.Group)
 	if err == nil {
-		err = to.Propose(oplog.Batch{Data: b.Bytes()})
+		err = to.Propose(oplog.Batch{Data: queue.Encode(c)})
 	}
 	if err != nil {
 		g.start.logger.Warn().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).Msg("a queue has not heard that it is used")

@@ -153,9 +153,7 @@ func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.Hou
 		}
 		filed = queue.Filed{Hour: hours[i].Hour, Revision: max(filed.Revision, uint64(revision))}
 	}
-	var b queue.Batch
-	b.Add(&filed)
-	if err := g.Propose(oplog.Batch{Data: b.Bytes()}); err != nil {
+	if err := g.Propose(oplog.Batch{Data: queue.Encode(&filed)}); err != nil {
 		return err
 	}
 	return a.ledger.Drop(ctx, g.ID, (a.config.Clock()-a.config.Usage.Keep.Milliseconds())/queue.HourMs)

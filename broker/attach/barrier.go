@@ -50,9 +50,8 @@ func (s *Server) TimeOut(number uint64) {
 
 // tell tells the group how new the metadata are that a node has. It goes with what comes behind it, or that does not go either.
 func (s *Server) tell(node uint64, a *attachment, revision int64) {
-	var knows queue.Batch
-	knows.Add(&queue.Knows{Revision: uint64(revision)})
-	s.do(Action{Kind: Propose, Node: node, Epoch: a.epoch, Batch: oplog.Batch{Data: knows.Bytes()}})
+	knows := queue.Encode(&queue.Knows{Revision: uint64(revision)})
+	s.do(Action{Kind: Propose, Node: node, Epoch: a.epoch, Batch: oplog.Batch{Data: knows}})
 }
 
 // release hands in the batches, in order, that wait for a revision or one before.

@@ -88,9 +88,7 @@ func (c *Client) end(s *session) {
 
 // ending is a batch that ends one session.
 func ending(key queue.SessionKey) []byte {
-	var b queue.Batch
-	b.Add(&queue.Down{Node: key.Node, First: key.Session, Last: key.Session})
-	return b.Bytes()
+	return queue.Encode(&queue.Down{Node: key.Node, First: key.Session, Last: key.Session})
 }
 
 // handInFrom hands in a session's batches from one on, up to one that must wait.
@@ -186,9 +184,7 @@ func (s *session) refuseRequests(id uint64, count *Refusals) (said []group.Event
 		}
 		count.Requests += turned.Requests
 		if len(rest) == 0 { // its number is taken
-			var nothing queue.Batch
-			nothing.Add(&queue.Credit{})
-			rest = nothing.Bytes()
+			rest = queue.Encode(&queue.Credit{})
 		}
 		p.batch.Data = rest
 	}

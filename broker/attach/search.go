@@ -179,16 +179,14 @@ func (c *Client) LeadsNot() {
 // Refused is told that a node that was asked does not lead the group, or no longer, and who may.
 func (c *Client) Refused(from, epoch, hint uint64) {
 	if epoch == c.epoch && from == c.leader {
-		c.search.hint = hint
-		c.again()
+		c.again(hint)
 	}
 }
 
 // Lost is told that the way to a node is broken.
 func (c *Client) Lost(node uint64) {
 	if c.leader == node {
-		c.search.hint = 0
-		c.again()
+		c.again(0)
 	}
 }
 
@@ -196,19 +194,18 @@ func (c *Client) Lost(node uint64) {
 func (c *Client) Failed(node, epoch uint64) {
 	c.forget(node, epoch)
 	if epoch == c.epoch {
-		c.search.hint = 0
-		c.again()
+		c.again(0)
 	}
 }
 
 // Renewed is told that the group has begun anew, in another era.
 func (c *Client) Renewed() {
-	c.search.hint = 0
-	c.again()
+	c.again(0)
 }
 
-// again looks for another leader.
-func (c *Client) again() {
+// again looks for another leader: first at the node hint, unless that is 0.
+func (c *Client) again(hint uint64) {
+	c.search.hint = hint
 	c.detach()
 	c.look()
 }

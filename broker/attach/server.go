@@ -90,9 +90,8 @@ func (s *Server) Ask(from, epoch, first uint64, outlived bool, sessions []group.
 	}
 	s.asked[from] = epoch
 	if first > 0 {
-		var b queue.Batch
-		b.Add(&queue.Down{Node: from, Last: first - 1, Lost: true, Outlived: outlived})
-		s.do(Action{Kind: Propose, Node: from, Epoch: epoch, Batch: oplog.Batch{Data: b.Bytes()}})
+		down := queue.Encode(&queue.Down{Node: from, Last: first - 1, Lost: true, Outlived: outlived})
+		s.do(Action{Kind: Propose, Node: from, Epoch: epoch, Batch: oplog.Batch{Data: down}})
 	}
 	s.do(Action{Kind: Attach, Node: from, Epoch: epoch, Sessions: sessions})
 }

@@ -85,9 +85,7 @@ func (s *session) tellHeard(b *oplog.Batch) {
 	}
 	heard := s.heard()
 	s.toldHeard, s.refused = true, heard < s.last
-	var told queue.Batch
-	told.Add(&queue.Heard{Seq: heard})
-	b.Data = append(told.Bytes(), b.Data...)
+	b.Data = append(queue.Encode(&queue.Heard{Seq: heard}), b.Data...)
 }
 
 // heard gives the number up to which the session has heard all answers. A batch whose messages wait for their queue is answered behind

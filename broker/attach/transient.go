@@ -29,8 +29,7 @@ func (c *Client) Lives(nodes map[uint64]uint64) {
 		}
 	}
 	if ended || back {
-		c.search.hint = 0
-		c.again()
+		c.again(0)
 	}
 }
 
@@ -92,9 +91,7 @@ func (c *Client) refresh(s *session, last uint64, asked bool) bool {
 		return true
 	}
 	if asked {
-		var b queue.Batch
-		b.Add(&queue.Down{Node: s.key.Node, First: s.key.Session, Last: s.key.Session})
-		c.handIn(&pending{batch: oplog.Batch{Data: b.Bytes()}})
+		c.handIn(&pending{batch: oplog.Batch{Data: ending(s.key)}})
 	}
 	return false
 }
