@@ -38,6 +38,19 @@ func TestFilesOfEveryEditor(t *testing.T) {
 	load(t, Sources{Files: []string{filepath.Join(dir, "comment.conf")}})
 }
 
+// TestAPasswordThatCannotBeRead is neither shown nor replaced by guest.
+func TestAPasswordThatCannotBeRead(t *testing.T) {
+	dir := write(t, map[string]string{"c.conf": "default_pass = canary\xe4\n", "empty": "\n"})
+	for says, from := range map[string]Sources{
+		"default_pass":   {Files: []string{filepath.Join(dir, "c.conf")}},
+		"empty is empty": {Environ: []string{"RABBITMQ_DEFAULT_PASS_FILE=" + filepath.Join(dir, "empty")}},
+	} {
+		if _, err := Load(from); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "canary") {
+			t.Errorf("%s: %v", says, err)
+		}
+	}
+}
+
 // TestAnAdvancedConfigIsNotSilent: what RabbitMQ would read and this does not is a warning, unless it says nothing.
 func TestAnAdvancedConfigIsNotSilent(t *testing.T) {
 	for text, warns := range map[string]bool{"[{rabbit, [{heartbeat, 5}]}].": true, "%% nothing\n[].\n": false, "[\n].": false, "": false} {

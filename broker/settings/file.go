@@ -45,11 +45,11 @@ func parse(name string, text []byte) (lines []line, err error) {
 			continue
 		}
 		where := fmt.Sprintf("%s:%d", name, number)
-		if !utf8.ValidString(content) {
-			return nil, &ParseError{where, fmt.Sprintf("%q has characters that are no UTF-8: save the file as UTF-8", content)}
-		}
 		key, value, found := strings.Cut(content, "=")
 		key = strings.TrimSpace(key)
+		if !utf8.ValidString(content) { // the value may be a secret
+			return nil, &ParseError{where, fmt.Sprintf("the line of %q has characters that are no UTF-8: save the file as UTF-8", key)}
+		}
 		if !found || key == "" || strings.ContainsAny(key, " \t\"'") {
 			return nil, &ParseError{where, fmt.Sprintf("%q is not of the form key = value", content)}
 		}

@@ -296,7 +296,11 @@ func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 	if err != nil {
 		return "", false, &ParseError{name + "_FILE", err.Error()}
 	}
-	return strings.TrimRight(string(plaintext.Of(text)), "\r\n"), true, nil
+	value = strings.TrimRight(string(plaintext.Of(text)), "\r\n")
+	if value == "" && s.Default != "" && !l.partial { // the default, which everybody knows, would take its place
+		return "", false, &ParseError{name + "_FILE", file + " is empty"}
+	}
+	return value, true, nil
 }
 
 // putWhole notes what a variable or a flag says.
