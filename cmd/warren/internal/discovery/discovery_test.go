@@ -65,6 +65,7 @@ func TestPlans(t *testing.T) {
 		".peer_discovery_backend = consul": "consul is not supported", ".peer_discovery_backend = dns": "dns.hostname", pods + "node_name = r@10.0.0.1": "ordinal",
 		three + "etcd_endpoints = http://e:2379": "etcd_endpoints", three + "cluster_listen = :1": "etcd_embed", three + "cluster_insecure = true": "insecure",
 		three + "distribution.listener.port_range.min = 65500": "RABBITMQ_DIST_PORT",
+		three + ".classic_config.nodes.4 =":                    "is no node", ".classic_config.nodes.1 = r@a, r@b": "is no node",
 	} {
 		if p := planOf(t, lines); p.Obstacle == nil || !strings.Contains(p.Obstacle.Error(), says) {
 			t.Errorf("%s: %v", lines, p.Obstacle)
@@ -145,9 +146,16 @@ func TestNodesInTheDNS(t *testing.T) {
 			t.Fatalf("%s, as it starts: %+v", name, v)
 		}
 	}
-	for _, s := range []*Search{searches[0], searches[2], searches[1]} {
-		if v := s.Ask(t.Context()); v.Begin != (s.plan.Self == "r@a") {
-			t.Errorf("%s: %+v", s.plan.Self, v)
+	var last Verdict
+	for range 10 { // on a busy machine an answer may come too late for its round
+		for _, s := range []*Search{searches[0], searches[2], searches[1]} {
+			if last = s.Ask(t.Context()); last.Begin && s.plan.Self != "r@a" {
+				t.Fatalf("%s begins the cluster", s.plan.Self)
+			}
+		}
+		if last.Begin {
+			return
 		}
 	}
+	t.Errorf("the seed says %+v", last)
 }

@@ -95,14 +95,20 @@ func withHost(name string) string {
 	return name + "@" + cmp.Or(host, "localhost")
 }
 
+var nodeName = regexp.MustCompile(`^[^@,\s]+@[^@,\s]+$`)
+
 // readList takes the nodes of classic_config. This one belongs to them, whether it is listed or not.
 func (p *Plan) readList(v *settings.Values) {
 	words, lines := v.Each("cluster_formation.classic_config.nodes.$node")
 	var listed []string
 	p.Where = ""
 	for _, word := range words {
-		listed = append(listed, withHost(lines[word].Text))
-		p.Where = lines[words[0]].Where
+		line := lines[word]
+		name := withHost(line.Text)
+		if !nodeName.MatchString(name) {
+			p.Obstacle = fmt.Errorf("%s: %q is no node: write one NAME@HOST in each line", line.Where, line.Text)
+		}
+		listed, p.Where = append(listed, name), cmp.Or(p.Where, line.Where)
 	}
 	slices.Sort(listed)
 	listed = slices.Compact(listed)
