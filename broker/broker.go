@@ -174,12 +174,14 @@ func (b *Broker) watch(memory, disk uint64) {
 	b.bounds.Store(&[2]uint64{memory, disk})
 	b.budgets.Resize(memory)
 	ctx, stop := context.WithCancel(b.running)
+	ended := make(chan struct{})
 	b.mu.Lock()
-	if b.stopWatch != nil {
-		b.stopWatch()
-	}
-	b.stopWatch = stop
+	stopLast := b.stopWatch
+	b.stopWatch = func() { stop(); <-ended }
 	b.mu.Unlock()
+	if stopLast != nil { // it must not judge by the old limits any more
+		stopLast()
+	}
 	monitor := &limits.Monitor{
 		Alarms: &b.alarms, Memory: limits.ResidentMemory, MemoryLimit: memory, Relieve: debug.FreeOSMemory, Spare: limits.Heap, DiskLimit: disk,
 		DiskFree: func() (uint64, error) {
@@ -197,9 +199,14 @@ func (b *Broker) watch(memory, disk uint64) {
 	if disk == 0 {
 		b.alarms.Set(limits.Disk, false)
 	}
-	if memory > 0 || disk > 0 {
-		b.sessions.Go(func() { monitor.Run(ctx) })
+	if stopLast != nil { // whoever has changed a limit expects it to hold
+		monitor.Check()
 	}
+	if memory == 0 && disk == 0 {
+		close(ended)
+		return
+	}
+	b.sessions.Go(func() { defer close(ended); monitor.Run(ctx) })
 }
 
 // limits gives the limits in force.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -19,8 +20,8 @@ var overridable = map[string]string{
 }
 
 // override gives settings other values until the process ends, or refuses them; one without a value is again what it was at the start. The rest
-// is read again, as by SIGHUP.
-func (s *server) override(wishes map[string]string) error {
+// is read again, as by SIGHUP. They are in force when it returns.
+func (s *server) override(ctx context.Context, wishes map[string]string) error {
 	s.mu.Lock()
 	from := s.from
 	s.mu.Unlock()
@@ -59,8 +60,9 @@ func (s *server) override(wishes map[string]string) error {
 	s.mu.Lock()
 	s.from.Flags = merge(s.from.Flags)
 	s.mu.Unlock()
-	s.hangUp()
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, operatorTime) // a broker that is being stopped waits for this request
+	defer cancel()
+	return s.awaitReload(ctx)
 }
 
 // shareOfMemory gives so many times the memory there is, in bytes. 0 is one byte: a limit that is always reached, and not
@@ -84,7 +86,7 @@ func (o *operator) override(w http.ResponseWriter, r *http.Request) {
 	var wishes map[string]string
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<10)).Decode(&wishes)
 	if err == nil {
-		err = o.server.override(wishes)
+		err = o.server.override(r.Context(), wishes)
 	}
 	answer(w, err)
 }

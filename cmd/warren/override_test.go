@@ -16,10 +16,9 @@ func TestLimitsChange(t *testing.T) {
 		{"set_disk_free_limit mem_relative 1000000", "disk", "set_disk_free_limit 1MB"},
 	} {
 		i.must("rabbitmqctl " + c.tight)
-		eventually(t, "there is an alarm after "+c.tight, func() bool {
-			out, code := i.exec("rabbitmq-diagnostics -q check_local_alarms")
-			return code != 0 && strings.Contains(strings.ToLower(out), c.alarm)
-		})
+		if out, code := i.exec("rabbitmq-diagnostics -q check_local_alarms"); code == 0 || !strings.Contains(strings.ToLower(out), c.alarm) {
+			t.Errorf("right after %s: exit code %d: %s", c.tight, code, out)
+		}
 		i.must("rabbitmqctl " + c.wide)
 		eventually(t, "there is none after "+c.wide, func() bool {
 			_, code := i.exec("rabbitmq-diagnostics -q check_local_alarms")

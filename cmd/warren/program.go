@@ -141,7 +141,7 @@ func (p *program) run(ctx context.Context) error {
 func (p *program) startBroker(ctx context.Context, opened func() error) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
-		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote,
+		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
 	}
 	p.remote.release()
 	err := s.start(ctx)
@@ -241,6 +241,18 @@ func (p *program) reload() {
 		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
 	} else if err := p.readSettings(); err != nil {
 		p.logger.Error().Err(err).Msg("the settings stay as they are")
+	}
+}
+
+// awaitReload has run read the settings again. Any goroutine but that of run may call it.
+func (p *program) awaitReload(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case p.orders <- func(context.Context) { p.reload(); close(done) }:
+		<-done
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the node is starting or stopping: %w", ctx.Err())
 	}
 }
 

@@ -36,22 +36,23 @@ import (
 
 // server is a broker from its start to its stop.
 type server struct {
-	stop     context.CancelFunc
-	hangups  chan os.Signal
-	journal  *journal.Journal
-	logger   zerolog.Logger
-	broker   *broker.Broker
-	store    *store.Store    // nil if nothing is kept on disk
-	logs     *raftlog.Host   // of the groups in it
-	cluster  *clustered.Node // nil if the node is alone
-	closeAll []func() error  // in the order in which they were opened
-	pacer    *budget.Pacer
-	damage   *damage
-	remote   *remote
-	founds   bool              // it makes itself a certificate if it is new, also without a cookie
-	master   sealing.Service   // nil: there are no encrypted vhosts
-	trusted  *truststore.Store // nil: only authorities are trusted
-	typed    map[string]string // the flags at the start
+	stop        context.CancelFunc
+	hangups     chan os.Signal
+	journal     *journal.Journal
+	logger      zerolog.Logger
+	broker      *broker.Broker
+	store       *store.Store    // nil if nothing is kept on disk
+	logs        *raftlog.Host   // of the groups in it
+	cluster     *clustered.Node // nil if the node is alone
+	closeAll    []func() error  // in the order in which they were opened
+	pacer       *budget.Pacer
+	damage      *damage
+	remote      *remote
+	founds      bool                        // it makes itself a certificate if it is new, also without a cookie
+	master      sealing.Service             // nil: there are no encrypted vhosts
+	trusted     *truststore.Store           // nil: only authorities are trusted
+	awaitReload func(context.Context) error // does what SIGHUP does, and waits for it
+	typed       map[string]string           // the flags at the start
 
 	mu     sync.Mutex // guards what follows
 	from   settings.Sources
