@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -96,7 +97,11 @@ func (b *Broker) importFile(ctx context.Context, f Definitions) error {
 		return err
 	}
 	if status/100 != 2 {
-		return fmt.Errorf("the definitions cannot be imported: %s: %d %s", f.Name, status, strings.TrimSpace(said))
+		var refusal struct{ Reason string }
+		if json.Unmarshal([]byte(said), &refusal) != nil || refusal.Reason == "" {
+			refusal.Reason = fmt.Sprint(status, " ", said)
+		}
+		return fmt.Errorf("the definitions cannot be imported: %s: %s", f.Name, strings.Join(strings.Fields(refusal.Reason), " "))
 	}
 	b.config.Logger.Info().Str("file", f.Name).Int("bytes", len(f.Text)).Msg("definitions imported")
 	return nil

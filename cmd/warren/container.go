@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -14,7 +15,7 @@ var names = []string{"rabbitmq-server", "rabbitmqctl", "rabbitmq-diagnostics", "
 // entrypoint runs what a container is told to run: one of our commands, or any other program in its place. Flags alone are
 // the server's.
 func entrypoint(args []string) int {
-	if len(args) == 0 || args[0][0] == '-' {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		args = slices.Concat([]string{"rabbitmq-server"}, args)
 	}
 	if slices.Contains(names, args[0]) && os.Getuid() == 0 {

@@ -31,7 +31,7 @@ func control(tool string, args []string, from settings.Sources) int {
 		fmt.Fprintln(os.Stderr, "warren:", err) // the broker may have other settings
 		return ctl.Run(i)
 	}
-	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket), clusterAddress(values)
+	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket, serverSocket), clusterAddress(values)
 	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !there(i.Socket) { // RabbitMQ's tools go by the name
 		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
 	}
@@ -66,17 +66,20 @@ func dataDir(args []string) (flags map[string]string, rest []string) {
 	return nil, args
 }
 
-// serviceSocket is that of a broker that systemd has started by our unit.
-const serviceSocket = "/var/lib/warren/control.sock"
+// The sockets of a broker that systemd has started by our unit, and of rabbitmq-server, which the image runs.
+const (
+	serviceSocket = "/var/lib/warren/control.sock"
+	serverSocket  = "/var/lib/rabbitmq/mnesia/control.sock"
+)
 
-// localSocket is where the tools find the local broker: where the settings say, or, if they say nothing and nobody is there, at the service's. One
-// that has no socket is never taken for the service's.
-func localSocket(v *settings.Values, service string) string {
-	socket := configure.ControlSocket(v)
-	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || there(socket) || !there(service) {
+// localSocket is where the tools find the local broker: where the settings say, or, if they say nothing and nobody is there, at one of the usual
+// places. One that has no socket is never taken for another.
+func localSocket(v *settings.Values, usual ...string) string {
+	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, there)
+	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || there(socket) || found < 0 {
 		return socket
 	}
-	return service
+	return usual[found]
 }
 
 func there(path string) bool {

@@ -101,7 +101,7 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := localSocket(v, service); got != want {
+		if got := localSocket(v, service+".absent", service); got != want {
 			t.Errorf("%s: %s, not %s", line, got, want)
 		}
 	}
@@ -111,6 +111,13 @@ func TestTheToolsFindTheBroker(t *testing.T) {
 	}
 	if got := localSocket(v, service); got != "" {
 		t.Errorf("the tools of a broker without a directory ask the one at %s", got)
+	}
+}
+
+// TestTheEntryPointWithoutACommand: an unset variable in a Compose file leaves an empty word.
+func TestTheEntryPointWithoutACommand(t *testing.T) {
+	if out, code := newImage(t).exec("docker-entrypoint.sh", ""); code != 127 {
+		t.Errorf("exit code %d: %s", code, out)
 	}
 }
 
@@ -265,7 +272,7 @@ func TestDefinitionsAtTheStart(t *testing.T) {
 		p.stop()
 	}
 	write(t, i.dir, "d.json", `{"users":`)
-	if out, code := i.exec("docker-entrypoint.sh rabbitmq-server"); code != 1 || !strings.Contains(out, "the definitions cannot be imported") {
+	if out, code := i.exec("docker-entrypoint.sh rabbitmq-server"); code != 1 || !strings.Contains(out, "d.json: failed_to_parse_json: line 1") {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 }
