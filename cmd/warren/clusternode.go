@@ -50,9 +50,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	if err := s.remote.admitBy(cookie, o.Listen); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
-	defer cancel()
-	node, err := clustered.Open(ctx, o)
+	node, err := openNode(ctx, s.values, o)
 	if err != nil {
 		return err
 	}
@@ -66,6 +64,25 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster = node
 	return nil
+}
+
+// discoveredJoinTime is joinTime for nodes with peer discovery, whose operators are used to RabbitMQ's.
+const discoveredJoinTime = 5 * time.Minute
+
+// openNode waits for the others. If that is in vain, it names the ports that peer discovery has chosen: a firewall made for RabbitMQ lacks two.
+func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*clustered.Node, error) {
+	patience, chosen := joinTime, !v.Said("cluster_listen")
+	if chosen {
+		patience = discoveredJoinTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	node, err := clustered.Open(ctx, o)
+	if err != nil && chosen && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("%w; most nodes have to run, and to reach each other on ports like this one's: %s, %s and %s",
+			err, v.Text("cluster_address"), v.Text("etcd_address"), v.Text("etcd_peer_address"))
+	}
+	return node, err
 }
 
 // clusterAddress is where other nodes reach this one; "" if it is alone.
