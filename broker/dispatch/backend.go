@@ -38,6 +38,8 @@ type Backend struct {
 
 	deferrable int  // bytes of batch that nobody waits for
 	deferred   bool // nobody waited for the last batch
+	early      int  // bytes of batch that may be applied ahead of the disk
+	unsynced   bool // the last batch may have been
 	identified bool // the group knows who pays
 }
 
@@ -56,11 +58,22 @@ func (b *Backend) Do(c queue.Command) { b.batch.Add(c) }
 // DoAll gives the group commands that are encoded already. They take effect as a whole.
 func (b *Backend) DoAll(commands []byte) { b.batch.Append(commands) }
 
-// DoLater is Do for a command that nobody waits for. A batch of nothing else is oplog.Batch.Deferrable.
-func (b *Backend) DoLater(c queue.Command) {
+// Lenience is what a log may do with a command beyond the usual. It may do so with a batch if all its commands allow it.
+type Lenience struct {
+	Deferrable bool // see oplog.Batch
+	Early      bool // the same
+}
+
+// DoLeniently is Do for a command that nobody waits for, or that need not wait for the disk.
+func (b *Backend) DoLeniently(c queue.Command, allowed Lenience) {
 	before := b.batch.Len()
 	b.batch.Add(c)
-	b.deferrable += b.batch.Len() - before
+	if allowed.Deferrable {
+		b.deferrable += b.batch.Len() - before
+	}
+	if allowed.Early {
+		b.early += b.batch.Len() - before
+	}
 }
 
 // lendFrom is from which size batches are made in borrowed memory. A smaller one keeps its memory for the next, and is copied.

@@ -125,15 +125,17 @@ func (d *Door) begin(l *Backend) {
 	d.identify(l)
 }
 
-// Hasten says that somebody waits for all commands so far, those of DoLater too. It takes effect with the next Flush.
+// Hasten says that somebody waits for all commands so far, those of DoLeniently too, to be on the disk. It takes effect with the next Flush.
 func (d *Door) Hasten() {
 	for _, l := range d.list {
-		l.deferrable = 0
-		if l.deferred && !l.open && d.underWay(l) {
-			d.begin(l)
+		l.deferrable, l.early = 0, 0
+		if l.unsynced || l.deferred && d.underWay(l) {
+			if !l.open {
+				d.begin(l)
+			}
 			l.Do(&queue.Detach{}) // has no effect: there is no consumer 0
 		}
-		l.deferred = false
+		l.deferred, l.unsynced = false, false
 	}
 }
 
@@ -163,6 +165,7 @@ func (d *Door) handIn(l *Backend) error {
 	}
 	data, borrowed := l.take()
 	l.deferred, l.deferrable = l.deferrable == len(data), 0
+	l.unsynced, l.early = l.early == len(data), 0
 	size := len(data)
 	if l.handle.Share() == Unbounded {
 		size = 0
@@ -172,7 +175,8 @@ func (d *Door) handIn(l *Backend) error {
 	l.sizes = append(l.sizes, size)
 	d.note(l, size)
 	d.mu.Unlock()
-	err := l.handle.Propose(oplog.Batch{From: oplog.Origin{Node: d.key.Node, Session: d.key.Session, Seq: l.seq}, Deferrable: l.deferred, Borrowed: borrowed, Data: data})
+	from := oplog.Origin{Node: d.key.Node, Session: d.key.Session, Seq: l.seq}
+	err := l.handle.Propose(oplog.Batch{From: from, Deferrable: l.deferred, Early: l.unsynced, Borrowed: borrowed, Data: data})
 	switch {
 	case errors.Is(err, ErrUnpublished):
 		return d.unpublished(l, data)

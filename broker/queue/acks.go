@@ -184,6 +184,9 @@ func (s *Set) applyDown(d *Down) {
 	if d.Lost && !d.Outlived && s.format >= format.V3 {
 		s.outlive(all)
 	}
+	if d.Lost {
+		s.flagEarly(all)
+	}
 	s.end(all, cause, nil)
 	s.answer(d.Request, Done, 0)
 	if d.Lost && d.First == 0 && d.Last == Everything {

@@ -45,6 +45,7 @@ const (
 	OpMove
 	OpTakeBack
 	OpBegan
+	OpSettleEarly
 )
 
 // commandVersion is the form in which commands are written. Older forms stay readable.

@@ -150,6 +150,9 @@ func (g *generator) step(p *player) any {
 		return &Credit{Consumer: g.held(p).id, Bytes: uint32(g.rng.IntN(2000))}
 	case n < 76:
 		c, from, to := g.some(p)
+		if g.model.format >= format.V3 && g.chance(20) {
+			return &SettleEarly{Consumer: c, From: from, To: to}
+		}
 		return &Settle{Consumer: c, From: from, To: to}
 	case n < 85:
 		c, from, to := g.some(p)

@@ -40,12 +40,16 @@ func (m *model) elapse() {
 // play applies an entry.
 func (m *model) play(e *oplog.Entry, batches []batchSteps) sights {
 	m.entry, m.now, m.seen = e.Index, e.Time, sights{}
-	if _, begins := batches[0].steps[0].(*Began); begins { // first it says who is gone
+	_, begins := batches[0].steps[0].(*Began)
+	if begins { // first it says who is gone
 		m.renewLeases(e.Time)
 		m.batch(batches[0].from, batches[0].seq, batches[0].steps)
 		batches = batches[1:]
 	}
-	m.elapse()
+	other := func(step any) bool { _, early := step.(*SettleEarly); return !early }
+	if begins || slices.ContainsFunc(batches, func(b batchSteps) bool { return slices.ContainsFunc(b.steps, other) }) {
+		m.elapse()
+	}
 	for _, b := range batches {
 		m.batch(b.from, b.seq, b.steps)
 	}
@@ -226,12 +230,12 @@ func (m *model) command(c Command) {
 	case *Get:
 		m.get(c)
 	case *Settle:
-		by := m.consumer(c.Consumer)
-		m.letGo(c.Consumer, c.From, c.To, true, func(q *modelQueue, _ *modelMessage) {
-			if !by.automatic {
-				q.stats.Acked++
-			}
-		})
+		m.acknowledge(c)
+	case *SettleEarly:
+		if by := m.consumer(c.Consumer); by != nil && !by.noAck && !by.automatic && by.q.c.Type == Classic {
+			by.early = true
+		}
+		m.acknowledge((*Settle)(c))
 	case *Return:
 		by := m.consumer(c.Consumer)
 		if c.Cause == CauseUndelivered {

@@ -148,6 +148,40 @@ func (m *model) get(c *Get) {
 	m.forget(holder)
 }
 
+func (m *model) acknowledge(c *Settle) {
+	by := m.consumer(c.Consumer)
+	m.letGo(c.Consumer, c.From, c.To, true, func(q *modelQueue, _ *modelMessage) {
+		if !by.automatic {
+			q.stats.Acked++
+		}
+	})
+}
+
+// doubt flags what lost consumers may have got after the last entry that is left.
+func (m *model) doubt(lost []*modelConsumer) {
+	for _, id := range m.ids() {
+		q, n := m.queues[id], 0
+		for _, c := range lost {
+			if c.q == q && c.early && c.attached {
+				n += EarlyMax
+			}
+		}
+		var next []*modelMessage
+		for n > 0 {
+			m.expire(q)
+			if len(next) == n || q.head() == nil {
+				break
+			}
+			next = append(next, q.head())
+			q.take(q.head())
+		}
+		for _, msg := range next {
+			msg.again, msg.cameBack = true, true
+			q.put(msg)
+		}
+	}
+}
+
 // letGo takes messages out of a consumer's hands.
 func (m *model) letGo(id uint32, from, to uint64, settles bool, visit func(*modelQueue, *modelMessage)) {
 	c := m.consumer(id)
@@ -280,6 +314,9 @@ func (m *model) down(d *Down) {
 		if d.Lost && !d.Outlived && m.format >= format.V3 && q.c.Durable && len(q.consumers) > 0 && !stays {
 			q.used = false
 		}
+	}
+	if d.Lost {
+		m.doubt(all)
 	}
 	m.end(all, func(c *modelConsumer) {
 		m.empty(c, 0, Everything, func(q *modelQueue, msg *modelMessage) { m.comeBack(q, c, msg, cause) })

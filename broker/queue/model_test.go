@@ -93,6 +93,7 @@ type modelConsumer struct {
 	getter    bool
 	noAck     bool
 	automatic bool
+	early     bool
 	exclusive bool
 	channel   uint16
 	prefetch  int

@@ -37,7 +37,7 @@ func (s *Set) open(op Op, command []byte) (Command, error) {
 func Commands(data []byte, visit func(c Command)) error {
 	var s Set
 	return each(data, func(op Op, command []byte) error {
-		if op == OpPublish || op == OpSettle {
+		if op == OpPublish || op == OpSettle || op == OpSettleEarly {
 			return nil
 		}
 		c, err := s.open(op, command)

@@ -40,6 +40,7 @@ type consumer struct {
 
 	noAck     bool
 	automatic bool // see Attach
+	early     bool // see SettleEarly
 	exclusive bool
 	getter    bool // only ever gets
 	waiting   bool // stands in its level

@@ -77,7 +77,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	begun := begins(e)
 	if begun {
 		s.renewLeases()
-	} else {
+	} else if !onlyEarly(e) {
 		s.elapse()
 	}
 	for i := range e.Batches {
@@ -161,6 +161,8 @@ func (s *Set) applyOther(c Command) {
 	switch c := c.(type) {
 	case *Settle:
 		s.applySettle(c)
+	case *SettleEarly:
+		s.applySettleEarly(c)
 	case *Credit:
 		s.applyCredit(c)
 	case *Return:

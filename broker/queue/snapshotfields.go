@@ -232,7 +232,7 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	codec.Int32(w, &c.prefetch)
 	codec.Int64(w, &c.window, &c.timeout)
 	codec.Int64(w, &c.next)
-	codeAckMode(w, &c.noAck, &c.automatic)
+	codeAckMode(w, &c.noAck, &c.automatic, &c.early)
 	codec.Bool(w, &c.exclusive, &c.getter, &c.gone, &c.unfiltered)
 	codec.Int64(w, &c.cursor)
 	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })

@@ -16,35 +16,36 @@ var le = binary.LittleEndian
 
 // commands makes, for each Op, the command to read into. Those that come with every burst lie in the Set, and take no memory.
 var commands = [...]func(*Set) Command{
-	OpDeclare:   func(*Set) Command { return new(Declare) },
-	OpDelete:    func(*Set) Command { return new(Delete) },
-	OpPurge:     func(*Set) Command { return new(Purge) },
-	OpAttach:    func(*Set) Command { return new(Attach) },
-	OpDetach:    func(*Set) Command { return new(Detach) },
-	OpCredit:    func(s *Set) Command { return &s.credits },
-	OpSettle:    func(s *Set) Command { return &s.settles },
-	OpReturn:    func(s *Set) Command { return &s.returns },
-	OpReject:    func(*Set) Command { return new(Reject) },
-	OpGet:       func(s *Set) Command { return &s.gets },
-	OpDown:      func(*Set) Command { return new(Down) },
-	OpTick:      func(*Set) Command { return new(Tick) },
-	OpConfigure: func(*Set) Command { return new(Configure) },
-	OpForwarded: func(*Set) Command { return new(Forwarded) },
-	OpLeave:     func(*Set) Command { return new(Leave) },
-	OpAdjust:    func(*Set) Command { return new(Adjust) },
-	OpKnows:     func(*Set) Command { return new(Knows) },
-	OpRaise:     func(*Set) Command { return new(Raise) },
-	OpHeard:     func(*Set) Command { return new(Heard) },
-	OpUnsent:    func(*Set) Command { return new(Unsent) },
-	OpIdentify:  func(*Set) Command { return new(Identify) },
-	OpMeter:     func(*Set) Command { return new(Meter) },
-	OpCharge:    func(*Set) Command { return new(Charge) },
-	OpFiled:     func(*Set) Command { return new(Filed) },
-	OpStartJob:  func(*Set) Command { return new(StartJob) },
-	OpSetJob:    func(*Set) Command { return new(SetJob) },
-	OpMove:      func(*Set) Command { return new(Move) },
-	OpTakeBack:  func(*Set) Command { return new(TakeBack) },
-	OpBegan:     func(*Set) Command { return new(Began) },
+	OpDeclare:     func(*Set) Command { return new(Declare) },
+	OpDelete:      func(*Set) Command { return new(Delete) },
+	OpPurge:       func(*Set) Command { return new(Purge) },
+	OpAttach:      func(*Set) Command { return new(Attach) },
+	OpDetach:      func(*Set) Command { return new(Detach) },
+	OpCredit:      func(s *Set) Command { return &s.credits },
+	OpSettle:      func(s *Set) Command { return &s.settles },
+	OpReturn:      func(s *Set) Command { return &s.returns },
+	OpReject:      func(*Set) Command { return new(Reject) },
+	OpGet:         func(s *Set) Command { return &s.gets },
+	OpDown:        func(*Set) Command { return new(Down) },
+	OpTick:        func(*Set) Command { return new(Tick) },
+	OpConfigure:   func(*Set) Command { return new(Configure) },
+	OpForwarded:   func(*Set) Command { return new(Forwarded) },
+	OpLeave:       func(*Set) Command { return new(Leave) },
+	OpAdjust:      func(*Set) Command { return new(Adjust) },
+	OpKnows:       func(*Set) Command { return new(Knows) },
+	OpRaise:       func(*Set) Command { return new(Raise) },
+	OpHeard:       func(*Set) Command { return new(Heard) },
+	OpUnsent:      func(*Set) Command { return new(Unsent) },
+	OpIdentify:    func(*Set) Command { return new(Identify) },
+	OpMeter:       func(*Set) Command { return new(Meter) },
+	OpCharge:      func(*Set) Command { return new(Charge) },
+	OpFiled:       func(*Set) Command { return new(Filed) },
+	OpStartJob:    func(*Set) Command { return new(StartJob) },
+	OpSetJob:      func(*Set) Command { return new(SetJob) },
+	OpMove:        func(*Set) Command { return new(Move) },
+	OpTakeBack:    func(*Set) Command { return new(TakeBack) },
+	OpBegan:       func(*Set) Command { return new(Began) },
+	OpSettleEarly: func(s *Set) Command { return (*SettleEarly)(&s.settles) },
 }
 
 // newCommand gives nil for a publish, and for what this version does not know.
@@ -62,6 +63,8 @@ func appendFields(dst []byte, c Command) []byte {
 	switch c := c.(type) {
 	case *Settle:
 		return le.AppendUint64(le.AppendUint64(le.AppendUint32(dst, c.Consumer), c.From), c.To)
+	case *SettleEarly:
+		c.code(w)
 	case *Credit:
 		return le.AppendUint32(le.AppendUint32(dst, c.Consumer), c.Bytes)
 	case *Return:
@@ -84,35 +87,36 @@ func appendFields(dst []byte, c Command) []byte {
 	return w.Data
 }
 
-func (*Declare) op() Op   { return OpDeclare }
-func (*Delete) op() Op    { return OpDelete }
-func (*Purge) op() Op     { return OpPurge }
-func (*Attach) op() Op    { return OpAttach }
-func (*Detach) op() Op    { return OpDetach }
-func (*Credit) op() Op    { return OpCredit }
-func (*Settle) op() Op    { return OpSettle }
-func (*Return) op() Op    { return OpReturn }
-func (*Reject) op() Op    { return OpReject }
-func (*Get) op() Op       { return OpGet }
-func (*Down) op() Op      { return OpDown }
-func (*Tick) op() Op      { return OpTick }
-func (*Configure) op() Op { return OpConfigure }
-func (*Forwarded) op() Op { return OpForwarded }
-func (*Leave) op() Op     { return OpLeave }
-func (*Adjust) op() Op    { return OpAdjust }
-func (*Knows) op() Op     { return OpKnows }
-func (*Raise) op() Op     { return OpRaise }
-func (*Heard) op() Op     { return OpHeard }
-func (*Unsent) op() Op    { return OpUnsent }
-func (*Identify) op() Op  { return OpIdentify }
-func (*Meter) op() Op     { return OpMeter }
-func (*Charge) op() Op    { return OpCharge }
-func (*Filed) op() Op     { return OpFiled }
-func (*StartJob) op() Op  { return OpStartJob }
-func (*SetJob) op() Op    { return OpSetJob }
-func (*Move) op() Op      { return OpMove }
-func (*TakeBack) op() Op  { return OpTakeBack }
-func (*Began) op() Op     { return OpBegan }
+func (*Declare) op() Op     { return OpDeclare }
+func (*Delete) op() Op      { return OpDelete }
+func (*Purge) op() Op       { return OpPurge }
+func (*Attach) op() Op      { return OpAttach }
+func (*Detach) op() Op      { return OpDetach }
+func (*Credit) op() Op      { return OpCredit }
+func (*Settle) op() Op      { return OpSettle }
+func (*Return) op() Op      { return OpReturn }
+func (*Reject) op() Op      { return OpReject }
+func (*Get) op() Op         { return OpGet }
+func (*Down) op() Op        { return OpDown }
+func (*Tick) op() Op        { return OpTick }
+func (*Configure) op() Op   { return OpConfigure }
+func (*Forwarded) op() Op   { return OpForwarded }
+func (*Leave) op() Op       { return OpLeave }
+func (*Adjust) op() Op      { return OpAdjust }
+func (*Knows) op() Op       { return OpKnows }
+func (*Raise) op() Op       { return OpRaise }
+func (*Heard) op() Op       { return OpHeard }
+func (*Unsent) op() Op      { return OpUnsent }
+func (*Identify) op() Op    { return OpIdentify }
+func (*Meter) op() Op       { return OpMeter }
+func (*Charge) op() Op      { return OpCharge }
+func (*Filed) op() Op       { return OpFiled }
+func (*StartJob) op() Op    { return OpStartJob }
+func (*SetJob) op() Op      { return OpSetJob }
+func (*Move) op() Op        { return OpMove }
+func (*TakeBack) op() Op    { return OpTakeBack }
+func (*Began) op() Op       { return OpBegan }
+func (*SettleEarly) op() Op { return OpSettleEarly }
 
 // The fields of the commands, as they lie in logs and go between nodes: their order never changes.
 
@@ -153,7 +157,7 @@ func (c *Attach) code(w *codec.Codec) {
 	codec.Int32(w, &c.Consumer, &c.Request)
 	codec.Int16(w, &c.Channel)
 	codec.Int32(w, &c.Prefetch, &c.Window)
-	codeAckMode(w, &c.NoAck, &c.Automatic)
+	codeAckMode(w, &c.NoAck, &c.Automatic, new(bool))
 	codec.Bool(w, &c.Exclusive)
 	codec.Int64(w, &c.Priority, &c.TimeoutMs)
 	codec.String(w, &c.Tag)
@@ -164,18 +168,25 @@ func (c *Attach) code(w *codec.Codec) {
 	codec.Bool(w, &c.Unfiltered)
 }
 
-// ackAutomatic is the byte for Attach.Automatic, in the place of that for Attach.NoAck.
-const ackAutomatic = 2
+// Bytes that stand in the place of the one for Attach.NoAck.
+const (
+	ackAutomatic = 2 // Attach.Automatic
+	ackEarly     = 3 // in snapshots: a consumer that has sent a SettleEarly
+)
 
-func codeAckMode(w *codec.Codec, noAck, automatic *bool) {
+func codeAckMode(w *codec.Codec, noAck, automatic, early *bool) {
 	var mode uint8
-	if *automatic {
+	switch {
+	case *automatic:
 		mode = ackAutomatic
-	} else if *noAck {
+	case *noAck:
 		mode = 1
+	case *early:
+		mode = ackEarly
 	}
 	if codec.Int8(w, &mode); w.Reading {
-		*noAck, *automatic = mode != 0 && mode != ackAutomatic, mode == ackAutomatic
+		*automatic, *early = mode == ackAutomatic, mode == ackEarly
+		*noAck = mode != 0 && !*automatic && !*early
 	}
 }
 
@@ -183,6 +194,8 @@ func (c *Settle) code(w *codec.Codec) {
 	codec.Int32(w, &c.Consumer)
 	codec.Int64(w, &c.From, &c.To)
 }
+
+func (c *SettleEarly) code(w *codec.Codec) { (*Settle)(c).code(w) }
 
 func (c *Return) code(w *codec.Codec) {
 	codec.Int32(w, &c.Consumer)

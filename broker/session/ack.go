@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/stats"
@@ -109,20 +110,49 @@ func (w *writer) closeSettling() {
 	if w.telling != nil {
 		w.telling(c.group)
 	}
-	command := settlement(c.id, &s)
-	if _, rejects := command.(*queue.Reject); rejects && c.letters {
-		w.rejected = time.Now()
-	}
 	switch b := w.backend(c.group); {
 	case b == nil:
-	case s.like.method == protocol.BasicAckID && c.mayDefer(int(s.to-s.from+1)):
-		b.DoLater(command)
+	case s.like.method == protocol.BasicAckID:
+		w.acknowledged(b, &s)
 	default:
 		c.deferred = 0
+		command := takeBack(c.id, &s)
+		if _, rejects := command.(*queue.Reject); rejects && c.letters {
+			w.rejected = time.Now()
+		}
 		b.Do(command)
 	}
 	if c.gone && c.unacked == 0 {
 		delete(w.consumers, c.id)
+	}
+}
+
+// earlyFrom is how often a consumer waits for the disk before its acknowledgements go ahead of it. That has a price: after a crash some
+// messages are flagged that it may never have got.
+const earlyFrom = 100
+
+// acknowledged tells a consumer's queue of acknowledgements, and how much of a hurry it is in.
+func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
+	c, n := s.consumer, int(s.to-s.from+1)
+	settle := queue.Settle{Consumer: c.id, From: s.from, To: s.to}
+	allowed := dispatch.Lenience{Deferrable: c.mayDefer(n)}
+	switch {
+	case c.waited >= earlyFrom:
+		if c.ahead += n; c.ahead <= queue.EarlyMax && w.telling == nil {
+			allowed.Early = true
+		} else {
+			c.ahead = 0
+		}
+	case !allowed.Deferrable && c.mayGoAhead:
+		c.waited++
+	}
+	if !allowed.Deferrable {
+		c.deferred = 0
+	}
+	if c.waited >= earlyFrom {
+		b.DoLeniently((*queue.SettleEarly)(&settle), allowed)
+	} else {
+		b.DoLeniently(&settle, allowed)
 	}
 }
 
@@ -134,10 +164,9 @@ func (c *consumer) mayDefer(n int) bool {
 	return !c.gone && (limit == 0 || c.noAck || c.unacked+c.deferred <= limit/2)
 }
 
-func settlement(id uint32, s *settling) queue.Command {
+// takeBack gives the command for messages that the client does not want.
+func takeBack(id uint32, s *settling) queue.Command {
 	switch {
-	case s.like.method == protocol.BasicAckID:
-		return &queue.Settle{Consumer: id, From: s.from, To: s.to}
 	case s.like.method == protocol.BasicRecoverID:
 		return &queue.Return{Consumer: id, From: s.from, To: s.to, Cause: queue.CauseRecover}
 	case s.like.method == protocol.BasicNackID && s.like.requeue:

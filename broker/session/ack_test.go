@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -53,6 +54,55 @@ func TestAcknowledgementsAreDeferredOnlyIfNobodyWaitsForThem(t *testing.T) {
 			}
 			if n.deferred.Load() != c.deferred {
 				t.Errorf("%s: deferred is %v", name, !c.deferred)
+			}
+		})
+	}
+}
+
+// TestWhoseAcknowledgementsGoAheadOfTheDisk, and how far: the queue counts on that when it flags messages after a crash.
+func TestWhoseAcknowledgementsGoAheadOfTheDisk(t *testing.T) {
+	const messages = earlyFrom + 2*queue.EarlyMax + 10
+	for name, c := range map[string]struct {
+		kind    string
+		prepare func(*Env)
+		most    int // in a row
+	}{
+		"a classic queue":    {"classic", func(*Env) {}, queue.EarlyMax},
+		"a quorum queue":     {"quorum", func(*Env) {}, 0},
+		"a cluster":          {"classic", func(e *Env) { e.Replicated = true }, 0},
+		"an upgrade pending": {"classic", func(e *Env) { e.Old = func() bool { return true } }, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			c.prepare(n.env)
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.AppendField(nil, "x-queue-type", c.kind)},
+				&protocol.BasicQos{PrefetchCount: 1}, &protocol.BasicConsume{Queue: "q"})
+			want[*protocol.QueueDeclareOk](p)
+			want[*protocol.BasicQosOk](p)
+			want[*protocol.BasicConsumeOk](p)
+			most, row := 0, 0
+			for i := range messages {
+				p.send(1, &protocol.BasicPublish{RoutingKey: []byte("q")})
+				p.write(protocol.AppendContent(nil, 1, nil, nil, 131072))
+				want[*protocol.BasicDeliver](p)
+				p.frame() // the header
+				p.send(1, &protocol.BasicAck{DeliveryTag: uint64(i + 1)})
+				synctest.Wait()
+				if row++; !n.early.Load() {
+					row = 0
+				} else if i < earlyFrom {
+					t.Fatalf("%s: acknowledgement %d is early", name, i)
+				}
+				most = max(most, row)
+			}
+			if most != c.most {
+				t.Errorf("%s: %d in a row are early, want %d", name, most, c.most)
+			}
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Passive: true})
+			want[*protocol.QueueDeclareOk](p)
+			if n.early.Load() {
+				t.Errorf("%s: a question is answered without a sync", name)
 			}
 		})
 	}

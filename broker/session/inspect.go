@@ -53,7 +53,7 @@ func (r *reader) prioritise(m *message.Message, priority uint8) {
 	if priority != message.NoPriority {
 		return
 	}
-	if r.env.Old != nil && r.env.Old() {
+	if r.env.old() {
 		m.Priority-- // the nearest that they can tell from none
 		return
 	}

@@ -44,6 +44,7 @@ type node struct {
 	behind []func()
 
 	deferred atomic.Bool            // the last batch was deferrable
+	early    atomic.Bool            // it was early
 	onHandle atomic.Pointer[func()] // called when a session asks for its way to the group
 }
 
@@ -169,6 +170,7 @@ func (n *node) Handle(uint64) (dispatch.Handle, error) {
 // Propose implements dispatch.Handle, for Unshared.
 func (n *node) Propose(b oplog.Batch) error {
 	n.deferred.Store(b.Deferrable)
+	n.early.Store(b.Early)
 	if n.refuses.Load() {
 		to := queue.SessionKey{Node: b.From.Node, Session: b.From.Session}
 		rest, turned, err := queue.RejectNew(b.Data, true, true, func(e queue.Effect) {

@@ -53,6 +53,7 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
+	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
 	w.attach(o, c, wish, time.Now())
@@ -73,7 +74,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		w.attached(o, c, wish, e.Outcome)
 	})
 	// Where a leader may change, its queue keeps what is on the way to a client that acknowledges nothing.
-	automatic := c.noAck && w.env.Replicated && wish.queue.Lasting() && !w.env.Old()
+	automatic := c.noAck && w.env.Replicated && wish.queue.Lasting() && !w.env.old()
 	w.propose(c.group, &queue.Attach{
 		Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, Prefetch: prefetch(wish.prefetch, wish.globalPrefetch),
 		Window: c.window, NoAck: c.noAck && !automatic, Automatic: automatic, Exclusive: wish.Exclusive, Priority: wish.priority,

@@ -75,6 +75,9 @@ type Env struct {
 	MayRoute func(stop <-chan struct{}) bool
 }
 
+// old is Old, with its default.
+func (e *Env) old() bool { return e.Old != nil && e.Old() }
+
 // Settings are what a connection is offered and bounded by.
 type Settings struct {
 	FrameMax         uint32        // bytes; offered in connection.tune

@@ -66,6 +66,10 @@ type consumer struct {
 	seen      uint64 // number of the last message that was sent to the client
 	gone      bool
 
+	mayGoAhead bool // its acknowledgements may come to be applied ahead of the disk: see queue.SettleEarly
+	waited     int  // how often it has waited for the disk, up to earlyFrom
+	ahead      int  // messages acknowledged since the last one that was to be synced
+
 	early   []group.Event // deliveries that wait until the client knows of the consumer, or until it has rested
 	held    bool
 	resting bool // it has got as much as its limits allow

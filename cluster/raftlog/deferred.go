@@ -8,7 +8,7 @@ import (
 // deferTime is how long deferrable batches wait for a sync that they can share: so long at least, and twice as long at most.
 const deferTime = 5 * time.Millisecond
 
-// deferred is the members of a worker that have only deferrable batches waiting. The worker takes them along with the next sync of
+// deferred is the members of a worker that have only deferrable batches waiting, or early entries that are not synced. The worker takes them along with the next sync of
 // any member; if none comes, a timer hands them in. The timer is not stopped and set for each batch, because that wakes a thread.
 type deferred struct {
 	mu      sync.Mutex
@@ -17,7 +17,7 @@ type deferred struct {
 	taken   bool // the members that it was set for were taken since
 }
 
-// add notes a member whose first waiting batch is deferrable.
+// add notes a member that waits for a sync.
 func (d *deferred) add(m *member) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -40,9 +40,9 @@ func (d *deferred) setTimer() {
 	d.timed, d.taken = true, false
 	time.AfterFunc(deferTime, func() {
 		for _, m := range d.overdue() {
-			if m.makeDue() {
-				m.worker.proposal(m)
-			}
+			m.makeDue()
+			m.early.overdue.Store(true)
+			m.worker.proposal(m)
 		}
 	})
 }

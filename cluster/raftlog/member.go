@@ -39,6 +39,7 @@ type member struct {
 	closed  bool
 	drained chan struct{} // Close waits for it
 
+	early     early
 	followed  followed
 	retry     retry
 	leading   bool

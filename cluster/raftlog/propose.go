@@ -53,6 +53,7 @@ func (m *member) propose() {
 			m.putBack(batches)
 			return
 		}
+		m.noteEarly(batches[:n])
 		giveBack(batches[:n])
 		batches = batches[n:]
 	}

@@ -100,17 +100,21 @@ func (m *member) lead(term uint64) {
 	m.applier.machine.Lead(true)
 }
 
-// append writes entries and hard state. Entries, snapshots, terms and votes are promises, and are synced. A new commit index is none: its
+// append writes entries and hard state. Entries, snapshots, terms and votes are promises, and are synced (but see early.go). A new commit index is none: its
 // answers only wait for the writes before it. One that may commit a change of members is synced too: after a crash, a member without it
 // would wait for the vote of a node that is gone.
 func (m *member) append(r *round, message *raftpb.Message) {
-	promises := len(message.GetEntries()) > 0 || message.Snapshot != nil
+	early := m.takeEarly(message)
+	promises := len(message.GetEntries()) > 0 && !early || message.Snapshot != nil
 	if message.Term != nil || message.Vote != nil || message.Commit != nil {
 		promises = promises || message.GetTerm() != m.log.hard.Term || message.GetVote() != m.log.hard.Vote || m.log.hard.Commit < m.log.lastChange
 		m.log.hard, m.log.hardOwed = entries.HardState{Term: message.GetTerm(), Vote: message.GetVote(), Commit: message.GetCommit()}, true
 	}
 	var placed *incoming
-	if promises {
+	switch {
+	case early && !promises:
+		m.appendEarly(r, message.GetEntries())
+	case promises:
 		r.synced = true
 		placed = m.place(r.write(m), message.Snapshot)
 		m.appendEntries(r.write(m), message.GetEntries())

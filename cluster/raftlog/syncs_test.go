@@ -3,8 +3,10 @@ package raftlog
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -82,5 +84,91 @@ func TestWhatAWorkerRemembersIsBounded(t *testing.T) {
 	n.stop()
 	if writes, recent := len(n.host.workers[0].disk.began), len(m.log.(*member).log.recent); writes > 10 || recent > recentEntries {
 		t.Errorf("it remembers %d writes and %d entries", writes, recent)
+	}
+}
+
+func proposeEarly(t *testing.T, log oplog.Log, seq uint64) {
+	t.Helper()
+	must(t, log.Propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 3, Seq: seq}, Early: true, Data: []byte("ack")}))
+}
+
+// afterACrash gives what a group has after the machine has lost all that is not synced.
+func afterACrash(t *testing.T, fs *vfs.MemFS) []string {
+	t.Helper()
+	n := start(t, fs.CrashClone(vfs.CrashCloneCfg{}), Options{})
+	m := n.notes(1)
+	n.stop()
+	return m.seen
+}
+
+// TestEarlyBatchesAreAppliedWithoutASync, and the next sync keeps them.
+func TestEarlyBatchesAreAppliedWithoutASync(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	n := start(t, fs, Options{})
+	defer n.stop()
+	n.holdTimer()
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, "first")
+	m.wait(1)
+	for i := range 20 {
+		proposeEarly(t, m.log, uint64(i+1))
+		m.wait(i + 2)
+	}
+	if kept := afterACrash(t, fs); len(kept) != 1 {
+		t.Errorf("without a sync the disk has %q", kept)
+	}
+	propose(t, m.log, 1, 2, "last")
+	m.wait(22)
+	if kept := afterACrash(t, fs); len(kept) != 22 {
+		t.Errorf("behind a sync the disk has %q", kept)
+	}
+}
+
+// TestEarlyBatchesAreSyncedWhenNothingFollows.
+func TestEarlyBatchesAreSyncedWhenNothingFollows(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	n := start(t, fs, Options{})
+	defer n.stop()
+	m := n.notes(1)
+	for i := range 3 {
+		proposeEarly(t, m.log, uint64(i+1))
+		m.wait(i + 1)
+		for deadline := time.Now().Add(time.Minute); len(afterACrash(t, fs)) <= i; {
+			if time.Now().After(deadline) {
+				t.Fatalf("batch %d does not get to the disk", i)
+			}
+		}
+	}
+}
+
+// TestAnEarlyBatchTakesNoOtherAlong: what shares its entry, or lies before it, is applied only when it is on the disk.
+func TestAnEarlyBatchTakesNoOtherAlong(t *testing.T) {
+	for _, deferrable := range []bool{false, true} {
+		syncing := make(chan struct{}, 1)
+		h := &hang{nudge: func() { syncing <- struct{}{} }}
+		n := start(t, errorfs.Wrap(vfs.NewMem(), h), Options{})
+		n.holdTimer()
+		m := n.notes(1)
+		propose(t, m.log, 1, 1, "first")
+		m.wait(1)
+		h.set(true)
+		must(t, m.log.Propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: 2}, Deferrable: deferrable, Data: []byte("message")}))
+		if deferrable {
+			proposeEarly(t, m.log, 1)
+		}
+		<-syncing
+		proposeEarly(t, m.log, 2)
+		for range 4 { // rounds of the worker: more than it takes to propose, write and commit
+			done := make(chan struct{})
+			n.host.workers[0].call(func() { close(done) })
+			<-done
+		}
+		on(t, m.log, func() {
+			if len(m.seen) != 1 {
+				t.Errorf("while the disk hangs %q are applied", m.seen)
+			}
+		})
+		h.set(false)
+		n.stop()
 	}
 }

@@ -196,6 +196,7 @@ func (w *worker) goRound(r *round) {
 	}
 	if r.synced {
 		for _, m := range w.deferred.take() {
+			m.early.unsynced = false
 			if m.makeDue() {
 				m.advance(r)
 			}
@@ -216,6 +217,7 @@ func (m *member) advance(r *round) {
 	}
 	m.propose()
 	m.ready(r)
+	m.syncEarly(r)
 	m.endIfDrained()
 	if m.changed {
 		m.look()
@@ -231,6 +233,10 @@ func (w *worker) commit(r *round) {
 		return
 	}
 	answers := r.answers
+	if !r.synced && w.host.Network == nil && w.disk.outstanding() == 0 { // early entries have nothing to wait for
+		w.answered(answers)
+		return
+	}
 	done := func() {
 		w.answered(answers)
 		w.disk.ended.Add(1)

@@ -44,10 +44,19 @@ type victim struct {
 	patience                               time.Duration     // how long it waits for a confirm
 	lost, back, unflagged, repeated, total int
 	disorder                               int
+	habits
+}
+
+// habits are those of a consumer.
+type habits struct {
+	prefetch int
+	ackEvery int    // messages
+	askEvery int    // messages: the answer to a question says that the acknowledgements before it are kept
+	taken    func() // is called for each message; may be nil
 }
 
 func newVictim(name string) *victim {
-	return &victim{name: name, fate: map[uint64]fate{}, high: map[uint64]uint64{}, patience: patience}
+	return &victim{name: name, fate: map[uint64]fate{}, high: map[uint64]uint64{}, patience: patience, habits: habits{prefetch: torturePrefetch, ackEvery: 7, askEvery: 70}}
 }
 
 // add sums up what went wrong.
@@ -113,6 +122,54 @@ func TestTorture(t *testing.T) {
 	sum.judge(t, fmt.Sprint(*cycles, " kills"))
 }
 
+// TestKillsWhileABacklogIsWorkedOff, by consumers with a small prefetch. Their acknowledgements run ahead of the disk, and so do the deliveries
+// that follow from them.
+func TestKillsWhileABacklogIsWorkedOff(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	random := rand.New(rand.NewPCG(uint64(*cycles), 8))
+	sum := victim{}
+	for cycle := range *cycles {
+		v := newVictim(fmt.Sprint("backlog", cycle))
+		v.prefetch, v.ackEvery, v.askEvery = 1+cycle%3*4, 1+cycle%3, 400
+		p := run(t, filepath.Dir(dir), "--data-dir", dir)
+		conn := p.dial()
+		ch, err := conn.Channel()
+		must(t, err)
+		var count atomic.Int64
+		v.produce(t, ch, func() {
+			if count.Add(1) == 5000 {
+				go conn.Close()
+			}
+		})
+		last, enough := count.Load()+int64(1000+random.IntN(1000)), make(chan struct{})
+		v.taken = func() {
+			if count.Add(1) == last {
+				close(enough)
+			}
+		}
+		var all sync.WaitGroup
+		for range 1 + cycle%2 {
+			consumer := p.channel()
+			all.Go(func() { v.consume(t, consumer) })
+		}
+		select {
+		case <-enough:
+		case <-time.After(patience):
+			t.Fatalf("the backlog is not worked off: %s", p.stdout.String())
+		}
+		p.kill()
+		all.Wait()
+		if cycle%2 == 1 {
+			v.disorder = 0 // two consumers note their messages in any order
+		}
+		p = run(t, filepath.Dir(dir), "--data-dir", dir)
+		v.empty(t, p)
+		p.stop()
+		sum.add(v)
+	}
+	sum.judge(t, fmt.Sprint(*cycles, " kills"))
+}
+
 // produce publishes until the connection breaks.
 func (v *victim) produce(t *testing.T, ch *amqp.Channel, confirm func()) {
 	if _, err := ch.QueueDeclare(v.name, true, false, false, false, nil); err != nil {
@@ -172,7 +229,7 @@ func (v *victim) consume(t *testing.T, ch *amqp.Channel) {
 	if _, err := ch.QueueDeclare(v.name, true, false, false, false, nil); err != nil {
 		return
 	}
-	if err := ch.Qos(torturePrefetch, 0, false); err != nil {
+	if err := ch.Qos(v.prefetch, 0, false); err != nil {
 		return
 	}
 	deliveries, err := ch.Consume(v.name, "", false, false, false, false, nil)
@@ -181,7 +238,10 @@ func (v *victim) consume(t *testing.T, ch *amqp.Channel) {
 	}
 	var open, sent []uint64
 	for d := range deliveries {
-		if open = append(open, v.take(t, &d)); len(open) < 7 {
+		if v.taken != nil {
+			v.taken()
+		}
+		if open = append(open, v.take(t, &d)); len(open) < v.ackEvery {
 			continue
 		}
 		v.mark(open, acked)
@@ -189,7 +249,7 @@ func (v *victim) consume(t *testing.T, ch *amqp.Channel) {
 			return
 		}
 		sent, open = append(sent, open...), open[:0]
-		if len(sent) < 70 {
+		if len(sent) < v.askEvery {
 			continue
 		}
 		if _, err := ch.QueueDeclarePassive(v.name, true, false, false, false, nil); err != nil {

@@ -44,6 +44,9 @@ type Batch struct {
 	// Deferrable says that nobody waits for the batch. A log may keep it for some milliseconds, in its place among the others, so
 	// that it shares the sync of a later one. The flag is not stored.
 	Deferrable bool
+	// Early says that a crash may take the batch back. A log without other nodes may apply an entry of nothing but such batches before it is
+	// on the disk, once all entries before it are. It is synced within some milliseconds. The flag is not stored.
+	Early bool
 	// Borrowed says that Data is memory of package scratch. A log that takes the batch copies it, and gives that back.
 	Borrowed bool
 	Data     []byte
