@@ -6,7 +6,7 @@ import "github.com/warrenmq/warren/broker/queue"
 // queue.Credit, which takes as long as any other command: until it is on the disk of most members. So a window must hold what
 // a client takes in that time.
 //
-// The consumers of a connection begin with a share of windowsFirst. A window then follows the size of its messages: it holds as
+// The consumers of a connection begin with a share of windowsFirst. A window then follows the size of its messages: it holds twice as
 // many as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it as it is.
 const (
 	windowLeast  = 16 << 10
@@ -63,13 +63,12 @@ func (w *writer) resizeWindow(c *consumer) {
 	c.drained += change
 }
 
-// wanted is how many messages the client takes before it must acknowledge one.
+// wanted is how many messages the window is to hold. Half of it leaves before any is granted anew, so one that held only the prefetch would
+// be the tighter limit.
 func (c *consumer) wanted() int64 {
-	switch {
-	case c.noAck || c.prefetch == 0 && c.outlet.limit == 0:
+	limit := prefetch(uint16(c.prefetch), c.outlet.limit)
+	if c.noAck || limit == 0 {
 		return windowMessages
-	case c.prefetch == 0:
-		return int64(c.outlet.limit)
 	}
-	return int64(c.prefetch)
+	return 2 * int64(limit)
 }

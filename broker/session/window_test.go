@@ -15,14 +15,14 @@ func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
 		want      uint32
 	}{
 		"small messages":                       {consumers: 1, size: 100, prefetch: 1000, before: mib, want: mib},
-		"as many large ones as the prefetch":   {consumers: 1, size: 100 * kib, prefetch: 100, before: mib, want: 10000 * kib},
-		"the channel's limit":                  {consumers: 1, size: 100 * kib, limit: 50, before: mib, want: 5000 * kib},
+		"twice the prefetch of large ones":     {consumers: 1, size: 100 * kib, prefetch: 50, before: mib, want: 10000 * kib},
+		"the channel's limit":                  {consumers: 1, size: 100 * kib, limit: 25, before: mib, want: 5000 * kib},
 		"no prefetch":                          {consumers: 1, size: 4 * kib, before: mib, want: 4000 * kib},
 		"no acknowledgements":                  {consumers: 1, size: 4 * kib, prefetch: 1, noAck: true, before: mib, want: 4000 * kib},
 		"no more than the most":                {consumers: 1, size: mib, prefetch: 1000, before: mib, want: windowMost},
 		"a share where there are many":         {consumers: 64, size: mib, prefetch: 1000, before: 64 * kib, want: mib},
 		"back when messages are small again":   {consumers: 1, size: 100, prefetch: 1000, before: windowMost, want: windowMost / 2},
-		"not back for messages a little small": {consumers: 1, size: 10 * kib, prefetch: 1000, before: windowMost, want: windowMost},
+		"not back for messages a little small": {consumers: 1, size: 5 * kib, prefetch: 1000, before: windowMost, want: windowMost},
 	} {
 		w := &writer{consumers: map[uint32]*consumer{}}
 		for i := range c.consumers {
