@@ -1,6 +1,10 @@
 package session
 
-import "github.com/warrenmq/warren/broker/queue"
+import (
+	"time"
+
+	"github.com/warrenmq/warren/broker/queue"
+)
 
 // A consumer's window is how many bytes of deliveries may be on their way to its socket. What has left is granted anew by a
 // queue.Credit, which takes as long as any other command: until it is on the disk of most members. So a window must hold what
@@ -8,6 +12,9 @@ import "github.com/warrenmq/warren/broker/queue"
 //
 // The consumers of a connection begin with a share of windowsFirst. A window then follows the size of its messages: it holds twice as
 // many as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it as it is.
+//
+// Without a prefetch it also follows the client's speed: a command can wait behind megabytes that others publish. It grows for that only by a part
+// of what has left, since at first even a slow client takes what fits into its socket.
 const (
 	windowLeast  = 16 << 10
 	windowFirst  = 1 << 20
@@ -16,6 +23,10 @@ const (
 	windowsGrown = 64 << 20
 	// windowMessages is how many messages the window holds of a consumer without a prefetch.
 	windowMessages = 1000
+	// windowTime is for how long it holds what such a consumer takes.
+	windowTime = 100 * time.Millisecond
+	// windowGrowth is the part of what has left by which it grows for that.
+	windowGrowth = 4
 )
 
 // firstWindow is what a consumer begins with, as one of so many on its connection.
@@ -37,7 +48,7 @@ func (w *writer) grantCredit() {
 	for _, c := range w.creditDue {
 		c.creditDue = false
 		if !c.gone && !c.getter {
-			w.resizeWindow(c)
+			w.resizeWindow(c, time.Now())
 			w.propose(c.group, &queue.Credit{Consumer: c.id, Bytes: uint32(c.drained)})
 		}
 		c.drained, c.messages = 0, 0
@@ -47,14 +58,15 @@ func (w *writer) grantCredit() {
 }
 
 // resizeWindow makes the window fit the messages that have left, by granting more or less than they took.
-func (w *writer) resizeWindow(c *consumer) {
+func (w *writer) resizeWindow(c *consumer, now time.Time) {
 	if c.messages == 0 {
 		return
 	}
 	consumers := max(len(w.consumers), 1)
 	least := int64(firstWindow(consumers))
 	most := max(least, min(windowMost, int64(windowsGrown/consumers)))
-	change := min(max(c.drained/c.messages*c.wanted(), least), most) - int64(c.window)
+	change := min(max(c.wanted(now.Sub(c.granted)), least), most) - int64(c.window)
+	c.granted = now
 	if change < 0 && -change < int64(c.window)/2 {
 		return // sizes vary: only a window that is far too large shrinks
 	}
@@ -63,12 +75,13 @@ func (w *writer) resizeWindow(c *consumer) {
 	c.drained += change
 }
 
-// wanted is how many messages the window is to hold. Half of it leaves before any is granted anew, so one that held only the prefetch would
-// be the tighter limit.
-func (c *consumer) wanted() int64 {
-	limit := prefetch(uint16(c.prefetch), c.outlet.limit)
-	if c.noAck || limit == 0 {
-		return windowMessages
+// wanted is the window that a consumer needs, by what has left in some time. Half of a window leaves before any of it is granted anew, so one
+// that held only the prefetch would be the tighter limit.
+func (c *consumer) wanted(took time.Duration) int64 {
+	size := c.drained / c.messages
+	if limit := prefetch(uint16(c.prefetch), c.outlet.limit); limit > 0 && !c.noAck {
+		return 2 * int64(limit) * size
 	}
-	return 2 * int64(limit)
+	bySpeed := c.drained * int64(windowTime) / int64(max(took, time.Microsecond))
+	return max(windowMessages*size, min(bySpeed, int64(c.window)+c.drained/windowGrowth))
 }

@@ -1,6 +1,10 @@
 package session
 
-import "testing"
+import (
+	"cmp"
+	"testing"
+	"time"
+)
 
 // TestAWindowHoldsWhatTheClientTakes gives what a consumer's window becomes after messages of one size have left it.
 func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
@@ -11,6 +15,7 @@ func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
 		prefetch  int
 		limit     uint16 // of the channel
 		noAck     bool
+		took      time.Duration // for half of the window to leave; 0: an hour
 		before    uint32
 		want      uint32
 	}{
@@ -19,6 +24,10 @@ func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
 		"the channel's limit":                  {consumers: 1, size: 100 * kib, limit: 25, before: mib, want: 5000 * kib},
 		"no prefetch":                          {consumers: 1, size: 4 * kib, before: mib, want: 4000 * kib},
 		"no acknowledgements":                  {consumers: 1, size: 4 * kib, prefetch: 1, noAck: true, before: mib, want: 4000 * kib},
+		"a fast client, step by step":          {consumers: 1, size: 128, noAck: true, took: time.Millisecond, before: mib, want: mib + mib/8},
+		"a fast client, as far as it needs":    {consumers: 1, size: 128, took: 50 * time.Millisecond, before: 4 * mib, want: 4 * mib},
+		"a fast client with a prefetch":        {consumers: 1, size: 128, prefetch: 10, took: time.Millisecond, before: mib, want: mib},
+		"a client that has become slow":        {consumers: 1, size: 128, noAck: true, before: 4 * mib, want: 2 * mib},
 		"no more than the most":                {consumers: 1, size: mib, prefetch: 1000, before: mib, want: windowMost},
 		"a share where there are many":         {consumers: 64, size: mib, prefetch: 1000, before: 64 * kib, want: mib},
 		"back when messages are small again":   {consumers: 1, size: 100, prefetch: 1000, before: windowMost, want: windowMost / 2},
@@ -32,7 +41,7 @@ func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
 		messages := max(half/c.size, 1)
 		one := &consumer{outlet: &writerChannel{limit: c.limit}, prefetch: c.prefetch, noAck: c.noAck, window: c.before, drained: messages * c.size, messages: messages}
 		left := one.drained
-		w.resizeWindow(one)
+		w.resizeWindow(one, one.granted.Add(cmp.Or(c.took, time.Hour)))
 		if diff := int64(one.window) - int64(c.want); diff < -c.size || diff > c.size {
 			t.Errorf("%s: the window is %d, and should be %d", name, one.window, c.want)
 		}

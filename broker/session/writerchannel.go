@@ -57,13 +57,14 @@ type consumer struct {
 	letters   bool // what it rejects goes to a dead-letter exchange
 	prefetch  int
 	unacked   int
-	deferred  int    // acknowledgements since the last one that its queue was told at once
-	timeoutMs int64  // for an acknowledgement, as it asked; 0: it did not
-	window    uint32 // bytes that may be on their way
-	drained   int64  // bytes that left for the socket and are not credited yet
-	messages  int64  // in drained
-	creditDue bool   // half of the window has left: more is granted at the end of the round
-	seen      uint64 // number of the last message that was sent to the client
+	deferred  int       // acknowledgements since the last one that its queue was told at once
+	timeoutMs int64     // for an acknowledgement, as it asked; 0: it did not
+	window    uint32    // bytes that may be on their way
+	drained   int64     // bytes that left for the socket and are not credited yet
+	messages  int64     // in drained
+	granted   time.Time // when it was last granted any
+	creditDue bool      // half of the window has left: more is granted at the end of the round
+	seen      uint64    // number of the last message that was sent to the client
 	gone      bool
 
 	mayGoAhead bool // its acknowledgements may come to be applied ahead of the disk: see queue.SettleEarly
