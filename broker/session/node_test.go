@@ -45,6 +45,7 @@ type node struct {
 
 	deferred atomic.Bool            // the last batch was deferrable
 	early    atomic.Bool            // it was early
+	waiting  atomic.Int64           // bytes that were proposed while the group was held
 	onHandle atomic.Pointer[func()] // called when a session asks for its way to the group
 }
 
@@ -194,6 +195,7 @@ func (n *node) take(b oplog.Batch) error {
 	if !n.held {
 		return n.group.Propose(b)
 	}
+	n.waiting.Add(int64(len(b.Data)))
 	n.behind = append(n.behind, func() { _ = n.group.Propose(b) })
 	return nil
 }

@@ -32,6 +32,7 @@ type reader struct {
 	kept      int         // bytes kept for parked channels
 	bodies    bodies
 	published published
+	backlog   backlog
 	deadline  time.Time     // for the next bytes; zero: none
 	armed     bool          // the socket knows deadline
 	silence   time.Duration // in which it was read and nothing came

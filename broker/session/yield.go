@@ -1,15 +1,20 @@
 package session
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // No disk slows a publisher to a queue that is not durable, so it can outrun a consumer that is almost as fast, and fill the memory
 // within seconds. It therefore pauses while that queue has consumers and a backlog. The pauses are bounded, because a queue is there
 // to take bursts: they leave a publisher about 100 MB a second, however slow the consumers are.
+//
+// Consumers of a durable queue are slowed by its publishers instead: their acknowledgements wait in the log behind all that these have under way.
+// So while such a queue has consumers and a backlog, a publisher lets the log catch up after each yieldEvery.
 const (
 	yieldEvery   = 1 << 20 // bytes published between two looks at a queue
 	yieldBacklog = 4 << 20 // bytes ready
@@ -27,14 +32,49 @@ func (p *published) add(route *routing.Route, bytes int) {
 	p.messages, p.bytes, p.route = p.messages+1, p.bytes+uint64(bytes)+queue.DeliveryOverhead, route
 }
 
+// backlog is what a connection has heard last of a durable queue that it publishes to.
+type backlog struct{ asking, there atomic.Bool }
+
+// behind tells whether a queue of messages like these has consumers, and a backlog.
+func (p *published) behind(c queue.Counts) bool {
+	return c.Consumers > 0 && c.Ready*(p.bytes/p.messages) > yieldBacklog
+}
+
 // yield lets consumers catch up.
 func (r *reader) yield() {
 	p := r.published
 	r.published = published{}
-	q := r.catalog().QueueByID(uint64(p.route.Groups[0].Queues[0]))
-	if q == nil || q.Lasting() {
+	switch q := r.catalog().QueueByID(uint64(p.route.Groups[0].Queues[0])); {
+	case q == nil || q.Type == "stream":
+	case q.Lasting():
+		r.yieldLog(q, &p)
+	default:
+		r.yieldTime(q, &p)
+	}
+}
+
+// yieldLog waits until nothing is under way to a queue that had a backlog. It does not wait for the counts: the leader may be far away.
+func (r *reader) yieldLog(q *topology.Queue, p *published) {
+	if r.backlog.asking.CompareAndSwap(false, true) {
+		r.env.Groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, _ bool) {
+			r.backlog.there.Store(p.behind(c))
+			r.backlog.asking.Store(false)
+		})
+	}
+	if !r.backlog.there.Load() {
 		return
 	}
+	late, applied := time.NewTimer(yieldMax), make(chan struct{})
+	defer late.Stop()
+	r.door.Behind(q.Group, func() { close(applied) })
+	select {
+	case <-applied:
+	case <-late.C:
+	}
+}
+
+// yieldTime waits until a queue has no backlog.
+func (r *reader) yieldTime(q *topology.Queue, p *published) {
 	late := time.NewTimer(yieldMax)
 	defer late.Stop()
 	counts := make(chan queue.Counts, 1)
@@ -43,7 +83,7 @@ func (r *reader) yield() {
 	for ask(); ; {
 		select {
 		case c := <-counts:
-			if c.Consumers == 0 || c.Ready*(p.bytes/p.messages) <= yieldBacklog {
+			if !p.behind(c) {
 				return
 			}
 			again = time.After(yieldPause)
