@@ -26,18 +26,25 @@ type load struct {
 }
 
 // loads are what people ask about: small and large messages, kept or not, one connection and many, as fast as it goes and a little at a time.
+// The light ones come first, since a broker keeps memory from one to the next.
 var loads = []load{
+	{"one in flight", "-s 16 -f persistent -c 1 -q 1"},
+	{"1,000 a second", "-s 128 -f persistent -c 100 -r 1000"},
+	{"20,000 a second", "-s 1024 -f persistent -c 1000 -r 20000"},
 	{"16 B, not kept", "-s 16 -a"},
 	{"16 B", "-s 16 -f persistent -c 1000 -q 1000 -A 100"},
 	{"1 KiB", "-s 1024 -f persistent -c 1000 -q 1000 -A 100"},
+	{"1 KiB, an ack each", "-s 1024 -f persistent -c 100 -q 100"},
+	{"1 KiB, no confirms", "-s 1024 -f persistent -a"},
 	{"1 KiB, quorum queue", "-s 1024 -qq -c 1000 -q 1000 -A 100"},
+	{"1 KiB, priorities", "-s 1024 -f persistent -c 1000 -q 1000 -A 100 -qa x-max-priority=10 -mp priority=5"},
 	{"16 KiB", "-s 16384 -f persistent -c 100 -q 100 -A 10"},
 	{"128 KiB", "-s 131072 -f persistent -c 50 -q 50"},
 	{"1 MiB", "-s 1048576 -f persistent -c 20 -q 20"},
+	{"1 MiB, not kept", "-s 1048576 -c 20 -q 20"},
+	{"16 MB", "-s 16000000 -f persistent -c 4 -q 4"},
 	{"100 connections, 100 queues", "-s 128 -f persistent -c 100 -q 100 -A 10 -x 50 -y 50 -qp bench-%d -qpt 50"},
 	{"100 connections, 1 queue", "-s 16 -f persistent -c 10 -q 100 -A 10 -x 50 -y 50"},
-	{"one in flight", "-s 16 -f persistent -c 1 -q 1"},
-	{"1,000 a second", "-s 128 -f persistent -c 100 -r 1000"},
 }
 
 // peer is a broker.
