@@ -148,6 +148,11 @@ func (s *Set) applyReject(a *Reject) {
 // lookedUp is how many sessions are looked up one by one.
 const lookedUp = 8
 
+// ends tells whether a session is among those that are gone.
+func (d *Down) ends(key SessionKey) bool {
+	return key.Node == d.Node && key.Session >= d.First && key.Session <= d.Last
+}
+
 // sessionsOf gives the sessions that a Down is about. Those of one connection are looked up: there may be very many others.
 func (s *Set) sessionsOf(d *Down) []*session {
 	var list []*session
@@ -161,7 +166,7 @@ func (s *Set) sessionsOf(d *Down) []*session {
 		return list
 	}
 	for key, ses := range s.sessions {
-		if key.Node == d.Node && key.Session >= d.First && key.Session <= d.Last && key.Session != NodeRecord {
+		if d.ends(key) && key.Session != NodeRecord {
 			list = append(list, ses)
 		}
 	}
@@ -184,7 +189,7 @@ func (s *Set) applyDown(d *Down) {
 	if d.Lost && !d.Outlived && s.format >= format.V3 {
 		s.outlive(all)
 	}
-	if d.Lost {
+	if d.Lost && !d.ends(s.from) { // who says it of itself, at a shutdown, has all its entries in front of this one
 		s.flagEarly(all)
 	}
 	s.end(all, cause, nil)

@@ -14,7 +14,7 @@ import (
 //  1. The first SettleEarly of a consumer is synced like any command. From then on the machine knows what to expect of it.
 //  2. Its session lets no more than EarlyMax messages be settled ahead of the disk, so no more than that can be delivered.
 //  3. An entry of nothing but SettleEarly lets no alarm go off, which could deliver from other queues. That is left to the Tick.
-//  4. When such a consumer is lost, the next EarlyMax messages of its queue are flagged.
+//  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are flagged.
 
 // EarlyMax is how many messages a consumer may settle ahead of the disk. It is part of the format.
 const EarlyMax = 256

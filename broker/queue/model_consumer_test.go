@@ -315,7 +315,7 @@ func (m *model) down(d *Down) {
 			q.used = false
 		}
 	}
-	if d.Lost {
+	if itself := m.from.Node == d.Node && m.from.Session >= d.First && m.from.Session <= d.Last; d.Lost && !itself {
 		m.doubt(all)
 	}
 	m.end(all, func(c *modelConsumer) {

@@ -170,6 +170,37 @@ func TestKillsWhileABacklogIsWorkedOff(t *testing.T) {
 	sum.judge(t, fmt.Sprint(*cycles, " kills"))
 }
 
+// TestAnOrderlyStopFlagsOnlyWhatWasDelivered, also of a consumer whose acknowledgements ran ahead of the disk.
+func TestAnOrderlyStopFlagsOnlyWhatWasDelivered(t *testing.T) {
+	const messages, acknowledged = 400, 200
+	dir := filepath.Join(t.TempDir(), "data")
+	p := run(t, filepath.Dir(dir), "--data-dir", dir)
+	ch := p.channel()
+	_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+	must(t, err)
+	for range messages {
+		must(t, ch.Publish("", "q", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+	}
+	must(t, ch.Qos(1, 0, false))
+	deliveries, err := ch.Consume("q", "", false, false, false, false, nil)
+	must(t, err)
+	for range acknowledged {
+		must(t, (<-deliveries).Ack(false))
+	}
+	<-deliveries
+	p.stop()
+	p = run(t, filepath.Dir(dir), "--data-dir", dir)
+	defer p.stop()
+	ch = p.channel()
+	for i := range 2 {
+		d, _, err := ch.Get("q", false)
+		must(t, err)
+		if d.Redelivered != (i == 0) || int(d.MessageCount) != messages-acknowledged-1-i {
+			t.Errorf("message %d: redelivered is %v, and %d are behind it", i, d.Redelivered, d.MessageCount)
+		}
+	}
+}
+
 // produce publishes until the connection breaks.
 func (v *victim) produce(t *testing.T, ch *amqp.Channel, confirm func()) {
 	if _, err := ch.QueueDeclare(v.name, true, false, false, false, nil); err != nil {
