@@ -26,7 +26,6 @@ type load struct {
 }
 
 // loads are what people ask about: small and large messages, kept or not, one connection and many, as fast as it goes and a little at a time.
-// The light ones come first, since a broker keeps memory from one to the next.
 var loads = []load{
 	{"one in flight", "-s 16 -f persistent -c 1 -q 1"},
 	{"1,000 a second", "-s 128 -f persistent -c 100 -r 1000"},
@@ -106,8 +105,12 @@ func compare(warren string, rounds, seconds int, only, table, picture string, ar
 			for i := range brokers {
 				p := brokers[(i+round)%len(brokers)] // nobody is always the first
 				r, err := measure(program, p, l, seconds)
-				if err != nil {
+				if err != nil && p == own {
 					return fmt.Errorf("%s, %s: %w", p.name, l.name, err)
+				}
+				if err != nil { // the other results still count; the table says how many rounds are missing
+					fmt.Fprintf(os.Stderr, "round %d, %s, %s: %v\n", round+1, l.name, p.name, err)
+					continue
 				}
 				fmt.Fprintf(os.Stderr, "round %d, %s, %s: %.0f messages/s, %.1f µs of processor time each\n", round+1, l.name, p.name, r.rate, r.cpu)
 				all.add(l.name, p.name, r)

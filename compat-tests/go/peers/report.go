@@ -21,12 +21,15 @@ func (r results) add(load, broker string, f figures) {
 
 // median gives the median of one figure.
 func median(list []figures, of func(f *figures) float64) float64 {
+	if len(list) == 0 {
+		return 0
+	}
 	values := make([]float64, len(list))
 	for i := range list {
 		values[i] = of(&list[i])
 	}
 	slices.Sort(values)
-	if n := len(values); n%2 == 0 && n > 0 {
+	if n := len(values); n%2 == 0 {
 		return (values[n/2-1] + values[n/2]) / 2
 	}
 	return values[len(values)/2]
@@ -75,14 +78,18 @@ func (r results) table(brokers []peer) string {
 		}
 		for _, p := range brokers {
 			list := r[l.name][p.name]
-			rounds = len(list)
+			rounds = max(rounds, len(list)) // Warren is first, and has them all
+			name := p.name
+			if len(list) < rounds {
+				name += fmt.Sprintf(" (%d failed)", rounds-len(list))
+			}
 			of := func(f func(*figures) float64) float64 { return median(list, f) }
 			rate := of(func(f *figures) float64 { return f.rate })
 			ratio := ""
 			if best := r.best(l.name, p.name); best > 0 {
 				ratio = fmt.Sprintf("%.2f", rate/best)
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %.1f | %s | %s | %.0f | %.1f | %.2g |\n", l.name, p.name, amount(rate), ratio, of(func(f *figures) float64 { return f.cpu }),
+			fmt.Fprintf(&b, "| %s | %s | %s | %s | %.1f | %s | %s | %.0f | %.1f | %.2g |\n", l.name, name, amount(rate), ratio, of(func(f *figures) float64 { return f.cpu }),
 				pair(of(func(f *figures) float64 { return f.confirmed }), of(func(f *figures) float64 { return f.confirmP })),
 				pair(of(func(f *figures) float64 { return f.delivered }), of(func(f *figures) float64 { return f.deliverP })),
 				of(func(f *figures) float64 { return f.memory }), of(func(f *figures) float64 { return f.written }), of(func(f *figures) float64 { return f.syncs }))
