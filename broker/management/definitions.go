@@ -193,13 +193,13 @@ func (d definitions) objects(name string) ([]api.Object, error) {
 	}
 	elements, isList := value.([]any)
 	if !isList {
-		return nil, api.BadRequest(name + " should be a list")
+		return nil, api.BadRequest(name + " should be a list, at " + placeOf(d.file, name, -1))
 	}
 	list := make([]api.Object, len(elements))
 	for i, element := range elements {
 		o, isObject := element.(api.Object)
 		if !isObject {
-			return nil, api.BadRequest(name + " should be a list of objects")
+			return nil, located(api.BadRequest(name+" should be a list of objects"), d, name, i)
 		}
 		list[i] = o
 	}

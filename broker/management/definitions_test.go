@@ -104,7 +104,7 @@ func TestDefinitionsOfAVHost(t *testing.T) {
 	}
 }
 
-// TestWhatIsWrongWithDefinitions is said in RabbitMQ's words, and never a failure of the server.
+// TestWhatIsWrongWithDefinitions is said in RabbitMQ's words with its place, and is never a failure of the server.
 func TestWhatIsWrongWithDefinitions(t *testing.T) {
 	w := newWorld(t)
 	for _, c := range []struct {
@@ -115,19 +115,19 @@ func TestWhatIsWrongWithDefinitions(t *testing.T) {
 		{400, `{`, `{"error":"bad_request","reason":"failed_to_parse_json: line 1, column 1: unexpected end of JSON input"}`},
 		{400, `[1]`, `{"error":"bad_request","reason":"failed_to_parse_json: definitions are an object, and this is not: array"}`},
 		{400, `null`, `{"error":"bad_request","reason":"failed_to_parse_json"}`},
-		{400, `{"queues":5}`, ""},
-		{400, `{"queues":[5]}`, ""},
-		{400, `{"users":[{"name":"u"}]}`, `{"error":"bad_request","reason":"tags_not_present"}`},
-		{400, `{"users":[{"name":"u","password_hash":"!!","tags":""}]}`, `{"error":"bad_request","reason":"{not_base64,<<\"!!\">>}"}`},
-		{400, `{"queues":[{"name":"q","vhost":"none"}]}`, `{"error":"bad_request","reason":"Please create virtual host \"none\" prior to importing definitions."}`},
-		{400, `{"queues":[{"name":"q","vhost":"/","arguments":{"x-expires":0}}]}`, `{"error":"bad_request","reason":"precondition_failed: invalid arg 'x-expires' for queue 'q' in vhost '/': {value_zero,0}"}`},
+		{400, `{"queues": 5}`, `{"error":"bad_request","reason":"queues should be a list, at line 1, column 12"}`},
+		{400, "{\"queues\":[{},\n 5]}", `{"error":"bad_request","reason":"queues should be a list of objects: the element at line 2, column 2, in queues"}`},
+		{400, `{"users":[{"name":"u"}]}`, `{"error":"bad_request","reason":"tags_not_present: the element at line 1, column 11, in users"}`},
+		{400, `{"users":[{"name":"u","password_hash":"!!","tags":""}]}`, `{"error":"bad_request","reason":"{not_base64,<<\"!!\">>}: the element at line 1, column 11, in users"}`},
+		{400, `{"queues":[{"name":"q","vhost":"none"}]}`, `{"error":"bad_request","reason":"Please create virtual host \"none\" prior to importing definitions.: the element at line 1, column 12, in queues"}`},
+		{400, `{"queues":[{"name":"q","vhost":"/","arguments":{"x-expires":0}}]}`, `{"error":"bad_request","reason":"precondition_failed: invalid arg 'x-expires' for queue 'q' in vhost '/': {value_zero,0}: the element at line 1, column 12, in queues"}`},
 		{204, `{"queues":[{"name":"amq.q","vhost":"/"}]}`, ""},
-		{400, `{"exchanges":[{"name":"x","vhost":"/","type":"nope"}]}`, `{"error":"bad_request","reason":"precondition_failed: unknown exchange type 'nope'"}`},
-		{400, `{"permissions":[{"user":"nobody","vhost":"/","configure":"","write":"","read":""}]}`, `{"error":"bad_request","reason":"{no_such_user,<<\"nobody\">>}"}`},
-		{400, `{"permissions":[{"user":"guest","vhost":"/","configure":"(","write":"","read":""}]}`, `{"error":"bad_request","reason":"{invalid_regexp,\"(\",{\"missing closing parenthesis\",1}}"}`},
-		{400, `{"parameters":[{"component":"foo","vhost":"/","name":"n","value":{}}]}`, `{"error":"bad_request","reason":"Validation failed\n\ncomponent foo not found\n (vhost: \"/\" / component: \"foo\" / key: \"n\")"}`},
-		{400, `{"policies":[{"name":"p","vhost":"/","pattern":".","definition":{"bogus":1}}]}`, `{"error":"bad_request","reason":"Validation failed\n\n[{<<\"bogus\">>,1}] are not recognised policy settings\n (vhost: \"/\" key: \"p\")"}`},
-		{400, `{"bindings":[{"source":"nox","vhost":"/","destination":"noq","destination_type":"queue","routing_key":"k"}]}`, `{"error":"bad_request","reason":"{resources_missing,[{not_found,{resource,<<\"/\">>,exchange,<<\"nox\">>}},\n                    {not_found,{resource,<<\"/\">>,queue,<<\"noq\">>}}]}"}`},
+		{400, `{"exchanges":[{"name":"x","vhost":"/","type":"nope"}]}`, `{"error":"bad_request","reason":"precondition_failed: unknown exchange type 'nope': the element at line 1, column 15, in exchanges"}`},
+		{400, `{"permissions":[{"user":"nobody","vhost":"/","configure":"","write":"","read":""}]}`, `{"error":"bad_request","reason":"{no_such_user,<<\"nobody\">>}: the element at line 1, column 17, in permissions"}`},
+		{400, `{"permissions":[{"user":"guest","vhost":"/","configure":"(","write":"","read":""}]}`, `{"error":"bad_request","reason":"{invalid_regexp,\"(\",{\"missing closing parenthesis\",1}}: the element at line 1, column 17, in permissions"}`},
+		{400, `{"parameters":[{"component":"foo","vhost":"/","name":"n","value":{}}]}`, `{"error":"bad_request","reason":"Validation failed\n\ncomponent foo not found\n (vhost: \"/\" / component: \"foo\" / key: \"n\"): the element at line 1, column 16, in parameters"}`},
+		{400, `{"policies":[{"name":"p","vhost":"/","pattern":".","definition":{"bogus":1}}]}`, `{"error":"bad_request","reason":"Validation failed\n\n[{<<\"bogus\">>,1}] are not recognised policy settings\n (vhost: \"/\" key: \"p\"): the element at line 1, column 14, in policies"}`},
+		{400, `{"bindings":[{"source":"nox","vhost":"/","destination":"noq","destination_type":"queue","routing_key":"k"}]}`, `{"error":"bad_request","reason":"{resources_missing,[{not_found,{resource,<<\"/\">>,exchange,<<\"nox\">>}},\n                    {not_found,{resource,<<\"/\">>,queue,<<\"noq\">>}}]}: the element at line 1, column 14, in bindings"}`},
 		{204, `{"bindings":[{"source":"","vhost":"/","destination":"noq","destination_type":"queue","routing_key":"noq"}]}`, ""},
 	} {
 		if r := w.as("guest", "POST", "/definitions", c.file); r.status != c.status || c.says != "" && r.body != c.says {

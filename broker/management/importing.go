@@ -153,19 +153,19 @@ func words(o api.Object, keys []string) ([]string, error) {
 	return list, nil
 }
 
-// located adds to a refusal of something that is incomplete where it stands: there may be no name to find it by.
+// located adds to a refusal where the element stands that it is about.
 func located(err error, d definitions, list string, index int) error {
-	if f, is := errors.AsType[*api.Failure](err); is {
-		reason, _ := f.Reason.(string)
-		if strings.HasPrefix(reason, "{badkey,") {
-			key := strings.Trim(strings.TrimPrefix(reason, "{badkey,"), "}")
-			return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s, has no text as its %q", reason, placeOf(d.file, list, index), list, key))
-		}
-		if reason == "null_not_allowed" {
-			return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s, has an argument that is null", reason, placeOf(d.file, list, index), list))
-		}
+	f, is := errors.AsType[*api.Failure](err)
+	if !is || f.Status != http.StatusBadRequest {
+		return err
 	}
-	return err
+	reason, fault := fmt.Sprint(f.Reason), ""
+	if key, lacks := strings.CutPrefix(reason, "{badkey,"); lacks {
+		fault = fmt.Sprintf(", has no text as its %q", strings.TrimSuffix(key, "}"))
+	} else if reason == "null_not_allowed" {
+		fault = ", has an argument that is null"
+	}
+	return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s%s", strings.TrimSpace(reason), placeOf(d.file, list, index), list, fault))
 }
 
 // inTerms is what is wrong with a definition, as RabbitMQ tells it: in Erlang's terms.
@@ -395,7 +395,7 @@ func unreadable(data []byte, err error) error {
 	return errUnreadable
 }
 
-// placeOf finds an element of a list in a file that was read before; "" if it is not there.
+// placeOf finds an element of a list in a file that was read before, or with index -1 the list; "" if it is not there.
 func placeOf(data []byte, list string, index int) string {
 	d := json.NewDecoder(bytes.NewReader(data))
 	if _, err := d.Token(); err != nil {
@@ -410,8 +410,8 @@ func placeOf(data []byte, list string, index int) string {
 			}
 			continue
 		}
-		if _, err = d.Token(); err != nil {
-			return ""
+		if index >= 0 {
+			_, _ = d.Token() // the bracket
 		}
 		for range index {
 			if err := d.Decode(&skipped); err != nil {
@@ -420,7 +420,7 @@ func placeOf(data []byte, list string, index int) string {
 		}
 		at := d.InputOffset()
 		rest := data[at:]
-		return lineOf(data, at+int64(len(rest)-len(bytes.TrimLeft(rest, " \t\r\n,"))))
+		return lineOf(data, at+int64(len(rest)-len(bytes.TrimLeft(rest, " \t\r\n,:"))))
 	}
 	return ""
 }

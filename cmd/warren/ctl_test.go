@@ -235,6 +235,10 @@ func TestUsersAndPermissions(t *testing.T) {
 	i.must("rabbitmqctl delete_vhost v/1")
 	i.must("rabbitmqctl delete_user u")
 	i.must("rabbitmqctl import_definitions definitions.json")
+	write(t, i.dir, "wrong.json", "{\"policies\": [\n  {\"vhost\": \"/\", \"name\": \"p\"}]}")
+	if out, code := i.exec("rabbitmqctl import_definitions wrong.json"); code != 65 || !strings.Contains(out, "wrong.json: ") || !strings.Contains(out, "line 2, column 3") {
+		t.Errorf("exit code %d: %s", code, out)
+	}
 	again, err := amqp.Dial(strings.Replace(url, "secret", "other", 1))
 	if err != nil {
 		t.Fatal(err)

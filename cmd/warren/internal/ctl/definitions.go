@@ -59,6 +59,9 @@ func importDefinitions(c *call) (output, error) {
 		}
 		return fmt.Sprintf("the broker has %d exchanges and %d queues by now", there.Totals.Exchanges, there.Totals.Queues)
 	})
+	if status(err) == http.StatusBadRequest && c.first("-") != "-" {
+		return output{}, fail(exitData, "%s: %v", c.args[0], err)
+	}
 	if err != nil {
 		return output{}, asData(err)
 	}
