@@ -58,7 +58,7 @@ var nodeSettings = []Setting{
 	{Name: "cluster_name", Text: "what clients are told the cluster is called; without it the node's name"},
 
 	// The cluster.
-	{Name: "cluster_listen", Kind: Address, Text: "address for other nodes; without it or peer discovery the node is alone"},
+	{Name: "cluster_listen", Kind: Address, Text: "address for other nodes; without it or peer discovery the node is alone until rabbitmqctl join_cluster"},
 	{Name: "cluster_address", Text: "where other nodes reach it; without it cluster_listen"},
 	{Name: "distributed_cookie", Secret: true, Also: []string{"RABBITMQ_ERLANG_COOKIE"}, Text: "secret of 20 or more random characters by which nodes join each other: peer discovery, rabbitmqctl join_cluster"},
 	{Name: "distributed_cookie_file", Text: "file that holds it; for rabbitmq-server .erlang.cookie in the home directory"},
@@ -82,8 +82,9 @@ var nodeSettings = []Setting{
 	{Name: "cluster_formation.k8s.seed_node", Text: "the node that begins the cluster; without it that of the first pod"},
 	{Name: "cluster_formation.discovery_retry_interval", Kind: Number, Default: "1000", Text: "milliseconds after which a new node asks its peers again"},
 	{Name: "cluster_formation.target_cluster_size_hint", Kind: Number, Least: 1, Default: "1", Text: "how many nodes there have to be for the health check reached-target-cluster-size; if it is set, also for peer discovery to begin a cluster"},
-	{Name: "distribution.listener.interface", Text: "with peer discovery, IP address on which other nodes are listened for; without it that in the node's name, else all"},
-	{Name: "distribution.listener.port_range.min", Kind: Number, Most: 65535, Also: []string{"RABBITMQ_DIST_PORT"}, Text: "with peer discovery, port for other nodes; without it node_port plus 20000, else 25672. Those 100 and 200 above it are for etcd"},
+	{Name: "distribution.listener.enabled", Kind: Boolean, Default: "true", Text: "a single broker with a cookie listens for nodes and tools that have it"},
+	{Name: "distribution.listener.interface", Text: "IP address on which other nodes are listened for; without it that for AMQP, or with peer discovery that in the node's name, else all"},
+	{Name: "distribution.listener.port_range.min", Kind: Number, Most: 65535, Also: []string{"RABBITMQ_DIST_PORT"}, Text: "port for other nodes; without it node_port plus 20000, else 25672. Those 100 and 200 above it are for etcd"},
 	{Name: "zone", Text: "what fails together with this node: groups are spread over zones"},
 	{Name: "zone_leads", Kind: Boolean, Default: "false", Text: "groups are led in this node's zone as long as they can be; the same for all nodes of the zone"},
 	{Name: "etcd_endpoints", Kind: Words, Text: "URLs of etcd; without any the embedded member's"},

@@ -121,7 +121,7 @@ func Load(from Sources) (*Values, error) {
 	if err := l.decipher(); err != nil {
 		return nil, err
 	}
-	return l.values, l.values.agree()
+	return l.values.placeNode(), l.values.agree()
 }
 
 // name finds a setting that says where to look for others: it stands on the command line or in the environment.

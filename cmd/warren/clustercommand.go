@@ -78,9 +78,11 @@ func (c *clusterCall) parse(args []string) error {
 	}
 	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far
 		c.values = c.values.WithDefaults(plan.Defaults)
+	} else if there(chosenFile(c.values)) {
+		c.values, err = asMember(c.values)
 	}
 	c.dir = clusterDir(c.values)
-	return nil
+	return err
 }
 
 // own takes the command's own flags out of its arguments.

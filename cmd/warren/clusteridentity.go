@@ -109,7 +109,7 @@ func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
 	o := authority.Options{
 		Dir: s.dir, Identity: s.identity, Life: s.values.Duration("cluster_tls.lifetime"), Tell: s.tell, Logger: s.journal.Area("default"),
-		Cookie: s.cookie, Shares: discovers(s.values), Node: n.Name, Others: n.Addresses,
+		Cookie: s.cookie, Shares: discovers(s.values) || there(chosenFile(s.values)), Node: n.Name, Others: n.Addresses,
 	}
 	a := authority.NewServer(o)
 	doors := map[string]transport.Door{

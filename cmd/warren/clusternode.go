@@ -47,7 +47,8 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	if identity == nil || configure.ControlSocket(s.values) == "" {
 		cookie = ""
 	}
-	if err := s.remote.admitBy(cookie, o.Listen); err != nil {
+	o.Vacate = s.remote.release
+	if err := errors.Join(s.remote.admitBy(cookie, o.Listen), s.waits()); err != nil {
 		return err
 	}
 	node, err := openNode(ctx, s.values, o)
@@ -83,14 +84,6 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 			err, v.Text("cluster_address"), v.Text("etcd_address"), v.Text("etcd_peer_address"))
 	}
 	return node, err
-}
-
-// clusterAddress is where other nodes reach this one; "" if it is alone.
-func (s *server) clusterAddress() string {
-	if s.cluster == nil {
-		return ""
-	}
-	return s.cluster.Advertise
 }
 
 // inBackground runs f until what it gives is called, which waits for it.

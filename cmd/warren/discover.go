@@ -16,20 +16,22 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// loadSettings reads the settings, with the defaults of peer discovery if that makes the node one of a cluster.
+// loadSettings reads the settings, with the addresses that nobody has to say if peer discovery or a command has made the node one of a cluster.
 func loadSettings(from settings.Sources) (*settings.Values, error) {
 	v, err := settings.Load(from)
-	if err != nil {
-		return nil, err
+	if err != nil || v.Said("cluster_listen") {
+		return v, err
 	}
-	plan := discovery.Read(v)
-	if plan == nil || plan.Obstacle != nil || v.Said("cluster_listen") {
-		return v, nil
+	if plan := discovery.Read(v); plan != nil && plan.Obstacle == nil {
+		if why, _ := whyAlone(v, plan); why == nil {
+			return v.WithDefaults(plan.Defaults), nil
+		}
+		v = v.WithDefaults(map[string]string{"node_name": plan.Self}) // the name is the same after a reset
 	}
-	if why, _ := whyAlone(v, plan); why != nil { // the name is the same after a reset
-		return v.WithDefaults(map[string]string{"node_name": plan.Self}), nil
+	if there(chosenFile(v)) && inCluster(v) && !v.Boolean("ephemeral") {
+		return asMember(v)
 	}
-	return v.WithDefaults(plan.Defaults), nil
+	return v, nil
 }
 
 // discovers tells whether the nodes find each other by peer discovery.
@@ -63,7 +65,7 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 		err = cookie.Check()
 	}
 	if err == nil && !etcdmeta.CanEmbed {
-		err = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
+		err = errNoEtcd
 	}
 	return err, plan.Listed || plan.Size > 1
 }
@@ -144,7 +146,7 @@ func (p *program) askPeers(ctx context.Context) error {
 		if err := p.endSearch(); err != nil {
 			return err
 		}
-		return p.startBroker(ctx, func() error { return nil })
+		return p.startBroker(ctx)
 	}
 	if ctx.Err() == nil && (err.Error() != s.reason || time.Since(s.logged) >= logPause) {
 		s.reason, s.logged = err.Error(), time.Now()

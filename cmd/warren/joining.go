@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -75,7 +76,7 @@ func beginCluster(v *settings.Values) error {
 // join makes the node one of another node's cluster. Nothing is stopped or set aside before that node has taken the cookie. A broker that ran
 // is started again.
 func (p *program) join(ctx context.Context, o order) (string, error) {
-	name, address, err := p.locate(o.Node)
+	name, address, far, err := p.locate(o.Node)
 	if err != nil {
 		return "", err
 	}
@@ -87,16 +88,16 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 		return "", err
 	}
 	switch v := p.values; {
-	case known == v.Text("node_name"):
+	case known == v.Text("node_name") || address == p.address:
 		return "", errors.New("a node cannot join itself")
-	case v.Text("cluster_listen") == "" || v.Boolean("ephemeral"):
-		return "", fmt.Errorf("this node %w", errNotListening)
-	case clusterBySettings(v):
+	case v.Boolean("ephemeral"):
+		return "", errors.New("an ephemeral node is in no cluster")
+	case clusterBySettings(v) && v.Said("cluster_listen"):
 		return "The settings say which cluster this node is of: it is in that one whenever it runs.", nil
 	case v.Text("cluster_tls.certfile") != "":
 		return "", errors.New("a node with a certificate of cluster_tls is told its cluster by etcd_endpoints or etcd_members")
 	}
-	enter, err := p.admission(ctx, o, name, address)
+	enter, err := p.admission(ctx, order{Node: name, Cookie: o.Cookie, Far: far}, address)
 	if err != nil {
 		return "", err
 	}
@@ -123,12 +124,8 @@ func (p *program) changeCluster(ctx context.Context, enter func() error) (string
 	return said, nil
 }
 
-// admission gets a token from the node that is to be joined, and gives what joins by it.
-func (p *program) admission(ctx context.Context, o order, name, address string) (enter func() error, err error) {
-	names, err := certifiedNames(p.values)
-	if err != nil {
-		return nil, err
-	}
+// admission makes sure that the node at an address takes this one, and gives what joins it.
+func (p *program) admission(ctx context.Context, o order, address string) (enter func() error, err error) {
 	cookie := authority.Cookie(o.Cookie)
 	if cookie == "" {
 		if cookie, err = cookieOf(p.values); err != nil {
@@ -138,29 +135,51 @@ func (p *program) admission(ctx context.Context, o order, name, address string) 
 	if cookie == "" {
 		return nil, errors.New("this node has no cookie: give all nodes the same distributed_cookie or RABBITMQ_ERLANG_COOKIE, or use warren cluster join")
 	}
-	token, signer, err := cookie.Token(ctx, address, name)
+	v, err := p.readyForCluster(o.Far)
 	if err != nil {
-		return nil, fmt.Errorf("joining %s: %w; a node that listens on another port than this one is written NAME@HOST:PORT", o.Node, err)
+		return nil, err
 	}
-	return func() error { return clusterDir(p.values).Rejoin(ctx, token, signer, names, time.Now()) }, nil
+	names, err := certifiedNames(v)
+	if err != nil {
+		return nil, err
+	}
+	_, signer, err := cookie.Token(ctx, address, o.Node)
+	op, _ := errors.AsType[*net.OpError](err)
+	if op != nil && op.Op == "remote error" { // TLS says that only operators are let in there
+		if err = askToBeFirst(ctx, cookie, address, order{Node: o.Node, Far: o.Far}); err == nil {
+			_, signer, err = cookie.Token(ctx, address, o.Node)
+		}
+	} else if op != nil {
+		err = fmt.Errorf("%w; %s, and another port than this node's is written NAME@HOST:PORT", err, whoListens)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("joining %s: %w", cmp.Or(o.Node, address), err)
+	}
+	return func() error {
+		if err := noteChosen(v); err != nil {
+			return err
+		}
+		return clusterDir(v).Enter(ctx, cookie, signer, names, time.Now())
+	}, nil
 }
 
-// locate gives the name of a node that is to be joined, "" if that is not known, and where it listens.
-func (p *program) locate(node string) (name, address string, err error) {
+// locate gives the name of a node that is to be joined, "" if that is not known, where it listens, and whether that may be another machine.
+func (p *program) locate(node string) (name, address string, far bool, err error) {
 	near, err := nodes.OwnList().Find(node, "")
 	switch {
 	case err != nil:
-		return "", "", fmt.Errorf("%w; write HOST:PORT", err)
+		return "", "", false, fmt.Errorf("%w; write HOST:PORT", err)
 	case near == nil:
-		name, address = nodes.Address(node, clusterAddress(p.values))
-		return name, address, nil
+		own, _ := asMember(p.values) // what is in the way is said later
+		name, address = nodes.Address(node, clusterAddress(own))
+		return name, address, !nodes.OnThisMachine(address), nil
 	case near.Address == "" && near.Name != p.values.Text("node_name"):
-		return "", "", fmt.Errorf("%s %w", near.Name, errNotListening)
+		return "", "", false, fmt.Errorf("%s does not listen for others, and its log says why; %s", near.Name, whoListens)
 	}
-	return near.Name, near.Address, nil
+	return near.Name, near.Address, false, nil
 }
 
-var errNotListening = errors.New("does not listen for others: give all nodes peer discovery, or cluster_listen and etcd, as docs/cluster.md shows")
+const whoListens = "a node listens once it has started with a cookie that cannot be guessed"
 
 // clusterAddress is where the settings say that other nodes reach this one.
 func clusterAddress(v *settings.Values) string {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/journal"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+	"github.com/warrenmq/warren/store"
 )
 
 // program is this process: its log and its control socket, which outlive a broker that is stopped and started again.
@@ -36,6 +38,9 @@ type program struct {
 	damage  damage
 	socket  *controlSocket // nil: there is none
 	remote  *remote
+	opened  func() error    // calls open the first time
+	booting atomic.Bool     // a broker is being started; any goroutine may look
+	address string          // where other nodes reach this one; "": nowhere
 	unlist  func()          // takes the node out of the list of this machine; nil: it is not in it
 	running *server         // nil: the broker is stopped
 	search  *search         // nil: the node does not wait for its peers
@@ -56,7 +61,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
 	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
 	p.damage.init()
-	if p.values, err = loadSettings(from); err != nil {
+	if p.values, err = settle(from); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -69,25 +74,29 @@ func serve(args []string, from settings.Sources) (err error) {
 	p.logger = p.journal.Area("default")
 	p.remote = newRemote(p.logger)
 	p.undo = []func() error{p.journal.Close, p.remote.end}
-	err = p.begin(ctx, p.open)
+	p.opened = sync.OnceValue(p.open)
+	err = p.begin(ctx)
 	if errors.Is(err, membership.ErrOldCopy) {
 		return p.again(err)
 	}
-	if err != nil {
+	if errors.Is(err, store.ErrInUse) && p.values.DirBeside() != "" {
+		err = fmt.Errorf("%w; a second node needs its own RABBITMQ_NODENAME and RABBITMQ_NODE_PORT, or its own RABBITMQ_MNESIA_DIR or --data-dir", err)
+	}
+	if err != nil && ctx.Err() == nil { // else it was told to stop meanwhile
 		return errors.Join(err, p.close())
 	}
 	return p.run(ctx)
 }
 
-// begin starts a broker, unless the node has to find its cluster first. opened is called in either case.
-func (p *program) begin(ctx context.Context, opened func() error) (err error) {
+// begin starts a broker, unless the node has to find its cluster first.
+func (p *program) begin(ctx context.Context) (err error) {
 	if p.search, err = p.openSearch(); err != nil {
 		return err
 	}
 	if p.search == nil {
-		return p.startBroker(ctx, opened)
+		return p.startBroker(ctx)
 	}
-	if err := opened(); err != nil {
+	if err := p.opened(); err != nil {
 		return errors.Join(err, p.endSearch())
 	}
 	p.enlist(clusterAddress(p.values))
@@ -96,6 +105,9 @@ func (p *program) begin(ctx context.Context, opened func() error) (err error) {
 
 // open opens what is the process's, once its first broker holds the data directory, or the node waits for its peers.
 func (p *program) open() (err error) {
+	if err := keepClaim(p.values); err != nil {
+		return err
+	}
 	if p.socket, err = p.openSocket(configure.ControlSocket(p.values)); err != nil {
 		return err
 	}
@@ -137,28 +149,27 @@ func (p *program) run(ctx context.Context) error {
 	return p.close()
 }
 
-// startBroker starts a broker, calls opened, and says that it is ready. If that fails, nothing of the broker is left open.
-func (p *program) startBroker(ctx context.Context, opened func() error) error {
+// startBroker starts a broker, and says that it is ready. If that fails, nothing of the broker is left open.
+func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
 		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
 	}
-	p.remote.release()
+	s.waits = func() error { // probes have to be answered, or the others may never be started
+		err := p.opened()
+		p.enlist(clusterAddress(p.values))
+		return err
+	}
+	p.booting.Store(true)
+	defer p.booting.Store(false)
 	err := s.start(ctx)
 	if err == nil {
-		err = opened()
-	}
-	if err == nil {
-		p.enlist(s.clusterAddress())
-		err = s.announce(p.socket)
+		err = p.expose(s)
 	}
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
 	p.running, p.last, p.founds = s, nil, false
-	if s.cluster == nil { // its settings may have changed
-		p.remote.gate = nil
-	}
 	p.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
 	p.tellSupervisor(daemon.SdNotifyReady)
 	if isatty.IsTerminal(os.Stdout.Fd()) {
@@ -167,9 +178,24 @@ func (p *program) startBroker(ctx context.Context, opened func() error) error {
 	return nil
 }
 
+// expose lets tools and other nodes reach a broker that has started.
+func (p *program) expose(s *server) (err error) {
+	if err := p.opened(); err != nil {
+		return err
+	}
+	var address string
+	if s.cluster != nil {
+		address = s.cluster.Advertise
+	} else if address, err = p.listenAlone(); err != nil {
+		return err
+	}
+	p.enlist(address)
+	return s.announce(p.socket)
+}
+
 // enlist lets tools and other nodes on this machine find the node by its name. address is where it listens for nodes, if it does.
 func (p *program) enlist(address string) {
-	if p.socket == nil {
+	if p.address = address; p.socket == nil {
 		return
 	}
 	n := nodes.Node{Name: p.socket.node, Socket: p.socket.path, Address: address}
@@ -187,7 +213,7 @@ func (p *program) startApp(ctx context.Context) error {
 	if err := errors.Join(p.endSearch(), p.readSettings()); err != nil {
 		return err
 	}
-	err := p.begin(ctx, func() error { return nil })
+	err := p.begin(ctx)
 	if err == nil {
 		err = p.awaitPeers(ctx)
 	}

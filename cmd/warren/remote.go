@@ -26,8 +26,8 @@ type remote struct {
 
 	// owner: program.run
 	gate    *authority.Gate // of the broker that started last; nil: it admits nobody
-	address string          // where that one listened for nodes
-	standIn net.Listener    // there, while it is stopped
+	address string          // the cluster port of that one
+	standIn net.Listener    // there, unless a node of a cluster listens itself
 }
 
 // Bounds for those who come in.
@@ -40,8 +40,10 @@ func newRemote(logger zerolog.Logger) *remote {
 	return &remote{logger: logger, admitted: make(chan net.Conn), closed: make(chan struct{}), entering: make(chan struct{}, enteringMax)}
 }
 
-// admitBy sets the cookie for a broker that is about to listen for nodes at an address; "" admits nobody.
+// admitBy lets in who has a cookie at an address from now on; "" admits nobody.
 func (r *remote) admitBy(cookie authority.Cookie, address string) (err error) {
+	r.release()
+	defer r.hold()
 	r.gate, r.address = nil, address
 	if cookie != "" {
 		r.gate, err = authority.NewGate(cookie, r.logger)
@@ -56,7 +58,7 @@ func (r *remote) addDoor(doors map[string]transport.Door) {
 	}
 }
 
-// hold listens for operators alone where a broker that is stopped has listened, until release.
+// hold listens for operators alone, until release.
 func (r *remote) hold() {
 	gate := r.gate
 	if gate == nil || r.standIn != nil {
@@ -64,7 +66,7 @@ func (r *remote) hold() {
 	}
 	l, err := net.Listen("tcp", r.address)
 	if err != nil {
-		r.logger.Warn().Err(err).Msg("the stopped node cannot be reached from other machines")
+		r.logger.Warn().Err(err).Msg("no node or tool can reach this one by the cookie: RABBITMQ_DIST_PORT names another port")
 		return
 	}
 	r.standIn = l

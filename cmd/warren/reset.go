@@ -46,6 +46,8 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 			return "", err
 		}
 		names = append(names, more...)
+	} else if there(chosenFile(p.values)) { // it has joined, and not started since
+		names = append(names, "cluster")
 	}
 	if len(names) == 0 {
 		return "", nil

@@ -100,7 +100,7 @@ func TestStopAppResetStartApp(t *testing.T) {
 	c.expect(0, "list_queues", 64, "start_app")
 	c.expect(0, "check_running", 69, "not running")
 	c.expect(0, "-n other start_app", 69, "the node here is")
-	c.expect(0, "join_cluster rabbit@127.0.0.1", 69, "cluster_listen")
+	c.expect(0, "join_cluster rabbit@127.0.0.1", 69, "has no cookie")
 	c.must(0, "start_app")
 	c.has(0, "q")
 

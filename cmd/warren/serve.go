@@ -52,6 +52,7 @@ type server struct {
 	master      sealing.Service             // nil: there are no encrypted vhosts
 	trusted     *truststore.Store           // nil: only authorities are trusted
 	awaitReload func(context.Context) error // does what SIGHUP does, and waits for it
+	waits       func() error                // is told that the node holds its data directory, and may wait long for the others
 	typed       map[string]string           // the flags at the start
 
 	mu     sync.Mutex // guards what follows

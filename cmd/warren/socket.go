@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
@@ -23,6 +24,7 @@ import (
 type controlSocket struct {
 	node    string
 	path    string
+	booting *atomic.Bool
 	http    *http.Server
 	serving sync.WaitGroup
 	closing chan struct{} // closed when no order is taken any more
@@ -57,7 +59,7 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &controlSocket{node: p.values.Text("node_name"), path: path, closing: make(chan struct{})}
+	c := &controlSocket{node: p.values.Text("node_name"), path: path, booting: &p.booting, closing: make(chan struct{})}
 	c.http = &http.Server{
 		Handler: logs.Guard(p.logger, guardRemote(p.routes(c))), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(p.logger, "", 0),
 	}
@@ -111,6 +113,7 @@ func (l trustedListener) Accept() (net.Conn, error) {
 type order struct {
 	Force        bool   // reset: without asking the cluster
 	Node, Cookie string // join: whom, and by what if not by the settings
+	Far          bool   // become-first: for a node on another machine, which takes this one for Node
 }
 
 // routes are the requests that need no broker.
@@ -118,10 +121,11 @@ func (p *program) routes(c *controlSocket) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", c)
 	for path, do := range map[string]func(context.Context, order) (string, error){
-		"stop-app":  func(context.Context, order) (string, error) { return "", p.stopApp() },
-		"start-app": func(ctx context.Context, _ order) (string, error) { return "", p.startApp(ctx) },
-		"reset":     p.reset,
-		"join":      p.join,
+		"stop-app":     func(context.Context, order) (string, error) { return "", p.stopApp() },
+		"start-app":    func(ctx context.Context, _ order) (string, error) { return "", p.startApp(ctx) },
+		"reset":        p.reset,
+		"join":         p.join,
+		"become-first": p.becomeFirst,
 	} {
 		mux.Handle("POST /control/"+path, audit.Handler(p.journal.Audit, p.ordered(c, do)))
 	}
@@ -204,10 +208,14 @@ func (c *controlSocket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.serve(w, r)
 		return
 	}
+	reason, booting := "the broker is stopped: see rabbitmqctl start_app", c.booting.Load()
+	if booting {
+		reason = "the broker is starting: see rabbitmqctl await_startup"
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	_ = json.NewEncoder(w).Encode(map[string]any{ // whoever asked may be gone
-		"error": "stopped", "reason": "the broker is stopped: see rabbitmqctl start_app", "node": c.node, "pid": os.Getpid(),
+		"error": "stopped", "reason": reason, "booting": booting, "node": c.node, "pid": os.Getpid(),
 	})
 }
 

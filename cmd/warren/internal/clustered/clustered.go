@@ -52,6 +52,8 @@ type Options struct {
 	// EtcdTLS is how an etcd outside is spoken to, EtcdUser and EtcdPassword as whom.
 	EtcdTLS                *tls.Config
 	EtcdUser, EtcdPassword string
+	// Vacate is called just before the node listens there, if it is not nil.
+	Vacate func()
 	// Doors take connections to Listen that are not for messages.
 	Doors func(*Node) map[string]transport.Door
 	// Size is how many members groups have for queues that do not say. Default placement.DefaultSize.
@@ -128,6 +130,9 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	if v := n.registry.View().Format; v > format.Newest {
 		return fmt.Errorf("the cluster has gone over to format %d, and this node knows formats up to %d: it takes %s", v, format.Newest, format.Needs(v))
+	}
+	if n.Vacate != nil {
+		n.Vacate()
 	}
 	l, err := net.Listen("tcp", n.Listen)
 	if err != nil {

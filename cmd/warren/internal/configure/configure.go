@@ -231,6 +231,22 @@ func listeners(v *settings.Values, trusted *truststore.Store, failed func(error)
 	return list, nil
 }
 
+// Interface is the host that the broker listens at for AMQP, "" for all. Of several it is the one that most can reach.
+func Interface(v *settings.Values) string {
+	widest := "127.0.0.1"
+	for _, address := range slices.Backward(slices.Concat(addresses(v, "listen", "listeners.tcp", true), addresses(v, "listen_tls", "listeners.ssl", false))) {
+		host, _, err := net.SplitHostPort(address)
+		switch ip := net.ParseIP(host); {
+		case err != nil || strings.HasPrefix(address, "unix:") || host == "localhost":
+		case host == "" || ip.IsUnspecified():
+			return ""
+		case !ip.IsLoopback() || net.ParseIP(widest).IsLoopback():
+			widest = host
+		}
+	}
+	return widest
+}
+
 // webKeys are the settings of a listener for HTTP: ours, RabbitMQ's KIND.tcp and KIND.ssl, and RabbitMQ's ports.
 type webKeys struct{ ours, kind, port, secure string }
 

@@ -87,7 +87,7 @@ func (c *call) byCookie(member nodeOf, timeout time.Duration) (*client, error) {
 	there, err := far.name()
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("the cookie does not reach it: %w. It needs cluster_listen and the same cookie; another port is written NAME@HOST:PORT",
+		return nil, fmt.Errorf("the cookie does not reach it: %w. It needs the same cookie, and listens where it does for AMQP; another port is written NAME@HOST:PORT",
 			cmp.Or(errors.Unwrap(err), err))
 	case name != "" && there != name && there+"@"+hostOf(name) != name:
 		return nil, fmt.Errorf("the node at %s is called %s", address, there)

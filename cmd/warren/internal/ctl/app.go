@@ -21,13 +21,17 @@ var appCommands = []*command{
 		banner: says("Clustering node {process} with {1}")},
 }
 
-// stopped is the answer of a process whose broker is stopped.
+// stopped is the answer of a process whose broker is stopped, or still starting.
 type stopped struct {
-	Node string
-	PID  json.Number
+	Node    string
+	PID     json.Number
+	Booting bool
 }
 
-func (*stopped) Error() string {
+func (s *stopped) Error() string {
+	if s.Booting {
+		return "Error: this command requires the 'rabbit' app to be running on the target node, which is still starting. Wait with 'rabbitmqctl await_startup'."
+	}
 	return "Error: this command requires the 'rabbit' app to be running on the target node. Start it with 'rabbitmqctl start_app'."
 }
 
@@ -101,7 +105,11 @@ func joinCluster(c *call) (output, error) {
 // stoppedStatus is the status of a process without a broker.
 func stoppedStatus(c *call, s *stopped) (output, error) {
 	_, _, err := c.process()
+	state := "stopped"
+	if s.Booting {
+		state = "starting"
+	}
 	var b strings.Builder
-	section(&b, "Runtime", "OS PID: "+s.PID.String(), "Node name: "+s.Node, "Broker: stopped")
+	section(&b, "Runtime", "OS PID: "+s.PID.String(), "Node name: "+s.Node, "Broker: "+state)
 	return output{text: b.String(), value: object{"pid": s.PID, "listeners": []object{}, "alarms": []string{}}}, err
 }

@@ -30,6 +30,9 @@ var healthCommands = []*command{
 		banner: says("Asking node {node} for its status ...")},
 	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: says("Asking node {node} for its boot status ..."),
 		run: func(c *call) (output, error) {
+			if _, err := c.node(); asStopped(err) != nil && asStopped(err).Booting {
+				return output{text: fmt.Sprintf("RabbitMQ on node %s is booting", asStopped(err).Node), value: object{"result": true}}, nil
+			}
 			name, _, err := c.process()
 			return say("RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
 		}},

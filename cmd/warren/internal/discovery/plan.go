@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -72,27 +71,36 @@ func Read(v *settings.Values) *Plan {
 	}
 	p.Defaults = map[string]string{"node_name": p.Self}
 	if !v.Said("cluster_listen") {
-		p.chooseAddresses(v)
+		p.chooseAddresses(v, p.named(), hostOf(p.Self))
 	}
 	p.Obstacle = cmp.Or(p.Obstacle, contradiction(v))
 	return p
 }
 
+// ByHand is the plan of a node that joins, or is joined, by command. It listens at the IP address that its clients come to, "" for all.
+func ByHand(v *settings.Values, ip string) *Plan {
+	p := &Plan{Self: settings.WithHost(v.Text("node_name")), Defaults: map[string]string{}}
+	ip = cmp.Or(v.Text("distribution.listener.interface"), ip)
+	if ip == "" || net.ParseIP(ip).IsUnspecified() {
+		p.chooseAddresses(v, "0.0.0.0", hostOf(p.Self))
+	} else {
+		p.chooseAddresses(v, ip, ip)
+	}
+	p.Obstacle = cmp.Or(p.Obstacle, contradiction(v))
+	return p
+}
+
+func hostOf(node string) string {
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
 // ownName is what RabbitMQ would call the node.
 func ownName(v *settings.Values) string {
 	if v.Said("node_name") {
-		return withHost(v.Text("node_name"))
+		return settings.WithHost(v.Text("node_name"))
 	}
-	return withHost("rabbit")
-}
-
-// withHost gives a name that has no host that of this machine.
-func withHost(name string) string {
-	if strings.Contains(name, "@") {
-		return name
-	}
-	host, _ := os.Hostname() // without one, there is localhost
-	return name + "@" + cmp.Or(host, "localhost")
+	return settings.WithHost("rabbit")
 }
 
 var nodeName = regexp.MustCompile(`^[^@,\s]+@[^@,\s]+$`)
@@ -104,7 +112,7 @@ func (p *Plan) readList(v *settings.Values) {
 	p.Where = ""
 	for _, word := range words {
 		line := lines[word]
-		name := withHost(line.Text)
+		name := settings.WithHost(line.Text)
 		if !nodeName.MatchString(name) {
 			p.Obstacle = fmt.Errorf("%s: %q is no node: write one NAME@HOST in each line", line.Where, line.Text)
 		}
@@ -156,15 +164,19 @@ const (
 	etcdPeerAbove = 200
 )
 
-// chooseAddresses has the node reached at the host of its name. It listens on all interfaces, unless that host is one of them.
-func (p *Plan) chooseAddresses(v *settings.Values) {
-	_, host, _ := strings.Cut(p.Self, "@")
-	listen := "0.0.0.0"
+// named is the interface that the node's name means: all, unless its host is one of them.
+func (p *Plan) named() string {
+	host := hostOf(p.Self)
 	if _, err := netip.ParseAddr(host); err == nil {
-		listen = host
+		return host
 	} else if host == "localhost" {
-		listen = "127.0.0.1"
+		return "127.0.0.1"
 	}
+	return "0.0.0.0"
+}
+
+// chooseAddresses has the node listen on an interface, and reached at a host.
+func (p *Plan) chooseAddresses(v *settings.Values, listen, host string) {
 	listen = cmp.Or(v.Text("distribution.listener.interface"), listen)
 	port := cmp.Or(v.Number("distribution.listener.port_range.min"), cmp.Or(v.Number("node_port"), 5672)+aboveAMQP)
 	if port+etcdPeerAbove > 65535 {
@@ -191,9 +203,9 @@ func contradiction(v *settings.Values) error {
 	case v.Boolean("ephemeral"):
 		return errors.New("an ephemeral node is in no cluster")
 	case v.Boolean("cluster_insecure"):
-		return errors.New("peer discovery does not work with cluster_insecure")
+		return errors.New("nodes do not join by a cookie with cluster_insecure")
 	case !v.Boolean("etcd_embed") && (v.Said("etcd_embed") || v.Said("cluster_listen")):
-		return errors.New("peer discovery needs etcd_embed")
+		return errors.New("joining by a cookie needs etcd_embed")
 	}
 	return nil
 }

@@ -17,6 +17,12 @@ func Called(node, wanted string) bool {
 	return name == wantedName && (wantedHost == "" || wantedHost == host || isHere(host) && isHere(wantedHost))
 }
 
+// OnThisMachine tells whether HOST:PORT is plainly an address of this machine.
+func OnThisMachine(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // what is none has no host
+	return isHere(host) || net.ParseIP(host).IsLoopback()
+}
+
 func isHere(host string) bool {
 	own, _ := os.Hostname() // without one, there is localhost
 	short, _, _ := strings.Cut(own, ".")

@@ -1,0 +1,58 @@
+package settings
+
+import (
+	"cmp"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// WithHost gives the name of a node that has no host that of this machine, as RabbitMQ does.
+func WithHost(name string) string {
+	if strings.Contains(name, "@") {
+		return name
+	}
+	host, _ := os.Hostname() // without one, there is localhost
+	return name + "@" + cmp.Or(host, "localhost")
+}
+
+// DirBeside is where the node keeps its data if another node of this machine has data_dir; "" if data_dir was said for this node alone.
+func (v *Values) DirBeside() string {
+	if v.Said("data_dir") && v.Where("data_dir") != "RABBITMQ_MNESIA_BASE" {
+		return ""
+	}
+	name, _, _ := strings.Cut(v.Text("node_name"), "@")
+	if strings.Trim(name, ".") == "" {
+		return ""
+	}
+	return filepath.Join(v.Text("data_dir"), "nodes", url.PathEscape(name))
+}
+
+// managementAbove is how far the port of the HTTP API lies above that of AMQP.
+const managementAbove = 10000
+
+// placeNode completes the name that RabbitMQ's variable gives, and finds the directory of a node that runs beside others. Such a node
+// leaves the usual ports for HTTP to the first.
+func (v *Values) placeNode() *Values {
+	change := func(key, text string) {
+		value := v.value(key)
+		value.Text = text
+		v.set[key] = value
+	}
+	if v.Where("node_name") == "RABBITMQ_NODENAME" && !v.Said("cluster_listen") {
+		change("node_name", WithHost(v.Text("node_name")))
+	}
+	dir := v.DirBeside()
+	if !isDir(dir) {
+		return v
+	}
+	v.set["data_dir"] = Value{Key: "data_dir", Text: dir, Where: "node_name", Setting: Find("data_dir")}
+	web := map[string]string{"management_listen": "", "metrics_listen": ""}
+	host, usual := strings.CutSuffix(v.fallback(Find("management_listen")), ":15672")
+	if port := v.Number("node_port"); usual && port > 0 && port != 5672 && port+managementAbove <= 65535 {
+		web["management_listen"] = host + ":" + strconv.FormatInt(port+managementAbove, 10)
+	}
+	return v.WithDefaults(web)
+}

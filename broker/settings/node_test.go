@@ -1,0 +1,31 @@
+package settings
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestANodeBesideOthers has its own directory and ports, unless somebody says them.
+func TestANodeBesideOthers(t *testing.T) {
+	base := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(base, "nodes", "hare"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for env, want := range map[string]string{
+		"RABBITMQ_NODENAME=rabbit@a RABBITMQ_NODE_PORT=5673":                           " 127.0.0.1:15672",
+		"RABBITMQ_NODENAME=hare RABBITMQ_NODE_PORT=5673":                               "/nodes/hare 127.0.0.1:15673",
+		"RABBITMQ_NODENAME=hare@a RABBITMQ_NODE_PORT=5673 WARREN_MANAGEMENT_LISTEN=:1": "/nodes/hare :1",
+		"RABBITMQ_NODENAME=hare":                                                       "/nodes/hare ",
+		"RABBITMQ_NODENAME=hare RABBITMQ_MNESIA_DIR=" + base:                           " 127.0.0.1:15672",
+	} {
+		v, err := Load(Sources{Environ: strings.Fields("RABBITMQ_MNESIA_BASE=" + base + " " + env)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.TrimPrefix(v.Text("data_dir"), base) + " " + v.Text("management_listen"); got != want {
+			t.Errorf("%s: %q", env, got)
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
+)
+
+// RabbitMQ's nodes on one machine differ in name and port, and share a base directory. Here the first has that directory itself, and says so in
+// a file. One that differs from it in both gets a directory below. One that differs in either is the same node, renamed or moved.
+
+// claimOf gives that file, and what it says if this node is the first; "" if the node shares its directory with nobody.
+func claimOf(v *settings.Values) (file, claim string) {
+	if v.DirBeside() == "" || v.Boolean("ephemeral") {
+		return "", ""
+	}
+	return filepath.Join(v.Text("data_dir"), "first-node"), filepath.Base(v.DirBeside()) + " " + cmp.Or(v.Text("node_port"), "5672") + "\n"
+}
+
+// settle reads the settings of a node that is about to start, and makes it a directory of its own if it needs one.
+func settle(from settings.Sources) (*settings.Values, error) {
+	v, err := loadSettings(from)
+	if err != nil {
+		return nil, err
+	}
+	file, claim := claimOf(v)
+	if file == "" {
+		return v, nil
+	}
+	if files, _ := os.ReadDir(filepath.Dir(file)); len(files) == 0 { // of nodes that start at once, one gets it; the store says what is wrong
+		_ = os.MkdirAll(filepath.Dir(file), 0o700)
+		if f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+			_, _ = f.WriteString(claim)
+			_ = f.Close()
+		}
+	}
+	text, _ := os.ReadFile(file) // without it the data are this node's
+	first, own := strings.Fields(string(text)), strings.Fields(claim)
+	if len(first) != 2 || first[0] == own[0] || first[1] == own[1] {
+		return v, nil
+	}
+	if err := os.MkdirAll(v.DirBeside(), 0o700); err != nil {
+		return nil, err
+	}
+	return loadSettings(from)
+}
+
+// keepClaim notes that the data directory, which the node holds, is its own.
+func keepClaim(v *settings.Values) error {
+	file, claim := claimOf(v)
+	if text, _ := os.ReadFile(file); string(text) == claim {
+		return nil
+	}
+	return authority.WriteFile(file, []byte(claim))
+}

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
+	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
+)
+
+// A single broker with a cookie lets in operators who have it. A node that wants to join is one of them: it has the broker start again as the
+// first node of a cluster.
+
+// chosenFile marks the directory of a node whose addresses in its cluster are in no setting. It goes with the certificates.
+func chosenFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "by-cookie") }
+
+// noteChosen makes the mark, if the node needs it.
+func noteChosen(v *settings.Values) error {
+	if v.Said("cluster_listen") {
+		return nil
+	}
+	return authority.WriteFile(chosenFile(v), nil)
+}
+
+// asMember gives the settings that a node has in a cluster, and what keeps it from being in one.
+func asMember(v *settings.Values) (*settings.Values, error) {
+	if v.Said("cluster_listen") {
+		return v, nil
+	}
+	plan := discovery.Read(v)
+	if plan == nil || plan.Obstacle != nil {
+		plan = discovery.ByHand(v, configure.Interface(v))
+	}
+	return v.WithDefaults(plan.Defaults), plan.Obstacle
+}
+
+// listenAlone lets operators reach a single broker by its cookie, and gives where; "" if they cannot.
+func (p *program) listenAlone() (address string, err error) {
+	v := p.values
+	cookie, why := cookieOf(v)
+	if why == nil && cookie != "" {
+		why = cookie.Check()
+	}
+	if why != nil {
+		p.logger.Info().Msgf("no node or tool can reach this one by the cookie: %v", why)
+	}
+	if why != nil || p.socket == nil || !v.Boolean("distribution.listener.enabled") {
+		cookie = ""
+	}
+	chosen := discovery.ByHand(v, configure.Interface(v)).Defaults
+	if err := p.remote.admitBy(cookie, chosen["cluster_listen"]); err != nil || p.remote.standIn == nil {
+		return "", err
+	}
+	p.logger.Info().Str("address", chosen["cluster_listen"]).Msg("listening for nodes and tools that have the cookie")
+	return chosen["cluster_address"], nil
+}
+
+// readyForCluster gives the settings by which this node can be in a cluster, having tried the addresses that are new in them. far: with nodes
+// on other machines.
+func (p *program) readyForCluster(far bool) (*settings.Values, error) {
+	v, err := asMember(p.values)
+	switch {
+	case err != nil || p.values.Text("cluster_listen") != "":
+		return v, err
+	case !etcdmeta.CanEmbed:
+		return nil, errNoEtcd
+	case far && loopback(clusterAddress(v)):
+		return nil, fmt.Errorf("other machines cannot reach %s at %s: let it listen for AMQP where they can, and call it NAME@HOST (RABBITMQ_NODENAME)",
+			v.Text("node_name"), clusterAddress(v))
+	}
+	keys := []string{"etcd", "etcd_peer"}
+	if p.remote.standIn == nil {
+		keys = append(keys, "cluster")
+	}
+	for _, key := range keys {
+		if err := try(v.Address(key+"_listen"), v.Text(key+"_address")); err != nil {
+			return nil, fmt.Errorf("%s cannot be in a cluster: %w; its name says the host, and RABBITMQ_DIST_PORT moves the ports", v.Text("node_name"), err)
+		}
+	}
+	return v, nil
+}
+
+var errNoEtcd = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
+
+// try tells whether this process could listen, and reach itself at an address.
+func try(listen, address string) error {
+	l, err := net.Listen("tcp", listen)
+	if err != nil {
+		return err
+	}
+	conn, err := net.DialTimeout("tcp", address, operatorTime)
+	if err == nil {
+		err = conn.Close()
+	}
+	return errors.Join(err, l.Close())
+}
+
+// becomeFirst starts a single broker again as a cluster of one, with its data. Nothing is stopped before all is prepared.
+func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
+	name := p.values.Text("node_name")
+	switch {
+	case o.Node != "" && o.Node != name:
+		return "", fmt.Errorf("the node there is called %s, not %s", name, o.Node)
+	case p.running == nil:
+		return "", fmt.Errorf("%s is stopped: run rabbitmqctl start_app on it", name)
+	case p.running.cluster != nil: // another node was quicker
+		return "", nil
+	}
+	if _, err := clusterDir(p.values).Joined(); !errors.Is(err, authority.ErrNone) {
+		return "", fmt.Errorf("%s has the certificate of another cluster in %s", name, clusterDir(p.values))
+	}
+	if err := errors.Join(p.readSettings(), p.running.checkDurable(ctx)); err != nil {
+		return "", err
+	}
+	v, err := p.readyForCluster(o.Far)
+	if err != nil {
+		return "", err
+	}
+	if err := beginCluster(v); err != nil {
+		return "", err
+	}
+	if err := noteChosen(v); err != nil {
+		return "", err
+	}
+	p.logger.Warn().Msg("a node joins: the broker starts again as the first node of a cluster, and its clients have to reconnect")
+	return "", errors.Join(p.stopApp(), p.startApp(ctx))
+}
+
+// checkDurable finds messages that a restart would lose, and that are not bound to a connection anyway.
+func (s *server) checkDurable(ctx context.Context) error {
+	_, said, err := s.broker.CallAPI(ctx, http.MethodGet, "/api/queues?columns=name,vhost,durable,exclusive,messages", nil)
+	var queues []struct {
+		Name, VHost        string
+		Durable, Exclusive bool
+		Messages           int64
+	}
+	if err == nil {
+		err = json.Unmarshal([]byte(said), &queues)
+	}
+	for _, q := range queues {
+		if !q.Durable && !q.Exclusive && q.Messages > 0 {
+			return fmt.Errorf("the broker there restarts when the first node joins, and would lose the messages of the queue %q in vhost %q, "+
+				"which is not durable: have them consumed, or purge it", q.Name, q.VHost)
+		}
+	}
+	return err
+}
+
+// becomeTime bounds waiting for a broker that becomes the first node.
+const becomeTime = 3 * time.Minute
+
+// askToBeFirst has the node at an address carry out becomeFirst.
+func askToBeFirst(ctx context.Context, cookie authority.Cookie, address string, o order) error {
+	ctx, cancel := context.WithTimeout(ctx, becomeTime)
+	defer cancel()
+	conn, err := cookie.Dial(ctx, address)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	wish, _ := json.Marshal(o) // it has only strings and truth values
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/control/become-first", bytes.NewReader(wish))
+	if err == nil {
+		err = r.Write(conn)
+	}
+	if err != nil {
+		return err
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(conn), r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	var refusal struct{ Reason string }
+	if err := json.NewDecoder(answer.Body).Decode(&refusal); err != nil || answer.StatusCode == http.StatusOK {
+		return err
+	}
+	return errors.New(refusal.Reason)
+}
