@@ -82,17 +82,21 @@ const lendFrom = 16 << 10
 // take empties the batch, and gives its bytes away. A log on this node copies them anyway, so it gets borrowed memory as it is.
 func (b *Backend) take() (data []byte, borrowed bool) {
 	memory := b.batch.Bytes()
-	b.usual = min(max(len(memory), b.usual-b.usual/4), Window)
+	most := Window
+	if b.local {
+		most = scratch.Most
+	}
+	b.usual = min(max(len(memory), b.usual-b.usual/4), most)
 	if cap(memory) < lendFrom {
 		b.batch.Reset()
 		return bytes.Clone(memory), false
 	}
 	b.batch = queue.Batch{}
 	switch {
+	case b.local && len(memory) >= cap(memory)/4 && len(memory) <= most:
+		return memory, true
 	case len(memory) > Window: // too much to copy
 		return memory, false
-	case b.local && len(memory) >= cap(memory)/4:
-		return memory, true
 	}
 	data = bytes.Clone(memory)
 	scratch.Put(memory)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -111,20 +112,19 @@ func (r *reader) stalls(now time.Time) bool {
 	return r.bodies.claimed > 0 && now.Sub(r.bodies.moved) >= bodyStall && r.env.Budgets.Bodies.Wanted()
 }
 
-// spareBody is the memory of the body that was published last. It serves a body of just that size, because the budget counts sizes.
-var spareBody atomic.Pointer[[]byte]
+// spareBody is the memory of the body that was published last, until the collector takes it. It serves a body of just that size, because
+// the budget counts sizes.
+var spareBody atomic.Pointer[weak.Pointer[[]byte]]
 
-// bodyMemory gives an empty slice with room for size bytes.
-func bodyMemory(size int) []byte {
-	if memory := spareBody.Swap(nil); memory != nil && cap(*memory) == size {
-		return (*memory)[:0]
+// bodyMemory gives an empty slice for a body of size bytes: with room for all of them if that is spare, else for the first.
+func bodyMemory(first, size int) []byte {
+	if spare := spareBody.Swap(nil); spare != nil {
+		if memory := spare.Value(); memory != nil && cap(*memory) == size {
+			return (*memory)[:0]
+		}
 	}
-	return make([]byte, 0, size)
+	return make([]byte, 0, min(first, size))
 }
 
 // recycleBody takes the memory of a body that nobody uses any more.
-func recycleBody(body []byte) {
-	if cap(body) <= bodyAtOnce {
-		spareBody.Store(&body)
-	}
-}
+func recycleBody(body []byte) { spareBody.Store(new(weak.Make(&body))) }

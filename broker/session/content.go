@@ -197,7 +197,7 @@ const (
 func (c *content) add(part []byte) {
 	if have := len(c.body) + len(part); have > cap(c.body) {
 		room := max(2*have, min(bodyAhead*have, bodyAtOnce))
-		c.body = append(bodyMemory(int(min(uint64(room), c.size))), c.body...)
+		c.body = append(bodyMemory(room, int(c.size)), c.body...)
 	}
 	c.body, c.owned = append(c.body, part...), true
 }

@@ -3,7 +3,10 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"runtime"
+	"runtime/debug"
 	"testing"
+	"weak"
 )
 
 // fill adds a body in frames of a usual size.
@@ -28,6 +31,26 @@ func TestABodyOfSeveralFramesGetsItsMemoryOnce(t *testing.T) {
 		if allocs > c.allocs || uint64(cap(ct.body)) != c.size || !bytes.Equal(ct.body[:len(frame)], frame) {
 			t.Errorf("a body of %d: %v allocations, room for %d", c.size, allocs, cap(ct.body))
 		}
+	}
+}
+
+// TestTheMemoryOfABodyServesTheNext if that is as large, and is not held when none follows.
+func TestTheMemoryOfABodyServesTheNext(t *testing.T) {
+	const size = 16 << 20
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	frame := make([]byte, 131064)
+	first, second := content{size: size}, content{size: size}
+	first.fill(frame)
+	recycleBody(first.body)
+	second.add(frame)
+	if &second.body[0] != &first.body[0] {
+		t.Error("the second body has memory of its own")
+	}
+	gone := weak.Make(&first.body[0])
+	recycleBody(second.body)
+	runtime.GC()
+	if gone.Value() != nil {
+		t.Error("the spare memory is not collected")
 	}
 }
 

@@ -11,9 +11,12 @@ import (
 // Sizes double from least to most, and have some room beyond: bodies tend to be powers of two, and come with a head.
 const (
 	least   = 4 << 10
-	classes = 11
+	classes = 13
 	slack   = 16 // the part of a size that is added to it
 )
+
+// Most is the largest size that is lent: a body of 16 MiB, which is the default limit, with its head.
+const Most = (least + least/slack) << (classes - 1)
 
 var (
 	pools [classes]sync.Pool // of *[]byte, with memory
