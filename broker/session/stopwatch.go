@@ -26,7 +26,7 @@ func (s *stopwatch) start(channel uint16, number uint64) {
 // stop ends if the message is among those that are confirmed, and tells how long it took.
 func (s *stopwatch) stop(channel uint16, first, last uint64) (took time.Duration, ok bool) {
 	message := s.message.Load()
-	if number := message >> 16; message == 0 || uint16(message) != channel || number < first || number > last {
+	if message == 0 || uint16(message) != channel || (message-first<<16)>>16 > last-first { // a number's highest bits are not kept
 		return 0, false
 	}
 	took = time.Since(epoch) - time.Duration(s.began.Load())
