@@ -22,6 +22,8 @@ const (
 	strayBytesMax = 256 << 20
 	// returnTime is how long close-ok waits until everything that the connection held was given back.
 	returnTime = 15 * time.Second
+	// keptTime is how long it waits before that for answers, behind which the client has sent more.
+	keptTime = 10 * time.Second
 )
 
 // patience is how long the client has to do its part of the closing.
@@ -30,6 +32,20 @@ func (s *Session) patience() time.Duration {
 		return min(closePatience, s.heartbeat)
 	}
 	return closePatience
+}
+
+// finishKept waits until everything has taken effect that a client had sent before it closed the connection, also what is kept for
+// channels that rest or wait for an answer. What is beyond a quota does so too: it is little, and room may come only when the
+// connection is gone, with what it has not acknowledged.
+func (r *reader) finishKept() {
+	r.leaves = true
+	if r.kept == 0 {
+		return
+	}
+	late := time.Now().Add(keptTime)
+	defer time.AfterFunc(keptTime, func() { r.resume(0) }).Stop() // which is no channel
+	for r.kept > 0 && !r.closing.Load() && (r.owes() || time.Now().Before(late)) && r.waitResumed() {
+	}
 }
 
 // connectionClose ends the connection as the client wishes: what it held is given back and its exclusive queues are gone

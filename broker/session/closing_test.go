@@ -40,6 +40,64 @@ func TestCloseOkWaitsForWhatIsGivenBack(t *testing.T) {
 	}
 }
 
+// TestWhatWasSentBeforeAClosingTakesEffect, also behind a request that is not answered yet; but close-ok does not wait for that for ever.
+func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
+	requests := []protocol.Method{
+		&protocol.BasicGet{Queue: "other"}, &protocol.BasicConsume{Queue: "other", NoWait: true}, &protocol.BasicCancel{ConsumerTag: "mine", NoWait: true},
+		&protocol.QueuePurge{Queue: "other", NoWait: true}, &protocol.QueueDelete{Queue: "other", IfEmpty: true, NoWait: true},
+	}
+	for _, request := range requests {
+		for _, c := range []struct {
+			cut          bool
+			takes, stays time.Duration
+			ready        int
+		}{{false, time.Second, time.Second, 2}, {true, time.Second, time.Second, 2}, {false, time.Hour, keptTime + returnTime, 1}} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true}, &protocol.QueueDeclare{Queue: "other", Durable: true},
+					&protocol.BasicConsume{Queue: "other", ConsumerTag: "mine"})
+				want[*protocol.QueueDeclareOk](p)
+				want[*protocol.QueueDeclareOk](p)
+				want[*protocol.BasicConsumeOk](p)
+				p.flood(1, 1, 0)
+				synctest.Wait()
+				p.send(1, &protocol.BasicGet{Queue: "q"})
+				want[*protocol.BasicGetOk](p)
+				p.frame() // the header
+				n.hold()
+				time.AfterFunc(c.takes, n.lift)
+				p.send(1, request, &protocol.BasicAck{DeliveryTag: 1})
+				p.flood(1, 2, 0)
+				synctest.Wait()
+				if took := p.leave(c.cut); !c.cut && took != c.stays {
+					t.Errorf("%v takes %v, and close-ok %v", request.ID(), c.takes, took)
+				}
+				n.lift()
+				synctest.Wait()
+				if ready := n.ready("q"); ready != c.ready {
+					t.Errorf("behind %v, %+v: %d messages, of which one was acknowledged and two were published", request.ID(), c, ready)
+				}
+			})
+		}
+	}
+}
+
+// leave ends the connection, by cutting it or in order, and tells how long that took.
+func (p *piped) leave(cut bool) time.Duration {
+	began := time.Now()
+	if cut {
+		p.conn.Close()
+		synctest.Wait()
+		return 0
+	}
+	p.send(0, &protocol.ConnectionClose{ReplyCode: 200})
+	for f, ok := p.frame(); ok && f.Channel != 0; {
+		f, ok = p.frame()
+	}
+	return time.Since(began)
+}
+
 // TestAClosedSocketIsTheClients to close; if it does not, the broker does after a while.
 func TestAClosedSocketIsTheClients(t *testing.T) {
 	for heartbeat, most := range map[uint16]time.Duration{0: closePatience, 60: closePatience, 5: 5 * time.Second} {

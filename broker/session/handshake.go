@@ -326,7 +326,7 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 			return r.part(true)
 		}
 	case *protocol.ConnectionClose:
-		r.finishResting()
+		r.finishKept()
 		if r.closing.Swap(true) { // both sides close at the same time
 			r.write(0, &protocol.ConnectionCloseOk{})
 			return nil

@@ -186,14 +186,6 @@ func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, du
 	return longest, due
 }
 
-// finishResting waits until everything has taken effect that a client had sent before it closed the connection. What is beyond a
-// quota does so too: it is little, and room may come only when the connection is gone, with what it has not acknowledged.
-func (r *reader) finishResting() {
-	r.leaves = true
-	for r.kept > 0 && !r.closing.Load() && r.owes() && r.waitResumed() {
-	}
-}
-
 // owes tells whether frames are kept because a channel rests.
 func (r *reader) owes() bool {
 	for _, c := range r.channels {

@@ -241,7 +241,7 @@ func (r *reader) more() error {
 			return nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			r.finishResting()
+			r.finishKept()
 			return err
 		}
 		r.armed = false // the deadline has passed, or was moved to wake us: it must be set anew

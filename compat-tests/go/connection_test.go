@@ -228,6 +228,20 @@ func TestSilentPeerIsDroppedAndItsMessagesReturn(t *testing.T) {
 	}
 }
 
+func TestWhatFollowsANowaitMethodSurvivesClosingTheConnection(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	q, other := c.queue(nil), c.queue(nil)
+	for range 20 {
+		gone := connect(t)
+		_, err := gone.QueuePurge(other, true)
+		c.must(err, "queue.purge")
+		gone.publish("", q, "behind it")
+		c.must(gone.conn.Close(), "connection.close")
+	}
+	c.waitReady(q, 20)
+}
+
 func TestClosingTheConnectionReturnsUnacknowledged(t *testing.T) {
 	t.Parallel()
 	c, gone := connect(t), connect(t)
