@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"math"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
@@ -18,7 +19,8 @@ type Home struct {
 	Key      string // with which it was published
 }
 
-// HomeOf reads a message's home out of its headers. ok is false if it has not died.
+// HomeOf reads a message's home out of its headers. ok is false if it has not died, or if its publisher has made up a home that no message
+// can have.
 func HomeOf(m *message.Message) (h Home, ok bool) {
 	headers, _ := protocol.Properties(m.Props).Headers()
 	text := func(name string) string {
@@ -43,7 +45,7 @@ func HomeOf(m *message.Message) (h Home, ok bool) {
 			break
 		}
 	}
-	return h, h.Queue != ""
+	return h, h.Queue != "" && max(len(h.Exchange), len(h.Key)) <= math.MaxUint8
 }
 
 // deathMarks are the headers that say what became of a message.

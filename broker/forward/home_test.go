@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
@@ -29,5 +30,24 @@ func TestTheWayHome(t *testing.T) {
 	}
 	if _, died := HomeOf(&m); died {
 		t.Error("what was revived has died")
+	}
+}
+
+// TestAHomeFitsIntoAMessage: publishers can write these headers too, and a name beyond 255 octets would garble the record.
+func TestAHomeFitsIntoAMessage(t *testing.T) {
+	longest := strings.Repeat("x", 255)
+	for d, fits := range map[*death]bool{
+		{queue: "q", exchange: longest, keys: []string{longest}}:       true,
+		{queue: "q", exchange: longest + "x", keys: []string{longest}}: false,
+		{queue: "q", exchange: longest, keys: []string{longest + "x"}}: false,
+	} {
+		m := message.Message{Props: (&protocol.PropertyList{}).Append(nil), Body: []byte("body")}
+		_, m.Props = d.record(&m)
+		_, died := HomeOf(&m)
+		Revive(&m)
+		var read message.Message
+		if err := message.Parse(message.Append(nil, &m), &read); died != fits || err != nil || string(read.Body) != "body" {
+			t.Errorf("exchange of %d octets, key of %d: has a home: %v; body %q, %v", len(d.exchange), len(d.keys[0]), died, read.Body, err)
+		}
 	}
 }
