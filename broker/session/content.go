@@ -326,12 +326,17 @@ func answering(route *routing.Route, answers int) []uint64 {
 	return groups
 }
 
-// giveBack returns a mandatory message that no queue takes.
-func (r *reader) giveBack(c *channel, m *message.Message) {
-	frames := protocol.AppendMethodFrame(nil, c.number, &protocol.BasicReturn{
+// appendReturn appends the frames that return a mandatory message which no queue takes.
+func (r *reader) appendReturn(frames []byte, c *channel, m *message.Message) []byte {
+	frames = protocol.AppendMethodFrame(frames, c.number, &protocol.BasicReturn{
 		ReplyCode: protocol.CodeNoRoute, ReplyText: []byte("NO_ROUTE"), Exchange: m.Exchange, RoutingKey: m.RoutingKey,
 	})
-	frames = protocol.AppendContent(frames, c.number, m.Props, m.Body, r.frameMax)
+	return protocol.AppendContent(frames, c.number, m.Props, m.Body, r.frameMax)
+}
+
+// giveBack returns such a message.
+func (r *reader) giveBack(c *channel, m *message.Message) {
+	frames := r.appendReturn(nil, c, m)
 	r.order(func(w *writer) { w.sendReturn(c.number, frames) })
 	r.orders[len(r.orders)-1].bytes = len(frames)
 }

@@ -257,12 +257,7 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 func withCounts(props []byte, e *group.Event) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()
-	counted := protocol.RawTable{}
-	for key, value := range headers.Each {
-		if k := string(key); k != "x-delivery-count" && k != "x-acquired-count" {
-			counted = protocol.AppendField(counted, k, value.Decode())
-		}
-	}
+	counted := without(headers, "x-delivery-count", "x-acquired-count")
 	counted = protocol.AppendField(counted, "x-acquired-count", int64(max(e.Acquired, e.Deliveries)))
 	if e.Deliveries > 0 {
 		counted = protocol.AppendField(counted, "x-delivery-count", int64(e.Deliveries))

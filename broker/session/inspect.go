@@ -3,6 +3,7 @@ package session
 import (
 	"fmt"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -21,7 +22,7 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	if c.content.Immediate {
 		return nil, protocol.Errorf(protocol.CodeNotImplemented, "immediate=true")
 	}
-	x, refusal := r.publisher.Exchange(m.Exchange)
+	_, refusal := r.publisher.Exchange(m.Exchange)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -35,7 +36,7 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	}
 	var more []string
 	if flags&inspected != 0 {
-		if more, refusal = r.inspect(c, x.Type, m); refusal != nil {
+		if more, refusal = r.inspect(c, m); refusal != nil {
 			return nil, refusal
 		}
 	}
@@ -61,7 +62,7 @@ func (r *reader) prioritise(m *message.Message, priority uint8) {
 }
 
 // inspect looks at the properties that change what happens to a message. It gives further routing keys.
-func (r *reader) inspect(c *channel, _ string, m *message.Message) (more []string, refusal *protocol.Error) {
+func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal *protocol.Error) {
 	properties := protocol.Properties(m.Props)
 	if to, ok := properties.ReplyTo(); ok {
 		if refusal := r.rewriteReplyTo(c, m, to); refusal != nil {
@@ -217,11 +218,11 @@ func dropDuplicates(headers protocol.RawTable) protocol.RawTable {
 	return kept
 }
 
-// without gives headers without one of them.
-func without(headers protocol.RawTable, name string) protocol.RawTable {
+// without gives headers without some of them.
+func without(headers protocol.RawTable, names ...string) protocol.RawTable {
 	kept := protocol.RawTable{}
 	for key, value := range headers.Each {
-		if string(key) != name {
+		if !slices.Contains(names, string(key)) {
 			kept = protocol.AppendField(kept, string(key), value.Decode())
 		}
 	}
