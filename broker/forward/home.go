@@ -102,7 +102,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		m.Exchange = []byte(check.Shortened(l.To.Exchange))
 	}
 	if l.To.KeySet {
-		m.RoutingKey = []byte(l.To.Key)
+		m.RoutingKey = []byte(check.Shortened(l.To.Key))
 	}
 	m.Flags &^= message.FlagProducer | message.FlagLetter | message.FlagRedelivered
 	m.Deliveries, m.Acquired = 0, 0

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/warrenmq/warren/broker/browse"
 )
@@ -88,6 +89,9 @@ const MessagesMax = 10_000
 func (t *Task) Check() error {
 	if t.To == (To{}) {
 		return errTo
+	}
+	if key := t.To.RoutingKey; key != nil && len(*key) > math.MaxUint8 {
+		return fmt.Errorf("routing_key has %d octets, and may have %d", len(*key), math.MaxUint8)
 	}
 	if t.Match != "" && len(t.Messages) > 0 {
 		return errors.New("messages are either named or matched")

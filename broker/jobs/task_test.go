@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 )
 
@@ -27,12 +28,13 @@ func TestWhatIsNoTask(t *testing.T) {
 	for name, task := range map[string]Task{
 		"nowhere to go": {}, "both": {To: To{Word: Nowhere}, Match: "size > 1", Messages: []string{"1-2"}},
 		"no message": {To: To{Word: Nowhere}, Messages: []string{"x"}}, "no match": {To: To{Word: Nowhere}, Match: "size"},
+		"a key that no message can have": {To: To{ByExchange: true, RoutingKey: new(strings.Repeat("k", 256))}},
 	} {
 		if task.Check() == nil {
 			t.Errorf("%s is a task", name)
 		}
 	}
-	if err := (&Task{To: To{Word: Origin}, Messages: []string{"1-2"}}).Check(); err != nil {
+	if err := (&Task{To: To{ByExchange: true, RoutingKey: new(strings.Repeat("k", 255))}, Messages: []string{"1-2"}}).Check(); err != nil {
 		t.Error(err)
 	}
 }
