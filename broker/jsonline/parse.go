@@ -100,7 +100,8 @@ func (l *line) readable() (m message.Message, err error) {
 		m.Expiration = ms
 	}
 	m.Props = list.Append(nil)
-	return m, nil
+	_, err = protocol.ParseProperties(m.Props) // as if a client had sent them
+	return m, err
 }
 
 func setProperty(l *protocol.PropertyList, name string, value any) error {
@@ -122,8 +123,8 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 		return nil
 	case *protocol.RawTable:
 		t, ok := plain(value).(protocol.Table)
-		if !ok {
-			return errors.New("they are no table")
+		if !ok || hasLongName(value) {
+			return errors.New("they are no table, or have a name of more than 255 octets")
 		}
 		*into = t.Raw()
 		return nil
@@ -141,6 +142,18 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 		return errors.New("there is no such property, or it is too large")
 	}
 	return nil
+}
+
+// hasLongName tells whether a JSON value has a name that no field of a table can have.
+func hasLongName(v any) bool {
+	list, _ := v.([]any)
+	object, _ := v.(map[string]any)
+	for name, value := range object {
+		if len(name) > math.MaxUint8 || hasLongName(value) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(list, hasLongName)
 }
 
 // plain undoes value, as far as types are known.

@@ -1,0 +1,51 @@
+package jsonline
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+)
+
+func lineWith(properties string) []byte {
+	return []byte(`{"vhost":"/","queue":"q","routing_key":"k","body":"Ym9keQ==","properties":{` + properties + `}}`)
+}
+
+// edits are properties as somebody may write them into an export, and whether a message can have them.
+var edits = map[string]bool{
+	`"priority":3,"expiration":"10","headers":{"a":[1,2.5,{"b":null}],"c":{"base64":"/w=="}}`: true,
+	`"headers":{"` + strings.Repeat("n", 255) + `":1}`:                                        true,
+	`"headers":{"` + strings.Repeat("n", 256) + `":1}`:                                        false,
+	`"headers":{"a":[{"` + strings.Repeat("n", 256) + `":1}]}`:                                false,
+	`"headers":{"a":1e999}`:                     false,
+	`"type":"` + strings.Repeat("t", 256) + `"`: false,
+	`"priority":256`:                            false,
+}
+
+func TestAnEditedLineIsAMessageOrAnError(t *testing.T) {
+	for properties, good := range edits {
+		if _, err := Parse(lineWith(properties)); (err == nil) != good {
+			t.Errorf("%.80s: %v", properties, err)
+		}
+	}
+}
+
+// FuzzParse: what is imported can be exported, and comes back the same.
+func FuzzParse(f *testing.F) {
+	for properties := range edits {
+		f.Add(lineWith(properties))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		m, err := Parse(text)
+		if err != nil {
+			return
+		}
+		var written bytes.Buffer
+		if err := NewWriter(&written).Write(&m); err != nil {
+			t.Fatal(err)
+		}
+		again, err := Parse(written.Bytes())
+		if err != nil || !bytes.Equal(again.Props, m.Props) || !bytes.Equal(again.Body, m.Body) || !bytes.Equal(again.RoutingKey, m.RoutingKey) {
+			t.Errorf("%s comes back as %+v, %v", written.Bytes(), again, err)
+		}
+	})
+}
