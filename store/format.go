@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"sync"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/keys"
@@ -77,13 +74,6 @@ func (s *Store) put(key, value []byte) error {
 	if err := b.Set(key, value, nil); err != nil {
 		return Explain(err)
 	}
-	s.commitAndWait(b)
+	s.CommitAndWait(b)
 	return nil
-}
-
-func (s *Store) commitAndWait(b *pebble.Batch) {
-	var written sync.WaitGroup
-	written.Add(1)
-	s.Commit(b, written.Done)
-	written.Wait()
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -49,17 +48,14 @@ func (s *Store) Mark() uint64 { return s.lives.mark }
 
 // MarkIn is the newest number that r shows.
 func MarkIn(r pebble.Reader) (uint64, error) {
-	value, closer, err := r.Get(keys.Life)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, Explain(err)
+	value, ok, err := GetIn(r, keys.Life)
+	if err != nil || !ok {
+		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, errors.Join(fmt.Errorf("%w: the number of this life is %x", ErrDamaged, value), closer.Close())
+		return 0, fmt.Errorf("%w: the number of this life is %x", ErrDamaged, value)
 	}
-	return binary.LittleEndian.Uint64(value), closer.Close()
+	return binary.LittleEndian.Uint64(value), nil
 }
 
 // RaiseMark raises the number on the disk, if anything was synced since the last time. Calls come one after another.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -39,15 +40,6 @@ var compression = func() pebble.DBCompressionSettings {
 // pebbleOptions are Pebble's options for a log of large values that are written once, read soon, and dropped in ranges.
 // docs/design/004-store-options.md has the measurements behind them.
 func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
-	if o.CacheBytes == 0 {
-		o.CacheBytes = defaultCache
-	}
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = defaultMemTable
-	}
-	if o.Files == 0 {
-		o.Files = 1000
-	}
 	r := &reports{log: o.Log}
 	heard := hears(r, o.Stuck)
 	d.blobs.told = heard
@@ -57,14 +49,14 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		ReadOnly:                    o.ReadOnly,
 		ErrorIfNotExists:            o.ReadOnly,
 		DisableConsistencyCheck:     o.Salvage,
-		CacheSize:                   o.CacheBytes,
+		CacheSize:                   cmp.Or(o.CacheBytes, defaultCache),
 		FormatMajorVersion:          formatVersion,
-		MemTableSize:                o.MemTableBytes,
+		MemTableSize:                cmp.Or(o.MemTableBytes, defaultMemTable),
 		MemTableStopWritesThreshold: 4,
 		L0StopWritesThreshold:       math.MaxInt32, // see pace.go
 		WALBytesPerSync:             0,
 		BytesPerSync:                1 << 20,
-		MaxOpenFiles:                o.Files,
+		MaxOpenFiles:                cmp.Or(o.Files, 1000),
 		FlushDelayDeleteRange:       10 * time.Second,
 		TargetFileSizes:             [7]int64{fileBytes, 2 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes},
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, compactions },

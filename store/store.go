@@ -234,8 +234,11 @@ func explainOpen(fsys vfs.FS, dir string, err error) error {
 }
 
 // Get reads a value, which is the caller's. ok is false if there is no such key.
-func (s *Store) Get(key []byte) (value []byte, ok bool, err error) {
-	borrowed, closer, err := s.DB.Get(key)
+func (s *Store) Get(key []byte) (value []byte, ok bool, err error) { return GetIn(s.DB, key) }
+
+// GetIn is Get in what r shows.
+func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
+	borrowed, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
 	}
@@ -264,6 +267,13 @@ func (s *Store) Commit(b *pebble.Batch, done func()) {
 		return
 	}
 	s.pending <- commit{batch: b, promise: promise{end: endOf(written), file: file}, done: done}
+}
+
+// CommitAndWait is Commit, and returns when the batch is on the disk.
+func (s *Store) CommitAndWait(b *pebble.Batch) {
+	done := make(chan struct{})
+	s.Commit(b, func() { close(done) })
+	<-done
 }
 
 // AfterCommits calls done as Commit does, when all batches that were committed before are on the disk. It asks for no sync of its own.

@@ -58,9 +58,7 @@ func (h *Host) Advance(group, era uint64, keep bool, first []uint64) (advanced b
 		return false, errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
 	}
 	s.SetEra(b, era)
-	done := make(chan struct{})
-	h.Store.Commit(b, func() { close(done) })
-	<-done
+	h.Store.CommitAndWait(b)
 	what := "what this node had of the group is given up: the group has begun anew without it"
 	if keep {
 		what = "the group begins anew with what this node has: it is the only member now"
@@ -79,9 +77,7 @@ func Alone(s *store.Store, group, node uint64) error {
 		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
 	}
 	log.SetEra(b, 0)
-	done := make(chan struct{})
-	s.Commit(b, func() { close(done) })
-	<-done
+	s.CommitAndWait(b)
 	return nil
 }
 

@@ -11,6 +11,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,21 +94,8 @@ func NewHost(o Options) *Host {
 
 // newHost makes a host of which nothing runs yet.
 func newHost(o Options) *Host {
-	if o.Workers == 0 {
-		o.Workers = 1
-	}
-	if o.SnapshotBytes == 0 {
-		o.SnapshotBytes = 16 << 20
-	}
-	if o.GarbageBytes == 0 {
-		o.GarbageBytes = 96 << 20
-	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = 16 << 20
-	}
-	if o.FlightBytes == 0 {
-		o.FlightBytes = 16 << 20
-	}
+	o.Workers, o.SnapshotBytes, o.GarbageBytes = cmp.Or(o.Workers, 1), cmp.Or(o.SnapshotBytes, 16<<20), cmp.Or(o.GarbageBytes, 96<<20)
+	o.CacheBytes, o.FlightBytes = cmp.Or(o.CacheBytes, 16<<20), cmp.Or(o.FlightBytes, 16<<20)
 	if o.Serving == nil {
 		o.Serving = func() bool { return true }
 	}
@@ -170,9 +158,7 @@ func (h *Host) Drop(group uint64) error {
 	if err := s.DropTo(b); err != nil {
 		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
 	}
-	done := make(chan struct{})
-	h.Store.Commit(b, func() { close(done) })
-	<-done
+	h.Store.CommitAndWait(b)
 	return nil
 }
 

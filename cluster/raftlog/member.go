@@ -122,9 +122,7 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 func (m *member) begin() {
 	m.worker.members[m.group] = m
 	if m.log.decides(m.host.Node) {
-		if err := m.raft.Campaign(); err != nil {
-			m.logger.Error().Err(err).Msg("the only member could not become leader")
-		}
+		m.campaign()
 	}
 	m.worker.goRoundFor(m)
 }
@@ -132,11 +130,8 @@ func (m *member) begin() {
 // leadAlone lets a member lead that has become the only one by what its log says, as in a copy of a cluster's: where there are no other nodes, no
 // time passes that would have it seek to lead.
 func (m *member) leadAlone() {
-	if m.host.Network != nil || m.leading || !m.log.decides(m.host.Node) {
-		return
-	}
-	if err := m.raft.Campaign(); err != nil {
-		m.logger.Error().Err(err).Msg("the only member could not become leader")
+	if m.host.Network == nil && !m.leading && m.log.decides(m.host.Node) {
+		m.campaign()
 	}
 }
 

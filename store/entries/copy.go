@@ -27,21 +27,11 @@ func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 	space := s.InGeneration(head.Generation).generation
 	x.add(space.Snapshot(head.Index))
 	x.add(space.Entries(0, ^uint64(0)))
-	x.Index, x.Term = head.Index, head.Term
-	lower, upper := space.Entries(head.Index+1, ^uint64(0))
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-	if err != nil {
-		return x, s.explain(err)
+	var later bool
+	if x.Index, x.Term, later, err = s.InGeneration(head.Generation).lastIn(r, head.Index+1); !later {
+		x.Index, x.Term = head.Index, head.Term
 	}
-	if it.Last() {
-		var e Entry
-		var value []byte
-		if value, err = it.ValueAndErr(); err == nil {
-			e, err = parse(it.Key(), value)
-		}
-		x.Index, x.Term = e.Index, e.Term
-	}
-	return x, s.explain(errors.Join(err, it.Error(), it.Close()))
+	return x, err
 }
 
 func (x *Extent) add(lower, upper []byte) { x.Bounds = append(x.Bounds, [2][]byte{lower, upper}) }

@@ -10,6 +10,7 @@
 package entries
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -91,9 +92,7 @@ func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
 	copy(op.Key, k)
 	putHead(op.Value, e)
 	copy(op.Value[entryHead:], e.Data)
-	if err := op.Finish(); err != nil {
-		bug("group %d, entry %d: %v", s.group, e.Index, err)
-	}
+	added(op.Finish())
 }
 
 func putHead(dst []byte, e *Entry) {
@@ -104,9 +103,7 @@ func putHead(dst []byte, e *Entry) {
 // TruncateTo adds the removal of the entries from..to (both included) to a batch: a new leader has written others.
 func (s *Store) TruncateTo(b *pebble.Batch, from, to uint64) {
 	lower, upper := s.generation.Entries(from, to+1)
-	if err := b.DeleteRange(lower, upper, nil); err != nil {
-		bug("group %d, entries %d to %d: %v", s.group, from, to, err)
-	}
+	added(b.DeleteRange(lower, upper, nil))
 }
 
 // SetHardState adds the hard state to a batch.
@@ -114,9 +111,7 @@ func (s *Store) SetHardState(b *pebble.Batch, h HardState) {
 	value := binary.LittleEndian.AppendUint64(nil, h.Term)
 	value = binary.LittleEndian.AppendUint64(value, h.Vote)
 	value = binary.LittleEndian.AppendUint64(value, h.Commit)
-	if err := b.Set(keys.HardState(s.group), value, nil); err != nil {
-		bug("group %d: %v", s.group, err)
-	}
+	added(b.Set(keys.HardState(s.group), value, nil))
 }
 
 // HardState reads the hard state; ok is false if there is none yet.
@@ -136,21 +131,38 @@ func (s *Store) HardState() (h HardState, ok bool, err error) {
 }
 
 // Last gives index and term of the newest entry; ok is false if there is none.
-func (s *Store) Last() (index, term uint64, ok bool, err error) {
-	lower, upper := s.generation.Entries(0, ^uint64(0))
-	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-	if err != nil {
-		return 0, 0, false, err
-	}
-	if it.Last() {
-		var e Entry
-		var value []byte
-		if value, err = it.ValueAndErr(); err == nil {
-			e, err = parse(it.Key(), value)
+func (s *Store) Last() (index, term uint64, ok bool, err error) { return s.lastIn(s.store.DB, 0) }
+
+// lastIn is Last of the entries from an index on, in what r shows.
+func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok bool, err error) {
+	err = s.iterate(r, from, ^uint64(0), func(it *pebble.Iterator) error {
+		if !it.Last() {
+			return nil
 		}
+		e, _, err := entryAt(it)
 		index, term, ok = e.Index, e.Term, err == nil
+		return err
+	})
+	return index, term, ok, s.explain(err)
+}
+
+// iterate lends an iterator over the entries from <= index < to that r shows.
+func (s *Store) iterate(r pebble.Reader, from, to uint64, use func(*pebble.Iterator) error) error {
+	lower, upper := s.generation.Entries(from, to)
+	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return err
 	}
-	return index, term, ok, s.explain(errors.Join(err, it.Error(), it.Close()))
+	return errors.Join(use(it), it.Error(), it.Close())
+}
+
+// entryAt gives the entry that an iterator stands on, and what is stored of it. Both are borrowed until it moves.
+func entryAt(it *pebble.Iterator) (e Entry, value []byte, err error) {
+	if value, err = it.ValueAndErr(); err != nil {
+		return e, nil, store.Explain(err)
+	}
+	e, err = parse(it.Key(), value)
+	return e, value, err
 }
 
 func (s *Store) explain(err error) error {
@@ -187,34 +199,30 @@ func (s *Store) Get(index uint64) (Entry, error) {
 // Range visits the entries from <= index < to in order, until visit says no. Their data is the visitor's to keep. A gap
 // is an error.
 func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
-	lower, upper := s.generation.Entries(from, to)
-	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	return s.explain(s.iterate(s.store.DB, from, to, func(it *pebble.Iterator) error {
+		for want, ok := from, it.First(); ok; want, ok = want+1, it.Next() {
+			e, _, err := entryAt(it)
+			switch {
+			case err != nil:
+				return fmt.Errorf("entry %d: %w", want, err)
+			case e.Index != want:
+				return fmt.Errorf("%w: entry %d is not there", ErrDamaged, want)
+			case e.Kind&packed != 0:
+				return fmt.Errorf("%w: entry %d is packed, but no snapshot covers it", ErrDamaged, want)
+			}
+			if e.Data = bytes.Clone(e.Data); !visit(e) {
+				break
+			}
+		}
+		return nil
+	}))
+}
+
+// added takes the error of adding to a batch in memory, which cannot fail.
+func added(err error) {
 	if err != nil {
-		return err
+		bug("%v", err)
 	}
-	want := from
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return s.explain(errors.Join(fmt.Errorf("entry %d: %w", want, store.Explain(err)), it.Close()))
-		}
-		e, err := parse(it.Key(), append([]byte(nil), value...))
-		switch {
-		case err != nil:
-		case e.Index != want:
-			err = fmt.Errorf("%w: entry %d is not there", ErrDamaged, want)
-		case e.Kind&packed != 0:
-			err = fmt.Errorf("%w: entry %d is packed, but no snapshot covers it", ErrDamaged, want)
-		}
-		if err != nil {
-			return s.explain(errors.Join(err, it.Close()))
-		}
-		want++
-		if !visit(e) {
-			break
-		}
-	}
-	return s.explain(errors.Join(it.Error(), it.Close()))
 }
 
 func bug(format string, values ...any) { panic("entries: " + fmt.Sprintf(format, values...)) }

@@ -113,9 +113,7 @@ func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
 	}
 	var key [32]byte
 	for index := from; index < to; index++ {
-		if err := b.Delete(s.generation.Entry(key[:0], index), nil); err != nil {
-			bug("group %d, entry %d: %v", s.group, index, err)
-		}
+		added(b.Delete(s.generation.Entry(key[:0], index), nil))
 	}
 }
 
@@ -125,11 +123,11 @@ func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
 	if !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
 		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), pebble.ErrNotFound))
 	}
-	value, err := it.ValueAndErr()
+	e, _, err := entryAt(it)
 	if err != nil {
-		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, store.Explain(err))
+		return e, fmt.Errorf("group %d, entry %d: %w", s.group, index, err)
 	}
-	return parse(key, value)
+	return e, nil
 }
 
 // packOne rewrites one entry, unless that would bring nothing.
@@ -160,8 +158,6 @@ func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int
 		}
 		data = append(data, part...)
 	}
-	if err := b.Set(s.generation.Entry(nil, index), data, nil); err != nil {
-		bug("group %d, entry %d: %v", s.group, index, err)
-	}
+	added(b.Set(s.generation.Entry(nil, index), data, nil))
 	return Footprint(len(data) - entryHead), nil
 }

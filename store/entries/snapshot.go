@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -94,7 +95,7 @@ func (h *Head) parse(data []byte) error {
 func (s *Store) SnapshotHead() (h Head, ok bool, err error) { return s.headIn(s.store.DB) }
 
 func (s *Store) headIn(r pebble.Reader) (h Head, ok bool, err error) {
-	value, ok, err := get(r, keys.SnapshotHead(s.group))
+	value, ok, err := store.GetIn(r, keys.SnapshotHead(s.group))
 	if err != nil || !ok {
 		return h, false, err
 	}
@@ -120,17 +121,9 @@ func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) er
 	h.Generation = s.generation.Number
 	from, _ := s.generation.Snapshot(0)
 	to, _ := s.generation.Snapshot(h.Index)
-	if err := b.DeleteRange(from, to, nil); err != nil {
-		return err
-	}
-	s.setHead(b, h)
+	added(b.DeleteRange(from, to, nil))
+	s.PlaceTo(b, h)
 	return nil
-}
-
-func (s *Store) setHead(b *pebble.Batch, h *Head) {
-	if err := b.Set(keys.SnapshotHead(s.group), h.append(nil), nil); err != nil {
-		bug("group %d: %v", s.group, err)
-	}
 }
 
 // partWriter cuts a snapshot into parts, and writes each as soon as it is full.
@@ -159,9 +152,7 @@ func (w *partWriter) flush() {
 		return
 	}
 	b := w.store.NewBatch()
-	if err := b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data, nil); err != nil {
-		bug("group %d, snapshot %d: %v", w.store.group, w.index, err)
-	}
+	added(b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data, nil))
 	w.store.store.CommitLazily(b)
 	w.data = w.data[:0]
 	w.parts++

@@ -22,9 +22,7 @@ func (s *Store) SetBeginning(b *pebble.Batch, how Beginning) {
 	for _, id := range how.Voters {
 		value = binary.LittleEndian.AppendUint64(value, id)
 	}
-	if err := b.Set(keys.Beginning(s.group), value, nil); err != nil {
-		bug("group %d: %v", s.group, err)
-	}
+	added(b.Set(keys.Beginning(s.group), value, nil))
 }
 
 // Beginning reads how the group began; ok is false if there is no such record.
@@ -44,9 +42,7 @@ func (s *Store) Beginning() (how Beginning, ok bool, err error) {
 
 // SetEra adds which era of the group this node's part of it is of to a batch.
 func (s *Store) SetEra(b *pebble.Batch, era uint64) {
-	if err := b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil); err != nil {
-		bug("group %d: %v", s.group, err)
-	}
+	added(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
 }
 
 // Era reads how often the group had begun anew, without members that were lost, when this node's part of it began; 0: never.
@@ -102,13 +98,7 @@ func (s *Store) Space() uint64 { return s.generation.Number }
 // ClearTo adds the removal of all that lies in this space to a batch.
 func (s *Store) ClearTo(b *pebble.Batch) {
 	for _, bounds := range s.generation.Bounds() {
-		s.clearTo(b, bounds[0], bounds[1])
-	}
-}
-
-func (s *Store) clearTo(b *pebble.Batch, lower, upper []byte) {
-	if err := b.DeleteRange(lower, upper, nil); err != nil {
-		bug("group %d: %v", s.group, err)
+		added(b.DeleteRange(bounds[0], bounds[1], nil))
 	}
 }
 
@@ -129,7 +119,7 @@ func (s *Store) ClearOthers() error {
 			return errors.Join(err, b.Close())
 		}
 		if any {
-			s.clearTo(b, r[0], r[1])
+			added(b.DeleteRange(r[0], r[1], nil))
 		}
 	}
 	if b.Empty() {
@@ -151,7 +141,7 @@ func (s *Store) DropTo(b *pebble.Batch) error {
 		return err
 	}
 	lower, upper := keys.Group(s.group)
-	s.clearTo(b, lower, upper)
+	added(b.DeleteRange(lower, upper, nil))
 	if ok {
 		s.SetHardState(b, HardState{Term: hard.Term, Vote: hard.Vote})
 	}

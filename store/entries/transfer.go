@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/keys"
 )
 
 // What a group is at one moment, as it travels to another member: the newest snapshot, and what is left of the entries that
@@ -66,7 +67,7 @@ func (v *View) Send(w io.Writer) error {
 	head.Generation = 0 // the receiver has its own
 	s.lengthAnd(head.append(nil))
 	for part := range v.Head.Parts {
-		data, ok, err := get(v.at, v.entries.generation.SnapshotPart(v.Head.Index, part))
+		data, ok, err := store.GetIn(v.at, v.entries.generation.SnapshotPart(v.Head.Index, part))
 		if err == nil && !ok {
 			err = fmt.Errorf("%w: group %d lacks part %d of snapshot %d", ErrDamaged, v.entries.group, part, v.Head.Index)
 		}
@@ -88,25 +89,18 @@ func (v *View) Send(w io.Writer) error {
 }
 
 func (v *View) sendEntries(s *sender) error {
-	lower, upper := v.entries.generation.Entries(0, v.Head.Index+1)
-	it, err := v.at.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-	if err != nil {
-		return v.entries.explain(err)
-	}
-	for ok := it.First(); ok && s.err == nil; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err == nil {
-			var e Entry
-			if e, err = parse(it.Key(), value); err == nil {
-				s.write(binary.LittleEndian.AppendUint64([]byte{recordEntry}, e.Index))
-				s.lengthAnd(value)
+	err := v.entries.iterate(v.at, 0, v.Head.Index+1, func(it *pebble.Iterator) error {
+		for ok := it.First(); ok && s.err == nil; ok = it.Next() {
+			e, value, err := entryAt(it)
+			if err != nil {
+				return err
 			}
+			s.write(binary.LittleEndian.AppendUint64([]byte{recordEntry}, e.Index))
+			s.lengthAnd(value)
 		}
-		if err != nil {
-			return v.entries.explain(errors.Join(err, it.Close()))
-		}
-	}
-	return errors.Join(s.err, v.entries.explain(errors.Join(it.Error(), it.Close())))
+		return nil
+	})
+	return errors.Join(s.err, v.entries.explain(err))
 }
 
 // sender writes until something goes wrong, and sums up.
@@ -230,9 +224,7 @@ func (t *taker) set(key, value []byte) {
 	if t.batch == nil {
 		t.batch = t.into.NewBatch()
 	}
-	if err := t.batch.Set(key, value, nil); err != nil {
-		bug("group %d: %v", t.into.group, err)
-	}
+	added(t.batch.Set(key, value, nil))
 }
 
 func (t *taker) takePart() error {
@@ -306,20 +298,6 @@ func (t *taker) atEnd() error {
 }
 
 // PlaceTo adds to a batch what makes a snapshot that was taken the newest. What lies in other spaces counts no more.
-func (s *Store) PlaceTo(b *pebble.Batch, head *Head) { s.setHead(b, head) }
-
-// get reads a value, which is the caller's.
-func get(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
-	borrowed, closer, err := r.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, store.Explain(err)
-	}
-	value = append([]byte(nil), borrowed...)
-	if err := closer.Close(); err != nil {
-		return nil, false, store.Explain(err)
-	}
-	return value, true, nil
+func (s *Store) PlaceTo(b *pebble.Batch, head *Head) {
+	added(b.Set(keys.SnapshotHead(s.group), head.append(nil), nil))
 }

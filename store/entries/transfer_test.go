@@ -184,7 +184,7 @@ func TestWhereAGroupLiesIsFoundWithoutItsSnapshot(t *testing.T) {
 		t.Error(got)
 	}
 	s.InGeneration(6).fill(1, 3, 1, 10)
-	s.write(func(b *pebble.Batch) { s.setHead(b, &Head{Index: 3, Generation: 6}) })
+	s.write(func(b *pebble.Batch) { s.PlaceTo(b, &Head{Index: 3, Generation: 6}) })
 	if got := s.Current().Space(); got != 6 {
 		t.Error(got)
 	}

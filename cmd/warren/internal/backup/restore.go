@@ -252,8 +252,6 @@ func (f *filler) become() error {
 	if err != nil {
 		return err
 	}
-	done := make(chan struct{})
-	f.store.Commit(b, func() { close(done) })
-	<-done
+	f.store.CommitAndWait(b)
 	return nil
 }
