@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/client"
+	"github.com/warrenmq/warren/broker/property"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -29,6 +31,9 @@ var ErrNoRoute = errors.New("no queue takes the message")
 // properties say otherwise. Each call opens and closes a connection within the process: a program that sends thousands a second is better off
 // with a client.
 func (b *Broker) SendMessage(ctx context.Context, m Message) error {
+	if refusal := m.overlong(); refusal != nil {
+		return refusal
+	}
 	c, err := b.dialAsOperator(ctx, m.VHost)
 	if err != nil {
 		return err
@@ -48,6 +53,17 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	return nil
 }
 
+// overlong refuses a text for which AMQP has no room.
+func (m *Message) overlong() *protocol.Error {
+	refusal := cmp.Or(check.Overlong("vhost", m.VHost), check.Overlong("exchange", m.Exchange), check.Overlong("routing key", m.RoutingKey))
+	for _, p := range property.All {
+		if text, is := p.In(&m.Properties).(*string); is && m.Properties.Present&p.Flag != 0 {
+			refusal = cmp.Or(refusal, check.Overlong(p.Name, *text))
+		}
+	}
+	return refusal
+}
+
 const persistent = 2 // as a delivery mode
 
 // Received is a message that its queue keeps until it is settled. One that is not settled when the broker ends goes back to its queue.
@@ -63,6 +79,9 @@ type Received struct {
 
 // ReceiveMessage waits for the next message of a queue, as long as the context lasts. The vhost is "/" if it is empty.
 func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Received, error) {
+	if refusal := cmp.Or(check.Overlong("vhost", vhost), check.Overlong("queue", queue)); refusal != nil {
+		return nil, refusal
+	}
 	c, err := b.dialAsOperator(ctx, vhost)
 	if err != nil {
 		return nil, err

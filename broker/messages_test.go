@@ -3,6 +3,7 @@ package broker_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,6 +65,15 @@ func TestWhatCannotBeSentOrReceived(t *testing.T) {
 		if _, err := b.ReceiveMessage(t.Context(), vhost, "nobody"); err == nil || vhost == "" && (!errors.As(err, &refusal) || refusal.Code != protocol.CodeNotFound) {
 			t.Errorf("from a queue that is not there, in vhost %q: %v", vhost, err)
 		}
+	}
+	long := strings.Repeat("x", 256)
+	for _, m := range []broker.Message{{VHost: long}, {Exchange: long}, {RoutingKey: long}, {Properties: protocol.PropertyList{Present: protocol.FlagType, Type: long}}} {
+		if err := b.SendMessage(t.Context(), m); err == nil || !strings.Contains(err.Error(), "has 256 octets") {
+			t.Errorf("with too long a text: %v", err)
+		}
+	}
+	if _, err := b.ReceiveMessage(t.Context(), "", long); err == nil || !strings.Contains(err.Error(), "has 256 octets") {
+		t.Errorf("from a queue of too long a name: %v", err)
 	}
 	short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
