@@ -150,7 +150,7 @@ func (p *program) admission(ctx context.Context, o order, address string) (enter
 			_, signer, err = cookie.Token(ctx, address, o.Node)
 		}
 	} else if op != nil {
-		err = fmt.Errorf("%w; %s, and another port than this node's is written NAME@HOST:PORT", err, whoListens)
+		err = fmt.Errorf("%w; %s; another port than this node's is written NAME@HOST:PORT", err, whoListens)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("joining %s: %w", cmp.Or(o.Node, address), err)
@@ -174,12 +174,13 @@ func (p *program) locate(node string) (name, address string, far bool, err error
 		name, address = nodes.Address(node, clusterAddress(own))
 		return name, address, !nodes.OnThisMachine(address), nil
 	case near.Address == "" && near.Name != p.values.Text("node_name"):
-		return "", "", false, fmt.Errorf("%s does not listen for others, and its log says why; %s", near.Name, whoListens)
+		return "", "", false, fmt.Errorf("%s does not listen for others: %s", near.Name, whoListens)
 	}
 	return near.Name, near.Address, false, nil
 }
 
-const whoListens = "a node listens once it has started with a cookie that cannot be guessed"
+const whoListens = "a node listens once it has started with a cookie that cannot be guessed " +
+	"(RABBITMQ_ERLANG_COOKIE, or for rabbitmq-server ~/.erlang.cookie), if its port is free"
 
 // clusterAddress is where the settings say that other nodes reach this one.
 func clusterAddress(v *settings.Values) string {

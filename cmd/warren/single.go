@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/broker/settings"
@@ -22,7 +24,8 @@ import (
 // A single broker with a cookie lets in operators who have it. A node that wants to join is one of them: it has the broker start again as the
 // first node of a cluster.
 
-// chosenFile marks the directory of a node whose addresses in its cluster are in no setting. It goes with the certificates.
+// chosenFile marks the directory of a node whose addresses in its cluster are in no setting. It goes with the certificates, and holds the
+// interface: the others have to find the node there, wherever it listens for clients later.
 func chosenFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "by-cookie") }
 
 // noteChosen makes the mark, if the node needs it.
@@ -30,7 +33,8 @@ func noteChosen(v *settings.Values) error {
 	if v.Said("cluster_listen") {
 		return nil
 	}
-	return authority.WriteFile(chosenFile(v), nil)
+	ip, _, _ := net.SplitHostPort(v.Address("cluster_listen")) // it was chosen
+	return authority.WriteFile(chosenFile(v), []byte(ip))
 }
 
 // asMember gives the settings that a node has in a cluster, and what keeps it from being in one.
@@ -40,7 +44,11 @@ func asMember(v *settings.Values) (*settings.Values, error) {
 	}
 	plan := discovery.Read(v)
 	if plan == nil || plan.Obstacle != nil {
-		plan = discovery.ByHand(v, configure.Interface(v))
+		ip := configure.Interface(v)
+		if noted, err := os.ReadFile(chosenFile(v)); err == nil && inCluster(v) {
+			ip = strings.TrimSpace(string(noted))
+		}
+		plan = discovery.ByHand(v, ip)
 	}
 	return v.WithDefaults(plan.Defaults), plan.Obstacle
 }
@@ -134,7 +142,10 @@ func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 		return "", err
 	}
 	p.logger.Warn().Msg("a node joins: the broker starts again as the first node of a cluster, and its clients have to reconnect")
-	return "", errors.Join(p.stopApp(), p.startApp(ctx))
+	if err = errors.Join(p.stopApp(), p.startApp(ctx)); p.running == nil {
+		p.logger.Error().Err(err).Msg("the broker has not started again: rabbitmqctl start_app tries once more")
+	}
+	return "", err
 }
 
 // checkDurable finds messages that a restart would lose, and that are not bound to a connection anyway.

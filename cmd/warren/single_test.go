@@ -96,7 +96,7 @@ func TestTheClusteringGuide(t *testing.T) {
 	for _, p := range g.nodes {
 		p.kill()
 	}
-	g.begin("bunny")
+	g.begin("bunny", "RABBITMQ_NODE_IP_ADDRESS=127.0.0.22") // its address in the cluster stays
 	eventually(t, "a node without a majority answers", func() bool {
 		_, code := g.exec("rabbitmq-diagnostics -n bunny ping")
 		return code == 0
@@ -200,6 +200,7 @@ func TestNodesOfOneMachineKeepTheirOwnData(t *testing.T) {
 	g.begin("rabbit").ready()
 	g.begin("hare").ready()
 	g.ctl("hare", "add_vhost second")
+	g.refused("-n hare join_cluster rabbit", "started with a cookie")
 	g.nodes["rabbit"].stop()
 	g.nodes["hare"].stop()
 	has("bunny", "")
