@@ -375,7 +375,7 @@ func TestADamagedGroupRefuses(t *testing.T) {
 	}
 	n.stop()
 	n = start(t, fs, Options{})
-	must(t, n.store.DB.Delete(keys.SnapshotPart(2, snapshotIndex(t, n.store, 2), 0), nil))
+	must(t, n.store.DB.Delete(keys.Generation{Group: 2}.SnapshotPart(snapshotIndex(t, n.store, 2), 0), nil))
 	must(t, n.store.DB.Set(keys.HardState(3), []byte("?"), nil))
 	for group := uint64(2); group <= 3; group++ {
 		if _, err := n.host.Open(group, []uint64{1}, newNotes()); !errors.Is(err, oplog.ErrDamaged) || !strings.Contains(err.Error(), fmt.Sprint("group ", group)) {
@@ -408,7 +408,7 @@ func TestAGroupGoesOnWithoutWhatIsDamaged(t *testing.T) {
 	n.stop()
 	n = start(t, fs, Options{})
 	m = n.notes(1)
-	must(t, n.store.DB.Set(keys.Entry(nil, 1, m.spans[0].Index), []byte("?"), nil))
+	must(t, n.store.DB.Set(keys.Generation{Group: 1}.Entry(nil, m.spans[0].Index), []byte("?"), nil))
 	on(t, m.log, func() {
 		if _, err := m.log.Read(m.spans[0]); !errors.Is(err, oplog.ErrDamaged) {
 			t.Error(err)

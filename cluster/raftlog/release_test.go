@@ -116,7 +116,7 @@ func TestAnEntryRotsThatAMemberLacks(t *testing.T) {
 				must(t, leader.propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: seq + 1}, Data: fmt.Appendf(nil, "%0*d", recentBytes/2, seq)}))
 				must(t, p.run(1))
 			}
-			must(t, leader.store.DB.Delete(keys.Entry(nil, theGroup, late.member.log.last+c.behind), nil))
+			must(t, leader.store.DB.Delete(keys.Generation{Group: theGroup}.Entry(nil, late.member.log.last+c.behind), nil))
 			p.cut([]uint64{3}, false)
 			p.cut([]uint64{2}, c.two)
 			must(t, p.run(4*electionTicks))

@@ -24,7 +24,7 @@ func TestASearchFindsDamage(t *testing.T) {
 	n = start(t, fs, Options{})
 	hurt, healthy := n.notes(1), n.notes(2)
 	before := snapshotIndex(t, n.store, 1)
-	must(t, n.store.DB.Delete(keys.SnapshotPart(1, before, 0), nil))
+	must(t, n.store.DB.Delete(keys.Generation{Group: 1}.SnapshotPart(before, 0), nil))
 	propose(t, hurt.log, 1, 2, "nobody has met it")
 	hurt.wait(2)
 	done := make(chan struct{})

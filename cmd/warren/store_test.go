@@ -268,7 +268,7 @@ func damageEntry(t *testing.T, dir, text string) {
 		for index := uint64(1); index <= last; index++ {
 			if e, err := log.Get(index); err == nil && strings.Contains(string(e.Data), text) {
 				found++
-				if err := s.DB.Set(keys.Entry(nil, group, index), []byte("?"), pebble.Sync); err != nil {
+				if err := s.DB.Set(keys.Generation{Group: group}.Entry(nil, index), []byte("?"), pebble.Sync); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -301,7 +301,7 @@ func TestADamagedGroupRefusesAndOthersServe(t *testing.T) {
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	if err := errors.Join(s.DB.Delete(keys.SnapshotPart(1, head.Index, 0), pebble.Sync), s.Close()); err != nil {
+	if err := errors.Join(s.DB.Delete(keys.Generation{Group: 1}.SnapshotPart(head.Index, 0), pebble.Sync), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	p = run(t, dir, "--data-dir", "data")

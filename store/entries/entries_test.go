@@ -114,7 +114,7 @@ func TestAGapIsDamage(t *testing.T) {
 		t.Error(err)
 	}
 	must(t, s.Range(6, 11, func(Entry) bool { return true }))
-	must(t, s.store.DB.Set(keys.Entry(nil, 7, 5), []byte("short"), nil))
+	must(t, s.store.DB.Set(keys.Generation{Group: 7}.Entry(nil, 5), []byte("short"), nil))
 	for _, err := range []error{s.Range(1, 11, func(Entry) bool { return true }), second(s.Get(5))} {
 		if !errors.Is(err, ErrDamaged) {
 			t.Error(err)
@@ -223,8 +223,8 @@ func TestASnapshotThatWasNotFinished(t *testing.T) {
 	expect(snapshot(5, "shorter than before", true), "shorter than before")
 	expect(snapshot(7, strings.Repeat("nor was this ", 20), false), "shorter than before")
 	expect(snapshot(8, "last", true), "last")
-	from, _ := keys.Snapshot(s.group, 0)
-	_, to := keys.Snapshot(s.group, 100)
+	from, _ := keys.Generation{Group: s.group}.Snapshot(0)
+	_, to := keys.Generation{Group: s.group}.Snapshot(100)
 	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	must(t, err)
 	parts := 0
@@ -326,7 +326,7 @@ func TestPackingWhatIsGoneIsAnError(t *testing.T) {
 	}
 	must(t, b.Close())
 	for _, value := range [][]byte{{}, {1, 0, 0}, {1, 0, 0, 0}, {1, 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 'a'}} {
-		must(t, s.store.DB.Set(keys.Entry(nil, 7, 1), append([]byte{byte(packed), 0, 0, 0, 0, 0, 0, 0, 0}, value...), nil))
+		must(t, s.store.DB.Set(keys.Generation{Group: 7}.Entry(nil, 1), append([]byte{byte(packed), 0, 0, 0, 0, 0, 0, 0, 0}, value...), nil))
 		if _, err := s.Bytes(1); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%x: %v", value, err)
 		}

@@ -18,7 +18,7 @@ func TestSalvageGivesWhatIsThere(t *testing.T) {
 	other.fill(1, 6, 3, 100)
 	s.write(func(b *pebble.Batch) {
 		must(t, second(s.PackTo(b, 2, 3, []oplog.Span{{Index: 3, Offset: 10, Length: 30}, {Index: 3, Offset: 500, Length: 20}})))
-		must(t, b.Set(keys.Entry(nil, s.group, 5), []byte("short"), nil))
+		must(t, b.Set(keys.Generation{Group: s.group}.Entry(nil, 5), []byte("short"), nil))
 	})
 	var indexes []uint64
 	must(t, s.Salvage(func(r Remains) bool {

@@ -148,22 +148,6 @@ func SpaceNumber(key []byte) (number uint64, err error) {
 	return binary.BigEndian.Uint64(key[groupSize:]), nil
 }
 
-// SnapshotPart is the key of one part of a snapshot in the group's first space.
-func SnapshotPart(id, index uint64, part uint32) []byte {
-	return Generation{Group: id}.SnapshotPart(index, part)
-}
-
-// Snapshot gives the bounds of all parts of a snapshot in the group's first space.
-func Snapshot(id, index uint64) (from, to []byte) { return Generation{Group: id}.Snapshot(index) }
-
-// Entry appends the key of a log entry in the group's first space to dst.
-func Entry(dst []byte, id, index uint64) []byte { return Generation{Group: id}.Entry(dst, index) }
-
-// Entries gives the bounds of the entries from <= index < to in the group's first space.
-func Entries(id, from, to uint64) (lower, upper []byte) {
-	return Generation{Group: id}.Entries(from, to)
-}
-
 // EntryIndex undoes Entry, in any space.
 func EntryIndex(key []byte) (uint64, error) {
 	at := groupSize - 1

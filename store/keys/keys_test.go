@@ -11,11 +11,11 @@ import (
 func TestKeysSortAsTheyAreRead(t *testing.T) {
 	sorted := [][]byte{
 		MetaRevision,
-		SnapshotPart(1, 5, 0), SnapshotPart(1, 5, 1), SnapshotPart(1, 256, 0),
-		Beginning(1), Entry(nil, 1, 0), Entry(nil, 1, 255), Entry(nil, 1, 256), Entry(nil, 1, ^uint64(0)),
+		Generation{Group: 1}.SnapshotPart(5, 0), Generation{Group: 1}.SnapshotPart(5, 1), Generation{Group: 1}.SnapshotPart(256, 0),
+		Beginning(1), Generation{Group: 1}.Entry(nil, 0), Generation{Group: 1}.Entry(nil, 255), Generation{Group: 1}.Entry(nil, 256), Generation{Group: 1}.Entry(nil, ^uint64(0)),
 		HardState(1), Era(1), SnapshotHead(1),
 		Generation{1, 1}.SnapshotPart(1, 0), Generation{1, 1}.Entry(nil, 7), Generation{1, 256}.SnapshotPart(1, 0), Generation{1, 256}.Entry(nil, 1),
-		Entry(nil, 256, 1), HardState(256), HardState(^uint64(0)),
+		Generation{Group: 256}.Entry(nil, 1), HardState(256), HardState(^uint64(0)),
 		Life, Meta(""), Meta("a"), Meta("b/c"), Meta("\xff"),
 		Identity, FormatVersion,
 	}
@@ -36,7 +36,7 @@ func within(key, from, to []byte) bool {
 func TestBoundsHoldWhatTheyNameAndNothingElse(t *testing.T) {
 	for _, id := range []uint64{0, 1, 1 << 63, ^uint64(0) - 1} {
 		from, to := Group(id)
-		for _, key := range [][]byte{HardState(id), SnapshotHead(id), SnapshotPart(id, 7, 1), Entry(nil, id, 0), Entry(nil, id, ^uint64(0)),
+		for _, key := range [][]byte{HardState(id), SnapshotHead(id), Generation{Group: id}.SnapshotPart(7, 1), Generation{Group: id}.Entry(nil, 0), Generation{Group: id}.Entry(nil, ^uint64(0)),
 			Beginning(id), Era(id), Generation{id, 1}.Entry(nil, 0), Generation{id, ^uint64(0)}.SnapshotPart(7, 1)} {
 			if !within(key, from, to) {
 				t.Errorf("group %d: %x is not between %x and %x", id, key, from, to)
@@ -75,14 +75,14 @@ func TestBoundsHoldWhatTheyNameAndNothingElse(t *testing.T) {
 			}
 		}
 	}
-	lower, upper := Entries(3, 10, 20)
+	lower, upper := Generation{Group: 3}.Entries(10, 20)
 	for index, want := range map[uint64]bool{9: false, 10: true, 19: true, 20: false} {
-		if within(Entry(nil, 3, index), lower, upper) != want {
+		if within(Generation{Group: 3}.Entry(nil, index), lower, upper) != want {
 			t.Errorf("entry %d: %v", index, !want)
 		}
 	}
-	lower, upper = Snapshot(3, 10)
-	if !within(SnapshotPart(3, 10, ^uint32(0)), lower, upper) || within(SnapshotPart(3, 11, 0), lower, upper) || within(SnapshotPart(3, 9, 0), lower, upper) {
+	lower, upper = Generation{Group: 3}.Snapshot(10)
+	if !within(Generation{Group: 3}.SnapshotPart(10, ^uint32(0)), lower, upper) || within(Generation{Group: 3}.SnapshotPart(11, 0), lower, upper) || within(Generation{Group: 3}.SnapshotPart(9, 0), lower, upper) {
 		t.Errorf("%x to %x", lower, upper)
 	}
 	for _, key := range [][]byte{Meta(""), Meta("\xff\xff")} {
@@ -99,14 +99,14 @@ func TestBoundsHoldWhatTheyNameAndNothingElse(t *testing.T) {
 
 func TestWhatIsWrittenIntoAKeyIsReadBack(t *testing.T) {
 	for _, index := range []uint64{0, 1, 1 << 40, ^uint64(0)} {
-		if got, err := EntryIndex(Entry([]byte{}, 9, index)); err != nil || got != index {
+		if got, err := EntryIndex(Generation{Group: 9}.Entry([]byte{}, index)); err != nil || got != index {
 			t.Errorf("%d %v", got, err)
 		}
 		if got, err := EntryIndex(Generation{9, 2}.Entry(nil, index)); err != nil || got != index {
 			t.Errorf("%d %v", got, err)
 		}
 	}
-	for _, key := range [][]byte{nil, HardState(1), SnapshotPart(1, 1, 1), Meta("x"), append(Entry(nil, 1, 1), 0), Generation{1, 1}.SnapshotPart(1, 1)} {
+	for _, key := range [][]byte{nil, HardState(1), Generation{Group: 1}.SnapshotPart(1, 1), Meta("x"), append(Generation{Group: 1}.Entry(nil, 1), 0), Generation{1, 1}.SnapshotPart(1, 1)} {
 		if _, err := EntryIndex(key); !errors.Is(err, ErrKey) {
 			t.Errorf("%x is taken for an entry", key)
 		}
