@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-func (s *Set) applySettle(a *Settle) {
+func (a *Settle) apply(s *Set) {
 	c := s.consumer(a.Consumer)
 	if c == nil {
 		return
@@ -46,7 +46,7 @@ func (s *Set) afterRelease(c *consumer) {
 	s.settle(q)
 }
 
-func (s *Set) applyReturn(a *Return) {
+func (a *Return) apply(s *Set) {
 	c := s.consumer(a.Consumer)
 	if c == nil {
 		return
@@ -70,7 +70,7 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 	if q.config.Type == Stream { // what was read is where it always was
 		s.release(c, from, to, func(r runs.Run) {
 			if cause == CauseUndelivered {
-				s.discount(c, &r)
+				s.countDelivered(c, &r, -1)
 			}
 			s.letGo(q, &r)
 		})
@@ -78,7 +78,7 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 	}
 	s.release(c, from, to, func(back runs.Run) {
 		if cause == CauseUndelivered {
-			s.discount(c, &back)
+			s.countDelivered(c, &back, -1)
 			s.giveBackUnseen(q, c, back, q.putBack)
 			return
 		}
@@ -124,7 +124,7 @@ func (q *queue) exhausted(r *runs.Run) bool {
 	return q.config.Type == Quorum && q.config.DeliveryLimit >= 0 && int64(r.Deliveries) > q.config.DeliveryLimit
 }
 
-func (s *Set) applyReject(a *Reject) {
+func (a *Reject) apply(s *Set) {
 	c := s.consumer(a.Consumer)
 	if c == nil {
 		return
@@ -174,8 +174,8 @@ func (s *Set) sessionsOf(d *Down) []*session {
 	return list
 }
 
-// applyDown ends sessions: what they hold goes back, their consumers go.
-func (s *Set) applyDown(d *Down) {
+// apply ends sessions: what they hold goes back, their consumers go.
+func (d *Down) apply(s *Set) {
 	cause := CauseClosed
 	if d.Lost {
 		cause = CauseLost
@@ -200,8 +200,8 @@ func (s *Set) applyDown(d *Down) {
 	}
 }
 
-// applyLeave ends what a session has on one channel.
-func (s *Set) applyLeave(l *Leave) {
+// apply ends what a session has on one channel.
+func (l *Leave) apply(s *Set) {
 	var all []*consumer
 	if ses := s.sessions[s.from]; ses != nil {
 		for _, c := range ses.sorted() {
@@ -247,7 +247,7 @@ func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
 	}
 }
 
-func (s *Set) applyAdjust(a *Adjust) {
+func (a *Adjust) apply(s *Set) {
 	c := s.consumer(a.Consumer)
 	if c == nil || c.gone {
 		return

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -19,7 +18,7 @@ func (s *Set) answerAgain(c Command) {
 		s.getAgain(c)
 	case *Delete:
 		if s.live(c.Queue) != nil {
-			s.applyDelete(c) // it was refused, or the queue has come back: whoever asks still waits
+			c.apply(s) // it was refused, or the queue has come back: whoever asks still waits
 			return
 		}
 		s.answer(c.Request, Done, 0)
@@ -64,12 +63,7 @@ func (s *Set) getAgain(g *Get) {
 	}
 	number, _ := c.unacked.First()
 	held, _ := c.unacked.Front()
-	one := held.Item.Part(uint32(number-held.First), 1)
-	s.emit(Effect{
-		Kind: Got, To: s.from, Queue: c.queue.id, Consumer: c.id, Channel: g.Channel, Request: g.Request,
-		Number: number, Count: 1, Index: one.Index, Offset: one.Offset, Stride: one.Stride, Ready: uint64(c.queue.ready),
-		Redelivered: one.Flags&runs.Redelivered != 0, Deliveries: c.queue.failures(&one), Acquired: one.Acquired,
-	})
+	s.got(c, g, number, held.Item.Part(uint32(number-held.First), 1), false)
 }
 
 // gotNothing tells why.

@@ -132,7 +132,7 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 		q.stats.Redelivered += uint64(r.Count)
 	}
 	*q.stats.handedOver(c) += uint64(r.Count)
-	s.countDelivered(c, &r)
+	s.countDelivered(c, &r, 1)
 	if last := r.Last(); last.After(c.reach) {
 		c.reach = last
 	}

@@ -58,6 +58,7 @@ const commandHead = 6
 type Command interface {
 	op() Op
 	code(w *codec.Codec) // lists its fields, in the order of their bytes
+	apply(s *Set)        // does what it says, the first time that it comes
 }
 
 // Declare makes a queue. One that exists is left as it is; if it is a classic one, that counts as a sign of use.

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-func (s *Set) applyAttach(a *Attach) {
+func (a *Attach) apply(s *Set) {
 	q := s.live(a.Queue)
 	if q == nil {
 		s.answer(a.Request, NoQueue, 0)
@@ -82,7 +82,7 @@ func (s *Set) electSingle(q *queue) {
 	s.emit(Effect{Kind: Active, To: best.session.key, Queue: q.id, Consumer: best.id, Count: 1})
 }
 
-func (s *Set) applyDetach(d *Detach) {
+func (d *Detach) apply(s *Set) {
 	c := s.consumer(d.Consumer)
 	if c == nil || c.gone || c.getter {
 		s.answerFor(d.Consumer, d.Request, Done, 0)
@@ -164,7 +164,7 @@ func (s *Set) outlive(lost []*consumer) {
 	}
 }
 
-func (s *Set) applyCredit(cr *Credit) {
+func (cr *Credit) apply(s *Set) {
 	c := s.consumer(cr.Consumer)
 	if c == nil || c.gone {
 		return
@@ -174,7 +174,7 @@ func (s *Set) applyCredit(cr *Credit) {
 	s.settle(c.queue)
 }
 
-func (s *Set) applyGet(g *Get) {
+func (g *Get) apply(s *Set) {
 	q := s.live(g.Queue)
 	if q == nil {
 		s.answer(g.Request, NoQueue, 0)
@@ -202,15 +202,21 @@ func (s *Set) applyGet(g *Get) {
 	s.expire(q)
 	number := c.next
 	c.next++
-	s.emit(Effect{
-		Kind: Got, To: s.from, Queue: q.id, Consumer: c.id, Channel: g.Channel, Request: g.Request, NoAck: g.NoAck,
-		Number: number, Count: 1, Index: one.Index, Offset: one.Offset, Stride: one.Stride, Ready: uint64(q.ready),
-		Redelivered: one.Flags&runs.Redelivered != 0, Deliveries: q.failures(&one), Acquired: one.Acquired,
-	})
+	s.got(c, g, number, one, g.NoAck)
 	c.noAck = g.NoAck
 	s.handOver(q, c, number, one)
 	s.forget(c)
 	s.arm(q)
+}
+
+// got answers a Get with a message.
+func (s *Set) got(c *consumer, g *Get, number uint64, one runs.Run, noAck bool) {
+	q := c.queue
+	s.emit(Effect{
+		Kind: Got, To: s.from, Queue: q.id, Consumer: c.id, Channel: g.Channel, Request: g.Request, NoAck: noAck,
+		Number: number, Count: 1, Index: one.Index, Offset: one.Offset, Stride: one.Stride, Ready: uint64(q.ready),
+		Redelivered: one.Flags&runs.Redelivered != 0, Deliveries: q.failures(&one), Acquired: one.Acquired,
+	})
 }
 
 // holder gives the consumer that stands for what a channel got, new if it holds nothing.

@@ -90,7 +90,7 @@ func (q *queue) lettersConfig() Config {
 	return config
 }
 
-func (s *Set) applyForwarded(c *Forwarded) {
+func (c *Forwarded) apply(s *Set) {
 	q := s.queues[c.Queue]
 	if q == nil {
 		return

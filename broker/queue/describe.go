@@ -7,11 +7,10 @@ type Info struct {
 	ReadyBytes, UnackedBytes int64
 	DeadBytes                int64
 	Priorities               []int64 // ready messages that were never delivered, by priority, where there are several
-	First, Segments          uint64  // of a stream: its oldest offset, and how many stretches it has
+	Segments                 uint64  // how many stretches a stream has
 	Stats                    Stats
-	Single, Exclusive        *ConsumerKey // the single active consumer, and the exclusive one
-	SingleTag, ExclusiveTag  string
-	Open                     int // consumers that have room for a message now
+	SingleTag, ExclusiveTag  string // of the single active consumer, and of the exclusive one
+	Open                     int    // consumers that have room for a message now
 }
 
 // MemoryBytes is about what a queue takes of the memory: bodies are not there but in the log and its cache.
@@ -45,7 +44,7 @@ func (q *queue) info() Info {
 	i := Info{
 		Counts: q.counts(), Returned: q.returned.Count, Delayed: q.waiting.Count, Dead: int64(q.outbox.Len()),
 		ReadyBytes: q.bytes + q.waiting.Bytes + q.stream.Bytes, UnackedBytes: q.held, DeadBytes: q.outboxBytes,
-		First: q.stream.First(), Segments: uint64(q.stream.Segments()), Stats: q.stats,
+		Segments: uint64(q.stream.Segments()), Stats: q.stats,
 	}
 	for _, c := range q.consumers {
 		if c.open() {
@@ -53,10 +52,10 @@ func (q *queue) info() Info {
 		}
 	}
 	if c := q.single; c != nil {
-		i.Single, i.SingleTag = c.key(), c.tag
+		i.SingleTag = c.tag
 	}
 	if c := q.exclusive; c != nil {
-		i.Exclusive, i.ExclusiveTag = c.key(), c.tag
+		i.ExclusiveTag = c.tag
 	}
 	if len(q.lanes.List) > 1 {
 		i.Priorities = make([]int64, len(q.lanes.List))

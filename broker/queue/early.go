@@ -22,11 +22,11 @@ const EarlyMax = 256
 // SettleEarly is a Settle that may be applied before it is on the disk. It is for classic queues. From format.V3 on.
 type SettleEarly Settle
 
-func (s *Set) applySettleEarly(a *SettleEarly) {
+func (a *SettleEarly) apply(s *Set) {
 	if c := s.consumer(a.Consumer); c != nil && c.manual() && !c.getter && c.queue.config.Type == Classic {
 		c.early = true
 	}
-	s.applySettle((*Settle)(a))
+	(*Settle)(a).apply(s)
 }
 
 // errNotEarly ends the search of onlyEarly.

@@ -95,7 +95,7 @@ type move struct {
 	Target
 }
 
-func (s *Set) applyStartJob(c *StartJob) {
+func (c *StartJob) apply(s *Set) {
 	s.atLeast(format.V3)
 	q := s.live(c.Queue)
 	if q == nil || q.config.Type == Stream || q.config.Type == Relay {
@@ -140,7 +140,7 @@ func (s *Set) job(id ID, number uint64) *Job {
 	return nil
 }
 
-func (s *Set) applySetJob(c *SetJob) {
+func (c *SetJob) apply(s *Set) {
 	j := s.job(c.Queue, c.Job)
 	if j == nil || j.State >= JobDone || c.State == JobDone {
 		return
@@ -151,8 +151,8 @@ func (s *Set) applySetJob(c *SetJob) {
 	s.advance(c.Queue, j) // it may have been paused behind its last message
 }
 
-// applyMove takes what is still ready of some messages out of a queue. A step that does not begin where the job is was proposed twice.
-func (s *Set) applyMove(c *Move) {
+// apply takes what is still ready of some messages out of a queue. A step that does not begin where the job is was proposed twice.
+func (c *Move) apply(s *Set) {
 	q, j := s.live(c.Queue), s.job(c.Queue, c.Job)
 	if q == nil || j == nil || j.State != JobRunning || j.At != c.From {
 		return
@@ -218,8 +218,8 @@ func (s *Set) advance(id ID, j *Job) {
 	s.callWorker(id)
 }
 
-// applyTakeBack puts messages of jobs back into their queue: those that they were to go to are gone.
-func (s *Set) applyTakeBack(c *TakeBack) {
+// apply puts messages of jobs back into their queue: those that they were to go to are gone.
+func (c *TakeBack) apply(s *Set) {
 	q := s.queues[c.Queue]
 	if q == nil {
 		return

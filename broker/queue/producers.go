@@ -84,8 +84,8 @@ func (s *Set) unsent(p *publish, h *message.Head) Numbers {
 	return Numbers{}
 }
 
-// applyUnsent notes what a session has refused itself. What waits for its queue shares the set: it is replaced, never changed.
-func (s *Set) applyUnsent(u *Unsent) {
+// apply notes what a session has refused itself. What waits for its queue shares the set: it is replaced, never changed.
+func (u *Unsent) apply(s *Set) {
 	if s.format >= format.V3 {
 		s.session(s.from).unsent = u.Numbers
 	}

@@ -9,21 +9,20 @@ import (
 // machine: what was settled since, or never taken, is among them.
 func Published(e *oplog.Entry, visit func(to ID, record oplog.Span)) error {
 	for _, b := range e.Batches {
-		for data, at := b.Data, b.At; len(data) > 0; {
-			if len(data) < commandHead || data[1] != commandVersion || uint64(len(data)) < commandHead+uint64(le.Uint32(data[2:])) {
-				return ErrCommand
+		at := b.At
+		err := each(b.Data, func(op Op, command []byte) error {
+			begins := at
+			if at += uint32(len(command)); op != OpPublish {
+				return nil
 			}
-			n := commandHead + le.Uint32(data[2:])
-			if Op(data[0]) == OpPublish {
-				var p publish
-				if err := p.decode(data[commandHead:n], at+commandHead); err != nil {
-					return err
-				}
-				if err := p.each(e.Index, visit); err != nil {
-					return err
-				}
+			var p publish
+			if err := p.decode(command[commandHead:], begins+commandHead); err != nil {
+				return err
 			}
-			data, at = data[n:], at+n
+			return p.each(e.Index, visit)
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

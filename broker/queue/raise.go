@@ -10,6 +10,9 @@ import (
 // Format tells what the machine computes and writes by now.
 func (s *Set) Format() format.Version { return s.format }
 
+// apply has nothing to do: a Raise may fail, and counts also when it comes again, so applyCommand sees to it.
+func (*Raise) apply(*Set) {}
+
 // raise brings the machine to a format. What differs between two formats asks s.format where it differs; what the state has to gain
 // for it is done here.
 func (s *Set) raise(to format.Version) error {

@@ -17,8 +17,8 @@ type refusal struct {
 	count   uint32
 }
 
-// applyHeard begins to remember for a session, and forgets what it has heard.
-func (s *Set) applyHeard(h *Heard) {
+// apply begins to remember for a session, and forgets what it has heard.
+func (h *Heard) apply(s *Set) {
 	ses := s.session(s.from)
 	ses.asksAgain = true
 	ses.refusals = slices.DeleteFunc(ses.refusals, func(r refusal) bool { return r.seq <= h.Seq })

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-func (s *Set) applyDeclare(d *Declare) {
+func (d *Declare) apply(s *Set) {
 	q := s.queues[d.Queue]
 	switch {
 	case q == nil, q.deleted && s.format >= format.V3:
@@ -49,7 +49,7 @@ func (s *Set) begin(d *Declare, before *queue) {
 	s.arrive(q)
 }
 
-func (s *Set) applyConfigure(c *Configure) {
+func (c *Configure) apply(s *Set) {
 	q := s.live(c.Queue)
 	if q == nil {
 		return
@@ -66,7 +66,7 @@ func (s *Set) applyConfigure(c *Configure) {
 	s.settle(q)
 }
 
-func (s *Set) applyDelete(d *Delete) {
+func (d *Delete) apply(s *Set) {
 	q := s.live(d.Queue)
 	switch {
 	case q == nil:
@@ -83,7 +83,7 @@ func (s *Set) applyDelete(d *Delete) {
 	}
 }
 
-func (s *Set) applyPurge(p *Purge) {
+func (p *Purge) apply(s *Set) {
 	q := s.live(p.Queue)
 	if q == nil {
 		s.answer(p.Request, NoQueue, 0)

@@ -8,16 +8,24 @@ import (
 // each visits the commands of a batch as they are encoded, each with its head.
 func each(data []byte, visit func(op Op, command []byte) error) error {
 	for len(data) > 0 {
-		if len(data) < commandHead || data[1] != commandVersion || uint64(len(data)) < commandHead+uint64(le.Uint32(data[2:])) {
+		n := commandLength(data)
+		if n == 0 {
 			return ErrCommand
 		}
-		n := commandHead + le.Uint32(data[2:])
 		if err := visit(Op(data[0]), data[:n]); err != nil {
 			return err
 		}
 		data = data[n:]
 	}
 	return nil
+}
+
+// commandLength is that of the command at the front, with its head; 0 if it is not whole, or of an unknown version.
+func commandLength(data []byte) uint32 {
+	if len(data) < commandHead || data[1] != commandVersion || uint64(len(data)) < commandHead+uint64(le.Uint32(data[2:])) {
+		return 0
+	}
+	return commandHead + le.Uint32(data[2:])
 }
 
 // open decodes a command that is no publish.

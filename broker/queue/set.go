@@ -108,20 +108,15 @@ func (s *Set) applyBatch(b *oplog.Batch) error {
 		again = b.From.Seq <= ses.last
 		ses.last = max(ses.last, b.From.Seq)
 	}
-	data, at := b.Data, b.At
-	for len(data) > 0 {
-		if len(data) < commandHead || data[1] != commandVersion {
+	for data, at := b.Data, b.At; len(data) > 0; {
+		n := commandLength(data)
+		if n == 0 {
 			return ErrCommand
 		}
-		op, n := Op(data[0]), le.Uint32(data[2:])
-		if uint64(len(data)) < commandHead+uint64(n) {
-			return ErrCommand
-		}
-		payload := data[commandHead : commandHead+n]
-		if err := s.applyCommand(op, payload, at+commandHead, again); err != nil {
+		if err := s.applyCommand(Op(data[0]), data[:n], at, again); err != nil {
 			return err
 		}
-		data, at = data[commandHead+n:], at+commandHead+n
+		data, at = data[n:], at+n
 	}
 	if b.From.Seq != 0 && s.parked.batches[batchKey{s.from, s.seq}] == 0 {
 		s.emit(Effect{Kind: Applied, To: s.from, Number: b.From.Seq})
@@ -129,22 +124,17 @@ func (s *Set) applyBatch(b *oplog.Batch) error {
 	return nil
 }
 
-func (s *Set) applyCommand(op Op, payload []byte, at uint32, again bool) error {
+func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 	if op == OpPublish {
-		if err := s.publish.decode(payload, at); err != nil {
+		if err := s.publish.decode(command[commandHead:], at+commandHead); err != nil {
 			return err
 		}
 		s.publish.again = again
 		return s.applyPublish(&s.publish)
 	}
-	c := s.newCommand(op)
-	if c == nil {
-		return ErrCommand
-	}
-	s.reader = *codec.Reader(payload)
-	c.code(&s.reader)
-	if s.reader.Bad {
-		return ErrCommand
+	c, err := s.open(op, command)
+	if err != nil {
+		return err
 	}
 	if raise, ok := c.(*Raise); ok {
 		return s.raise(raise.Format)
@@ -152,65 +142,12 @@ func (s *Set) applyCommand(op Op, payload []byte, at uint32, again bool) error {
 	if again {
 		s.answerAgain(c)
 	} else {
-		s.applyOther(c)
+		c.apply(s)
 	}
 	return nil
 }
 
-func (s *Set) applyOther(c Command) {
-	switch c := c.(type) {
-	case *Settle:
-		s.applySettle(c)
-	case *SettleEarly:
-		s.applySettleEarly(c)
-	case *Credit:
-		s.applyCredit(c)
-	case *Return:
-		s.applyReturn(c)
-	case *Reject:
-		s.applyReject(c)
-	case *Get:
-		s.applyGet(c)
-	case *Attach:
-		s.applyAttach(c)
-	case *Detach:
-		s.applyDetach(c)
-	case *Declare:
-		s.applyDeclare(c)
-	case *Configure:
-		s.applyConfigure(c)
-	case *Delete:
-		s.applyDelete(c)
-	case *Purge:
-		s.applyPurge(c)
-	case *Down:
-		s.applyDown(c)
-	case *Forwarded:
-		s.applyForwarded(c)
-	case *Leave:
-		s.applyLeave(c)
-	case *Adjust:
-		s.applyAdjust(c)
-	case *Knows:
-		s.revision = max(s.revision, c.Revision)
-	case *Heard:
-		s.applyHeard(c)
-	case *Unsent:
-		s.applyUnsent(c)
-	case *Identify, *Meter, *Charge, *Filed:
-		s.applyUsage(c)
-	case *StartJob:
-		s.applyStartJob(c)
-	case *SetJob:
-		s.applySetJob(c)
-	case *Move:
-		s.applyMove(c)
-	case *TakeBack:
-		s.applyTakeBack(c)
-	case *Tick, *Began: // Apply has heeded them already
-		s.woken = 0 // one that came too early wants to be called again
-	}
-}
+func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 
 func (s *Set) emit(e Effect) { s.out = append(s.out, e) }
 

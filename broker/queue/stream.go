@@ -38,9 +38,7 @@ func (s *Set) feed(q *queue) {
 	scanned := 0
 	for _, c := range q.consumers {
 		for c.open() {
-			if c.cursor < q.stream.First() {
-				c.cursor = q.stream.First()
-			}
+			c.cursor = max(c.cursor, q.stream.First())
 			r, ok := q.stream.At(c.cursor)
 			if !ok {
 				break
@@ -81,7 +79,7 @@ func (s *Set) read(q *queue, c *consumer, r runs.Run) {
 	})
 	c.cursor += uint64(r.Count)
 	q.stats.Delivered += uint64(r.Count)
-	s.countDelivered(c, &r)
+	s.countDelivered(c, &r, 1)
 	q.unacked += int64(r.Count)
 	q.held += r.Bytes()
 	if s.format >= format.V3 {

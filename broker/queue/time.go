@@ -25,6 +25,10 @@ func (s *Set) outlived(q *queue) bool {
 	return at != 0 && s.now >= at
 }
 
+// Apply has heeded a Tick or a Began already. One that came too early wants to be called again.
+func (*Tick) apply(s *Set)  { s.woken = 0 }
+func (*Began) apply(s *Set) { s.woken = 0 }
+
 // begins tells whether an entry is the first that a new leader has written.
 func begins(e *oplog.Entry) bool {
 	return len(e.Batches) > 0 && len(e.Batches[0].Data) > 0 && Op(e.Batches[0].Data[0]) == OpBegan
@@ -63,11 +67,7 @@ func (s *Set) expire(q *queue) {
 		}
 		return
 	}
-	for {
-		r := q.returned.Front()
-		if r == nil || !s.over(r) {
-			break
-		}
+	for r := q.returned.Front(); r != nil && s.over(r); r = q.returned.Front() {
 		s.deadLetter(q, q.takeFront(fromReturned, r.Count), ExpiredTTL)
 	}
 	for p := q.lanes.Top(); p >= 0; {

@@ -56,6 +56,11 @@ type AccountUsage struct {
 	Usage
 }
 
+// ByAccount orders by vhost and user.
+func ByAccount(a, b AccountUsage) int {
+	return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.User, b.User))
+}
+
 // HourUsage is what was used in an hour of the log's time, by vhost and user. Hours are counted since the epoch.
 type HourUsage struct {
 	Hour     int64          `json:"hour"`
@@ -98,9 +103,7 @@ func (m *meter) now() HourUsage {
 	for account, usage := range m.open {
 		h.Accounts = append(h.Accounts, AccountUsage{account, *usage})
 	}
-	slices.SortFunc(h.Accounts, func(a, b AccountUsage) int {
-		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.User, b.User))
-	})
+	slices.SortFunc(h.Accounts, ByAccount)
 	return h
 }
 
@@ -131,11 +134,7 @@ func (s *Set) countPublished(p *publish, h *message.Head, r *runs.Run) {
 	if !s.meter.on || p.elsewhere || p.waited != nil || s.knownAlready(p, h) {
 		return
 	}
-	ses := s.recent
-	if ses == nil || ses.key != s.from {
-		ses = s.sessions[s.from]
-	}
-	if usage := s.usageOf(ses); usage != nil {
+	if usage := s.usageOf(s.known(s.from)); usage != nil {
 		usage.Published += int64(r.Count)
 		usage.PublishedBytes += octets(r)
 	}
@@ -154,25 +153,14 @@ func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 	return true
 }
 
-// countDelivered counts messages that a consumer is given.
-func (s *Set) countDelivered(c *consumer, r *runs.Run) {
+// countDelivered counts messages that a consumer is given: times is 1, or -1 to undo it for those that never left the session.
+func (s *Set) countDelivered(c *consumer, r *runs.Run, times int64) {
 	if !s.meter.on {
 		return
 	}
 	if usage := s.usageOf(c.session); usage != nil {
-		usage.Delivered += int64(r.Count)
-		usage.DeliveredBytes += octets(r)
-	}
-}
-
-// discount undoes countDelivered for messages that never left the session.
-func (s *Set) discount(c *consumer, r *runs.Run) {
-	if !s.meter.on {
-		return
-	}
-	if usage := s.usageOf(c.session); usage != nil {
-		usage.Delivered -= int64(r.Count)
-		usage.DeliveredBytes -= octets(r)
+		usage.Delivered += times * int64(r.Count)
+		usage.DeliveredBytes += times * octets(r)
 	}
 }
 

@@ -21,25 +21,28 @@ type Filed struct {
 	Revision uint64
 }
 
-func (s *Set) applyUsage(c Command) {
-	switch c := c.(type) {
-	case *Identify:
-		s.atLeast(format.V3)
-		s.session(s.from).payer = &payer{account: c.Account}
-	case *Meter:
-		s.atLeast(format.V3)
-		s.meter.turn(s.now)
-		s.meter.on = c.On
-	case *Charge:
-		if s.meter.on {
-			for i := range c.Accounts {
-				s.meter.of(c.Accounts[i].Account).Add(&c.Accounts[i].Usage)
-			}
+func (c *Identify) apply(s *Set) {
+	s.atLeast(format.V3)
+	s.session(s.from).payer = &payer{account: c.Account}
+}
+
+func (c *Meter) apply(s *Set) {
+	s.atLeast(format.V3)
+	s.meter.turn(s.now)
+	s.meter.on = c.On
+}
+
+func (c *Charge) apply(s *Set) {
+	if s.meter.on {
+		for i := range c.Accounts {
+			s.meter.of(c.Accounts[i].Account).Add(&c.Accounts[i].Usage)
 		}
-	case *Filed:
-		s.meter.filed = max(s.meter.filed, c.Revision)
-		s.meter.closed = slices.DeleteFunc(slices.Clone(s.meter.closed), func(h HourUsage) bool { return h.Hour <= c.Hour })
 	}
+}
+
+func (c *Filed) apply(s *Set) {
+	s.meter.filed = max(s.meter.filed, c.Revision)
+	s.meter.closed = slices.DeleteFunc(slices.Clone(s.meter.closed), func(h HourUsage) bool { return h.Hour <= c.Hour })
 }
 
 // atLeast brings the machine to a format that all members know, as who wrote the command has made sure: the leader may not have said so

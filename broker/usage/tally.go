@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -86,8 +85,6 @@ func (t *Tally) Take(now time.Time) (list []queue.AccountUsage) {
 			delete(t.accounts, a)
 		}
 	}
-	slices.SortFunc(list, func(a, b queue.AccountUsage) int {
-		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.User, b.User))
-	})
+	slices.SortFunc(list, queue.ByAccount)
 	return list
 }

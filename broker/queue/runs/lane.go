@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"math"
 	"slices"
 	"sort"
 )
@@ -131,21 +132,7 @@ func (l *Lane) refill() bool {
 }
 
 // Each visits every run, oldest first.
-func (l *Lane) Each(visit func(*Run)) {
-	for i := l.at; i < len(l.head); i++ {
-		visit(&l.head[i])
-	}
-	var runs []Run
-	for i := range l.blocks {
-		runs = unpack(l.blocks[i], runs[:0])
-		for j := range runs {
-			visit(&runs[j])
-		}
-	}
-	for i := range l.tail {
-		visit(&l.tail[i])
-	}
-}
+func (l *Lane) Each(visit func(*Run)) { l.within(0, math.MaxUint64, visit) }
 
 // within visits the runs that lie in the entries from <= index < to.
 func (l *Lane) within(from, to uint64, visit func(*Run)) {

@@ -1,6 +1,9 @@
 package runs
 
-import "sort"
+import (
+	"slices"
+	"sort"
+)
 
 // Returns is the messages that came back, in the order in which they are delivered again. Like a lane it is consumed at
 // the front; unlike a lane a run may be put anywhere.
@@ -57,7 +60,7 @@ func (t *Returns) Insert(r Run) {
 	})
 	if i > 0 && live[i-1].join(&r) {
 		if i < len(live) && live[i-1].join(&live[i]) {
-			t.cut(i)
+			t.runs = slices.Delete(t.runs, t.at+i, t.at+i+1)
 		}
 		return
 	}
@@ -83,14 +86,7 @@ func (t *Returns) place(i int, r Run) {
 		t.runs[t.at+i] = r
 		return
 	}
-	t.runs = append(t.runs, Run{})
-	copy(t.runs[t.at+i+1:], t.runs[t.at+i:])
-	t.runs[t.at+i] = r
-}
-
-// cut removes position i behind t.at, whose messages have been joined to the run before.
-func (t *Returns) cut(i int) {
-	t.runs = append(t.runs[:t.at+i], t.runs[t.at+i+1:]...)
+	t.runs = slices.Insert(t.runs, t.at+i, r)
 }
 
 // Each visits every run in order.

@@ -1,6 +1,9 @@
 package runs
 
-import "sort"
+import (
+	"math"
+	"sort"
+)
 
 // Stream is the log of a stream queue: messages that are read again and again, and go only when they are too old or too
 // many. Like a lane it is packed runs, in segments that are dropped as a whole; unlike a lane it is read at any offset.
@@ -165,7 +168,7 @@ func (t *Stream) Trim(maxBytes, maxAge, now int64, visit func(*Run)) {
 		if (maxBytes == -1 || t.Bytes <= maxBytes) && (maxAge == -1 || g.newest > now-maxAge) {
 			return
 		}
-		g.each(visit)
+		g.within(0, math.MaxUint64, visit)
 		t.Bytes -= g.bytes
 		t.segments[0] = nil
 		t.segments = t.segments[1:]
@@ -173,32 +176,22 @@ func (t *Stream) Trim(maxBytes, maxAge, now int64, visit func(*Run)) {
 	}
 }
 
-func (g *segment) each(visit func(*Run)) {
-	var runs []Run
-	for i := range g.blocks {
-		runs = unpack(g.blocks[i].block, runs[:0])
-		for j := range runs {
-			visit(&runs[j])
-		}
-	}
-	for i := range g.tail {
-		visit(&g.tail[i])
-	}
-}
-
 // Within visits the runs in the entries from <= index < to.
 func (t *Stream) Within(from, to uint64, visit func(*Run)) {
 	for _, g := range t.segments {
-		var runs []Run
-		for i := range g.blocks {
-			if b := &g.blocks[i]; b.block.first >= to || b.block.last < from {
-				continue
-			}
-			runs = unpack(g.blocks[i].block, runs[:0])
+		g.within(from, to, visit)
+	}
+}
+
+func (g *segment) within(from, to uint64, visit func(*Run)) {
+	var runs []Run
+	for i := range g.blocks {
+		if b := &g.blocks[i]; b.first < to && b.last >= from {
+			runs = unpack(b.block, runs[:0])
 			visitWithin(runs, from, to, visit)
 		}
-		visitWithin(g.tail, from, to, visit)
 	}
+	visitWithin(g.tail, from, to, visit)
 }
 
 func visitWithin(runs []Run, from, to uint64, visit func(*Run)) {

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"slices"
+	"sort"
 )
 
 // Wheel is messages that wait for their time, however far away: what is due within a second or so stands ready in order,
@@ -72,12 +73,7 @@ func (w *slots) empty() bool {
 
 // insert puts a run among those that are due soonest, behind those of the same time.
 func (w *slots) insert(r Run) {
-	i, _ := slices.BinarySearchFunc(w.near, r.Due+1, func(have Run, t int64) int {
-		if have.Due < t {
-			return -1
-		}
-		return 1
-	})
+	i := sort.Search(len(w.near), func(i int) bool { return w.near[i].Due > r.Due })
 	w.near = slices.Insert(w.near, i, r)
 }
 
