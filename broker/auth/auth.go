@@ -58,11 +58,11 @@ type Authority struct {
 	overAMQP     attempts
 	overWeb      attempts
 	algorithm    atomic.Pointer[string]
-	loopbackOnly atomic.Pointer[map[string]bool]
+	loopbackOnly atomic.Pointer[[]string]
 	forgotten    atomic.Pointer[time.Time] // what was allowed before is old
 	cache        cache
 	throttle     throttle
-	tickets      tickets
+	tickets      sync.Map // principals by their words: who has logged in may open a connection of the broker to itself
 	operatorOnce sync.Once
 	operatorKey  string
 
@@ -78,13 +78,7 @@ type Authority struct {
 }
 
 // SetLoopbackOnly says which users may only come from this machine.
-func (a *Authority) SetLoopbackOnly(users []string) {
-	only := map[string]bool{}
-	for _, user := range users {
-		only[user] = true
-	}
-	a.loopbackOnly.Store(&only)
-}
+func (a *Authority) SetLoopbackOnly(users []string) { a.loopbackOnly.Store(new(slices.Clone(users))) }
 
 // SetAlgorithm says how new passwords are kept.
 func (a *Authority) SetAlgorithm(name string) { a.algorithm.Store(&name) }

@@ -64,47 +64,41 @@ func (c *cache) sum(words ...string) (d digestSum) {
 	return d
 }
 
-// memory is digests, each with the time at which it was noted.
-type memory struct {
+// digests is something about each of some digests.
+type digests[V any] struct {
 	mu    sync.Mutex
-	known map[digestSum]time.Time
+	known map[digestSum]V
 }
 
-func (m *memory) has(d digestSum, now time.Time) bool {
+func (m *digests[V]) get(d digestSum) (value V, known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	since, ok := m.known[d]
-	return ok && now.Sub(since) < cacheTime
+	value, known = m.known[d]
+	return value, known
 }
 
-func (m *memory) add(d digestSum, now time.Time) {
+func (m *digests[V]) add(d digestSum, value V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.known == nil || len(m.known) >= cacheSize {
-		m.known = map[digestSum]time.Time{}
+		m.known = map[digestSum]V{}
 	}
-	m.known[d] = now
+	m.known[d] = value
+}
+
+// memory is digests, each with the time at which it was noted.
+type memory struct{ digests[time.Time] }
+
+func (m *memory) has(d digestSum, now time.Time) bool {
+	since, known := m.get(d)
+	return known && now.Sub(since) < cacheTime
 }
 
 // fitting is the password that fits a record, for records of which somebody has had it: another one does not, and needs no hash.
-type fitting struct {
-	mu    sync.Mutex
-	known map[digestSum]digestSum
-}
+type fitting struct{ digests[digestSum] }
 
 // another tells whether what was tried is not what is known to fit.
 func (f *fitting) another(record, tried digestSum) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fits, known := f.known[record]
+	fits, known := f.get(record)
 	return known && fits != tried
-}
-
-func (f *fitting) add(record, fits digestSum) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.known == nil || len(f.known) >= cacheSize {
-		f.known = map[digestSum]digestSum{}
-	}
-	f.known[record] = fits
 }

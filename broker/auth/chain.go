@@ -94,7 +94,7 @@ func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Princip
 	if !who.kept || !may.kept {
 		p.rights = newRights(a, who, may)
 	}
-	if only := a.loopbackOnly.Load(); only != nil && (*only)[p.user] && !loopback(c.Peer) {
+	if only := a.loopbackOnly.Load(); only != nil && slices.Contains(*only, p.user) && !loopback(c.Peer) {
 		return p, ErrLoopback
 	}
 	return p, nil

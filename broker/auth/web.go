@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 )
 
 // Errors of requests over HTTP.
@@ -102,31 +101,16 @@ func (r *refusedError) Error() string { return r.reason }
 // Is makes it an ErrRefused.
 func (r *refusedError) Is(target error) bool { return target == ErrRefused }
 
-// tickets let somebody who has logged in open a connection of the broker to itself.
-type tickets struct {
-	mu   sync.Mutex
-	open map[string]Principal
-}
-
 // Ticket gives a word that Redeem takes once for the principal. cancel forgets it, if nobody has come with it.
 func (a *Authority) Ticket(p Principal) (word string, cancel func()) {
 	word = rand.Text()
-	t := &a.tickets
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.open == nil {
-		t.open = map[string]Principal{}
-	}
-	t.open[word] = p
+	a.tickets.Store(word, p)
 	return word, func() { a.Redeem(word) }
 }
 
 // Redeem gives the principal whose ticket it is.
 func (a *Authority) Redeem(word string) (p Principal, valid bool) {
-	t := &a.tickets
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p, valid = t.open[word]
-	delete(t.open, word)
+	held, _ := a.tickets.LoadAndDelete(word)
+	p, valid = held.(Principal)
 	return p, valid
 }

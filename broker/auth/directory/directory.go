@@ -162,7 +162,7 @@ func (p *person) login(ctx context.Context) (tags []string, err error) {
 func (p *person) lookUp(conn *ldap.Conn) error {
 	d := p.directory
 	e := p.about(conn, p.args())
-	name := e.fill(d.UserDN, func(value string) string { return value })
+	name := e.fill(d.UserDN, func(_, value string) string { return value })
 	entries, err := e.search(d.LookupBase, ldap.ScopeWholeSubtree, "("+d.LookupAttribute+"="+ldap.EscapeFilter(name)+")", "distinguishedName")
 	if err != nil {
 		return fmt.Errorf("looking up the distinguished name: %w", err)

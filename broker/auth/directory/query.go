@@ -198,11 +198,12 @@ func compileWords(term any, isPattern bool) (words, error) {
 	}
 	if isText {
 		return func(e *evaluation) ([]string, error) {
-			quote := func(value string) string { return value }
-			if isPattern {
-				quote = regexp.QuoteMeta
-			}
-			return []string{e.fill(text, quote)}, nil
+			return []string{e.fill(text, func(_, value string) string {
+				if isPattern {
+					return regexp.QuoteMeta(value)
+				}
+				return value
+			})}, nil
 		}, nil
 	}
 	if len(t) != 3 || t[0] != atom("attribute") {
@@ -290,10 +291,11 @@ func (e *evaluation) search(base string, scope int, filter string, attributes ..
 }
 
 // fill puts values in the place of ${NAME}; a name that nobody knows stays.
-func (e *evaluation) fill(text string, quote func(string) string) string {
+func (e *evaluation) fill(text string, quote func(name, value string) string) string {
 	return variable.ReplaceAllStringFunc(text, func(found string) string {
-		if value, known := e.args[found[2:len(found)-1]]; known {
-			return quote(value)
+		name := found[2 : len(found)-1]
+		if value, known := e.args[name]; known {
+			return quote(name, value)
 		}
 		return found
 	})
@@ -303,15 +305,11 @@ var variable = regexp.MustCompile(`\$\{[a-z_.]+\}`)
 
 // fillDN is fill for a distinguished name: no value can be more than a part of it, but for the user's own whole one.
 func (e *evaluation) fillDN(text string) string {
-	return variable.ReplaceAllStringFunc(text, func(found string) string {
-		name := found[2 : len(found)-1]
-		value, known := e.args[name]
-		switch {
-		case !known:
-			return found
-		case name == "user_dn":
+	return e.fill(text, func(name, value string) string {
+		switch name {
+		case "user_dn":
 			return value
-		case name == "username":
+		case "username":
 			return escapeUser(value)
 		}
 		return ldap.EscapeDN(value)
