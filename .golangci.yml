@@ -257,7 +257,7 @@ linters:
            allow: [github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-audit:
           {list-mode: lax, files: ["**/broker/audit/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/logs$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-logs:
           {list-mode: lax, files: ["**/broker/logs/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/logs$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
@@ -460,8 +460,8 @@ linters:
              github.com/warrenmq/warren/store/oplog$]}
         broker-metrics:
           {list-mode: lax, files: ["**/broker/metrics/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/dispatch$,
-             github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/logs$,
+           allow: [github.com/warrenmq/warren/broker/attach$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/dispatch$,
+             github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/link$, github.com/warrenmq/warren/broker/logs$,
              github.com/warrenmq/warren/broker/metrics$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/sealing$,
              github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/stats$, github.com/warrenmq/warren/broker/topology$,
              github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}

@@ -26,6 +26,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/management"
+	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/metrics"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/sealing"
@@ -288,23 +289,34 @@ func (b *Broker) startGroups() error {
 // before are below.
 func SessionsOf(nowMs int64) uint64 { return uint64(nowMs) << 20 }
 
-func (b *Broker) listen(ctx context.Context) error {
-	for _, spec := range b.config.Listeners {
-		l, err := listen.Open(ctx, spec)
-		if err != nil {
-			return err
-		}
-		b.listeners = append(b.listeners, l)
-		kind := "TCP"
-		if l.Secure() {
-			kind = "TLS (SSL)"
-		}
-		b.config.Logger.Info().Msgf("started %s listener on %s", kind, l.Addr())
+func (b *Broker) listen(ctx context.Context) (err error) {
+	if b.listeners, err = b.open(ctx, "TCP", "TLS (SSL)", b.config.Listeners...); err != nil {
+		return err
 	}
 	for _, l := range b.listeners {
 		b.sessions.Go(func() { b.accept(l, func(conn net.Conn) { b.serve(l, conn) }) })
 	}
 	return nil
+}
+
+// open listens on addresses, which the log calls plain or secure. Those that were opened before an error come with it.
+func (b *Broker) open(ctx context.Context, plain, secure string, specs ...listen.Spec) (opened []*listen.Listener, err error) {
+	for _, spec := range specs {
+		l, err := listen.Open(ctx, spec)
+		if err != nil {
+			return opened, err
+		}
+		opened = append(opened, l)
+		b.config.Logger.Info().Msgf("started %s listener on %s", nameOf(l, plain, secure), l.Addr())
+	}
+	return opened, nil
+}
+
+func nameOf(l *listen.Listener, plain, secure string) string {
+	if l.Secure() {
+		return secure
+	}
+	return plain
 }
 
 // acceptPause is how long the listener rests when there are no file descriptors left.
@@ -352,22 +364,15 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 // Addr is the address that AMQP connections are accepted on, the first if there are several.
 func (b *Broker) Addr() net.Addr { return b.listeners[0].Addr() }
 
-// Listener is an address that the broker listens on.
-type Listener struct {
-	Protocol string // amqp, amqp/ssl, http, https, http/prometheus or https/prometheus
-	Addr     net.Addr
-	Expiry   time.Time // of the first certificate to end; zero without TLS
-}
+// Listener is an address that the broker listens on: its Protocol (amqp, amqp/ssl, http, https, http/prometheus or https/prometheus), its Addr, and
+// with TLS the Expiry of the first certificate to end.
+type Listener = cluster.Listener
 
 // Listeners gives the addresses that the broker listens on, those for AMQP first, in the order of the Config.
 func (b *Broker) Listeners() (list []Listener) {
 	add := func(opened []*listen.Listener, plain, secure string) {
 		for _, l := range opened {
-			protocol := plain
-			if l.Secure() {
-				protocol = secure
-			}
-			list = append(list, Listener{protocol, l.Addr(), l.Expiry()})
+			list = append(list, Listener{Protocol: nameOf(l, plain, secure), Addr: l.Addr(), Expiry: l.Expiry()})
 		}
 	}
 	add(b.listeners, "amqp", "amqp/ssl")
@@ -392,7 +397,11 @@ func (b *Broker) AwaitApplied(ctx context.Context) error { return b.groups.await
 
 // Tick lets all groups look at the clock. It is for clocks that are moved by hand: what is due is done before any command
 // that comes later.
-func (b *Broker) Tick() { b.groups.tick() }
+func (b *Broker) Tick() {
+	for _, opened := range *b.groups.open.Load() {
+		opened.Tick()
+	}
+}
 
 // Alarms are the broker's: who raises one holds publishers back.
 func (b *Broker) Alarms() *limits.Alarms { return &b.alarms }

@@ -228,13 +228,6 @@ func (g *groups) refused(of uint64, id queue.ID) uint64 {
 	return f.Refused(id)
 }
 
-// tick lets the machines look at the clock.
-func (g *groups) tick() {
-	for _, opened := range *g.open.Load() {
-		opened.Tick()
-	}
-}
-
 // awaitApplied waits until every group has applied what it was given.
 func (g *groups) awaitApplied(ctx context.Context) error {
 	open := *g.open.Load()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/link"
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/management"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -24,7 +25,7 @@ func (b *Broker) makeHTTP() {
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
-			Dial: b.dialLocal, Deposit: b.Deposit, RenewLease: b.groups.renewLease, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.everyListener, Limits: b.limits,
+			Dial: b.dialLocal, Deposit: b.Deposit, RenewLease: b.groups.renewLease, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.Listeners, Limits: b.limits,
 			Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
@@ -36,19 +37,9 @@ func (b *Broker) makeHTTP() {
 }
 
 // startHTTP opens the addresses of the HTTP API, and lets it answer.
-func (b *Broker) startHTTP(ctx context.Context) error {
-	c := &b.config
-	for _, spec := range c.Management {
-		l, err := listen.Open(ctx, spec)
-		if err != nil {
-			return err
-		}
-		b.webs = append(b.webs, l)
-		kind := "HTTP"
-		if l.Secure() {
-			kind = "HTTPS"
-		}
-		c.Logger.Info().Msgf("started %s listener on %s", kind, l.Addr())
+func (b *Broker) startHTTP(ctx context.Context) (err error) {
+	if b.webs, err = b.open(ctx, "HTTP", "HTTPS", b.config.Management...); err != nil {
+		return err
 	}
 	if len(b.webs) > 0 || b.peers != nil { // other nodes ask too
 		b.sessions.Go(func() { b.management.Sample(b.running) })
@@ -74,16 +65,12 @@ func (b *Broker) serveHTTP(listeners []*listen.Listener, what string, serve func
 func (b *Broker) startMetrics(ctx context.Context) error {
 	c := &b.config
 	for _, spec := range c.Metrics {
-		l, err := listen.Open(ctx, spec)
-		switch {
-		case err != nil && c.MetricsIfFree:
+		opened, err := b.open(ctx, "metrics", "metrics", spec)
+		if b.meters = append(b.meters, opened...); err != nil && c.MetricsIfFree {
 			c.Logger.Warn().Err(err).Msg("there are no metrics for Prometheus: their address is taken")
-			continue
-		case err != nil:
+		} else if err != nil {
 			return err
 		}
-		b.meters = append(b.meters, l)
-		c.Logger.Info().Msgf("started metrics listener on %s", l.Addr())
 	}
 	if len(b.meters) == 0 {
 		return nil
@@ -111,18 +98,11 @@ func (b *Broker) unreachable() (count int) {
 }
 
 // ways tells how the ways to groups are, for Prometheus.
-func (b *Broker) ways() func() []metrics.Way {
+func (b *Broker) ways() func() []link.RouteStatus {
 	if b.peers == nil {
 		return nil
 	}
-	return func() (list []metrics.Way) {
-		for _, s := range b.groups.links.RouteStatuses() {
-			list = append(list, metrics.Way{
-				Group: s.Group, Refuses: s.Refuses, Waiting: s.Waiting, Leaderless: s.Leaderless, Full: s.Full, Requests: s.Requests,
-			})
-		}
-		return list
-	}
+	return b.groups.links.RouteStatuses
 }
 
 // readyListener gives connections that can be talked on.
@@ -191,14 +171,6 @@ func (b *Broker) stuck() error {
 		return fmt.Errorf("%w; the data directory grows from now on: move to a new one with warren backup and warren restore", stuck())
 	}
 	return nil
-}
-
-// everyListener gives all addresses that the broker listens on.
-func (b *Broker) everyListener() (list []cluster.Listener) {
-	for _, l := range b.Listeners() {
-		list = append(list, cluster.Listener(l))
-	}
-	return list
 }
 
 // from is the broker's end of a connection to itself, on behalf of a peer.

@@ -46,7 +46,7 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	routed, err := c.Publish(m.Exchange, m.RoutingKey, m.Properties.Append(nil), m.Body)
 	switch {
 	case err != nil:
-		return because(ctx, err)
+		return cmp.Or(ctx.Err(), err)
 	case !routed:
 		return fmt.Errorf("%w: exchange %q, routing key %q", ErrNoRoute, m.Exchange, m.RoutingKey)
 	}
@@ -89,7 +89,7 @@ func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Rece
 	d, err := c.Receive(queue)
 	if err != nil || !c.release() {
 		c.end()
-		return nil, because(ctx, err)
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	r := &Received{
 		Message:     Message{c.vhost, string(d.Exchange), string(d.RoutingKey), d.Properties.Decode(), d.Body},
@@ -152,7 +152,7 @@ func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, er
 	}
 	if err != nil {
 		c.release()
-		return nil, because(ctx, err)
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	return c, nil
 }
@@ -161,12 +161,4 @@ func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, er
 func (c *ownConn) end() {
 	c.Close()
 	c.release()
-}
-
-// because is the error of a context, if that has ended.
-func because(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return err
 }

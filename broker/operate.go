@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -116,35 +117,7 @@ func (b *Broker) CallAPI(ctx context.Context, method, path string, body []byte) 
 	r.RemoteAddr = "127.0.0.1:0"
 	r.Header.Set("Content-Type", "application/json")
 	r.SetBasicAuth(b.Operator())
-	var a answer
+	var a api.Recorder
 	b.management.ServeHTTP(&a, r)
-	return a.status, a.body.String(), nil
-}
-
-// answer keeps what the API answers.
-type answer struct {
-	header http.Header
-	status int
-	body   strings.Builder
-}
-
-// Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header {
-	if a.header == nil {
-		a.header = http.Header{}
-	}
-	return a.header
-}
-
-// WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) {
-	if a.status == 0 {
-		a.status = status
-	}
-}
-
-// Write implements http.ResponseWriter.
-func (a *answer) Write(b []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	return a.body.Write(b)
+	return a.Status, a.Body.String(), nil
 }

@@ -12,6 +12,7 @@ import (
 	"net/http"
 
 	"github.com/warrenmq/warren/broker/logs"
+	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/peers"
 )
 
@@ -88,11 +89,11 @@ func (b *Broker) relayed(ctx context.Context, asked []byte) (said []byte, ok boo
 	if r.RequestURI = q.Target; q.Header != nil {
 		r.Header = q.Header
 	}
-	var a answer
+	var a api.Recorder
 	guarded := logs.Guard(b.config.area("default"), *h)
 	if bug := logs.Catch(func() { guarded.ServeHTTP(&a, r) }); bug != nil {
 		return nil, false // which the log has, and a part of an answer is none
 	}
-	said, err = json.Marshal(relayedAnswer{cmp.Or(a.status, http.StatusOK), a.header, []byte(a.body.String())})
+	said, err = json.Marshal(relayedAnswer{cmp.Or(a.Status, http.StatusOK), a.Headers, append([]byte{}, a.Body.Bytes()...)})
 	return said, err == nil
 }

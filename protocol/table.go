@@ -25,6 +25,15 @@ type Field struct {
 // Array is a decoded field array; its elements have the types [Field] lists.
 type Array []any
 
+// ArrayOf makes an array of strings.
+func ArrayOf(texts []string) Array {
+	array := make(Array, len(texts))
+	for i, text := range texts {
+		array[i] = text
+	}
+	return array
+}
+
 // Timestamp is in seconds since 1970 (spec 4.2.5.4).
 type Timestamp uint64
 

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/logs"
 )
 
 // Event is one line. Fields that are empty are left out.
@@ -71,12 +73,12 @@ func Handler(l *Log, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		answer := &answer{ResponseWriter: w, status: http.StatusOK}
+		answer := &logs.Watched{ResponseWriter: w, Status: http.StatusOK}
 		next.ServeHTTP(answer, r)
 		user, _, _ := r.BasicAuth()
-		e := Event{Action: "http", User: user, From: host(r.RemoteAddr), Name: r.URL.EscapedPath(), Detail: r.Method, Status: answer.status}
-		if answer.status >= http.StatusBadRequest {
-			e.Refused = http.StatusText(answer.status)
+		e := Event{Action: "http", User: user, From: host(r.RemoteAddr), Name: r.URL.EscapedPath(), Detail: r.Method, Status: answer.Status}
+		if answer.Status >= http.StatusBadRequest {
+			e.Refused = http.StatusText(answer.Status)
 		}
 		l.Record(e)
 	})
@@ -99,18 +101,3 @@ func host(address string) string {
 	}
 	return address
 }
-
-// answer notes the status of what is written.
-type answer struct {
-	http.ResponseWriter
-	status int
-}
-
-// WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) {
-	a.status = status
-	a.ResponseWriter.WriteHeader(status)
-}
-
-// Unwrap is for http.ResponseController.
-func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }

@@ -85,8 +85,12 @@ func asked[T any](ctx context.Context, s *Search, f func(*queue.Set) T) (T, erro
 	return group.Asked(ctx, s.Group, f)
 }
 
-// Pick visits single messages, that were named in the order of the queue, as Next does. Those that lie before End are passed over.
+// Pick visits single messages, that were named in the order of the queue, as Next does; without names it is Next. Those that lie before End are
+// passed over.
 func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, names []string, visit func(*Message) bool) error {
+	if len(names) == 0 {
+		return s.Next(ctx, nowMs, deadline, visit)
+	}
 	for _, name := range names {
 		at, err := PlaceOf(name)
 		if err != nil || at.Compare(s.End) < 0 {

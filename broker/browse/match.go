@@ -36,27 +36,22 @@ const (
 	isNumber
 )
 
-type operator uint8
+// operator says how a field is compared with a value.
+type operator string
 
 const (
-	equal operator = iota
-	unequal
-	contains
-	lacks
-	less
-	atMost
-	more
-	atLeast
+	equal    operator = "="
+	unequal  operator = "!="
+	contains operator = "~"
+	lacks    operator = "!~"
+	less     operator = "<"
+	atMost   operator = "<="
+	more     operator = ">"
+	atLeast  operator = ">="
 )
 
-// sign is how an operator is written.
-type sign struct {
-	text string
-	by   operator
-}
-
 // operators are all there are; the longer one of two that begin alike comes first.
-var operators = []sign{{"!=", unequal}, {"!~", lacks}, {"<=", atMost}, {">=", atLeast}, {"=", equal}, {"~", contains}, {"<", less}, {">", more}}
+var operators = []operator{unequal, lacks, atMost, atLeast, equal, contains, less, more}
 
 // field is what may be asked of a message: how it is found, and whether it is a number.
 type field struct {
@@ -116,11 +111,8 @@ func age(m *Message, nowMs int64) value {
 	if m.CameMs != 0 {
 		return number(float64(nowMs-m.CameMs)/1000, true)
 	}
-	if died, is := lastDeath(m); is {
-		at, _ := died.Lookup("time")
-		if seconds, is := at.Decode().(protocol.Timestamp); is {
-			return number(float64(nowMs)/1000-float64(seconds), true)
-		}
+	if seconds, is := deathTime(m); is {
+		return number(float64(nowMs)/1000-float64(seconds), true)
 	}
 	made, is := protocol.Properties(m.Props).Timestamp()
 	return number(float64(nowMs)/1000-float64(made), is)
@@ -145,18 +137,18 @@ type Death struct {
 
 // DeathOf gives a message's newest death; ok is false if it has not died.
 func DeathOf(m *Message) (d Death, ok bool) {
-	died, ok := lastDeath(m)
-	if !ok {
-		return d, false
-	}
-	at, _ := died.Lookup("time")
-	if seconds, is := at.Decode().(protocol.Timestamp); is {
-		d.TimeMs = int64(seconds) * 1000
-	}
+	_, ok = lastDeath(m)
 	where, _ := death(m, "queue")
 	why, _ := death(m, "reason")
-	d.Queue, d.Reason = string(where), string(why)
-	return d, true
+	seconds, _ := deathTime(m)
+	return Death{Queue: string(where), Reason: string(why), TimeMs: int64(seconds) * 1000}, ok
+}
+
+func deathTime(m *Message) (seconds protocol.Timestamp, ok bool) {
+	died, _ := lastDeath(m)
+	at, _ := died.Lookup("time")
+	seconds, ok = at.Decode().(protocol.Timestamp)
+	return seconds, ok
 }
 
 func death(m *Message, key string) ([]byte, bool) {

@@ -107,12 +107,12 @@ func (p *parser) condition() (c condition, err error) {
 		c.field = fields[i]
 	}
 	p.blanks()
-	i := slices.IndexFunc(operators, func(o sign) bool { return strings.HasPrefix(p.text[p.at:], o.text) })
+	i := slices.IndexFunc(operators, func(o operator) bool { return strings.HasPrefix(p.text[p.at:], string(o)) })
 	if i < 0 {
 		return c, p.wrong(p.at, "an operator is missing: =, !=, ~ (contains), !~, <, <=, > or >=")
 	}
-	c.by = operators[i].by
-	p.at += len(operators[i].text)
+	c.by = operators[i]
+	p.at += len(c.by)
 	p.blanks()
 	return c, p.value(&c)
 }
@@ -131,7 +131,7 @@ func (p *parser) value(c *condition) (err error) {
 	if strings.HasPrefix(p.text[p.at:], `"`) {
 		text, err = p.quoted()
 	} else {
-		text, _, _ = strings.Cut(p.text[p.at:], " ")
+		text = p.text[p.at:]
 		if end := strings.IndexFunc(text, unicode.IsSpace); end >= 0 {
 			text = text[:end]
 		}
@@ -155,7 +155,7 @@ func (p *parser) value(c *condition) (err error) {
 		return p.wrong(begins, c.field.name+" is a number: it contains nothing")
 	case c.isText && c.field.name == "age":
 		return p.wrong(begins, fmt.Sprintf("%q is no age: write 90s, 15m, 2h or 7d", text))
-	case c.isText && (c.field.numeric || c.by >= less):
+	case c.isText && (c.field.numeric || slices.Contains([]operator{less, atMost, more, atLeast}, c.by)):
 		return p.wrong(begins, fmt.Sprintf("%q is no number", text))
 	}
 	return nil

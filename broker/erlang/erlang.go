@@ -3,7 +3,6 @@
 package erlang
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,8 +39,6 @@ func Term(value any) string {
 			parts = append(parts, Term(name)+" => "+Term(v[name]))
 		}
 		return "#{" + strings.Join(parts, ",") + "}"
-	case json.Number:
-		return v.String()
 	}
 	return fmt.Sprint(value)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/warrenmq/warren/broker/property"
+	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -31,11 +32,7 @@ func (a *Announcer) Published(p *Passing, queues []string) {
 	if string(p.Exchange) == traceExchange || !a.heard(p.VHost, traceExchange) {
 		return
 	}
-	routed := make(protocol.Array, len(queues))
-	for i, name := range queues {
-		routed[i] = name
-	}
-	a.trace(p, "publish."+string(p.Exchange), protocol.Field{Key: "routed_queues", Value: routed})
+	a.trace(p, "publish."+string(p.Exchange), protocol.Field{Key: "routed_queues", Value: protocol.ArrayOf(queues)})
 }
 
 // Delivered shows a message that goes out.
@@ -54,7 +51,7 @@ func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
 func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{
 		{Key: "exchange_name", Value: string(p.Exchange)},
-		{Key: "routing_keys", Value: keys(p)},
+		{Key: "routing_keys", Value: protocol.ArrayOf(routing.Keys(p.RoutingKey, p.Properties, "CC", "BCC"))},
 		{Key: "properties", Value: properties(p.Properties)},
 		{Key: "node", Value: a.Name},
 		{Key: "vhost", Value: p.VHost},
@@ -72,26 +69,6 @@ func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	case a.said <- one:
 	case <-a.ctx.Done():
 	}
-}
-
-// keys are all routing keys of a message: its own, CC and BCC.
-func keys(p *Passing) protocol.Array {
-	all := protocol.Array{string(p.RoutingKey)}
-	headers, ok := p.Properties.Headers()
-	if !ok {
-		return all
-	}
-	for _, name := range []string{"CC", "BCC"} {
-		if value, given := headers.Lookup(name); given {
-			list, _ := value.Array()
-			for element := range list.Each {
-				if text, ok := element.Bytes(); ok && element.Tag == 'S' {
-					all = append(all, string(text))
-				}
-			}
-		}
-	}
-	return all
 }
 
 // properties are those of a message as a table.

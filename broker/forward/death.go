@@ -66,10 +66,6 @@ func (d *death) add(history protocol.Array, expiration string, expires bool) pro
 }
 
 func (d *death) entry(expiration string, expires bool) protocol.Table {
-	keys := make(protocol.Array, len(d.keys))
-	for i, key := range d.keys {
-		keys[i] = key
-	}
 	entry := protocol.Table{}
 	if expires {
 		entry = append(entry, protocol.Field{Key: "original-expiration", Value: expiration})
@@ -80,7 +76,7 @@ func (d *death) entry(expiration string, expires bool) protocol.Table {
 		protocol.Field{Key: "queue", Value: d.queue},
 		protocol.Field{Key: "time", Value: protocol.Timestamp(d.time)},
 		protocol.Field{Key: "exchange", Value: d.exchange},
-		protocol.Field{Key: "routing-keys", Value: keys},
+		protocol.Field{Key: "routing-keys", Value: protocol.ArrayOf(d.keys)},
 	)
 }
 

@@ -121,9 +121,12 @@ func New(env *Env, g *group.Group, run func(func())) *Forwarder {
 func (f *Forwarder) Of(g *group.Group) bool { return f.group == g }
 
 // Wake tells that a queue has dead letters. It does not wait.
-func (f *Forwarder) Wake(id queue.ID) {
+func (f *Forwarder) Wake(id queue.ID) { f.tell(func() { f.woken = append(f.woken, id) }) }
+
+// tell changes the inbox, and has run look at it.
+func (f *Forwarder) tell(change func()) {
 	f.mu.Lock()
-	f.woken = append(f.woken, id)
+	change()
 	f.mu.Unlock()
 	f.arrived.Signal()
 }
@@ -145,12 +148,7 @@ func (f *Forwarder) Post(events []group.Event) {
 func (f *Forwarder) Room(queue.SessionKey, group.Waker) bool { return true }
 
 // Close ends the forwarder; what is under way stays in its outbox.
-func (f *Forwarder) Close() {
-	f.mu.Lock()
-	f.closed = true
-	f.mu.Unlock()
-	f.arrived.Signal()
-}
+func (f *Forwarder) Close() { f.tell(func() { f.closed = true }) }
 
 func (f *Forwarder) run() {
 	for {
@@ -163,7 +161,9 @@ func (f *Forwarder) run() {
 		closed := f.closed
 		f.mu.Unlock()
 		if closed {
-			f.leave()
+			for id := range f.queues { // so that nobody finds the forwarder any more
+				f.forget(id)
+			}
 			return
 		}
 		for _, id := range woken {
@@ -180,13 +180,6 @@ func (f *Forwarder) run() {
 			f.answered(&events[i])
 		}
 		f.settle()
-	}
-}
-
-// leave lets nobody find the forwarder any more.
-func (f *Forwarder) leave() {
-	for id := range f.queues {
-		f.forget(id)
 	}
 }
 
@@ -250,10 +243,7 @@ func (f *Forwarder) fetch(id queue.ID) {
 func (f *Forwarder) ask(id queue.ID, from uint64, most int, again map[uint64]bool) {
 	err := f.group.Do(func(s *queue.Set) {
 		b := f.collect(s, id, from, most, again)
-		f.mu.Lock()
-		f.letters = append(f.letters, b)
-		f.mu.Unlock()
-		f.arrived.Signal()
+		f.tell(func() { f.letters = append(f.letters, b) })
 	})
 	if err != nil {
 		f.env.Logger.Debug().Err(err).Msg("no dead letters can be fetched")

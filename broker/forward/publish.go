@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/dispatch"
-	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
@@ -127,36 +126,17 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	if x == nil {
 		return &routing.Route{}
 	}
-	want := routing.Message{Message: matching.Message{Key: string(m.RoutingKey), Properties: props}}
-	want.Headers, _ = protocol.Properties(props).Headers()
+	want := routing.NewMessage(string(m.RoutingKey), props)
 	if from.Config.DeadLetterKeySet {
 		want.Key = from.Config.DeadLetterKey
 	} else {
 		want.More = append(publicKeys(m)[1:], m.HiddenKeys()...)
 	}
-	return routing.Find(v, x, &want)
+	return routing.Find(v, x, want)
 }
 
 // publicKeys are the routing keys that everybody may see: the message's own and CC.
-func publicKeys(m *message.Message) []string {
-	keys := []string{string(m.RoutingKey)}
-	headers, ok := protocol.Properties(m.Props).Headers()
-	if !ok {
-		return keys
-	}
-	value, ok := headers.Lookup("CC")
-	if !ok {
-		return keys
-	}
-	list, _ := value.Array()
-	for element := range list.Each {
-		if element.Tag == 'S' {
-			key, _ := element.Bytes()
-			keys = append(keys, string(key))
-		}
-	}
-	return keys
-}
+func publicKeys(m *message.Message) []string { return routing.Keys(m.RoutingKey, m.Props, "CC") }
 
 // withoutCycles takes the queues off a route to which the message would return without anybody having rejected it on the
 // way. The memory of an exchange is none of them, though it may have the name of one.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
-	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
@@ -33,22 +32,15 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 
 // find routes a message as it is. released is the exchange that does not hold it again.
 func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string) *routing.Route {
-	want := routing.Message{
-		Message:  matching.Message{Key: string(m.RoutingKey), Properties: protocol.Properties(m.Props)},
-		More:     append(publicKeys(m)[1:], m.HiddenKeys()...),
-		Released: released,
-	}
-	want.Headers, _ = want.Properties.Headers()
-	return routing.Find(v, x, &want)
+	want := routing.NewMessage(string(m.RoutingKey), m.Props)
+	want.More, want.Released = append(publicKeys(m)[1:], m.HiddenKeys()...), released
+	return routing.Find(v, x, want)
 }
 
 // spent gives the properties with their x-delay turned negative.
 func spent(props []byte) []byte {
 	properties := protocol.Properties(props)
-	headers, ok := properties.Headers()
-	if !ok {
-		return props
-	}
+	headers, _ := properties.Headers()
 	ms, delayed := routing.Delay(headers)
 	if !delayed {
 		return props

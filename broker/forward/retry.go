@@ -46,12 +46,7 @@ func (f *Forwarder) Refused(id queue.ID) (number uint64) {
 // pause begins a round of tries, in a while.
 func (f *Forwarder) pause(id queue.ID, o *outbox) {
 	o.waiting, o.tried = true, 0
-	time.AfterFunc(retryPause, func() {
-		f.mu.Lock()
-		f.retries = append(f.retries, id)
-		f.mu.Unlock()
-		f.arrived.Signal()
-	})
+	time.AfterFunc(retryPause, func() { f.tell(func() { f.retries = append(f.retries, id) }) })
 }
 
 // fetchStuck fetches some of the letters that were put aside, in the order of their numbers.

@@ -7,11 +7,9 @@ import (
 
 	"github.com/warrenmq/warren/broker/browse"
 	"github.com/warrenmq/warren/broker/forward"
-	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
-	"github.com/warrenmq/warren/protocol"
 )
 
 // router finds where messages go, and writes it into a step.
@@ -93,9 +91,7 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	if x == nil || !r.mayWrite(v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
 		return false
 	}
-	want := routing.Message{Message: matching.Message{Key: key, Properties: protocol.Properties(m.Props)}}
-	want.Headers, _ = want.Properties.Headers()
-	for _, g := range routing.Find(v, x, &want).Groups {
+	for _, g := range routing.Find(v, x, routing.NewMessage(key, m.Props)).Groups {
 		to.Queues = append(to.Queues, g.Queues...)
 	}
 	slices.Sort(to.Queues)

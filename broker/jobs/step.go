@@ -51,11 +51,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	}
 	r := &router{catalog: w.env.Catalog(), task: &task, from: &o.origin, move: move, targets: map[string]uint32{}}
 	search := &browse.Search{Group: at.group, Queue: at.queue, Match: match, Keys: keys, End: o.job.At, Last: o.job.Last}
-	if len(task.Messages) > 0 {
-		err = search.Pick(w.ctx, w.env.Clock(), time.Now().Add(stepTime), task.Messages, r.take)
-	} else {
-		err = search.Next(w.ctx, w.env.Clock(), time.Now().Add(stepTime), r.take)
-	}
+	err = search.Pick(w.ctx, w.env.Clock(), time.Now().Add(stepTime), task.Messages, r.take)
 	if err != nil && search.End == o.job.At && !search.Done {
 		return true, err
 	}

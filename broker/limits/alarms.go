@@ -31,6 +31,10 @@ type kindSet byte
 
 func (s kindSet) has(k Kind) bool { return s&(1<<k) != 0 }
 
+func (s kindSet) list() []Kind {
+	return slices.DeleteFunc([]Kind{Memory, Disk}, func(k Kind) bool { return !s.has(k) })
+}
+
 // Alarms is the alarms that are raised. It is safe for concurrent use; the zero value has none.
 type Alarms struct {
 	// Changed is told of every alarm that is raised or cleared; nil if nobody wants to know. It must not wait.
@@ -48,11 +52,10 @@ type Alarms struct {
 func (a *Alarms) Active() bool { return a.active.Load() }
 
 // Raised tells whether one alarm is raised here.
-func (a *Alarms) Raised(k Kind) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.raised.has(k)
-}
+func (a *Alarms) Raised(k Kind) bool { return kindSet(a.Bits()).has(k) }
+
+// Here gives the alarms that are raised here.
+func (a *Alarms) Here() []Kind { return kindSet(a.Bits()).list() }
 
 // Set raises or clears an alarm, and tells whether that changed anything.
 func (a *Alarms) Set(k Kind, on bool) (changed bool) {
@@ -128,10 +131,8 @@ func (a *Alarms) Others(f func(node uint64, k Kind)) {
 	others := maps.Clone(a.others)
 	a.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(others)) {
-		for k := range kinds {
-			if others[node].has(k) {
-				f(node, k)
-			}
+		for _, k := range others[node].list() {
+			f(node, k)
 		}
 	}
 }
@@ -144,10 +145,8 @@ func (a *Alarms) Cleared() (cleared <-chan struct{}, reason string) {
 		return nil, ""
 	}
 	var words []string
-	for k := range kinds {
-		if a.low().has(k) {
-			words = append(words, k.String())
-		}
+	for _, k := range a.low().list() {
+		words = append(words, k.String())
 	}
 	return a.cleared, "low on " + strings.Join(words, " & ")
 }

@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -40,7 +41,7 @@ func Catch(do func()) (b *Bug) {
 // client gets a 500. If a part of the answer is on its way the connection is cut: the part is not to be taken for the whole.
 func Guard(logger zerolog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		g := &guarded{ResponseWriter: w}
+		g := &Watched{ResponseWriter: w}
 		b := Catch(func() { next.ServeHTTP(g, r) })
 		if b == nil {
 			return
@@ -48,7 +49,7 @@ func Guard(logger zerolog.Logger, next http.Handler) http.Handler {
 		if b.What != any(http.ErrAbortHandler) {
 			logger.Error().Stringer("bug", b).Str("method", r.Method).Str("path", r.URL.Path).Bytes("stack", b.Stack).Msg("a request was ended by a bug")
 		}
-		if g.begun {
+		if g.Status != 0 {
 			panic(http.ErrAbortHandler) //nolint:forbidigo // net/http cuts a connection so
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -57,23 +58,23 @@ func Guard(logger zerolog.Logger, next http.Handler) http.Handler {
 	})
 }
 
-// guarded notes whether something was answered.
-type guarded struct {
+// Watched notes what is answered.
+type Watched struct {
 	http.ResponseWriter
-	begun bool
+	Status int // 0: nothing yet
 }
 
 // Unwrap is for http.ResponseController.
-func (g *guarded) Unwrap() http.ResponseWriter { return g.ResponseWriter }
+func (w *Watched) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
-func (g *guarded) WriteHeader(status int) {
-	g.begun = true
-	g.ResponseWriter.WriteHeader(status)
+func (w *Watched) WriteHeader(status int) {
+	w.Status = status
+	w.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
-func (g *guarded) Write(b []byte) (int, error) {
-	g.begun = true
-	return g.ResponseWriter.Write(b)
+func (w *Watched) Write(b []byte) (int, error) {
+	w.Status = cmp.Or(w.Status, http.StatusOK)
+	return w.ResponseWriter.Write(b)
 }

@@ -177,9 +177,6 @@ func (q *request) bind(body api.Object) (*api.Answer, error) {
 		return nil, err
 	}
 	location := url.PathEscape(q.Values["destination"]) + "/" + url.QueryEscape(e.properties())
-	if e.properties() == "~" {
-		location = url.PathEscape(q.Values["destination"]) + "/~"
-	}
 	return &api.Answer{Status: 201, Location: strings.ReplaceAll(location, "%7E", "~"), Body: nil}, nil
 }
 

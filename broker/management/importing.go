@@ -118,7 +118,7 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 			if vhost != "" {
 				o["vhost"] = vhost
 			}
-			words, err := words(o, of.needed)
+			words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
 			if err == nil {
 				err = of.take(q, o, words)
 			}
@@ -138,19 +138,6 @@ func (q *request) nameUnknown(d definitions) {
 			q.Logger.Warn().Str("list", name).Msg("a list of the definitions is not known, and is left out")
 		}
 	}
-}
-
-// words reads the texts that an object has to have.
-func words(o api.Object, keys []string) ([]string, error) {
-	list := make([]string, len(keys))
-	for i, key := range keys {
-		text, isText := o[key].(string)
-		if !isText {
-			return nil, api.BadRequest("{badkey," + key + "}")
-		}
-		list[i] = text
-	}
-	return list, nil
 }
 
 // located adds to a refusal where the element stands that it is about.

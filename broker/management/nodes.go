@@ -128,18 +128,8 @@ func (s *Server) platform() api.Object {
 
 func exchangeTypes() []api.Object {
 	return api.Objects(matching.Kinds(), func(k matching.Kind) api.Object {
-		return api.Object{"name": k.Name, "description": exchangeDescriptions[k.Name], "enabled": true}
+		return api.Object{"name": k.Name, "description": k.Description, "enabled": true}
 	})
-}
-
-// exchangeDescriptions say what the exchange types are.
-var exchangeDescriptions = map[string]string{
-	"direct": "AMQP direct exchange, as per the AMQP specification", "fanout": "AMQP fanout exchange, as per the AMQP specification",
-	"headers": "AMQP headers exchange, as per the AMQP specification", "topic": "AMQP topic exchange, as per the AMQP specification",
-	"x-consistent-hash": "Consistent Hashing Exchange", "x-modulus-hash": "Modulus Hashing Exchange",
-	"x-local-random": "Picks one random local binding (queue) to route via (to).", "x-random": "Randomly picks a binding (queue) to route via (to).",
-	"x-recent-history": "Recent History Exchange.", "x-delayed-message": "Delayed Message Exchange.",
-	"x-message-deduplication": "Message Deduplication Exchange.",
 }
 
 // notNil makes no list an empty one.

@@ -83,17 +83,22 @@ func (q *request) getPermission() (*api.Answer, error) {
 	return api.OK(found[0])
 }
 
-// patterns reads patterns in a body.
-func patterns(body api.Object, names ...string) ([]string, error) {
-	list := make([]string, len(names))
-	for i, name := range names {
-		pattern, isText := body[name].(string)
+// texts reads the texts that an object has to have. lacks is the reason for refusing one that is not there.
+func texts(o api.Object, keys []string, lacks func(key string) any) ([]string, error) {
+	list := make([]string, len(keys))
+	for i, key := range keys {
+		text, isText := o[key].(string)
 		if !isText {
-			return nil, api.BadRequest([]any{"not_string", name})
+			return nil, api.BadRequest(lacks(key))
 		}
-		list[i] = pattern
+		list[i] = text
 	}
 	return list, nil
+}
+
+// patterns reads patterns in a body.
+func patterns(body api.Object, names ...string) ([]string, error) {
+	return texts(body, names, func(name string) any { return []any{"not_string", name} })
 }
 
 func (q *request) putPermission(body api.Object) (*api.Answer, error) {

@@ -8,18 +8,11 @@ type direct struct {
 }
 
 func (x *direct) With(b *Binding) Index {
-	byKey := x.byKey
-	if byKey == nil {
-		byKey = immutable.NewMap[string, list](nil)
-	}
-	same, _ := byKey.Get(b.Key)
-	return &direct{byKey.Set(b.Key, same.with(b))}
+	same, _ := x.byKey.Get(b.Key)
+	return &direct{x.byKey.Set(b.Key, same.with(b))}
 }
 
 func (x *direct) Without(b *Binding) Index {
-	if x.byKey == nil {
-		return x
-	}
 	same, ok := x.byKey.Get(b.Key)
 	if !ok {
 		return x
@@ -31,9 +24,6 @@ func (x *direct) Without(b *Binding) Index {
 }
 
 func (x *direct) Match(m *Message, visit func(*Target)) {
-	if x.byKey == nil {
-		return
-	}
 	if same, ok := x.byKey.Get(m.Key); ok {
 		same.each(visit)
 	}

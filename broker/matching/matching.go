@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/benbjohnson/immutable"
+
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -37,7 +39,6 @@ type Binding struct {
 // Message is what a binding may look at. All is borrowed.
 type Message struct {
 	Key        string
-	Keys       []string // all routing keys, Key included, where the exchange looks at all of them
 	Headers    protocol.RawTable
 	Properties protocol.Properties
 }
@@ -63,7 +64,7 @@ type Kind struct {
 
 // kinds are the exchange types.
 var kinds = []Kind{
-	{Name: "direct", Description: "AMQP direct exchange, as per the AMQP specification", make: plain(Index(&direct{}))},
+	{Name: "direct", Description: "AMQP direct exchange, as per the AMQP specification", make: plain(Index(&direct{immutable.NewMap[string, list](nil)}))},
 	{Name: "fanout", Description: "AMQP fanout exchange, as per the AMQP specification", make: plain(Index(&fanout{}))},
 	{Name: "headers", Description: "AMQP headers exchange, as per the AMQP specification", make: plain(Index(&headers{})), bind: bindHeaders},
 	{Name: "topic", Description: "AMQP topic exchange, as per the AMQP specification", make: plain(Index(&topic{})), bind: bindTopic},

@@ -1,6 +1,7 @@
 package matching
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/benbjohnson/immutable"
@@ -40,94 +41,53 @@ func countHashes(pattern string) int {
 	return n
 }
 
-// cut splits the first word off a key; more tells whether a word follows.
-func cut(key string) (word, rest string, more bool) { return strings.Cut(key, ".") }
-
 func (x *topic) With(b *Binding) Index {
-	return &topic{*x.root.with(b, b.Key, b.Key != "")}
+	return x.changed(b.Key, func(l list) list { return l.with(b) })
 }
 
 func (x *topic) Without(b *Binding) Index {
-	if n := x.root.without(b, b.Key, b.Key != ""); n != nil {
+	return x.changed(b.Key, func(l list) list { return l.without(b) })
+}
+
+func (x *topic) ByKey() bool { return true }
+
+// changed gives a copy in which the bindings of a pattern are what change makes of them.
+func (x *topic) changed(pattern string, change func(list) list) Index {
+	if n := x.root.changed(pattern, pattern != "", change); n != nil {
 		return &topic{*n}
 	}
 	return &topic{}
 }
 
-func (x *topic) ByKey() bool { return true }
-
-// with gives a copy of n (nil: an empty one) that has b under the words of pattern.
-func (n *node) with(b *Binding, pattern string, more bool) *node {
+// changed does so from n on, which may be nil: an empty one. It gives nil if nothing is left.
+func (n *node) changed(pattern string, more bool, change func(list) list) *node {
 	next := node{}
 	if n != nil {
 		next = *n
 	}
-	if !more {
-		next.here = next.here.with(b)
-		return &next
-	}
-	word, rest, more := cut(pattern)
-	switch word {
-	case "*":
-		next.star = next.star.with(b, rest, more)
-	case "#":
-		next.hash = next.hash.with(b, rest, more)
+	switch word, rest, further := strings.Cut(pattern, "."); {
+	case !more:
+		next.here = change(next.here)
+	case word == "*":
+		next.star = next.star.changed(rest, further, change)
+	case word == "#":
+		next.hash = next.hash.changed(rest, further, change)
 	default:
-		if next.words == nil {
-			next.words = immutable.NewMap[string, *node](nil)
+		words := cmp.Or(next.words, noWords)
+		child, _ := words.Get(word)
+		if child = child.changed(rest, further, change); child != nil {
+			next.words = words.Set(word, child)
+		} else if next.words = words.Delete(word); next.words.Len() == 0 {
+			next.words = nil
 		}
-		child, _ := next.words.Get(word)
-		next.words = next.words.Set(word, child.with(b, rest, more))
+	}
+	if next.here.count == 0 && next.words == nil && next.star == nil && next.hash == nil {
+		return nil
 	}
 	return &next
 }
 
-// without gives a copy of n that lacks b, nil if nothing is left.
-func (n *node) without(b *Binding, pattern string, more bool) *node {
-	if n == nil {
-		return nil
-	}
-	next := *n
-	if !more {
-		next.here = next.here.without(b)
-		return next.orNil()
-	}
-	word, rest, more := cut(pattern)
-	switch word {
-	case "*":
-		next.star = next.star.without(b, rest, more)
-	case "#":
-		next.hash = next.hash.without(b, rest, more)
-	default:
-		next.dropWord(b, word, rest, more)
-	}
-	return next.orNil()
-}
-
-func (n *node) dropWord(b *Binding, word, rest string, more bool) {
-	if n.words == nil {
-		return
-	}
-	child, ok := n.words.Get(word)
-	if !ok {
-		return
-	}
-	if child = child.without(b, rest, more); child == nil {
-		n.words = n.words.Delete(word)
-	} else {
-		n.words = n.words.Set(word, child)
-	}
-	if n.words.Len() == 0 {
-		n.words = nil
-	}
-}
-
-func (n *node) orNil() *node {
-	if n.here.count == 0 && n.words == nil && n.star == nil && n.hash == nil {
-		return nil
-	}
-	return n
-}
+var noWords = immutable.NewMap[string, *node](nil)
 
 func (x *topic) Match(m *Message, visit func(*Target)) {
 	x.root.match(m.Key, m.Key != "", visit)
@@ -142,7 +102,7 @@ func (n *node) match(key string, more bool, visit func(*Target)) {
 		n.here.each(visit)
 		return
 	}
-	word, rest, more := cut(key)
+	word, rest, more := strings.Cut(key, ".")
 	if n.words != nil {
 		if child, ok := n.words.Get(word); ok {
 			child.match(rest, more, visit)
@@ -164,6 +124,6 @@ func (n *node) matchTail(key string, more bool, visit func(*Target)) {
 		if !more {
 			return
 		}
-		_, key, more = cut(key)
+		_, key, more = strings.Cut(key, ".")
 	}
 }

@@ -115,7 +115,7 @@ func TestTopicIsTheSlowMatcher(t *testing.T) {
 		for _, b := range bound {
 			x = x.Without(b)
 		}
-		if rest := x.(*topic).root; rest.orNil() != nil {
+		if rest := x.(*topic).root; rest.here.count != 0 || rest.words != nil || rest.star != nil || rest.hash != nil {
 			t.Fatalf("bindings are gone, but nodes are left: %+v", rest)
 		}
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/warrenmq/warren/broker/browse"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
+	"github.com/warrenmq/warren/broker/link"
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
@@ -51,7 +52,7 @@ type Options struct {
 	// Keys are of encrypted vhosts; nil: there are none.
 	Keys *sealing.Keys
 	// Ways tells how the ways to the groups are; nil if there are no other nodes.
-	Ways func() []Way
+	Ways func() []link.RouteStatus
 	// Unreachable tells how many other nodes of the cluster cannot be reached.
 	Unreachable func() int
 	Settings
@@ -104,16 +105,6 @@ type GroupProgress struct {
 	Members int
 	Behind  uint64
 	Silent  time.Duration
-}
-
-// Way is how the way from this node to a group is.
-type Way struct {
-	Group      uint64
-	Refuses    bool   // what is new: the group has had no leader for too long
-	Waiting    int    // bytes of what is not applied
-	Leaderless uint64 // messages that were refused for want of a leader
-	Full       uint64 // messages that were refused because too much waited
-	Requests   uint64 // consumers, gets and the like that were refused
 }
 
 // Server answers Prometheus. It is safe for concurrent use.

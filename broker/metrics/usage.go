@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -14,9 +13,7 @@ func (s *Server) used(p *page) {
 	}
 	var list []queue.AccountUsage
 	s.Usage(func(a queue.Account, u queue.Usage) { list = append(list, queue.AccountUsage{Account: a, Usage: u}) })
-	slices.SortFunc(list, func(a, b queue.AccountUsage) int {
-		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.User, b.User))
-	})
+	slices.SortFunc(list, queue.ByAccount)
 	each(p, "warren_usage_", []metric[queue.AccountUsage]{
 		{"published_total", counter, "Messages that users have published", func(u *queue.AccountUsage) float64 { return float64(u.Published) }, nil},
 		{"published_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.PublishedBytes) }, nil},

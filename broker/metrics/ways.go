@@ -1,6 +1,10 @@
 package metrics
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/warrenmq/warren/broker/link"
+)
 
 // ways is what waits for groups on this node, and what was refused.
 func (s *Server) ways(p *page) {
@@ -8,11 +12,11 @@ func (s *Server) ways(p *page) {
 		return
 	}
 	list := s.Ways()
-	each(p, "warren_group_", []metric[Way]{
-		{"refuses", gauge, "1 if what is new for a group is refused here, because it has had no leader for too long", func(w *Way) float64 { return map[bool]float64{true: 1}[w.Refuses] }, nil},
-		{"waiting_bytes", gauge, "Bytes on the way to a group that it has not applied", func(w *Way) float64 { return float64(w.Waiting) }, nil},
-		{"refused_requests_total", counter, "Consumers, gets and the like that were refused for want of a leader", func(w *Way) float64 { return float64(w.Requests) }, nil},
-	}, list, func(w *Way) string { return groupLabel(w.Group) })
+	each(p, "warren_group_", []metric[link.RouteStatus]{
+		{"refuses", gauge, "1 if what is new for a group is refused here, because it has had no leader for too long", func(w *link.RouteStatus) float64 { return map[bool]float64{true: 1}[w.Refuses] }, nil},
+		{"waiting_bytes", gauge, "Bytes on the way to a group that it has not applied", func(w *link.RouteStatus) float64 { return float64(w.Waiting) }, nil},
+		{"refused_requests_total", counter, "Consumers, gets and the like that were refused for want of a leader", func(w *link.RouteStatus) float64 { return float64(w.Requests) }, nil},
+	}, list, func(w *link.RouteStatus) string { return groupLabel(w.Group) })
 	const refused = "warren_group_refused_messages_total"
 	p.head(refused, counter, "Messages that were refused here, and dropped if nobody waited for a confirm")
 	for i := range list {

@@ -7,14 +7,20 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/attach"
+	"github.com/warrenmq/warren/broker/link"
 )
 
 // TestWaysToGroups: what waits for each group, whether it is refused, and what was.
 func TestWaysToGroups(t *testing.T) {
 	var out strings.Builder
 	p := &page{ctx: context.Background(), out: &out}
-	s := &Server{Options: Options{Ways: func() []Way {
-		return []Way{{Group: 3, Waiting: 7}, {Group: 4, Refuses: true, Leaderless: 5, Full: 2, Requests: 1}}
+	s := &Server{Options: Options{Ways: func() []link.RouteStatus {
+		return []link.RouteStatus{
+			{Group: 3, ClientStatus: attach.ClientStatus{Waiting: 7}},
+			{Group: 4, ClientStatus: attach.ClientStatus{Refuses: true, Refusals: attach.Refusals{Leaderless: 5, Full: 2, Requests: 1}}},
+		}
 	}}}
 	s.ways(p)
 	text := string(p.text)

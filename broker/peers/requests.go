@@ -57,13 +57,10 @@ type answer struct {
 func (b *Brokers) Ask(ctx context.Context, node uint64, r Request) ([]byte, error) {
 	number, said := b.begin(node)
 	defer b.end(number, nil)
-	switch {
-	case node == b.Node:
+	if node == b.Node {
 		b.answer(r, func(data []byte, ok bool) { b.end(number, &answer{data, ok}) })
-	default:
-		if err := b.lane(&r).Send(node, b.form(number, &r)); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
-		}
+	} else if err := b.lane(&r).Send(node, b.form(number, &r)); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
 	select {
 	case a := <-said:

@@ -20,6 +20,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -151,12 +152,7 @@ func (k *known) holds(name string) bool {
 	case name == "" || age > time.Hour:
 		return false
 	}
-	for _, list := range k.lists {
-		if !isCurrent(list) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(k.lists, func(list *x509.RevocationList) bool { return !isCurrent(list) })
 }
 
 func readDirectory(dir string) (lists []*x509.RevocationList, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // Route is where a message goes. It is immutable and may be kept for as long as the Catalog it was found in.
@@ -42,6 +43,28 @@ type Message struct {
 	More []string
 	// Released is the exchange whose memory has let the message go, if any: it does not hold it again.
 	Released string
+}
+
+// NewMessage is a message with a routing key and properties, which are borrowed.
+func NewMessage(key string, props protocol.Properties) *Message {
+	headers, _ := props.Headers()
+	return &Message{Message: matching.Message{Key: key, Properties: props, Headers: headers}}
+}
+
+// Keys gives a routing key, and the further ones in some headers of its message: CC, BCC.
+func Keys(own []byte, props protocol.Properties, names ...string) []string {
+	keys := []string{string(own)}
+	headers, _ := props.Headers()
+	for _, name := range names {
+		value, _ := headers.Lookup(name)
+		list, _ := value.Array()
+		for element := range list.Each {
+			if element.Tag == 'S' {
+				keys = append(keys, string(element.Data))
+			}
+		}
+	}
+	return keys
 }
 
 // Find gives the route of a message that was published to exchange x of vhost v.

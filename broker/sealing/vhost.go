@@ -65,10 +65,7 @@ const (
 )
 
 func newVHost(name string, of *Keys) *VHost {
-	known, err := lru.New[periodName, cipher.AEAD](periodsKnown)
-	if err != nil {
-		bug("%v", err)
-	}
+	known, _ := lru.New[periodName, cipher.AEAD](periodsKnown) // the size is right
 	return &VHost{name: name, of: of, known: known, keys: map[uint32]dataKey{}}
 }
 

@@ -318,7 +318,7 @@ func (b *builder) removeVHost(name string) {
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
 	}
 	v.Exchanges(func(x *Exchange) bool { b.forgetMemory(x); return true })
-	b.leaveVHost(v)
+	v.pairs(b.orphan)
 	b.vhosts[name] = nil
 	b.change.VHosts = append(b.change.VHosts, name)
 }

@@ -82,15 +82,22 @@ func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 		b.change.Bound = append(b.change.Bound, e)
 	}
 	v.exchanges = v.exchanges.Set(from.Name, &from)
+	b.changeIncoming(v, e, func(all edges) edges { return all.Set(e.key, e) })
+}
+
+// changeIncoming changes the bindings that lead to an edge's destination, in a copy of that, unless it is gone.
+func (b *builder) changeIncoming(v *VHost, e *Edge, change func(edges) edges) {
 	if e.ToExchange {
-		to := *v.Exchange(e.Destination)
-		to.incoming = to.incoming.Set(e.key, e)
-		v.exchanges = v.exchanges.Set(to.Name, &to)
-		return
+		if x := v.Exchange(e.Destination); x != nil {
+			to := *x
+			to.incoming = change(to.incoming)
+			v.exchanges = v.exchanges.Set(to.Name, &to)
+		}
+	} else if q := v.Queue(e.Destination); q != nil {
+		to := *q
+		to.incoming = change(to.incoming)
+		b.setQueue(v, &to)
 	}
-	to := *v.Queue(e.Destination)
-	to.incoming = to.incoming.Set(e.key, e)
-	b.setQueue(v, &to)
 }
 
 func (b *builder) removeBinding(v *VHost, kv parsedKV) {
@@ -112,19 +119,7 @@ func (b *builder) detach(v *VHost, e *Edge) {
 			}
 		}
 	}
-	if e.ToExchange {
-		if x := v.Exchange(e.Destination); x != nil {
-			to := *x
-			to.incoming = to.incoming.Delete(e.key)
-			v.exchanges = v.exchanges.Set(to.Name, &to)
-		}
-		return
-	}
-	if q := v.Queue(e.Destination); q != nil {
-		to := *q
-		to.incoming = to.incoming.Delete(e.key)
-		b.setQueue(v, &to)
-	}
+	b.changeIncoming(v, e, func(all edges) edges { return all.Delete(e.key) })
 }
 
 // permissionRecord is what is stored of a permission, topicRecord of a topic permission.
@@ -156,14 +151,6 @@ func storedRight(text string) *pattern.Pattern {
 		return pattern.Empty
 	}
 	return pattern.Stored(text)
-}
-
-// nothingIfEmpty: an empty pattern permits the empty name alone.
-func nothingIfEmpty(text string) string {
-	if text == "" {
-		return "^$"
-	}
-	return text
 }
 
 func (b *builder) putTopicPermission(v *VHost, kv parsedKV) error {

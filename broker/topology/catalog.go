@@ -222,22 +222,13 @@ func NewCatalog() *Catalog {
 }
 
 // VHost finds a vhost, nil if there is none of that name. So do the others below.
-func (c *Catalog) VHost(name string) *VHost {
-	v, _ := c.vhosts.Get(name)
-	return v
-}
+func (c *Catalog) VHost(name string) *VHost { return find(c.vhosts, name) }
 
 // User finds a user.
-func (c *Catalog) User(name string) *User {
-	u, _ := c.users.Get(name)
-	return u
-}
+func (c *Catalog) User(name string) *User { return find(c.users, name) }
 
 // Global finds a global parameter.
-func (c *Catalog) Global(name string) *Parameter {
-	p, _ := c.globals.Get(name)
-	return p
-}
+func (c *Catalog) Global(name string) *Parameter { return find(c.globals, name) }
 
 // Empty tells whether there is neither a vhost nor a user.
 func (c *Catalog) Empty() bool { return c.vhosts.Len() == 0 && c.users.Len() == 0 }
@@ -258,33 +249,27 @@ func (c *Catalog) QueueByID(id uint64) *Queue {
 }
 
 // Exchange finds an exchange.
-func (v *VHost) Exchange(name string) *Exchange {
-	x, _ := v.exchanges.Get(name)
-	return x
-}
+func (v *VHost) Exchange(name string) *Exchange { return find(v.exchanges, name) }
 
 // Queue finds a queue.
-func (v *VHost) Queue(name string) *Queue {
-	q, _ := v.queues.Get(name)
-	return q
-}
+func (v *VHost) Queue(name string) *Queue { return find(v.queues, name) }
 
 // Permission finds what a user may do.
-func (v *VHost) Permission(user string) *Permission {
-	p, _ := v.permissions.Get(user)
-	return p
-}
+func (v *VHost) Permission(user string) *Permission { return find(v.permissions, user) }
 
 // TopicPermission finds what routing keys a user may use with an exchange.
 func (v *VHost) TopicPermission(user, exchange string) *TopicPermission {
-	p, _ := v.topics.Get(pair(user, exchange))
-	return p
+	return find(v.topics, pair(user, exchange))
 }
 
 // Parameter finds a runtime parameter.
 func (v *VHost) Parameter(component, name string) *Parameter {
-	p, _ := v.parameters.Get(pair(component, name))
-	return p
+	return find(v.parameters, pair(component, name))
+}
+
+func find[T any](m *immutable.SortedMap[string, *T], key string) *T {
+	value, _ := m.Get(key)
+	return value
 }
 
 // pair is a key of two names, ordered by the first and then by the second. Two NUL end the first, a NUL in it is marked.

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 )
@@ -32,9 +33,7 @@ func (c *commits) begin() (ticket uint64) {
 // end notes that a transaction is on the disk, or never will be: err says why.
 func (c *commits) end(ticket uint64, err error) {
 	c.mu.Lock()
-	if c.failed == nil {
-		c.failed = err
-	}
+	c.failed = cmp.Or(c.failed, err)
 	err = c.failed
 	if i, found := slices.BinarySearch(c.open, ticket); found {
 		c.open = slices.Delete(c.open, i, i+1)

@@ -78,10 +78,7 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 		}
 		record.Behind = &MemoryRecord{ID: q.ID, Group: group}
 	}
-	return meta.Txn{
-		Guards: []meta.Guard{{Key: key(sectionVHost, v.Name), Revision: v.Revision}, {Key: k}},
-		Ops:    []meta.Op{put(k, &record, !e.endures(&record))},
-	}, nil
+	return meta.Txn{Guards: []meta.Guard{v.guard(), {Key: k}}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
 }
 
 // endures tells whether an exchange outlives the node that it is declared on.

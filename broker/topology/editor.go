@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -93,9 +94,7 @@ type Editor struct {
 
 // Open loads the metadata and follows it.
 func Open(ctx context.Context, store meta.Store, o Options) (*Editor, error) {
-	if o.ConsumerTimeoutMs == 0 {
-		o.ConsumerTimeoutMs = ConsumerTimeoutDefault
-	}
+	o.ConsumerTimeoutMs = cmp.Or(o.ConsumerTimeoutMs, ConsumerTimeoutDefault)
 	e := &Editor{Options: o, store: store, arrived: make(chan struct{}), turn: make(chan struct{}, 1), pending: newPendingDeletions()}
 	empty := NewCatalog()
 	empty.consumerTimeoutMs = max(o.ConsumerTimeoutMs, queue.None)
@@ -272,6 +271,29 @@ func put(key string, record any, ephemeral bool) meta.Op {
 }
 
 func drop(key string) meta.Op { return meta.Op{Key: key, Delete: true} }
+
+// putInVHost writes a record of a vhost that is there. created tells that isThere does not find what it stands for.
+func (e *Editor) putInVHost(ctx context.Context, vhost, k string, record any, durable func(error), isThere func(*VHost) bool) (created bool, err error) {
+	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+		v := c.VHost(vhost)
+		if v == nil {
+			return meta.Txn{}, ErrNoVHost
+		}
+		created = !isThere(v)
+		return putIf(k, record, v.guard()), nil
+	})
+	return created, err
+}
+
+// putIf is the transaction that writes a record that lasts, if the guards hold.
+func putIf(k string, record any, guards ...meta.Guard) meta.Txn {
+	return meta.Txn{Guards: guards, Ops: []meta.Op{put(k, record, false)}}
+}
+
+// guard holds as long as the vhost is not changed.
+func (v *VHost) guard() meta.Guard {
+	return meta.Guard{Key: key(sectionVHost, v.Name), Revision: v.Revision}
+}
 
 // deleteKey removes a key if isThere finds what it stands for. existed tells whether it did.
 func (e *Editor) deleteKey(ctx context.Context, k string, durable func(error), isThere func(*Catalog) bool) (existed bool, err error) {

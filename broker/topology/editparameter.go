@@ -86,10 +86,9 @@ func (e *Editor) changeVHost(ctx context.Context, vhost string, durable func(err
 		if v == nil {
 			return meta.Txn{}, ErrNoVHost
 		}
-		k := key(sectionVHost, vhost)
 		record := v.VHostRecord.clone()
 		change(&record)
-		return meta.Txn{Guards: []meta.Guard{{Key: k, Revision: v.Revision}}, Ops: []meta.Op{put(k, &record, false)}}, nil
+		return putIf(key(sectionVHost, vhost), &record, v.guard()), nil
 	})
 }
 
@@ -132,7 +131,7 @@ func (e *Editor) SetImported(ctx context.Context, mark string) error {
 func (e *Editor) PutGlobal(ctx context.Context, name string, value any, durable func(error)) (created bool, err error) {
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		created = c.Global(name) == nil
-		return meta.Txn{Ops: []meta.Op{put(key(sectionGlobal, name), value, false)}}, nil
+		return putIf(key(sectionGlobal, name), value), nil
 	})
 	return created, err
 }
@@ -147,18 +146,8 @@ func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string
 	if refusal := check.Parameter(component, name, value); refusal != nil {
 		return false, refusal
 	}
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
-		v := c.VHost(vhost)
-		if v == nil {
-			return meta.Txn{}, ErrNoVHost
-		}
-		created = v.Parameter(component, name) == nil
-		return meta.Txn{
-			Guards: []meta.Guard{{Key: key(sectionVHost, vhost), Revision: v.Revision}},
-			Ops:    []meta.Op{put(key(sectionParameter, vhost, component, name), value, false)},
-		}, nil
-	})
-	return created, err
+	isThere := func(v *VHost) bool { return v.Parameter(component, name) != nil }
+	return e.putInVHost(ctx, vhost, key(sectionParameter, vhost, component, name), value, durable, isThere)
 }
 
 // DeleteParameter removes a runtime parameter. existed tells whether there was one.

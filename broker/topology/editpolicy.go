@@ -5,7 +5,6 @@ import (
 
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
-	"github.com/warrenmq/warren/store/meta"
 )
 
 // ErrNoVHost is returned for a change of something in a vhost that is not there.
@@ -33,18 +32,8 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 		return false, check.ValidationError(err.Error())
 	}
 	defer forget()
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
-		v := c.VHost(vhost)
-		if v == nil {
-			return meta.Txn{}, ErrNoVHost
-		}
-		created = v.policy(operator, name) == nil
-		return meta.Txn{
-			Guards: []meta.Guard{{Key: key(sectionVHost, vhost), Revision: v.Revision}},
-			Ops:    []meta.Op{put(key(policySection(operator), vhost, name), &record, false)},
-		}, nil
-	})
-	return created, err
+	isThere := func(v *VHost) bool { return v.policy(operator, name) != nil }
+	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, durable, isThere)
 }
 
 // DeletePolicy removes a policy. existed tells whether there was one.

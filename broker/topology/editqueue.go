@@ -188,10 +188,7 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 		return meta.Txn{}, err
 	}
 	k := key(sectionQueue, v.Name, q.Name)
-	return meta.Txn{
-		Guards: []meta.Guard{{Key: key(sectionVHost, v.Name), Revision: v.Revision}, {Key: k}},
-		Ops:    []meta.Op{put(k, &q.QueueRecord, !q.Lasting())},
-	}, nil
+	return meta.Txn{Guards: []meta.Guard{v.guard(), {Key: k}}, Ops: []meta.Op{put(k, &q.QueueRecord, !q.Lasting())}}, nil
 }
 
 func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.Error {
@@ -214,10 +211,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 	if _, ok := q.Table.Get("x-queue-master-locator"); ok && e.Forbidden["queue_master_locator"] {
 		return check.Deprecated("queue_master_locator")
 	}
-	if refusal := check.QueueArguments(q.Type, where, q.Table); refusal != nil {
-		return refusal
-	}
-	if refusal := checkProperties(q, where); refusal != nil {
+	if refusal := cmp.Or(check.QueueArguments(q.Type, where, q.Table), checkProperties(q, where)); refusal != nil {
 		return refusal
 	}
 	if refusal := v.admits(where, q.Name, q.Table, func(p *Policy) bool { return p.forQueue(q) }); refusal != nil {

@@ -23,9 +23,14 @@ func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserReco
 		if err := change(&record); err != nil {
 			return meta.Txn{}, err
 		}
-		return meta.Txn{Guards: []meta.Guard{guard}, Ops: []meta.Op{put(k, &record, false)}}, nil
+		return putIf(k, &record, guard), nil
 	})
 	return created, err
+}
+
+// guard holds as long as the user is not changed.
+func (u *User) guard() meta.Guard {
+	return meta.Guard{Key: key(sectionUser, u.Name), Revision: u.Revision}
 }
 
 // DeleteUser removes a user with all permissions. existed tells whether there was one.
@@ -36,8 +41,7 @@ func (e *Editor) DeleteUser(ctx context.Context, name string, durable func(error
 		if !existed {
 			return meta.Txn{}, nil
 		}
-		k := key(sectionUser, name)
-		txn := meta.Txn{Guards: []meta.Guard{{Key: k, Revision: u.Revision}}, Ops: []meta.Op{drop(k)}}
+		txn := meta.Txn{Guards: []meta.Guard{u.guard()}, Ops: []meta.Op{drop(key(sectionUser, name))}}
 		for v := range c.VHosts {
 			if v.Permission(name) != nil {
 				txn.Ops = append(txn.Ops, drop(key(sectionPermission, v.Name, name)))
@@ -70,10 +74,7 @@ func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, writ
 			return meta.Txn{}, ErrNoVHostOrUser
 		}
 		created = v.Permission(user) == nil
-		return meta.Txn{
-			Guards: []meta.Guard{{Key: key(sectionVHost, vhost), Revision: v.Revision}, {Key: key(sectionUser, user), Revision: u.Revision}},
-			Ops:    []meta.Op{put(key(sectionPermission, vhost, user), &permissionRecord{configure, write, read}, false)},
-		}, nil
+		return putIf(key(sectionPermission, vhost, user), &permissionRecord{configure, write, read}, v.guard(), u.guard()), nil
 	})
 	return created, err
 }
@@ -103,10 +104,7 @@ func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, 
 			return meta.Txn{}, ErrNoExchange
 		}
 		created = v.TopicPermission(user, exchange) == nil
-		return meta.Txn{
-			Guards: []meta.Guard{{Key: key(sectionVHost, vhost), Revision: v.Revision}, {Key: key(sectionUser, user), Revision: u.Revision}},
-			Ops:    []meta.Op{put(key(sectionTopic, vhost, user, exchange), &topicRecord{write, read}, false)},
-		}, nil
+		return putIf(key(sectionTopic, vhost, user, exchange), &topicRecord{write, read}, v.guard(), u.guard()), nil
 	})
 	return created, err
 }

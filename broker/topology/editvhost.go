@@ -38,13 +38,11 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 		}
 	}
 	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
-		k := key(sectionVHost, name)
 		v := c.VHost(name)
 		created = v == nil
 		var record VHostRecord
-		guard := meta.Guard{Key: k}
 		if v != nil {
-			record, guard.Revision = v.VHostRecord.clone(), v.Revision
+			record = v.clone()
 		}
 		if change != nil {
 			change(&record)
@@ -70,7 +68,7 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 			bring(&txn, c, name, brought, records)
 			return txn, nil
 		}
-		return meta.Txn{Guards: []meta.Guard{guard}, Ops: []meta.Op{put(k, &record, false)}}, nil
+		return putIf(key(sectionVHost, name), &record, v.guard()), nil
 	})
 	return created, err
 }
@@ -109,8 +107,7 @@ func (e *Editor) DeleteVHost(ctx context.Context, name string, durable func(erro
 
 // removal removes every key of the vhost.
 func (v *VHost) removal() meta.Txn {
-	k := key(sectionVHost, v.Name)
-	txn := meta.Txn{Guards: []meta.Guard{{Key: k, Revision: v.Revision}}, Ops: []meta.Op{drop(k)}}
+	txn := meta.Txn{Guards: []meta.Guard{v.guard()}, Ops: []meta.Op{drop(key(sectionVHost, v.Name))}}
 	v.pairs(func(key string, _ int64) { txn.Ops = append(txn.Ops, drop(key)) })
 	return txn
 }

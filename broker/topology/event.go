@@ -83,7 +83,7 @@ func tellVHost(c *Catalog, names []string, value []byte) []Event {
 	r, before := record[VHostRecord](value), c.VHost(name)
 	if before == nil {
 		return one("vhost.created", field("name", name), field("description", r.Description), field("default_queue_type", r.DefaultQueueType),
-			field("tags", texts(r.Tags)), field("tracing", r.Tracing),
+			field("tags", protocol.ArrayOf(r.Tags)), field("tracing", r.Tracing),
 			field("protected_from_deletion", r.Protected))
 	}
 	if maps.Equal(before.Limits, r.Limits) {
@@ -107,7 +107,7 @@ func tellUser(c *Catalog, names []string, value []byte) []Event {
 		}
 		return one("user.limits.set", append(limitTable(r.Limits), field("name", "limits"), field("username", names[0]))...)
 	}
-	tags := Event{"user.tags.set", protocol.Table{name, {Key: "tags", Value: texts(r.Tags)}}}
+	tags := Event{"user.tags.set", protocol.Table{name, {Key: "tags", Value: protocol.ArrayOf(r.Tags)}}}
 	switch {
 	case before == nil:
 		return []Event{{"user.created", protocol.Table{name}}, tags}
@@ -210,14 +210,6 @@ func Terms(t protocol.Table) protocol.Array {
 		list = append(list, "{"+protocol.ErlangBinary([]byte(f.Key))+","+protocol.TypeName(f.Value)+","+protocol.ErlangTerm(f.Value)+"}")
 	}
 	return list
-}
-
-func texts(list []string) protocol.Array {
-	array := protocol.Array{}
-	for _, one := range list {
-		array = append(array, one)
-	}
-	return array
 }
 
 func limitTable(limits map[string]int64) protocol.Table {

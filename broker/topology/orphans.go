@@ -62,11 +62,6 @@ func (c *Catalog) leaves(x *Exchange) bool {
 // key is that of the exchange in the metadata store.
 func (x *Exchange) key() string { return key(sectionExchange, x.VHost, x.Name) }
 
-// leaveVHost notes all that is left in a vhost that goes.
-func (b *builder) leaveVHost(v *VHost) {
-	v.pairs(b.orphan)
-}
-
 // leaveUser takes away the permissions of a user that goes.
 func (b *builder) leaveUser(name string) {
 	for v := range b.next.VHosts {

@@ -42,8 +42,6 @@ func (e *Editor) DeleteLater(vhost string, ids []uint64) {
 // DeletePending deletes what was noted, as soon as that can be done, until ctx ends.
 func (e *Editor) DeletePending(ctx context.Context) {
 	d := &e.pending
-	next := time.NewTimer(d.pause)
-	defer next.Stop()
 	for {
 		select {
 		case <-d.added:
@@ -51,9 +49,8 @@ func (e *Editor) DeletePending(ctx context.Context) {
 			return
 		}
 		for !e.deleteAllPending(ctx) {
-			next.Reset(d.pause)
 			select {
-			case <-next.C:
+			case <-time.After(d.pause):
 			case <-ctx.Done():
 				return
 			}

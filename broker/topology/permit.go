@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -31,7 +32,7 @@ func (p *Permission) Permits(o Operation, name string) bool {
 // filled fills a topic permission's variables in, quoted, so that no user or vhost name can widen the pattern.
 func (p *TopicPermission) filled(text string) string {
 	fill := strings.NewReplacer("{username}", regexp.QuoteMeta(p.User), "{vhost}", regexp.QuoteMeta(p.VHost))
-	return nothingIfEmpty(fill.Replace(text))
+	return cmp.Or(fill.Replace(text), "^$") // an empty pattern permits the empty name alone
 }
 
 // Permits tells whether the permission covers a routing key, for writing or reading.

@@ -247,7 +247,7 @@ func dumpExchange(b *strings.Builder, x *Exchange) {
 	x.Incoming(func(e *Edge) bool { fmt.Fprintf(b, "  from %q\n", e.key); return true })
 	for _, key := range []string{"", "a", "b", "a.b", "k"} {
 		found := map[string]int{}
-		x.Index.Match(&matching.Message{Key: key, Keys: []string{key}}, func(t *matching.Target) { found[fmt.Sprintf("%q %v", t.Name, t.Exchange)]++ })
+		x.Index.Match(&matching.Message{Key: key}, func(t *matching.Target) { found[fmt.Sprintf("%q %v", t.Name, t.Exchange)]++ })
 		fmt.Fprintf(b, "  %q selects %v\n", key, found)
 	}
 }

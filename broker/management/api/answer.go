@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/csv"
@@ -266,6 +267,30 @@ func (g *gzipped) close() {
 	if g.z != nil {
 		_ = g.z.Close() // whoever asked is gone
 	}
+}
+
+// Recorder keeps an answer, for whoever asks within the process.
+type Recorder struct {
+	Status  int // 0: nothing was answered
+	Headers http.Header
+	Body    bytes.Buffer
+}
+
+// Header implements http.ResponseWriter.
+func (r *Recorder) Header() http.Header {
+	if r.Headers == nil {
+		r.Headers = http.Header{}
+	}
+	return r.Headers
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (r *Recorder) WriteHeader(status int) { r.Status = cmp.Or(r.Status, status) }
+
+// Write implements http.ResponseWriter.
+func (r *Recorder) Write(b []byte) (int, error) {
+	r.WriteHeader(http.StatusOK)
+	return r.Body.Write(b)
 }
 
 // Table is the rows of an answer as CSV, the first with the names of the columns. Numbers are as in JSON.

@@ -134,19 +134,13 @@ func (q *Request) Body(needed ...string) (Object, error) {
 
 // Flag reads a boolean, also one in words; what is absent is false.
 func Flag(body Object, key string) (bool, error) {
-	value, given := body[key]
-	switch v := value.(type) {
-	case bool:
-		return v, nil
-	case string:
-		if v == "true" || v == "false" {
-			return v == "true", nil
-		}
-	}
-	if !given {
+	switch value, given := body[key]; {
+	case value == true, value == "true":
+		return true, nil
+	case value == false, value == "false", !given:
 		return false, nil
 	}
-	return false, BadRequest([]any{"not_boolean", value})
+	return false, BadRequest([]any{"not_boolean", body[key]})
 }
 
 // Text reads a string; what is absent is the default.
@@ -172,15 +166,16 @@ func Integer(value any) (int64, bool) {
 
 // Lenient reads an integer as RabbitMQ does where scripts write it: it may be text, and a fraction is cut off.
 func Lenient(value any) (int64, error) {
-	text, isText := value.(string)
-	if n, isNumber := value.(json.Number); isNumber {
-		text, isText = n.String(), true
-	}
-	if i, err := strconv.ParseInt(text, 10, 64); isText && err == nil {
-		return i, nil
-	}
-	if _, isNumber := value.(json.Number); isNumber {
-		if f, err := strconv.ParseFloat(text, 64); err == nil && f > -1<<53 && f < 1<<53 {
+	switch v := value.(type) {
+	case string:
+		if i, err := strconv.ParseInt(v, 10, 64); err == nil {
+			return i, nil
+		}
+	case json.Number:
+		if i, err := v.Int64(); err == nil {
+			return i, nil
+		}
+		if f, err := v.Float64(); err == nil && f > -1<<53 && f < 1<<53 {
 			return int64(f), nil
 		}
 	}

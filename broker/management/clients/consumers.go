@@ -66,10 +66,8 @@ type consumersAsked struct {
 func (s *API) consumersHere(ctx context.Context, asked consumersAsked) ([]Consumer, error) {
 	c := s.Editor.Catalog()
 	queues := map[uint64]*topology.Queue{}
-	for _, id := range asked.IDs {
-		if q := c.QueueByID(id); q != nil {
-			queues[id] = q
-		}
+	for _, q := range s.QueuesByID(asked.IDs) {
+		queues[q.ID] = q
 	}
 	for _, name := range asked.VHosts {
 		if v := c.VHost(name); v != nil {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/logs"
@@ -76,14 +77,14 @@ func NewQuestion[A, R any](s *Self, name string, time time.Duration, answer func
 }
 
 // envelope is a question on its way.
-type envelope struct {
-	Ask  string          `json:"ask"`
-	Args json.RawMessage `json:"args"`
+type envelope[A any] struct {
+	Ask  string `json:"ask"`
+	Args A      `json:"args"`
 }
 
 // Answer answers what the API of another node asks. ok is false if it cannot be answered.
 func (s *Self) Answer(ctx context.Context, asked []byte) (said []byte, ok bool) {
-	var e envelope
+	var e envelope[json.RawMessage]
 	if err := json.Unmarshal(asked, &e); err != nil {
 		s.Logger.Error().Err(err).Msg("a question of another node cannot be read")
 		return nil, false
@@ -123,11 +124,7 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	if s.peers.rests(node, time.Now()) {
 		return said, ErrNoAnswer
 	}
-	raw, err := json.Marshal(args)
-	if err != nil {
-		return said, err
-	}
-	asked, err := json.Marshal(envelope{q.name, raw})
+	asked, err := json.Marshal(envelope[any]{q.name, args})
 	if err != nil {
 		return said, err
 	}
@@ -244,17 +241,14 @@ func (s *Self) openAnswer(ctx context.Context, args any, sent []byte) ([]byte, e
 // TaskGroup runs goroutines that work for one request. A bug in one is a bug of the request: it ends where it waits for them.
 type TaskGroup struct {
 	running sync.WaitGroup
-	mu      sync.Mutex // guards what follows
-	bug     *logs.Bug
+	bug     atomic.Pointer[logs.Bug]
 }
 
 // Go sends one.
 func (e *TaskGroup) Go(do func()) {
 	e.running.Go(func() {
 		if bug := logs.Catch(do); bug != nil {
-			e.mu.Lock()
-			defer e.mu.Unlock()
-			e.bug = bug
+			e.bug.Store(bug)
 		}
 	})
 }
@@ -262,7 +256,7 @@ func (e *TaskGroup) Go(do func()) {
 // Wait waits for all.
 func (e *TaskGroup) Wait() {
 	e.running.Wait()
-	if e.bug != nil {
-		e.bug.Again()
+	if bug := e.bug.Load(); bug != nil {
+		bug.Again()
 	}
 }

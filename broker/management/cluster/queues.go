@@ -55,6 +55,17 @@ func QueuesIn(vhosts []*topology.VHost) (all []*topology.Queue) {
 	return all
 }
 
+// QueuesByID gives the queues that there are of some numbers.
+func (s *Self) QueuesByID(ids []uint64) (queues []*topology.Queue) {
+	c := s.Editor.Catalog()
+	for _, id := range ids {
+		if q := c.QueueByID(id); q != nil {
+			queues = append(queues, q)
+		}
+	}
+	return queues
+}
+
 // queueLists is the queues of some vhosts as a list, as long as they are the same.
 type queueLists struct {
 	mu     sync.Mutex // guards what follows

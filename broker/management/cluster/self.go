@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -125,9 +126,7 @@ func NewSelf(b Broker) *Self {
 	if b.Upgrade == nil {
 		b.Upgrade = format.Done{}
 	}
-	if b.Nodes == nil {
-		b.Nodes = Alone(b.Node, 1)
-	}
+	b.Nodes = cmp.Or(b.Nodes, Alone(b.Node, 1))
 	s := &Self{Broker: b, answerers: map[string]answerer{}}
 	s.askEntry = NewQuestion(s, "entry", 0, s.entryHere)
 	return s

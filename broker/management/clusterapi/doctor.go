@@ -60,10 +60,8 @@ const (
 // conditionHere is how this node is.
 func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) {
 	c := condition{Version: s.Own, Expiry: map[string]int64{}, Damage: s.Damages(), Alarms: []string{}, Low: s.low(), Full: s.Registry.Full()}
-	for _, k := range []limits.Kind{limits.Memory, limits.Disk} {
-		if s.Alarms.Raised(k) {
-			c.Alarms = append(c.Alarms, k.String())
-		}
+	for _, k := range s.Alarms.Here() {
+		c.Alarms = append(c.Alarms, k.String())
 	}
 	for _, l := range s.Listeners() {
 		if !l.Expiry.IsZero() {
@@ -199,13 +197,9 @@ func (q *request) examine() (*api.Answer, error) {
 	list = append(list, spread(nodes, groups)...)
 	list = append(list, s.unfinished()...)
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
-	errors := slices.ContainsFunc(list, func(c complaint) bool { return c.Severity == isError })
 	status := "ok"
-	switch {
-	case errors:
-		status = isError
-	case len(list) > 0:
-		status = isWarning
+	if len(list) > 0 {
+		status = list[0].Severity
 	}
 	return api.OK(api.Object{"status": status, "nodes": len(s.Nodes.Nodes()), "groups": len(groups), "findings": list})
 }
@@ -271,8 +265,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isWarning, fmt.Sprintf("the clock of node %s is %d ms apart from the clock of the node that was asked", n.Name, c.apartMs),
 			"let both follow the same time server; messages do not suffer, timestamps and certificates do")
 	}
-	list = append(list, expiring(n, c)...)
-	return list
+	return append(list, expiring(n, c)...)
 }
 
 // remedies are what helps where something runs low.

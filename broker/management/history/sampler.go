@@ -89,12 +89,10 @@ func New(self *cluster.Self, before func(context.Context)) *Sampler {
 
 // Run samples every few seconds, until the context ends.
 func (s *Sampler) Run(ctx context.Context) {
-	t := time.NewTicker(stats.Interval)
-	defer t.Stop()
-	for {
+	for next := time.Tick(stats.Interval); ; {
 		s.Sample(ctx)
 		select {
-		case <-t.C:
+		case <-next:
 		case <-ctx.Done():
 			return
 		}

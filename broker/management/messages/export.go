@@ -96,13 +96,7 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 		err = w.Write(&line)
 		return err == nil && lines.Len() < exportBytes
 	}
-	deadline := time.Now().Add(cluster.SearchTime)
-	var failed error
-	if len(asked.Messages) > 0 {
-		failed = search.Pick(ctx, s.Clock(), deadline, asked.Messages, visit)
-	} else {
-		failed = search.Next(ctx, s.Clock(), deadline, visit)
-	}
+	failed := search.Pick(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), asked.Messages, visit)
 	if failed != nil && !search.Done && lines.Len() == 0 {
 		return part, api.ErrSilent
 	}

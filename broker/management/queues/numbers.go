@@ -30,7 +30,7 @@ type queuesAsked struct {
 
 // queuesHere describes queues that are led here.
 func (s *API) queuesHere(ctx context.Context, asked queuesAsked) (map[uint64]api.Object, error) {
-	queues := s.byID(asked.IDs)
+	queues := s.QueuesByID(asked.IDs)
 	objects := map[uint64]api.Object{}
 	numbers := s.askQueueNumbers(ctx, queues, asked.Detail)
 	sessions := s.owners(queues)
@@ -115,17 +115,6 @@ type countAsked struct {
 	All  bool     `json:"all"`
 }
 
-// byID gives the queues that there are of some numbers.
-func (s *API) byID(ids []uint64) (queues []*topology.Queue) {
-	c := s.Editor.Catalog()
-	for _, id := range ids {
-		if q := c.QueueByID(id); q != nil {
-			queues = append(queues, q)
-		}
-	}
-	return queues
-}
-
 // ratesHere adds up rates of the queues that are led here, by where the numbers stand in a sample; what is 0 is left out.
 func (s *API) ratesHere(_ context.Context, rates []int) (map[uint64]float64, error) {
 	numbers := map[uint64]float64{}
@@ -146,7 +135,7 @@ func (s *API) ratesHere(_ context.Context, rates []int) (map[uint64]float64, err
 func (s *API) countHere(ctx context.Context, asked countAsked) (map[uint64]float64, error) {
 	queues := s.AllQueues()
 	if !asked.All {
-		queues = s.byID(asked.IDs)
+		queues = s.QueuesByID(asked.IDs)
 	}
 	count := counterOf(strings.Split(asked.Name, "."))
 	if count == nil {

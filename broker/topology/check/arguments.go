@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,8 +44,8 @@ const durationMax = 315360000000
 var queueArguments = []argument{
 	{"x-expires", onClassic + onQuorum, count(notZero, isDuration)},
 	{"x-message-ttl", onClassic + onQuorum, count(isDuration)},
-	{"x-dead-letter-exchange", onClassic + onQuorum, wrongText},
-	{"x-dead-letter-routing-key", onClassic + onQuorum, wrongDeadLetterKey},
+	{"x-dead-letter-exchange", onClassic + onQuorum, typed[string](nil)},
+	{"x-dead-letter-routing-key", onClassic + onQuorum, typed(wrongDeadLetterKey)},
 	{"x-dead-letter-strategy", onQuorum, oneOf("invalid_dlx_strategy", "at-most-once", "at-least-once")},
 	{"x-max-length", onClassic + onQuorum, count()},
 	{"x-max-length-bytes", onClassic + onQuorum + onStream, count()},
@@ -54,10 +55,10 @@ var queueArguments = []argument{
 	{"x-overflow", onClassic + onQuorum, oneOf("invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")},
 	{"x-queue-mode", onClassic, nil},
 	{"x-queue-version", onClassic, count(isVersion)},
-	{"x-single-active-consumer", onClassic + onQuorum, wrongFlag},
+	{"x-single-active-consumer", onClassic + onQuorum, typed[bool](nil)},
 	{"x-queue-type", onClassic + onQuorum + onStream, nil},
 	{"x-quorum-initial-group-size", onQuorum, count(notZero)},
-	{"x-max-age", onStream, wrongAge},
+	{"x-max-age", onStream, textThat(isAge, "invalid_max_age")},
 	{"x-stream-max-segment-size-bytes", onStream, count()},
 	{"x-stream-filter-size-bytes", onStream, count()},
 	{"x-initial-cluster-size", onStream, count(notZero)},
@@ -120,21 +121,11 @@ func ArgumentInteger(table protocol.Table, name string) (int64, bool) {
 
 // Integer gives the value of any integer type.
 func Integer(value any) (int64, bool) {
-	switch v := value.(type) {
-	case int8:
-		return int64(v), true
-	case uint8:
-		return int64(v), true
-	case int16:
-		return int64(v), true
-	case uint16:
-		return int64(v), true
-	case int32:
-		return int64(v), true
-	case uint32:
-		return int64(v), true
-	case int64:
-		return v, true
+	switch value.(type) {
+	case int8, int16, int32, int64:
+		return reflect.ValueOf(value).Int(), true
+	case uint8, uint16, uint32:
+		return int64(reflect.ValueOf(value).Uint()), true
 	}
 	return 0, false
 }
@@ -175,54 +166,43 @@ var (
 	isVersion  = unless(func(n int64) bool { return n != 2 }, `"unsupported queue version '%d'"`)
 )
 
-func wrongText(value any, _ protocol.Table) string {
-	if _, ok := value.(string); !ok {
-		return fmt.Sprintf("{unacceptable_type,%s}", protocol.TypeName(value))
+// typed checks that a value is a T, and then has it pass a rule, if there is one.
+func typed[T any](rule func(value T, all protocol.Table) string) func(any, protocol.Table) string {
+	return func(value any, all protocol.Table) string {
+		v, ok := value.(T)
+		if !ok {
+			return fmt.Sprintf("{unacceptable_type,%s}", protocol.TypeName(value))
+		}
+		if rule == nil {
+			return ""
+		}
+		return rule(v, all)
 	}
-	return ""
 }
 
-func wrongFlag(value any, _ protocol.Table) string {
-	if _, ok := value.(bool); !ok {
-		return fmt.Sprintf("{unacceptable_type,%s}", protocol.TypeName(value))
-	}
-	return ""
+// textThat demands a text that is valid; term is the word for one that is not.
+func textThat(valid func(string) bool, term string) func(any, protocol.Table) string {
+	return typed(func(text string, _ protocol.Table) string {
+		if !valid(text) {
+			return term
+		}
+		return ""
+	})
 }
 
-func wrongDeadLetterKey(value any, all protocol.Table) string {
-	if text := wrongText(value, all); text != "" {
-		return text
-	}
+func wrongDeadLetterKey(key string, all protocol.Table) string {
 	if _, ok := all.Get("x-dead-letter-exchange"); !ok {
 		return "routing_key_but_no_dlx_defined"
 	}
-	if refusal := Overlong("routing key", value.(string)); refusal != nil {
+	if refusal := Overlong("routing key", key); refusal != nil {
 		return refusal.Text
-	}
-	return ""
-}
-
-func wrongAge(value any, all protocol.Table) string {
-	if text := wrongText(value, all); text != "" {
-		return text
-	}
-	if _, ok := ParseAge(value.(string)); !ok {
-		return "invalid_max_age"
 	}
 	return ""
 }
 
 // oneOf demands one of some words.
 func oneOf(term string, words ...string) func(any, protocol.Table) string {
-	return func(value any, all protocol.Table) string {
-		if text := wrongText(value, all); text != "" {
-			return text
-		}
-		if !slices.Contains(words, value.(string)) {
-			return term
-		}
-		return ""
-	}
+	return textThat(func(text string) bool { return slices.Contains(words, text) }, term)
 }
 
 // ageUnits are the units of x-max-age, in milliseconds.

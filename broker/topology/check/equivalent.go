@@ -78,32 +78,27 @@ func Show(value any) string {
 
 // sameArgument compares as RabbitMQ does: integers of all widths are one class, floats another.
 func sameArgument(a, b any) bool {
-	if x, ok := integerLike(a); ok {
-		y, ok := integerLike(b)
-		return ok && x == y
-	}
-	if x, ok := float(a); ok {
-		y, ok := float(b)
-		return ok && x == y
+	x, y := widened(a), widened(b)
+	if x != nil {
+		return x == y
 	}
 	return protocol.ErlangTerm(a) == protocol.ErlangTerm(b)
 }
 
-func integerLike(value any) (int64, bool) {
-	if t, ok := value.(protocol.Timestamp); ok {
-		return int64(t), true
-	}
-	return Integer(value)
-}
-
-func float(value any) (float64, bool) {
+// widened gives a number as an int64 or a float64; nil if it is none.
+func widened(value any) any {
 	switch v := value.(type) {
+	case protocol.Timestamp:
+		return int64(v)
 	case float32:
-		return float64(v), true
+		return float64(v)
 	case float64:
-		return v, true
+		return v
 	}
-	return 0, false
+	if n, ok := Integer(value); ok {
+		return n
+	}
+	return nil
 }
 
 // EquivalentFlag compares a flag of a redeclaration.

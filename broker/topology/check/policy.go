@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -104,34 +105,20 @@ func mustBeBinary(name string) func(any) string {
 }
 
 func mustBeInteger(what string, least int64) func(any) string {
-	return mustBe(what, func(n json.Number) bool { return IsInteger(n) && !less(n, least) })
+	return mustBeBetween(what, least, math.MaxInt64)
 }
 
 func mustBeBetween(what string, least, most int64) func(any) string {
-	return mustBe(what, func(n json.Number) bool { return IsInteger(n) && !less(n, least) && !more(n, most) })
+	return mustBe(what, func(number json.Number) bool {
+		n, _ := number.Int64() // of one that is too large, the nearest
+		return IsInteger(number) && n >= least && n <= most
+	})
 }
 
 // IsInteger tells whether a JSON value is an integer, of any size.
 func IsInteger(value any) bool {
 	n, ok := value.(json.Number)
 	return ok && !strings.ContainsAny(n.String(), ".eE")
-}
-
-// less compares an integer, of any size, with a small one.
-func less(value any, than int64) bool {
-	number, _ := value.(json.Number)
-	if n, err := number.Int64(); err == nil {
-		return n < than
-	}
-	return strings.HasPrefix(number.String(), "-")
-}
-
-func more(value any, than int64) bool {
-	number, _ := value.(json.Number)
-	if n, err := number.Int64(); err == nil {
-		return n > than
-	}
-	return !strings.HasPrefix(number.String(), "-")
 }
 
 func wrongRetryDelay(which string) func(any) string {
@@ -186,7 +173,7 @@ func wrongTogether(definition map[string]any) string {
 	}
 	if hasLowest && hasHighest {
 		n, err := highest.(json.Number).Int64()
-		if err == nil && more(lowest, n) {
+		if least, tooLarge := lowest.(json.Number).Int64(); err == nil && (tooLarge != nil || least > n) {
 			return fmt.Sprintf("delayed-retry-max (%d) must not be smaller than delayed-retry-min (%s)", n, lowest)
 		}
 	}

@@ -8,13 +8,14 @@
 package page
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/broker/management/api"
 )
 
 // Options are what the page needs.
@@ -56,14 +57,14 @@ const (
 const Asked = "X-Warren-Page"
 
 // New gives what makes a handler that answers browsers of one that answers the API.
-func New(o Options) func(api http.Handler) http.Handler {
+func New(o Options) func(next http.Handler) http.Handler {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
 	policy := "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src " +
 		strings.Join(append([]string{"'self'"}, o.Issuers...), " ") +
 		"; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
-	return func(api http.Handler) http.Handler { return &Page{Options: o, api: api, policy: policy} }
+	return func(next http.Handler) http.Handler { return &Page{Options: o, api: next, policy: policy} }
 }
 
 // ServeHTTP implements http.Handler.
@@ -149,16 +150,16 @@ func (p *Page) logIn(w http.ResponseWriter, r *http.Request) {
 	ask.Method, ask.Body, ask.ContentLength, ask.Header = http.MethodGet, http.NoBody, 0, http.Header{}
 	ask.URL.Path, ask.URL.RawPath, ask.URL.RawQuery = "/api/whoami", "", ""
 	c.show(ask)
-	var said answer
+	var said api.Recorder
 	p.api.ServeHTTP(&said, ask)
-	if said.status == http.StatusOK {
+	if said.Status == http.StatusOK {
 		p.Agree(r.Context())
 		c.Until = p.Clock().Add(p.Life).Unix()
 		p.keep(w, r, p.seal(&c))
 	}
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(said.status)
-	_, _ = w.Write(said.body.Bytes()) // whoever asked may be gone
+	w.WriteHeader(said.Status)
+	_, _ = w.Write(said.Body.Bytes()) // whoever asked may be gone
 }
 
 // refuse answers as the API does.
@@ -166,32 +167,6 @@ func refuse(w http.ResponseWriter, status int, kind, reason string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": kind, "reason": reason}) // whoever asked may be gone
-}
-
-// answer keeps what the API says.
-type answer struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-// Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header {
-	if a.header == nil {
-		a.header = http.Header{}
-	}
-	return a.header
-}
-
-// WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) { a.status = status }
-
-// Write implements io.Writer.
-func (a *answer) Write(b []byte) (int, error) {
-	if a.status == 0 {
-		a.status = http.StatusOK
-	}
-	return a.body.Write(b)
 }
 
 func bug(format string, values ...any) { panic("page: " + fmt.Sprintf(format, values...)) }
