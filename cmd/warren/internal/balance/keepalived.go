@@ -36,11 +36,6 @@ type Keepalived struct {
 	Peers     []string // the other balancers; empty: they find each other by multicast
 }
 
-type instance struct {
-	Number, Router, Priority int
-	Address                  string
-}
-
 // Write writes the configuration.
 func (k *Keepalived) Write(w io.Writer) error {
 	if len(k.Addresses) == 0 {
@@ -52,34 +47,31 @@ func (k *Keepalived) Write(w io.Writer) error {
 	if k.Number != 1 && k.Number != 2 {
 		return errors.New("--number: two balancers are partners, this one is 1 or 2")
 	}
-	list, routers := []instance{}, map[int]bool{}
+	var out bytes.Buffer
+	fmt.Fprintf(&out, moverHead, HealthPort)
+	routers := map[int]bool{}
 	for i, address := range k.Addresses {
 		ip, _, err := net.ParseCIDR(address)
 		if err != nil {
 			return fmt.Errorf("--address %q: it is an address with the length of its network, such as 192.168.1.100/24", address)
 		}
-		one := instance{Number: i + 1, Router: router(ip, routers), Priority: 100, Address: address}
+		priority := 100
 		if i%2 == k.Number-1 {
-			one.Priority = 150
+			priority = 150
 		}
-		list = append(list, one)
+		k.instance(&out, i+1, router(ip, routers), priority, address)
 	}
 	for _, peer := range k.Peers {
 		if net.ParseIP(peer) == nil {
 			return fmt.Errorf("--peers %q: it is the address of the other balancer", peer)
 		}
 	}
-	var out bytes.Buffer
-	fmt.Fprintf(&out, moverHead, HealthPort)
-	for _, one := range list {
-		k.instance(&out, &one)
-	}
 	_, err := w.Write(out.Bytes())
 	return err
 }
 
 // instance writes an address that moves.
-func (k *Keepalived) instance(out *bytes.Buffer, one *instance) {
+func (k *Keepalived) instance(out *bytes.Buffer, number, router, priority int, address string) {
 	peers := ""
 	if len(k.Peers) > 0 {
 		peers = "    unicast_peer {\n        " + strings.Join(k.Peers, "\n        ") + "\n    }\n"
@@ -98,7 +90,7 @@ vrrp_instance clients%d {
         serves
     }
 }
-`, one.Number, word(k.Interface), one.Router, one.Priority, peers, one.Address)
+`, number, word(k.Interface), router, priority, peers, address)
 }
 
 // mostRouters is the highest number by which balancers on a network tell addresses apart that move. The lowest is 1.
