@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -292,7 +291,6 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 		return err
 	}
 	t := &taker{course: c, queue: queue, ch: ch}
-	var once sync.Once
 	for {
 		select {
 		case d, open := <-deliveries:
@@ -310,7 +308,7 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 				return err
 			}
 		case <-over:
-			once.Do(func() { _ = t.acknowledge() })
+			_ = t.acknowledge()
 			return errEnding
 		}
 	}

@@ -16,7 +16,6 @@ type fault struct {
 	name    string
 	cluster bool // it takes several nodes
 	make    func(*cluster, *rand.Rand) error
-	known   string // why it is left out unless somebody asks for it
 }
 
 var faults = []fault{
@@ -235,7 +234,7 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 	chosen := strings.Split(names, ",")
 	var list []fault
 	for _, f := range faults {
-		if f.cluster && w.cluster.etcd == nil || names == "" && f.known != "" || names != "" && !slices.Contains(chosen, f.name) {
+		if f.cluster && w.cluster.etcd == nil || names != "" && !slices.Contains(chosen, f.name) {
 			continue
 		}
 		list = append(list, f)

@@ -39,7 +39,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes that hold queues: 1 or 3")
 	flag.DurationVar(&o.lasts, "for", 2*time.Minute, "for how long faults are made")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "what fixes loads and faults")
-	flag.StringVar(&o.faults, "faults", "", "only these faults, with commas between them. Default: all but those that are known to break a rule")
+	flag.StringVar(&o.faults, "faults", "", "only these faults, with commas between them. Default: all")
 	flag.StringVar(&o.loads, "loads", "", "only these loads. Default: the same")
 	flag.StringVar(&o.keep, "dir", "", "where data and logs go, and stay. Default: a directory that is removed if no rule was broken")
 	flag.BoolVar(&o.light, "light", false, "the same loads, slower and with small bodies: for measuring waits on a machine that the full ones saturate")
