@@ -28,6 +28,8 @@ func TestPerf(t *testing.T) {
 		{"-qq -u quorum -C 200 -c 1 -mp priority=3,team=a", counts{Sent: 200, Confirmed: 200, Received: 200}},
 		{"-sq -u stream -C 200 -c 200 -ad false", counts{Sent: 200, Confirmed: 200, Received: 200}},
 		{"-qp q-%d -qpt 3 -x 3 -y 3 -C 100 -s 300000", counts{Sent: 300, Received: 300}},
+		{"-qp each-%d -qpt 3 --every-queue -qa x-max-length=10,x-overflow=reject-publish -y 0 -C 33 -c 1", counts{Sent: 33, Confirmed: 30, Nacked: 3}},
+		{"-x 40 -y 40 -C 5 -c 5 -r 100 -prsd 0.05 -s 5000", counts{Sent: 200, Confirmed: 200, Received: 200}},
 		{"-u full -qa x-max-length=10,x-overflow=reject-publish -y 0 -C 30 -c 1", counts{Sent: 30, Confirmed: 10, Nacked: 20}},
 		{"-k nowhere -e amq.direct -p -u nobody -y 0 -f mandatory -C 7 -c 10", counts{Sent: 7, Confirmed: 7, Returned: 7}},
 	} {
@@ -46,7 +48,12 @@ func TestPerf(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &one); err != nil || one.Confirm.Median/2*500 > one.Seconds*1e6 {
 		t.Errorf("%v: 500 messages, one after the other, took %v s, and half of them %v µs and more each", err, one.Seconds, one.Confirm.Median)
 	}
+	text, _ = perf("--warmup", "0.5", "-z", "0.25", "-vr", "1000:0.01", "-vr", "0:60", "--json", "-")
+	if err := json.Unmarshal([]byte(text), &one); err != nil || one.Counts.Sent != 0 || one.Seconds > 0.5 {
+		t.Errorf("%v: the warm-up is in the result: %s", err, text)
+	}
 	for args, want := range map[string]string{
+		"--warmup -1":            "0 seconds or more",
 		"-u none -p -C 1":        "no queue 'none'",
 		"-x 0 -y 0":              "nobody publishes or consumes",
 		"-f lasting":             "there are persistent and mandatory",

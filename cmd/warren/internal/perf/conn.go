@@ -18,9 +18,10 @@ import (
 // conn is a connection with one channel. It reads and writes frames itself: a client library would be what is measured.
 type conn struct {
 	net.Conn
-	in   []byte // what was read and not used yet
-	max  uint32 // of a frame's payload
-	came int64  // when something was read the last time, in nanoseconds since 1970
+	in     []byte // what was read and not used yet
+	max    uint32 // of a frame's payload
+	came   int64  // when something was read the last time, in nanoseconds since 1970
+	filled bool   // that read left no room
 }
 
 // channel is the number of the channel.
@@ -66,18 +67,17 @@ func (o *options) dial(i int) (*conn, error) {
 	return c, err
 }
 
-// readSize is how much is read at once.
-const readSize = 256 << 10
+// A connection's buffer begins with readLeast bytes, and doubles up to readMost whenever a read fills it. That holds several of the largest frames.
+const readLeast, readMost = 4 << 10, 1 << 20
 
 // receive waits for more to come, and notes when it did.
 func (c *conn) receive() error {
-	if len(c.in) == cap(c.in) {
-		grown := make([]byte, len(c.in), max(readSize, 2*cap(c.in)))
-		copy(grown, c.in)
-		c.in = grown
+	if len(c.in) == cap(c.in) || c.filled && cap(c.in) < readMost {
+		c.in = append(make([]byte, 0, max(readLeast, 2*cap(c.in))), c.in...)
 	}
 	n, err := c.Read(c.in[len(c.in):cap(c.in)])
 	c.in, c.came = c.in[:len(c.in)+n], time.Now().UnixNano()
+	c.filled = len(c.in) == cap(c.in)
 	return err
 }
 

@@ -27,7 +27,7 @@ func (t *test) newConsumer(i int, queue string) (*consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &consumer{test: t, conn: c, meter: newMeter()}
+	n := &consumer{test: t, conn: c, meter: t.meterOf(i)}
 	var out []byte
 	qos := t.qos
 	if t.stream && qos == 0 { // without one it may not be read
@@ -47,7 +47,10 @@ func (t *test) newConsumer(i int, queue string) (*consumer, error) {
 	if _, err := c.Write(out); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	return n, n.await()
+	if err := n.await(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return n, nil
 }
 
 // streamQoS is the prefetch count of readers of streams, if nobody says.

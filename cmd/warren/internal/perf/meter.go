@@ -8,7 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// meter counts what one producer or consumer does.
+// meter counts what some producers and consumers do.
 type meter struct {
 	sent, returned, confirmed, nacked, received atomic.Uint64
 
@@ -22,7 +22,18 @@ func latencies() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, time.Hour.Microseconds(), 2)
 }
 
-func newMeter() *meter { return &meter{delivery: latencies(), confirm: latencies()} }
+// metersMost is how many meters there are; more connections share them. Thousands would take longer to sum up than the load takes to make.
+const metersMost = 64
+
+func newMeters(connections int) (list []*meter) {
+	for range min(connections, metersMost) {
+		list = append(list, &meter{delivery: latencies(), confirm: latencies()})
+	}
+	return list
+}
+
+// meterOf gives that of connection number i. Consumers come first.
+func (t *test) meterOf(i int) *meter { return t.meters[i%len(t.meters)] }
 
 // record adds how long something took, in nanoseconds, to a histogram. The lock is held.
 func record(h *hdrhistogram.Histogram, took int64) {
@@ -38,12 +49,15 @@ type counts struct {
 	Received  uint64 `json:"received"`
 }
 
-func (c *counts) add(m *meter) {
-	c.Sent += m.sent.Load()
-	c.Returned += m.returned.Load()
-	c.Confirmed += m.confirmed.Load()
-	c.Nacked += m.nacked.Load()
-	c.Received += m.received.Load()
+func (t *test) counted() (c counts) {
+	for _, m := range t.meters {
+		c.Sent += m.sent.Load()
+		c.Returned += m.returned.Load()
+		c.Confirmed += m.confirmed.Load()
+		c.Nacked += m.nacked.Load()
+		c.Received += m.received.Load()
+	}
+	return c
 }
 
 // since gives what was counted after an earlier moment.

@@ -20,7 +20,7 @@ type options struct {
 	queue, pattern                 string
 	from, to                       int
 	exchange, kind, key            string
-	randomKey                      bool
+	randomKey, everyQueue          bool
 	size                           int
 	rate, consumerRate             float64
 	confirm                        int
@@ -28,6 +28,7 @@ type options struct {
 	ackEvery, qos                  int
 	pmessages, cmessages           uint64
 	lasts, interval                time.Duration
+	warmup, startDelay             time.Duration
 	flag                           []string
 	autoDelete, predeclared        bool
 	quorum, stream                 bool
@@ -42,7 +43,7 @@ type options struct {
 var longer = map[string]string{
 	"-ad": "--auto-delete", "-ca": "--consumer-args", "-mp": "--message-properties", "-qa": "--queue-args", "-qp": "--queue-pattern",
 	"-qpf": "--queue-pattern-from", "-qpt": "--queue-pattern-to", "-qq": "--quorum-queue", "-sq": "--stream-queue", "-vr": "--variable-rate",
-	"-vs": "--variable-size", "-?": "--help",
+	"-vs": "--variable-size", "-prsd": "--producer-random-start-delay", "-?": "--help",
 }
 
 // parse reads the arguments.
@@ -56,7 +57,8 @@ func parse(args []string) (*options, error) {
 		fmt.Fprintf(os.Stdout, "usage: warren perf [FLAGS]\n\nPuts a load on a broker, and says how it copes: messages a second, and how long they take.\n\n%s", f.FlagUsages())
 	}
 	var uri string
-	seconds, every, latency := 0, 1, 0
+	var seconds, warmup, delay float64
+	every, latency := 1, 0
 	f.StringVarP(&uri, "uri", "h", "amqp://guest:guest@127.0.0.1:5672", "the broker, its user, password and vhost")
 	f.StringSliceVarP(&o.uris, "uris", "H", nil, "several brokers, which are used in turn")
 	f.IntVarP(&o.producers, "producers", "x", 1, "how many publish")
@@ -69,13 +71,16 @@ func parse(args []string) (*options, error) {
 	f.IntVarP(&o.ackEvery, "multi-ack-every", "A", 1, "acknowledge so many messages at once")
 	f.IntVarP(&o.qos, "qos", "q", 0, "prefetch count of consumers; 0: no limit")
 	f.StringArrayVarP(&o.flag, "flag", "f", nil, "persistent, mandatory; may be given twice")
-	f.IntVarP(&seconds, "time", "z", 0, "seconds that the load lasts; 0: until it is interrupted")
+	f.Float64VarP(&seconds, "time", "z", 0, "seconds that the load lasts; 0: until it is interrupted")
+	f.Float64Var(&warmup, "warmup", 0, "seconds of load before that, which the result leaves out")
+	f.Float64Var(&delay, "producer-random-start-delay", 0, "each producer with a rate begins at some moment within so many seconds; also -prsd")
 	f.Uint64VarP(&o.pmessages, "pmessages", "C", 0, "how many messages each producer sends; 0: no limit")
 	f.Uint64VarP(&o.cmessages, "cmessages", "D", 0, "how many messages each consumer receives; 0: no limit")
 	f.StringVarP(&o.queue, "queue", "u", "", "the queue; without it one that goes with the load")
 	f.StringVar(&o.pattern, "queue-pattern", "", "several queues, such as perf-%d; also -qp")
 	f.IntVar(&o.from, "queue-pattern-from", 1, "the first number; also -qpf")
 	f.IntVar(&o.to, "queue-pattern-to", 0, "the last number; also -qpt")
+	f.BoolVar(&o.everyQueue, "every-queue", false, "each producer publishes to all the queues in turn, not to one")
 	f.BoolVar(&o.quorum, "quorum-queue", false, "quorum queues; also -qq")
 	f.BoolVar(&o.stream, "stream-queue", false, "streams, read from their beginning; also -sq")
 	f.BoolVar(&o.autoDelete, "auto-delete", true, "queues go with their last consumer, unless they are quorum queues or streams; also -ad")
@@ -101,13 +106,16 @@ func parse(args []string) (*options, error) {
 	if len(o.uris) == 0 {
 		o.uris = []string{uri}
 	}
-	o.lasts, o.interval, o.latency = time.Duration(seconds)*time.Second, time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond
+	o.lasts, o.interval, o.latency = duration(seconds), time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond
+	o.warmup, o.startDelay = duration(warmup), duration(delay)
 	if o.id == "" {
 		now := time.Now()
 		o.id = fmt.Sprintf("test-%s-%03d", now.Format("150405"), now.Nanosecond()/1e6)
 	}
 	return o, o.check()
 }
+
+func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
 // spelled gives the arguments with PerfTest's short forms spelled out.
 func spelled(args []string) []string {
@@ -142,6 +150,8 @@ func (o *options) check() (err error) {
 		return errors.New("nobody publishes or consumes: see --producers and --consumers")
 	case o.size < 0 || o.size > sizeMost:
 		return fmt.Errorf("--size %d: a body has 0 to %d bytes", o.size, sizeMost)
+	case o.lasts < 0 || o.warmup < 0 || o.startDelay < 0:
+		return errors.New("--time, --warmup and --producer-random-start-delay: 0 seconds or more")
 	case o.interval <= 0:
 		return errors.New("--interval: at least 1 second")
 	case o.ackEvery < 1:
@@ -184,7 +194,7 @@ func newCycle(flag string, list []string) (c cycle, err error) {
 		if bad != nil || worse != nil || v < 0 || seconds <= 0 {
 			return c, fmt.Errorf("%s %q: it is VALUE:SECONDS, such as 100:10", flag, text)
 		}
-		s := step{v, time.Duration(seconds * float64(time.Second))}
+		s := step{v, duration(seconds)}
 		c.steps = append(c.steps, s)
 		c.total += s.lasts
 	}

@@ -35,6 +35,7 @@ type test struct {
 	plan      plan
 	producers []*producer
 	consumers []*consumer
+	meters    []*meter
 	began     time.Time
 	result    result
 }
@@ -57,22 +58,38 @@ func (o *options) run(ctx context.Context, out io.Writer) (err error) {
 }
 
 // connect opens a connection for each consumer, and then one for each producer.
-func (t *test) connect() error {
-	for i, queue := range t.plan.consumers {
-		c, err := t.newConsumer(i, queue)
-		if err != nil {
-			return fmt.Errorf("consumer %d: %w", i+1, err)
-		}
-		t.consumers = append(t.consumers, c)
+func (t *test) connect() (err error) {
+	t.meters = newMeters(len(t.plan.consumers) + len(t.plan.producers))
+	if t.consumers, err = connectAll("consumer", t.plan.consumers, t.newConsumer); err != nil {
+		return err
 	}
-	for i, to := range t.plan.producers {
-		p, err := t.newProducer(i, to)
-		if err != nil {
-			return fmt.Errorf("producer %d: %w", i+1, err)
+	t.producers, err = connectAll("producer", t.plan.producers, t.newProducer)
+	return err
+}
+
+// connectMost is how many connections are being opened at a time.
+const connectMost = 16
+
+// connectAll gives those that have connected before the first failure, and that failure.
+func connectAll[T any](role string, queues []string, connect func(i int, queue string) (T, error)) (list []T, err error) {
+	var mu sync.Mutex // guards list and err
+	for from := 0; from < len(queues) && err == nil; from += connectMost {
+		var wave sync.WaitGroup
+		for i := from; i < min(from+connectMost, len(queues)); i++ {
+			wave.Go(func() {
+				one, failure := connect(i, queues[i])
+				mu.Lock()
+				defer mu.Unlock()
+				if failure == nil {
+					list = append(list, one)
+				} else if err == nil {
+					err = fmt.Errorf("%s %d: %w", role, i+1, failure)
+				}
+			})
 		}
-		t.producers = append(t.producers, p)
+		wave.Wait()
 	}
-	return nil
+	return list, err
 }
 
 // load runs until the time is over, everything is sent and received, somebody fails, or ctx ends.
@@ -80,7 +97,7 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	if t.lasts > 0 {
-		over := time.AfterFunc(t.lasts, func() { stop(errOver) })
+		over := time.AfterFunc(t.warmup+t.lasts, func() { stop(errOver) })
 		defer over.Stop()
 	}
 	t.began = time.Now()
@@ -147,13 +164,8 @@ func (t *test) drain(ctx context.Context) {
 
 // totals gives how many messages were sent, but for those that were refused or returned, and how many were received.
 func (t *test) totals() (sent, received uint64) {
-	for _, p := range t.producers {
-		sent += p.meter.sent.Load() - p.meter.nacked.Load() - p.meter.returned.Load()
-	}
-	for _, c := range t.consumers {
-		received += c.meter.received.Load()
-	}
-	return sent, received
+	c := t.counted()
+	return c.Sent - c.Nacked - c.Returned, c.Received
 }
 
 func (t *test) close() {

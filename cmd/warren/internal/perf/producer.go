@@ -2,6 +2,7 @@ package perf
 
 import (
 	"context"
+	crand "crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,12 +20,13 @@ type producer struct {
 	*test
 	*conn
 	meter *meter
-	key   string
 	props []byte
 
-	size    int    // of the body that message is made for
-	message []byte // its frames
-	stamp   int    // where in them the time stands
+	methods [][]byte // a basic.publish for each queue that it publishes to
+	method  int      // which is next
+	size    int      // of the body that content is made for
+	content []byte   // its header and body frames
+	stamp   int      // where in them the time stands
 
 	turn time.Duration // when the next message is due
 	free bool          // it is due as soon as it can be sent
@@ -43,8 +45,16 @@ func (t *test) newProducer(i int, queue string) (*producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{test: t, conn: c, meter: newMeter(), key: t.keyOf(queue), size: -1, lowest: 1, next: 1}
+	p := &producer{test: t, conn: c, meter: t.meterOf(len(t.plan.consumers) + i), size: -1, lowest: 1, next: 1}
 	p.room.L = &p.mu
+	p.turn = time.Duration(rand.Float64() * float64(t.startDelay))
+	queues := []string{queue}
+	if t.everyQueue {
+		queues = t.plan.queues
+	}
+	for _, q := range queues {
+		p.methods = append(p.methods, p.appendPublish(nil, t.keyOf(q)))
+	}
 	if p.props, err = t.properties(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -67,7 +77,10 @@ func (p *producer) run(ctx context.Context) error {
 		defer close(listening)
 		p.listen()
 	}()
-	stop := context.AfterFunc(ctx, p.wake)
+	stop := context.AfterFunc(ctx, func() {
+		_ = p.SetWriteDeadline(time.Now().Add(settleTime)) // a broker that reads no more must not keep the run from ending
+		p.wake()
+	})
 	defer stop()
 	err := p.publish(ctx)
 	if err == nil {
@@ -79,6 +92,9 @@ func (p *producer) run(ctx context.Context) error {
 	defer p.mu.Unlock()
 	if why := p.ended; why != nil && !isTimeout(why) { // what the broker says comes first
 		return why
+	}
+	if isTimeout(err) {
+		return nil
 	}
 	return err
 }
@@ -102,12 +118,9 @@ func (p *producer) publish(ctx context.Context) error {
 		if !goesOn || !p.reserve(ctx, &due, &out) {
 			break
 		}
-		out = p.append(out, due)
 		p.meter.sent.Add(1)
-		if len(out) >= burst {
-			if err := p.flush(&out); err != nil {
-				return err
-			}
+		if err := p.send(&out, n, due); err != nil {
+			return err
 		}
 	}
 	return p.flush(&out)
@@ -195,33 +208,62 @@ func (p *producer) reserve(ctx context.Context, due *time.Time, out *[]byte) boo
 	return true
 }
 
-// append appends a message.
-func (p *producer) append(out []byte, due time.Time) []byte {
+// send adds message number n to what waits to be written, and writes that if it is enough. A large body is written from where it is.
+func (p *producer) send(out *[]byte, n uint64, due time.Time) error {
 	size := p.test.size
 	if p.sizes.steps != nil {
 		size = int(p.sizes.at(due.Sub(p.began), 0))
 	}
-	if size = max(size, sizeLeast); size != p.size || p.randomKey {
+	if size = max(size, sizeLeast); size != p.size {
 		p.make(size)
 	}
-	at := len(out)
-	out = append(out, p.message...)
-	binary.BigEndian.PutUint64(out[at+p.stamp:], uint64(due.UnixNano()))
-	return out
+	if p.randomKey {
+		*out = p.appendPublish(*out, strconv.FormatUint(rand.Uint64(), 36))
+	} else {
+		*out = append(*out, p.methods[p.method]...)
+		if p.method++; p.method == len(p.methods) {
+			p.method = 0
+		}
+	}
+	if size >= burst {
+		binary.BigEndian.PutUint64(p.content[p.stamp:], uint64(due.UnixNano()))
+		both := net.Buffers{*out, p.content}
+		*out = (*out)[:0]
+		_, err := both.WriteTo(p.conn.Conn)
+		return err
+	}
+	body := len(*out) + p.stamp
+	*out = append(*out, p.content...)
+	if size >= variedLeast { // a broker that compresses must not find the last body in this one
+		copy((*out)[body:body+min(size, int(p.max)-protocol.FrameOverhead)], noise()[n*uint64(size)%(noiseSize-burst):])
+	}
+	binary.BigEndian.PutUint64((*out)[body:], uint64(due.UnixNano()))
+	if len(*out) < burst {
+		return nil
+	}
+	return p.flush(out)
 }
 
-// make makes the frames of messages with so many bytes.
+func (p *producer) appendPublish(out []byte, key string) []byte {
+	return protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{Exchange: []byte(p.exchange), RoutingKey: []byte(key), Mandatory: p.mandatory()})
+}
+
+// make makes the header and the body of messages with so many bytes.
 func (p *producer) make(size int) {
-	key := p.key
-	if p.randomKey {
-		key = strconv.FormatUint(rand.Uint64(), 36)
-	}
 	p.size = size
-	m := protocol.AppendMethodFrame(p.message[:0], channel, &protocol.BasicPublish{Exchange: []byte(p.exchange), RoutingKey: []byte(key), Mandatory: p.mandatory()})
-	head := len(m)
-	m = protocol.AppendContentHeaderFrame(m, channel, uint64(size), p.props)
-	p.stamp = len(m) + protocol.FrameOverhead - 1
-	p.message = protocol.AppendContent(m[:head], channel, p.props, make([]byte, size), p.max)
+	p.stamp = len(protocol.AppendContentHeaderFrame(nil, channel, uint64(size), p.props)) + protocol.FrameOverhead - 1
+	p.content = protocol.AppendContent(p.content[:0], channel, p.props, random(size), p.max)
+}
+
+// Bodies of variedLeast bytes and more are cut from noise, one after the other.
+const variedLeast, noiseSize = 64, 1 << 20
+
+var noise = sync.OnceValue(func() []byte { return random(noiseSize) })
+
+func random(size int) []byte {
+	b := make([]byte, size)
+	_, _ = crand.Read(b) // it never fails
+	return b
 }
 
 // A body begins with the time at which it was due, of stampSize bytes, and has sizeLeast at least, as that of PerfTest.

@@ -43,10 +43,9 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 	delivery, confirm := latencies(), latencies()
 	before, last := counts{}, time.Duration(0)
 	note := func() {
-		now := counts{}
+		now := t.counted()
 		d, c := latencies(), latencies()
-		for _, m := range t.meters() {
-			now.add(m)
+		for _, m := range t.meters {
 			m.take(d, c)
 		}
 		delivery.Merge(d)
@@ -59,8 +58,18 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 	}
 	every := time.NewTicker(t.interval)
 	defer every.Stop()
+	var warm <-chan time.Time
+	if t.warmup > 0 {
+		warm = time.After(t.warmup)
+	}
+	leftOut, from := counts{}, time.Duration(0) // of the warm-up
 	for running := true; running; {
 		select {
+		case <-warm:
+			note()
+			leftOut, from = before, last
+			delivery.Reset()
+			confirm.Reset()
 		case <-every.C:
 			note()
 		case <-done:
@@ -71,11 +80,15 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 		note()
 	}
 	r := &t.result
-	for _, m := range t.meters() {
-		r.Counts.add(m)
+	for _, m := range t.meters {
 		m.take(delivery, confirm)
 	}
-	r.ID, r.Command, r.Began, r.Seconds = t.id, t.command(), t.began.UTC(), time.Since(t.began).Seconds()
+	until := time.Since(t.began)
+	if over := t.warmup + t.lasts; t.lasts > 0 && over > from { // the wait for the last confirms is no part of a rate
+		until = min(until, over)
+	}
+	r.ID, r.Command, r.Counts = t.id, t.command(), t.counted().since(leftOut)
+	r.Began, r.Seconds = t.began.Add(from).UTC(), (until - from).Seconds()
 	r.SendRate, r.Rate = float64(r.Counts.Sent)/r.Seconds, float64(r.Counts.Received)/r.Seconds
 	r.Delivery, r.Confirm = latencyOf(delivery), latencyOf(confirm)
 }
@@ -89,16 +102,6 @@ func (t *test) command() (words []string) {
 		words = append(words, word)
 	}
 	return words
-}
-
-func (t *test) meters() (list []*meter) {
-	for _, p := range t.producers {
-		list = append(list, p.meter)
-	}
-	for _, c := range t.consumers {
-		list = append(list, c.meter)
-	}
-	return list
 }
 
 // line is what is printed of an interval.
