@@ -139,8 +139,9 @@ disk:
 ## bench-peers: Warren and other brokers that run here get the same loads in turns; PEERS="RabbitMQ=amqp://guest:guest@127.0.0.1:5673=PID", ROUNDS=3
 ROUNDS ?= 3
 bench-peers: build
-	cd compat-tests/go && $(GO) build -o $(CURDIR)/bin/ ./peers
-	bin/peers -rounds $(ROUNDS) -table docs/performance.md -chart docs/pictures/peers.svg $(PEERS)
+	cd compat-tests/go && $(GO) test ./peers && $(GO) build -o $(CURDIR)/bin/ ./peers
+	rm -f bin/peers.jsonl
+	bin/peers -rounds $(ROUNDS) -table docs/performance.md -details docs/comparison.md -chart docs/pictures/peers.svg $(PEERS)
 
 ## bench-disk: how long a confirm takes beside an fdatasync on the same disk, and what a message costs the disk
 bench-disk:

@@ -4,41 +4,111 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// state is what the system has counted of a process, and of all disks.
-type state struct {
-	cpu     float64 // seconds
-	written float64 // bytes to the disk
-	flushes float64 // of disks
+// sample is what the system had counted at a moment.
+type sample struct {
+	at          time.Time
+	cpu, client float64 // seconds of processor time: of the broker's processes, and of the load generator
+	memory      float64 // MiB resident
+	written     float64 // bytes to the disk
+	flushes     float64 // of all disks
 }
 
-// ticks are in a second of /proc/PID/stat.
-const ticks = 100
+// samples are in the order of time.
+type samples []sample
 
-func look(pid int) (s state, err error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return s, fmt.Errorf("there is no process %d: %w", pid, err)
+// samplePause is the time between two samples. What happens between them is taken to happen evenly.
+const samplePause = 40 * time.Millisecond
+
+// watch takes samples until stop is called.
+func watch(broker []int, client int) (stop func() samples) {
+	list, done, ended := samples{look(broker, client)}, make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		for running := true; running; {
+			select {
+			case <-time.After(samplePause):
+			case <-done:
+				running = false
+			}
+			s := look(broker, client)
+			s.client = max(s.client, list[len(list)-1].client) // it may have ended
+			list = append(list, s)
+		}
+	}()
+	return func() samples {
+		close(done)
+		<-ended
+		return list
 	}
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	fields := strings.Fields(rest)
-	s.cpu = (number(fields[11]) + number(fields[12])) / ticks
-	if io, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)); err == nil { // other users' may not be read
-		s.written = field(string(io), "write_bytes:")
+}
+
+// cost gives what each of count messages took that came in some seconds. Connections are made before those, and closed after them.
+func (list samples) cost(from time.Time, seconds, count float64) figures {
+	until := from.Add(time.Duration(seconds * float64(time.Second)))
+	each := func(of func(s *sample) float64) float64 { return (list.at(until, of) - list.at(from, of)) / count }
+	f := figures{
+		Count: count, Rate: count / seconds,
+		CPU:     each(func(s *sample) float64 { return s.cpu * 1e6 }),
+		Client:  each(func(s *sample) float64 { return s.client * 1e6 }),
+		Written: each(func(s *sample) float64 { return s.written }),
+		Syncs:   each(func(s *sample) float64 { return s.flushes }),
 	}
-	disks, _ := filepath.Glob("/sys/block/*/stat")
+	for _, s := range list {
+		f.Memory = max(f.Memory, s.memory)
+	}
+	return f
+}
+
+// at gives a counter's value at a moment.
+func (list samples) at(moment time.Time, of func(s *sample) float64) float64 {
+	i := slices.IndexFunc(list, func(s sample) bool { return s.at.After(moment) })
+	switch i {
+	case -1:
+		return of(&list[len(list)-1])
+	case 0:
+		return of(&list[0])
+	}
+	a, b := &list[i-1], &list[i]
+	return of(a) + (of(b)-of(a))*moment.Sub(a.at).Seconds()/b.at.Sub(a.at).Seconds()
+}
+
+// look counts nothing for what has ended, or may not be read.
+func look(broker []int, client int) sample {
+	s := sample{at: time.Now(), client: processorTime(client)}
+	for _, pid := range broker {
+		s.cpu += processorTime(pid)
+		s.memory += field(read(fmt.Sprintf("/proc/%d/status", pid)), "VmRSS:") / 1024
+		s.written += field(read(fmt.Sprintf("/proc/%d/io", pid)), "write_bytes:")
+	}
 	for _, disk := range disks {
-		text, _ := os.ReadFile(disk) // it may go at any time
-		if fields := strings.Fields(string(text)); len(fields) > flushField {
+		if fields := strings.Fields(read(disk)); len(fields) > flushField {
 			s.flushes += number(fields[flushField])
 		}
 	}
-	return s, nil
+	return s
 }
+
+// processorTime reads the clock that clock_getcpuclockid(3) names. /proc counts in steps of 10 ms, too coarse for small loads.
+func processorTime(pid int) float64 {
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &t)
+	return float64(t.Nano()) / 1e9
+}
+
+func read(path string) string {
+	text, _ := os.ReadFile(path)
+	return string(text)
+}
+
+var disks, _ = filepath.Glob("/sys/block/*/stat")
 
 // flushField is where a disk's statistics have how often it was flushed.
 const flushField = 15
@@ -55,25 +125,4 @@ func field(text, name string) float64 {
 		return number(fields[0])
 	}
 	return 0
-}
-
-// watchMemory gives the most memory that a process has had, in MiB, once done is closed.
-func watchMemory(pid int, done <-chan struct{}) <-chan float64 {
-	result := make(chan float64, 1)
-	go func() {
-		most := 0.0
-		every := time.NewTicker(50 * time.Millisecond)
-		defer every.Stop()
-		for {
-			text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-			most = max(most, field(string(text), "VmRSS:")/1024)
-			select {
-			case <-every.C:
-			case <-done:
-				result <- most
-				return
-			}
-		}
-	}()
-	return result
 }

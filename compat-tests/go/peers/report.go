@@ -1,52 +1,35 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"html"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"time"
 )
 
-// results are the figures by load and broker, in the order in which they came.
-type results map[string]map[string][]figures
-
-func (r results) add(load, broker string, f figures) {
-	if r[load] == nil {
-		r[load] = map[string][]figures{}
+// write writes the tables, and the page of details and the chart if they are asked for.
+func (all results) write(o *options) error {
+	text := all.summary()
+	if o.details != "" {
+		text += fmt.Sprintf("[All figures](%s) has medians of latencies, bytes written, syncs, and the flags of each load.\n", filepath.Base(o.details))
 	}
-	r[load][broker] = append(r[load][broker], f)
-}
-
-// median gives the median of one figure.
-func median(list []figures, of func(f *figures) float64) float64 {
-	if len(list) == 0 {
-		return 0
-	}
-	values := make([]float64, len(list))
-	for i := range list {
-		values[i] = of(&list[i])
-	}
-	slices.Sort(values)
-	if n := len(values); n%2 == 0 {
-		return (values[n/2-1] + values[n/2]) / 2
-	}
-	return values[len(values)/2]
-}
-
-// write writes the table and the chart.
-func (r results) write(brokers []peer, page, chart string) error {
-	text := r.table(brokers)
-	if page == "" {
+	var err error
+	if o.page == "" {
 		fmt.Print(text)
-	} else if err := replace(page, text); err != nil {
-		return err
+	} else {
+		err = replace(o.page, text)
 	}
-	if chart == "" {
+	return errors.Join(err, save(o.details, all.details()), save(o.chart, all.chart()))
+}
+
+func save(path, text string) error {
+	if path == "" {
 		return nil
 	}
-	return os.WriteFile(chart, []byte(r.chart(brokers)), 0o644) //nolint:gosec // everybody may read it
+	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // everybody may read it
 }
 
 // The marks around what is replaced.
@@ -57,63 +40,125 @@ func replace(page, text string) error {
 	if err != nil {
 		return err
 	}
-	before, rest, begun := strings.Cut(string(old), begins)
-	if !begun { // it gets a part of its own
-		before, rest = strings.TrimRight(before, "\n")+"\n\n## Beside other brokers\n\n`make bench-peers` gives all of them the same loads.\n\n", ends+"\n"
+	before, rest, _ := strings.Cut(string(old), begins)
+	_, after, found := strings.Cut(rest, ends)
+	if !found {
+		return fmt.Errorf("%s has no %s with %s behind it", page, strings.TrimSpace(begins), ends)
 	}
-	_, after, ended := strings.Cut(rest, ends)
-	if !ended {
-		return fmt.Errorf("%s has %s and no %s behind it", page, strings.TrimSpace(begins), ends)
-	}
-	return os.WriteFile(page, []byte(before+begins+text+ends+after), 0o644) //nolint:gosec // everybody may read it
+	return save(page, before+begins+text+ends+after)
 }
 
-func (r results) table(brokers []peer) string {
-	var b strings.Builder
-	rounds := 0
-	fmt.Fprint(&b, "| load | broker | messages/s | to the best other | CPU µs each | confirm p50 / p99 ms | delivery p50 / p99 ms | MiB | written / body | syncs a message |\n|---|---|---|---|---|---|---|---|---|---|\n")
-	for _, l := range loads {
-		if r[l.name] == nil {
-			continue
-		}
-		for _, p := range brokers {
-			list := r[l.name][p.name]
-			rounds = max(rounds, len(list)) // Warren is first, and has them all
-			name := p.name
-			if len(list) < rounds {
-				name += fmt.Sprintf(" (%d failed)", rounds-len(list))
-			}
-			of := func(f func(*figures) float64) float64 { return median(list, f) }
-			rate := of(func(f *figures) float64 { return f.rate })
-			ratio := ""
-			if best := r.best(l.name, p.name); best > 0 {
-				ratio = fmt.Sprintf("%.2f", rate/best)
-			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %.1f | %s | %s | %.0f | %.1f | %.2g |\n", l.name, name, amount(rate), ratio, of(func(f *figures) float64 { return f.cpu }),
-				pair(of(func(f *figures) float64 { return f.confirmed }), of(func(f *figures) float64 { return f.confirmP })),
-				pair(of(func(f *figures) float64 { return f.delivered }), of(func(f *figures) float64 { return f.deliverP })),
-				of(func(f *figures) float64 { return f.memory }), of(func(f *figures) float64 { return f.written }), of(func(f *figures) float64 { return f.syncs }))
-		}
-	}
-	fmt.Fprintf(&b, "\nMedians of %d rounds, the brokers in turns, %s. Bodies are kept on the disk unless it says otherwise.\n", rounds, time.Now().UTC().Format(time.DateOnly))
-	return b.String()
-}
+// table is one in Markdown.
+type table [][]string
 
-// best is the highest rate of the others.
-func (r results) best(load, but string) (best float64) {
-	for name, list := range r[load] {
-		if name != but {
-			best = max(best, median(list, func(f *figures) float64 { return f.rate }))
-		}
-	}
-	return best
-}
+func (t *table) add(cells ...string) { *t = append(*t, cells) }
 
-func pair(a, b float64) string {
-	if a == 0 && b == 0 {
+// text is empty if the table has only its head.
+func (t table) text(title string) (text string) {
+	if len(t) < 2 {
 		return ""
 	}
-	return fmt.Sprintf("%.2f / %.1f", a, b)
+	for i, cells := range t {
+		if text += "| " + strings.Join(cells, " | ") + " |\n"; i == 0 {
+			text += strings.Repeat("|---", len(cells)) + "|\n"
+		}
+	}
+	return title + "\n\n" + text + "\n"
+}
+
+// summary has a line for each load.
+func (all results) summary() string {
+	head := []string{"load", "messages/s", "to the best other", "to the best that syncs", "to the disk", "CPU µs each", "confirm p99 ms", "delivery p99 ms", "MiB", "misses"}
+	one, three := table{head}, table{head}
+	grows := table{{"load", "messages/s", "CPU µs each", "Warren's CPU, to that with one", "misses"}}
+	rest := table{{"state", "ms to the first connection", "CPU, % of a core", "MiB"}}
+	least := 0.0
+	for _, r := range all.rows() {
+		rates, cpus, memory := r.each(amount, rate), r.each(short, cpu), r.each(amount, func(f *figures) float64 { return f.Memory })
+		misses := strings.Join(append(r.misses(), r.failures()...), ", ")
+		line := []string{
+			strings.TrimPrefix(r.name, threeNodes), rates, ratio(r.own(rate), r.fastest(false)), ratio(r.own(rate), r.fastest(true)),
+			ratio(r.own(rate), r.of(disk, rate)), cpus, r.each(short, confirm99), r.each(short, delivery99), memory, misses,
+		}
+		switch {
+		case r.is(atRest):
+			rest.add(strings.TrimPrefix(r.name, atRest), r.each(short, func(f *figures) float64 { return f.Start }),
+				r.each(short, func(f *figures) float64 { return f.CPU / 1e4 }), memory)
+		case r.is(growing):
+			if r.is(growing + "1 queue") {
+				least = r.own(cpu)
+			}
+			grows.add(strings.TrimPrefix(r.name, growing), rates, cpus, ratio(r.own(cpu), least), misses)
+		case r.is(threeNodes):
+			three.add(line...)
+		default:
+			one.add(line...)
+		}
+	}
+	return all.legend() + one.text("### One node") + three.text("### Three nodes") + grows.text("### How cost grows") + rest.text("### At rest")
+}
+
+func (all results) legend() string {
+	rounds := 0
+	for _, r := range all.rows() {
+		rounds = max(rounds, len(r.turns[warren]))
+	}
+	return fmt.Sprintf("Each cell has %s. Medians of up to %d rounds of %v s a load, %s.\nA dash: the broker was not measured, as when it has no TLS address or no cluster, or the figure does not apply.\n\n",
+		strings.Join(all.brokers(), " / "), rounds, all[0].Seconds, all[0].At.Format(time.DateOnly))
+}
+
+// details is a page with a line for each load and broker.
+func (all results) details() string {
+	figs := table{{"load", "broker", "messages/s", "CPU µs each", "load generator's CPU µs each", "confirm p50 / p99 ms", "delivery p50 / p99 ms", "MiB", "written / body", "syncs a message"}}
+	flags := table{{"load", "flags of `warren perf`", "the disk, messages/s"}}
+	for _, r := range all.rows() {
+		if r.is(atRest) {
+			continue
+		}
+		if r.flags != "" {
+			flags.add(r.name, "`"+strings.ReplaceAll(r.flags, "@", "NAME")+"`", amount(r.of(disk, rate)))
+		}
+		for _, b := range r.brokers {
+			of := func(figure func(*figures) float64) string { return short(r.of(b, figure)) }
+			figs.add(r.name, b, amount(r.of(b, rate)), of(cpu), of(func(f *figures) float64 { return f.Client }),
+				of(func(f *figures) float64 { return f.Confirm50 })+" / "+of(confirm99), of(func(f *figures) float64 { return f.Delivery50 })+" / "+of(delivery99),
+				of(func(f *figures) float64 { return f.Memory }), of(func(f *figures) float64 { return f.Written }), of(func(f *figures) float64 { return f.Syncs }))
+		}
+	}
+	return "# Comparison with other brokers: all figures\n\n`make bench-peers` writes this page. [Performance](performance.md#comparison-with-other-brokers) says how it measures.\n\n" +
+		figs.text("## Figures") + strings.TrimSuffix(flags.text("## Loads"), "\n")
+}
+
+// each gives one figure of all brokers.
+func (r *row) each(write func(float64) string, figure func(*figures) float64) string {
+	var cells []string
+	for _, b := range r.brokers {
+		cells = append(cells, write(r.of(b, figure)))
+	}
+	if text := strings.Join(cells, " / "); strings.Trim(text, "-/ ") != "" {
+		return text
+	}
+	return "-"
+}
+
+func ratio(a, b float64) string {
+	if b == 0 {
+		return "-"
+	}
+	return short(a / b)
+}
+
+// short writes two or three digits that count.
+func short(v float64) string {
+	switch {
+	case v == 0:
+		return "-"
+	case v >= 10:
+		return fmt.Sprintf("%.0f", v)
+	case v >= 0.1:
+		return fmt.Sprintf("%.2f", v)
+	}
+	return fmt.Sprintf("%.2g", v)
 }
 
 // amount writes a rate so that people can read it.
@@ -124,34 +169,33 @@ func amount(v float64) string {
 	case v >= 1e4:
 		return fmt.Sprintf("%.0f k", v/1e3)
 	}
-	return fmt.Sprintf("%.0f", v)
+	return short(v)
 }
 
 // colours of the brokers, Warren first.
 var colours = []string{"#2f6fde", "#d9822b", "#2e9e5b", "#8e5bc0"}
 
-// chart draws, for each load, how the rates compare with the highest.
-func (r results) chart(brokers []peer) string {
-	const left, width, row = 230, 420, 14
+// chart draws, for each load without a fixed rate, how the rates compare with the highest.
+func (all results) chart() string {
+	const left, width, line = 270, 420, 12
 	var b strings.Builder
 	y := 30
-	for i, p := range brokers {
-		fmt.Fprintf(&b, `<text x="%d" y="16" fill="%s">%s</text>`+"\n", left+i*110, colours[i%len(colours)], html.EscapeString(p.name))
+	for i, name := range all.brokers() {
+		fmt.Fprintf(&b, `<text x="%d" y="16" fill="%s">%s</text>`+"\n", left+i*110, colours[i%len(colours)], html.EscapeString(name))
 	}
-	for _, l := range loads {
-		if r[l.name] == nil {
+	for _, r := range all.rows() {
+		if r.has("-r") || r.is(atRest) || r.is(growing) {
 			continue
 		}
-		top := r.best(l.name, "")
-		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end" fill="#777">%s</text>`+"\n", left-8, y+11, html.EscapeString(l.name))
-		for i, p := range brokers {
-			rate := median(r[l.name][p.name], func(f *figures) float64 { return f.rate })
-			long := max(width*rate/max(top, 1), 1)
+		top := max(r.own(rate), r.fastest(false), 1)
+		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end" fill="#777">%s</text>`+"\n", left-8, y+10, html.EscapeString(r.name))
+		for i, name := range r.brokers {
+			length := max(width*r.of(name, rate)/top, 1)
 			fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/><text x="%.0f" y="%d" fill="#777">%s</text>`+"\n",
-				left, y, long, row-3, colours[i%len(colours)], left+long+5, y+10, amount(rate))
-			y += row
+				left, y, length, line-2, colours[i%len(colours)], left+length+5, y+9, amount(r.of(name, rate)))
+			y += line
 		}
-		y += 8
+		y += 6
 	}
-	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="system-ui, sans-serif" font-size="12">`+"\n%s</svg>\n", left+width+70, y, b.String())
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="system-ui, sans-serif" font-size="11">`+"\n%s</svg>\n", left+width+70, y, b.String())
 }
