@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -24,26 +25,31 @@ const samplesMax = 400_000
 
 // Table is the history of the numbers of many things of a kind. It is safe for concurrent use.
 type Table[K comparable] struct {
-	width int
-	long  bool // keep a day
+	long bool // keep a day
 
 	mu     sync.Mutex // guards what follows
 	series map[K]*series
 	round  uint64
-	nowMs  int64 // of the newest samples
+	nowMs  int64   // of the newest samples
+	latest []int64 // the values that were copied last
 }
 
-// NewTable makes a table for things that have so many numbers. A long one keeps a day of history, others ten minutes.
-func NewTable[K comparable](width int, long bool) *Table[K] {
-	return &Table[K]{width: width, long: long, series: map[K]*series{}}
+// NewTable makes a table. A long one keeps a day of history, others ten minutes.
+func NewTable[K comparable](long bool) *Table[K] {
+	return &Table[K]{long: long, series: map[K]*series{}}
 }
 
-// series is the samples of one thing. A stretch without change is two samples: its first and its last.
+// series is the samples of one thing, oldest first. A stretch without change is two samples: its first and its last.
 type series struct {
-	times  []int64 // milliseconds, rising
-	values []int64 // width for each
-	round  uint64  // in which it was seen last
-	cut    bool    // there was more before
+	rows  []row
+	round uint64 // in which it was seen last
+	cut   bool   // there was more before
+}
+
+// row is the numbers of a thing at a time.
+type row struct {
+	ms     int64
+	values []int64 // never changed, since rows share them
 }
 
 // Sample notes the numbers of everything at a time. each calls record once for each thing; the slice is borrowed. What it
@@ -61,7 +67,7 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 			t.series[key] = s
 		}
 		s.round = t.round
-		s.push(nowMs, values, t.width)
+		t.push(s, values)
 		t.trim(s, nowMs, keep)
 	})
 	for key, s := range t.series {
@@ -71,46 +77,48 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 	}
 }
 
-func (s *series) push(now int64, values []int64, width int) {
-	if n := len(s.times); n >= 2 {
-		last := s.values[(n-1)*width:]
-		if slices.Equal(last, values) && slices.Equal(s.values[(n-2)*width:(n-1)*width], values) {
-			s.times[n-1] = now
-			return
+// push adds a sample. Its values take no memory if they are those of the sample before, or of the thing before: idle things are alike.
+func (t *Table[K]) push(s *series, values []int64) {
+	n := len(s.rows)
+	switch {
+	case n == 0 || !slices.Equal(s.rows[n-1].values, values):
+		if !slices.Equal(t.latest, values) {
+			t.latest = slices.Clone(values)
 		}
+		s.rows = append(s.rows, row{t.nowMs, t.latest})
+	case endsUnchanged(s.rows):
+		s.rows[n-1].ms = t.nowMs
+	default:
+		s.rows = append(s.rows, row{t.nowMs, s.rows[n-1].values})
 	}
-	s.times = append(s.times, now)
-	if n := len(s.values); n+width > cap(s.values) { // append would double it, and most series stay short
-		s.values = append(make([]int64, 0, n+max(width, n/4)), s.values...)
-	}
-	s.values = append(s.values, values...)
+}
+
+func endsUnchanged(rows []row) bool {
+	n := len(rows)
+	return n >= 2 && slices.Equal(rows[n-1].values, rows[n-2].values)
 }
 
 // trim drops what is too old, and in a long series all but one sample a minute of what is not quite new.
 func (t *Table[K]) trim(s *series, now int64, keep int) {
-	width, oldest := t.width, now-detailMs-intervalMs
+	oldest := now - detailMs - intervalMs
 	if t.long {
+		s.thin(oldest)
 		oldest = now - dayMs
-		s.thin(now-detailMs-intervalMs, width)
 	}
 	drop := 0
-	for drop < len(s.times)-2 && (s.times[drop+1] < oldest || len(s.times)-drop > keep) {
+	for drop < len(s.rows)-2 && (s.rows[drop+1].ms < oldest || len(s.rows)-drop > keep) {
 		drop++
 	}
-	if drop > 0 {
-		s.cut = true
-		s.times = append(s.times[:0], s.times[drop:]...)
-		s.values = append(s.values[:0], s.values[drop*width:]...)
-	}
+	s.cut = s.cut || drop > 0
+	s.rows = slices.Delete(s.rows, 0, drop)
 }
 
 // thin drops the second of the first three samples that lie before a time and within a minute.
-func (s *series) thin(before int64, width int) {
-	for i := len(s.times) - 3; i >= 0; i-- {
-		if s.times[i+2] < before {
-			if s.times[i+2]-s.times[i] <= coarseMs {
-				s.times = slices.Delete(s.times, i+1, i+2)
-				s.values = slices.Delete(s.values, (i+1)*width, (i+2)*width)
+func (s *series) thin(before int64) {
+	for i := len(s.rows) - 3; i >= 0; i-- {
+		if s.rows[i+2].ms < before {
+			if s.rows[i+2].ms-s.rows[i].ms <= coarseMs {
+				s.rows = slices.Delete(s.rows, i+1, i+2)
 			}
 			return
 		}
@@ -119,11 +127,9 @@ func (s *series) thin(before int64, width int) {
 
 // View is the history of one thing, to be read at leisure.
 type View struct {
-	times  []int64
-	values []int64
-	width  int
-	now    int64 // when everything was sampled last
-	cut    bool  // there was more before
+	rows []row
+	now  int64 // when everything was sampled last
+	cut  bool  // there was more before
 }
 
 // View gives the history of a thing: an empty one if there is none.
@@ -131,7 +137,7 @@ func (t *Table[K]) View(key K) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := t.borrow(key)
-	v.times, v.values = slices.Clone(v.times), slices.Clone(v.values)
+	v.rows = slices.Clone(v.rows)
 	return v
 }
 
@@ -146,60 +152,58 @@ func (t *Table[K]) Read(f func(view func(K) View)) {
 // borrow is a View that holds while the table is locked.
 func (t *Table[K]) borrow(key K) View {
 	if s := t.series[key]; s != nil {
-		return View{times: s.times, values: s.values, width: t.width, now: t.nowMs, cut: s.cut}
+		return View{rows: s.rows, now: t.nowMs, cut: s.cut}
 	}
-	return View{width: t.width, now: t.nowMs}
+	return View{now: t.nowMs}
 }
 
 // Empty tells whether nothing is known.
-func (v View) Empty() bool { return len(v.times) == 0 }
+func (v View) Empty() bool { return len(v.rows) == 0 }
 
 // Last is the time of the newest sample, in milliseconds; 0 if there is none.
 func (v View) Last() int64 {
 	if v.Empty() {
 		return 0
 	}
-	return v.times[len(v.times)-1]
+	return v.rows[len(v.rows)-1].ms
 }
 
 // IdleSince is when the numbers were seen to change last.
 func (v View) IdleSince() int64 {
-	n := len(v.times)
-	if n >= 2 && slices.Equal(v.values[(n-1)*v.width:], v.values[(n-2)*v.width:(n-1)*v.width]) {
-		return v.times[n-2]
+	if endsUnchanged(v.rows) {
+		return v.rows[len(v.rows)-2].ms
 	}
 	return v.Last()
 }
 
 // At gives number i as it was at a time; ok is false if that is not known.
 func (v View) At(i int, ms int64) (value int64, ok bool) {
-	at, exact := slices.BinarySearch(v.times, ms)
+	at, exact := slices.BinarySearchFunc(v.rows, ms, func(r row, ms int64) int { return cmp.Compare(r.ms, ms) })
 	if !exact {
 		at--
 	}
 	if at < 0 {
 		return 0, false
 	}
-	return v.values[at*v.width+i], true
+	return v.rows[at].values[i], true
 }
 
 // Rate is how much number i changes in a second, as of the newest sample.
 func (v View) Rate(i int) float64 {
-	n := len(v.times)
+	n := len(v.rows)
 	if n < 2 {
 		return 0
 	}
-	last := v.times[n-1]
-	before, _ := v.At(i, max(last-intervalMs, v.times[0]))
-	now, _ := v.At(i, last)
-	span := min(intervalMs, last-v.times[0])
-	if last-v.times[n-2] < 2*intervalMs { // the sampler is never quite on time
-		before, span = v.values[(n-2)*v.width+i], last-v.times[n-2]
+	first, previous, last := v.rows[0], v.rows[n-2], v.rows[n-1]
+	before, _ := v.At(i, max(last.ms-intervalMs, first.ms))
+	span := min(intervalMs, last.ms-first.ms)
+	if last.ms-previous.ms < 2*intervalMs { // the sampler is never quite on time
+		before, span = previous.values[i], last.ms-previous.ms
 	}
 	if span <= 0 {
 		return 0
 	}
-	return float64(now-before) * 1000 / float64(span)
+	return float64(last.values[i]-before) * 1000 / float64(span)
 }
 
 // Sample is a number at a time.
@@ -227,7 +231,7 @@ func (v View) Samples(i int, age, step time.Duration) []Sample {
 			break
 		}
 		if !known && v.cut {
-			value = v.values[i]
+			value = v.rows[0].values[i]
 		}
 		list = append(list, Sample{Value: value, Time: ms})
 	}

@@ -17,7 +17,7 @@ func (c *clock) tick(value int64) {
 }
 
 func TestRates(t *testing.T) {
-	c := &clock{Table: NewTable[string](2, false)}
+	c := &clock{Table: NewTable[string](false)}
 	if v := c.View("x"); !v.Empty() || v.Rate(0) != 0 {
 		t.Error("something of nothing")
 	}
@@ -33,8 +33,8 @@ func TestRates(t *testing.T) {
 		c.tick(60)
 	}
 	v := c.View("x")
-	if v.Rate(0) != 0 || len(v.times) > 4 {
-		t.Errorf("rate %v, %d samples of a stretch without change", v.Rate(0), len(v.times))
+	if v.Rate(0) != 0 || len(v.rows) > 4 {
+		t.Errorf("rate %v, %d samples of a stretch without change", v.Rate(0), len(v.rows))
 	}
 	if since := v.IdleSince(); since > 3*intervalMs {
 		t.Errorf("idle since %d", since)
@@ -46,7 +46,7 @@ func TestRates(t *testing.T) {
 }
 
 func TestSamples(t *testing.T) {
-	c := &clock{Table: NewTable[string](2, false)}
+	c := &clock{Table: NewTable[string](false)}
 	for i := range 5 {
 		c.tick(int64(i))
 	}
@@ -83,7 +83,7 @@ func TestSamples(t *testing.T) {
 // TestHistoryIsBounded: ten minutes in a short table, a day in a long one, one sample a minute of what is not quite new.
 func TestHistoryIsBounded(t *testing.T) {
 	for _, long := range []bool{false, true} {
-		c := &clock{Table: NewTable[string](2, long)}
+		c := &clock{Table: NewTable[string](long)}
 		for i := range 2 * dayMs / intervalMs {
 			c.tick(i)
 		}
@@ -92,15 +92,15 @@ func TestHistoryIsBounded(t *testing.T) {
 		if long {
 			span, most = dayMs, 130+dayMs/coarseMs*2+10
 		}
-		if got := v.Last() - v.times[0]; got < span-coarseMs || got > span+2*coarseMs || len(v.times) > most {
-			t.Errorf("long %v: %d s in %d samples", long, got/1000, len(v.times))
+		if got := v.Last() - v.rows[0].ms; got < span-coarseMs || got > span+2*coarseMs || len(v.rows) > most {
+			t.Errorf("long %v: %d s in %d samples", long, got/1000, len(v.rows))
 		}
 	}
 }
 
 // TestWhatIsGoneIsForgotten, and many things share the room there is.
 func TestWhatIsGoneIsForgotten(t *testing.T) {
-	table := NewTable[int](1, false)
+	table := NewTable[int](false)
 	many := samplesMax / 10
 	for round := range 30 {
 		table.Sample(int64(round)*intervalMs, func(record func(int, []int64)) {
@@ -109,7 +109,7 @@ func TestWhatIsGoneIsForgotten(t *testing.T) {
 			}
 		})
 	}
-	if n := len(table.View(7).times); n > 10 || n < 2 {
+	if n := len(table.View(7).rows); n > 10 || n < 2 {
 		t.Errorf("%d samples each", n)
 	}
 	table.Sample(0, func(func(int, []int64)) {})
@@ -133,5 +133,26 @@ func TestBoard(t *testing.T) {
 	b.VHosts(func(string, Counts) { seen++ })
 	if seen != 1 {
 		t.Errorf("%d vhosts", seen)
+	}
+}
+
+// Things that were alike have each their own history once they differ, also if the sampler fills one slice for all.
+func TestThingsThatWereAlike(t *testing.T) {
+	table, values := NewTable[int](false), []int64{0}
+	rounds := [][]int64{{0, 0, 0}, {0, 0, 0}, {5, 5, 0}, {5, 9, 5}, {0, 9, 5}}
+	for round, things := range rounds {
+		table.Sample(int64(round)*intervalMs, func(record func(int, []int64)) {
+			for thing, value := range things {
+				values[0] = value
+				record(thing, values)
+			}
+		})
+	}
+	for round, things := range rounds {
+		for thing, want := range things {
+			if got, _ := table.View(thing).At(0, int64(round)*intervalMs); got != want {
+				t.Errorf("thing %d in round %d: %d, want %d", thing, round, got, want)
+			}
+		}
 	}
 }

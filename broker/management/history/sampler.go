@@ -62,7 +62,6 @@ const queueWidth = lengths + int(stats.Ack) + 1
 const (
 	octetsIn = iota
 	octetsOut
-	octets
 )
 
 // nodeNumbers are what is sampled of the node, in this order.
@@ -73,13 +72,12 @@ const thisNode = ""
 
 // New makes a sampler. before is done before each of its rounds.
 func New(self *cluster.Self, before func(context.Context)) *Sampler {
-	kinds := int(stats.Kinds)
 	s := &Sampler{
-		self: self, before: before, total: stats.NewTable[string](kinds+lengths+len(churnNames), true), vhostCounts: stats.NewTable[string](kinds, true),
-		vhostLengths: stats.NewTable[string](lengths, true), exchanges: stats.NewTable[[2]string](2, false),
-		queues: stats.NewTable[uint64](queueWidth, false), connections: stats.NewTable[uint64](octets, false),
-		channels: stats.NewTable[channelKey](kinds, false), node: stats.NewTable[string](len(nodeNumbers), true),
-		confirms: stats.NewTable[string](stats.LatencyBuckets, true),
+		self: self, before: before, total: stats.NewTable[string](true), vhostCounts: stats.NewTable[string](true),
+		vhostLengths: stats.NewTable[string](true), exchanges: stats.NewTable[[2]string](false),
+		queues: stats.NewTable[uint64](false), connections: stats.NewTable[uint64](false),
+		channels: stats.NewTable[channelKey](false), node: stats.NewTable[string](true),
+		confirms: stats.NewTable[string](true),
 	}
 	s.askShare = cluster.NewQuestion(self, "overview", 0, s.shareHere)
 	s.askVHosts = cluster.NewQuestion(self, "vhosts", 0, s.vhostsHere)
