@@ -62,9 +62,9 @@ func TestTablesComeFromTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "results")
 	for _, r := range (results{
 		{Load: "1 KiB", Broker: "A", Unsynced: true, figures: figures{Rate: 400}},
-		{Load: "1 KiB", Broker: "B", figures: figures{Rate: 90}},
+		{Load: "1 KiB", Broker: "B", figures: figures{Rate: 90, Memory: 30}},
 		{Load: "1 KiB", Broker: "B", Failure: "it hangs"},
-		{Load: "1 KiB", Broker: "B", figures: figures{Rate: 110}},
+		{Load: "1 KiB", Broker: "B", figures: figures{Rate: 110, Memory: 300}},
 		{Load: "1 KiB", Broker: warren, figures: figures{Rate: 900}},
 		{Load: "1 KiB", Broker: warren, figures: figures{Rate: 100}},
 		{Load: "1 KiB", Broker: warren, figures: figures{Rate: 200}},
@@ -82,7 +82,7 @@ func TestTablesComeFromTheFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"Warren / A / B", "| 1 KiB | 200 / 400 / 100 | 0.50 | 2.00 | 0.25 |", "(B failed 1 of 3)", "| 16 B | 20 k / - / - | - |", "| 100 queues | - | 7.00 / - / - | 3.50 |",
+		"Warren / A / B", "| 1 KiB | 200 / 400 / 100 | 0.50 | 2.00 | 0.25 |", "| - / - / 30 |", "(B failed 1 of 3)", "| 16 B | 20 k / - / - | - |", "| 100 queues | - | 7.00 / - / - | 3.50 |",
 	} {
 		if text := all.summary(); !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)

@@ -74,7 +74,7 @@ func (all results) summary() string {
 	rest := table{{"state", "ms to the first connection", "CPU, % of a core", "MiB"}}
 	least := 0.0
 	for _, r := range all.rows() {
-		rates, cpus, memory := r.each(amount, rate), r.each(short, cpu), r.each(amount, func(f *figures) float64 { return f.Memory })
+		rates, cpus, memory := r.each(amount, rate), r.each(short, cpu), r.beside(amount, r.memory)
 		misses := strings.Join(append(r.misses(), r.failures()...), ", ")
 		line := []string{
 			strings.TrimPrefix(r.name, threeNodes), rates, ratio(r.own(rate), r.fastest(false)), ratio(r.own(rate), r.fastest(true)),
@@ -103,7 +103,7 @@ func (all results) legend() string {
 	for _, r := range all.rows() {
 		rounds = max(rounds, len(r.turns[warren]))
 	}
-	return fmt.Sprintf("Each cell has %s. Medians of up to %d rounds of %v s a load, %s.\nA dash: the broker was not measured, as when it has no TLS address or no cluster, or the figure does not apply.\n\n",
+	return fmt.Sprintf("Each cell has %s. Medians of up to %d rounds of %v s a load, %s; memory is the lowest of their peaks.\nA dash: the broker was not measured, as when it has no TLS address or no cluster, or the figure does not apply.\n\n",
 		strings.Join(all.brokers(), " / "), rounds, all[0].Seconds, all[0].At.Format(time.DateOnly))
 }
 
@@ -122,7 +122,7 @@ func (all results) details() string {
 			of := func(figure func(*figures) float64) string { return short(r.of(b, figure)) }
 			figs.add(r.name, b, amount(r.of(b, rate)), of(cpu), of(func(f *figures) float64 { return f.Client }),
 				of(func(f *figures) float64 { return f.Confirm50 })+" / "+of(confirm99), of(func(f *figures) float64 { return f.Delivery50 })+" / "+of(delivery99),
-				of(func(f *figures) float64 { return f.Memory }), of(func(f *figures) float64 { return f.Written }), of(func(f *figures) float64 { return f.Syncs }))
+				short(r.memory(b)), of(func(f *figures) float64 { return f.Written }), of(func(f *figures) float64 { return f.Syncs }))
 		}
 	}
 	return "# Comparison with other brokers: all figures\n\n`make bench-peers` writes this page. [Performance](performance.md#comparison-with-other-brokers) says how it measures.\n\n" +
@@ -131,9 +131,14 @@ func (all results) details() string {
 
 // each gives one figure of all brokers.
 func (r *row) each(write func(float64) string, figure func(*figures) float64) string {
+	return r.beside(write, func(broker string) float64 { return r.of(broker, figure) })
+}
+
+// beside writes a value for each broker in one cell.
+func (r *row) beside(write func(float64) string, value func(broker string) float64) string {
 	var cells []string
 	for _, b := range r.brokers {
-		cells = append(cells, write(r.of(b, figure)))
+		cells = append(cells, write(value(b)))
 	}
 	if text := strings.Join(cells, " / "); strings.Trim(text, "-/ ") != "" {
 		return text

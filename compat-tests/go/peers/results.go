@@ -100,8 +100,8 @@ func (all results) rows() (list []row) {
 	return list
 }
 
-// of gives the median of a figure over a broker's turns that did not fail, or 0.
-func (r *row) of(broker string, figure func(*figures) float64) float64 {
+// sorted gives a figure of a broker's turns that did not fail, or a single 0.
+func (r *row) sorted(broker string, figure func(*figures) float64) []float64 {
 	var values []float64
 	for _, t := range r.turns[broker] {
 		if t.Failure == "" {
@@ -109,10 +109,21 @@ func (r *row) of(broker string, figure func(*figures) float64) float64 {
 		}
 	}
 	if len(values) == 0 {
-		return 0
+		return []float64{0}
 	}
 	slices.Sort(values)
+	return values
+}
+
+// of gives the median of a figure.
+func (r *row) of(broker string, figure func(*figures) float64) float64 {
+	values := r.sorted(broker, figure)
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+// memory gives the lowest of a broker's peaks. One that keeps running holds on to what the heaviest load of the round before took.
+func (r *row) memory(broker string) float64 {
+	return r.sorted(broker, func(f *figures) float64 { return f.Memory })[0]
 }
 
 func (r *row) own(figure func(*figures) float64) float64 { return r.of(warren, figure) }
