@@ -30,9 +30,10 @@ const (
 	// liveShare: dead bytes are tolerated up to this part of the live ones.
 	liveShare = 12
 	// A member that is alone takes a snapshot already after cheapBytes of log, if that is cheapShare times its size: entries that are removed
-	// so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are large, and the
-	// writes of more than one snapshot in cheapMs would cost more than they save.
+	// so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are large, and a
+	// snapshot waits for cheapMs or cheapMost bytes: more of them would cost more than they save.
 	cheapBytes = 1 << 20
+	cheapMost  = 4 << 20
 	cheapMs    = 50
 	cheapShare = 32
 	// segmentSize is about what a segment takes in a snapshot.
@@ -70,7 +71,7 @@ func (a *applier) snapshotDue() bool {
 func (a *applier) cheapDue() bool {
 	alone := len(a.conf.Voters)+len(a.conf.Learners) == 1
 	size := a.state + segmentSize*int64(a.segments.Len())
-	return alone && a.since >= max(cheapBytes, cheapShare*size) && (a.head == nil || a.time >= a.head.Time+cheapMs)
+	return alone && a.since >= max(cheapBytes, cheapShare*size) && (a.head == nil || a.time >= a.head.Time+cheapMs || a.since >= cheapMost)
 }
 
 // slack is how many dead bytes the group may hold.
