@@ -22,7 +22,7 @@ type death struct {
 func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte) {
 	properties := protocol.Properties(m.Props)
 	raw, _ := properties.Headers()
-	headers := raw.Decode()
+	headers := slices.Grow(raw.Decode(), len(deathMarks))
 	history := protocol.Array(nil)
 	if m.Flags&message.FlagCounts != 0 { // else what it claims of deaths is not ours
 		value, _ := headers.Get("x-death")
@@ -41,7 +41,8 @@ func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte)
 	headers = set(headers, "x-last-death-reason", d.reason.String())
 	headers = set(headers, "x-last-death-queue", d.queue)
 	headers = set(headers, "x-last-death-exchange", d.exchange)
-	props = protocol.AppendWithHeaders(nil, properties, headers.Raw())
+	var room [1024]byte // for the usual headers
+	props = protocol.AppendWithHeaders(nil, properties, protocol.AppendTable(room[:0], headers))
 	if expires {
 		props = protocol.AppendWithout(nil, protocol.Properties(props), protocol.FlagExpiration)
 	}
@@ -66,7 +67,7 @@ func (d *death) add(history protocol.Array, expiration string, expires bool) pro
 }
 
 func (d *death) entry(expiration string, expires bool) protocol.Table {
-	entry := protocol.Table{}
+	entry := make(protocol.Table, 0, 7)
 	if expires {
 		entry = append(entry, protocol.Field{Key: "original-expiration", Value: expiration})
 	}
@@ -80,23 +81,21 @@ func (d *death) entry(expiration string, expires bool) protocol.Table {
 	)
 }
 
-// set gives a table with one field replaced or added.
+// set replaces or adds a field. Like append, it may change the table.
 func set(t protocol.Table, key string, value any) protocol.Table {
-	out := make(protocol.Table, 0, len(t)+1)
 	found := false
-	for _, f := range t {
-		if f.Key == key {
-			f.Value, found = value, true
+	for i := range t {
+		if t[i].Key == key {
+			t[i].Value, found = value, true
 		}
-		out = append(out, f)
 	}
-	if !found {
-		out = append(out, protocol.Field{Key: key, Value: value})
+	if found {
+		return t
 	}
-	return out
+	return append(t, protocol.Field{Key: key, Value: value})
 }
 
-// drop gives a table without some fields.
+// drop takes fields out of a table.
 func drop(t protocol.Table, keys ...string) protocol.Table {
-	return slices.DeleteFunc(slices.Clone(t), func(f protocol.Field) bool { return slices.Contains(keys, f.Key) })
+	return slices.DeleteFunc(t, func(f protocol.Field) bool { return slices.Contains(keys, f.Key) })
 }
