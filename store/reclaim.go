@@ -104,8 +104,10 @@ func (s *Store) compactIfDue() error {
 		}
 		s.reclaimer.tried = now
 	}
+	// A compaction begins with a flush, which writes what was about to be removed. So only what it can free counts: not logs that are kept
+	// for reuse, nor files that are on their way out.
 	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
-	if int64(m.DiskSpaceUsage())-int64(m.WAL.PhysicalSize) < needed+needed/reclaimShare+reclaimLeast {
+	if int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil
 	}
 	from, to := keys.Groups()

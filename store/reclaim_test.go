@@ -2,12 +2,15 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/keys"
 )
 
 // openInTime opens a directory whose clock stands still until pass is called.
@@ -46,5 +49,61 @@ func TestMemtablesGrowWithTheRate(t *testing.T) {
 			t.Errorf("%s: a memtable has held %d bytes", name, most)
 		}
 		must(t, s.Close())
+	}
+}
+
+// fill writes so many bytes that cannot be compressed among the keys of groups.
+func (s *Store) fill(t *testing.T, bytes int) {
+	t.Helper()
+	value, random := make([]byte, 1<<20), rand.NewChaCha8([32]byte{})
+	from, _ := keys.Groups()
+	for i := range bytes / len(value) {
+		_, _ = random.Read(value) // it never fails
+		s.set(t, fmt.Sprint(string(from), i), string(value))
+	}
+}
+
+// empty removes what fill wrote.
+func (s *Store) empty(t *testing.T) {
+	t.Helper()
+	from, to := keys.Groups()
+	must(t, s.DB.DeleteRange(from, to, nil))
+}
+
+func TestSpaceIsCountedAndGivenBackAfterARestart(t *testing.T) {
+	const stored = 2 * reclaimLeast
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	s.fill(t, stored)
+	must(t, s.Close())
+	s = openAt(t, fs)
+	defer func() { must(t, s.Close()) }()
+	if got := s.Usage().DiskBytes; got < stored || got > 2*stored {
+		t.Errorf("%d bytes are stored, and the directory is said to take %d", stored, got)
+	}
+	s.empty(t)
+	must(t, s.compactIfDue())
+	if left := s.DB.Metrics().BlobFiles.LiveSize; left > 0 {
+		t.Errorf("%d bytes of removed values are still needed", left)
+	}
+	until(t, "the directory is small again", func() bool { return s.Usage().DiskBytes < stored/2 })
+}
+
+// Logs that are kept for reuse take space that no compaction frees.
+func TestSpareLogsCauseNoFlush(t *testing.T) {
+	s, _ := openInTime(t, vfs.NewMem())
+	defer func() { must(t, s.Close()) }()
+	from, to := keys.Groups()
+	until(t, "there are large spare logs", func() bool {
+		s.fill(t, 2*defaultMemTable)
+		s.empty(t)
+		must(t, s.DB.Compact(t.Context(), from, to, false))
+		return s.DB.Metrics().WAL.ObsoletePhysicalSize > reclaimLeast
+	})
+	s.fill(t, 1<<20)
+	before := s.DB.Metrics().Flush.Count
+	must(t, s.compactIfDue())
+	if s.DB.Metrics().Flush.Count != before {
+		t.Error("a memtable was flushed, with nothing to be freed")
 	}
 }

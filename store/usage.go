@@ -1,6 +1,9 @@
 package store
 
-import dto "github.com/prometheus/client_model/go"
+import (
+	"github.com/cockroachdb/pebble/v2"
+	dto "github.com/prometheus/client_model/go"
+)
 
 // Usage is what the store's work adds up to since it was opened. Bytes.
 type Usage struct {
@@ -16,7 +19,7 @@ func (s *Store) Usage() Usage {
 	m := s.DB.Metrics()
 	total := m.Total()
 	u := Usage{
-		LogBytes: m.WAL.BytesWritten, DiskBytes: m.DiskSpaceUsage(),
+		LogBytes: m.WAL.BytesWritten, DiskBytes: diskBytes(m),
 		Written: total.TableBytesFlushed + total.TableBytesCompacted + total.BlobBytesFlushed + total.BlobBytesCompacted, // the log is in it
 	}
 	var latency dto.Metric
@@ -24,4 +27,9 @@ func (s *Store) Usage() Usage {
 		u.Syncs, u.SyncSeconds = latency.GetHistogram().GetSampleCount(), latency.GetHistogram().GetSampleSum()/1e9
 	}
 	return u
+}
+
+// diskBytes corrects Pebble's sum, whose part BlobFiles.Local leaves out the files that were there at the start, and falls below zero when they go.
+func diskBytes(m *pebble.Metrics) uint64 {
+	return m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize
 }
