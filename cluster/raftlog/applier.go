@@ -52,7 +52,7 @@ func newApplier(m *member, machine oplog.Machine) *applier {
 	if err != nil {
 		bug("%v", err)
 	}
-	a.cache = cache
+	a.cache, a.reported = cache, m.host.heldBy(m.group)
 	a.index, a.base = m.log.compacted.index, m.log.base
 	if head := m.log.head; head != nil {
 		a.stand(head)
@@ -74,6 +74,7 @@ func (a *applier) reckon(head *entries.Head) {
 	a.segments.Restore(head.Segments)
 	a.machine.Live(0, ^uint64(0), func(s oplog.Span) { a.segments.Account(s.Index, int64(s.Length)) })
 	a.spared = a.segments.Dead()
+	a.report()
 }
 
 // push hands in committed entries; responses are for raft once they have been applied.
@@ -150,6 +151,7 @@ func (a *applier) carryOut(t *task) {
 	a.member.landed(bytes)
 	a.member.worker.answered([]step{{member: a.member, changes: a.changes, messages: t.responses}})
 	a.since, a.total = a.since+bytes, a.total+bytes
+	a.report()
 	if a.snapshotDue() {
 		a.snapshot(nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -55,8 +56,8 @@ type compaction struct {
 	base       uint64 // where the log began
 	marks      []mark
 	total      int64 // bytes applied since the log was opened
-	// reported is what the host was told that the group's entries take.
-	reported int64
+	// reported is what the host was told that the group's entries take. It outlives the applier, as they do.
+	reported *atomic.Int64
 }
 
 // snapshotDue tells whether a snapshot is worth its writing: because there is much to be replayed, or to be freed.
@@ -278,10 +279,19 @@ func (a *applier) packEach(round []entries.Segment) {
 
 // reclaim lets the store give back the space of what was removed.
 func (a *applier) reclaim() {
-	h := a.member.host
-	h.held.Add(a.segments.Bytes - a.reported)
-	a.reported = a.segments.Bytes
-	h.Store.Reclaim(h.held.Load())
+	a.report()
+	a.member.host.Store.Reclaim(a.member.host.HeldBytes())
+}
+
+// report tells the host what the group's entries take. What it does not know of, the store takes for garbage, and compacts in vain.
+func (a *applier) report() {
+	a.member.host.held.Add(a.segments.Bytes - a.reported.Swap(a.segments.Bytes))
+}
+
+// heldBy gives a group's part of held.
+func (h *Host) heldBy(group uint64) *atomic.Int64 {
+	part, _ := h.parts.LoadOrStore(group, new(atomic.Int64))
+	return part.(*atomic.Int64)
 }
 
 // packAll packs segments, in one write.

@@ -77,7 +77,8 @@ type Host struct {
 	driven func()                      // a test drives workers, appliers and ticks: this tells it that something waits
 	soon   func(time.Duration, func()) // runs something after a while
 
-	held atomic.Int64 // bytes of the entries of all groups, as far as they were reported
+	held  atomic.Int64 // bytes of the entries of all groups, as far as they were reported
+	parts sync.Map     // of held, by group: see heldBy
 }
 
 // NewHost starts the workers.
@@ -159,6 +160,7 @@ func (h *Host) Drop(group uint64) error {
 		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
 	}
 	h.Store.CommitAndWait(b)
+	h.Store.Reclaim(h.held.Add(-h.heldBy(group).Swap(0)))
 	return nil
 }
 

@@ -69,3 +69,35 @@ func TestWhatPassesThroughLeavesLittleBehind(t *testing.T) {
 		}
 	})
 }
+
+// TestTheHostKnowsWhatIsStored, also of a group that has been idle since the start, was opened twice, or was dropped.
+func TestTheHostKnowsWhatIsStored(t *testing.T) {
+	const size = 256 << 10
+	fs := vfs.NewMem()
+	n := start(t, fs, Options{})
+	p := &passing{applied: make(chan []byte, 1)}
+	holds := func(when string) {
+		t.Helper()
+		on(t, p.log, func() {
+			if got := n.host.HeldBytes(); got < size || got >= 2*size {
+				t.Errorf("%s: %d bytes are held, want about %d", when, got, size)
+			}
+		})
+	}
+	p.log = n.open(1, p)
+	must(t, p.log.Propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: make([]byte, size)}))
+	<-p.applied
+	holds("before a snapshot")
+	n.stop()
+	n = start(t, fs, Options{})
+	defer n.stop()
+	for _, when := range []string{"after a restart", "opened again"} {
+		p.log = n.open(1, p)
+		holds(when)
+		must(t, p.log.Close())
+	}
+	must(t, n.host.Drop(1))
+	if got := n.host.HeldBytes(); got != 0 {
+		t.Errorf("%d bytes are held of a group that was dropped", got)
+	}
+}
