@@ -39,7 +39,7 @@ func (s *Session) patience() time.Duration {
 // connection is gone, with what it has not acknowledged.
 func (r *reader) finishKept() {
 	r.leaves = true
-	if r.kept == 0 {
+	if r.kept == 0 || r.handIn() != nil { // the request that they wait for may have come with the close
 		return
 	}
 	late := time.Now().Add(keptTime)

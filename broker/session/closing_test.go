@@ -48,10 +48,13 @@ func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
 	}
 	for _, request := range requests {
 		for _, c := range []struct {
-			cut          bool
+			leaving
 			takes, stays time.Duration
 			ready        int
-		}{{false, time.Second, time.Second, 2}, {true, time.Second, time.Second, 2}, {false, time.Hour, keptTime + returnTime, 1}} {
+		}{
+			{closesLater, time.Second, time.Second, 2}, {closesAtOnce, time.Second, time.Second, 2}, {cuts, time.Second, 0, 2},
+			{closesLater, time.Hour, keptTime + returnTime, 1},
+		} {
 			synctest.Test(t, func(t *testing.T) {
 				n := newSilentNode(t)
 				p := n.pipe(0)
@@ -67,10 +70,8 @@ func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
 				p.frame() // the header
 				n.hold()
 				time.AfterFunc(c.takes, n.lift)
-				p.send(1, request, &protocol.BasicAck{DeliveryTag: 1})
-				p.flood(1, 2, 0)
-				synctest.Wait()
-				if took := p.leave(c.cut); !c.cut && took != c.stays {
+				last := protocol.AppendMethodFrame(protocol.AppendMethodFrame(nil, 1, request), 1, &protocol.BasicAck{DeliveryTag: 1})
+				if took := p.leave(append(last, publishesTo("q", 1, 2, 0)...), c.leaving); took != c.stays {
 					t.Errorf("%v takes %v, and close-ok %v", request.ID(), c.takes, took)
 				}
 				n.lift()
@@ -83,15 +84,29 @@ func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
 	}
 }
 
-// leave ends the connection, by cutting it or in order, and tells how long that took.
-func (p *piped) leave(cut bool) time.Duration {
+// leaving is how a client ends its connection.
+type leaving int
+
+const (
+	closesLater  leaving = iota // when the broker has done what it can
+	closesAtOnce                // in one write with what it has to say
+	cuts
+)
+
+// leave sends the last frames, ends the connection, and tells how long close-ok took.
+func (p *piped) leave(last []byte, how leaving) time.Duration {
 	began := time.Now()
-	if cut {
+	if how != closesAtOnce {
+		p.write(last)
+		synctest.Wait()
+		last = nil
+	}
+	if how == cuts {
 		p.conn.Close()
 		synctest.Wait()
 		return 0
 	}
-	p.send(0, &protocol.ConnectionClose{ReplyCode: 200})
+	p.write(protocol.AppendMethodFrame(last, 0, &protocol.ConnectionClose{ReplyCode: 200}))
 	for f, ok := p.frame(); ok && f.Channel != 0; {
 		f, ok = p.frame()
 	}

@@ -29,13 +29,17 @@ func (n *node) limitUser(limit topology.Rate, to int) {
 func (p *piped) flood(channel uint16, messages, size int) { p.floodTo("q", channel, messages, size) }
 
 func (p *piped) floodTo(queue string, channel uint16, messages, size int) {
-	var out []byte
+	out := publishesTo(queue, channel, messages, size)
+	go func() { _, _ = p.conn.Write(out) }() // the test may end first
+}
+
+func publishesTo(queue string, channel uint16, messages, size int) (out []byte) {
 	none := (&protocol.PropertyList{}).Append(nil)
 	for range messages {
 		out = protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{RoutingKey: []byte(queue)})
 		out = protocol.AppendContent(out, channel, none, make([]byte, size), 131072)
 	}
-	go func() { _, _ = p.conn.Write(out) }() // the test may end first
+	return out
 }
 
 // ready counts the messages in a queue.
