@@ -343,6 +343,9 @@ func (s *Store) Close() error {
 	s.syncing.Wait()
 	s.reclaimer.close()
 	err := errors.Join(s.shortenLog(), s.DB.Close())
+	if err == nil && !s.readOnly && !s.failure.failed.Load() {
+		err = dropSpareLogs(s.disk.FS, s.dir)
+	}
 	if s.synced != nil {
 		err = errors.Join(err, s.synced.file.Close())
 	}

@@ -355,6 +355,15 @@ func TestAnOrderlyStopLeavesLittleToReplay(t *testing.T) {
 	if len(files) != 1 || files[0].Records != 0 {
 		t.Errorf("the next start reads %+v", files)
 	}
+	all, err := readWALs(fs, "data")
+	must(t, err)
+	for _, f := range all {
+		info, err := fs.Stat(f.Path)
+		must(t, err)
+		if info.Size() > 0 {
+			t.Errorf("the next start has to remove %s, of %d bytes", f.Path, info.Size())
+		}
+	}
 	s = openAt(t, fs)
 	s.want(t, "x0", value, "x11", value)
 	must(t, s.Close())

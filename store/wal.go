@@ -85,3 +85,34 @@ func readWAL(l wal.LogicalLog) (f WALFile, err error) {
 		f.End = uint64(head.SeqNum) + uint64(head.Count)
 	}
 }
+
+// dropSpareLogs frees the space of log files that hold nothing any more. Pebble keeps them for reuse, but only within one process: the
+// next start would remove them, and on a journalling file system its syncs would wait some 20 ms behind each.
+func dropSpareLogs(fs vfs.FS, dir string) error {
+	known, err := readManifest(fs, dir)
+	if err != nil {
+		return err
+	}
+	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
+	if err != nil {
+		return err
+	}
+	for _, l := range logs {
+		_, path := l.SegmentLocation(0)
+		if uint64(l.Num) < known.log {
+			err = errors.Join(err, fs.Remove(path))
+		} else if f, readErr := readWAL(l); readErr == nil && f == (WALFile{}) && uint64(l.Num) == known.log {
+			err = errors.Join(err, empty(fs, path))
+		}
+	}
+	return err
+}
+
+// empty replaces a file by an empty one.
+func empty(fs vfs.FS, path string) error {
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
