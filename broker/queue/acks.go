@@ -90,6 +90,7 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 		}
 		if delay := q.retryDelay(&back, cause, s.format); delay > 0 {
 			back.Due = s.now + delay
+			q.ownExtras()
 			q.waiting.Add(back, s.now)
 			return
 		}

@@ -13,7 +13,7 @@ func TestAlarmsAgainstAList(t *testing.T) {
 	var h alarms
 	queues := make([]*queue, 40)
 	for i := range queues {
-		queues[i] = &queue{id: ID(i)}
+		queues[i] = &queue{id: ID(i), extras: &noExtras}
 	}
 	soonest := func(a, b *queue) int { return cmp.Or(cmp.Compare(a.armed, b.armed), cmp.Compare(a.id, b.id)) }
 	for step := range 20000 {

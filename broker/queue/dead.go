@@ -56,6 +56,7 @@ func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 // post puts messages into the outbox.
 func (s *Set) post(q *queue, d dead) {
 	r := d.Run
+	q.ownExtras()
 	if q.told != s.index { // once for all of an entry
 		q.told = s.index
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
@@ -72,7 +73,7 @@ func (s *Set) post(q *queue, d dead) {
 // one, they go there. From format.V3 on.
 func (s *Set) keepExchange(q *queue, before *Config) {
 	switch {
-	case s.format < format.V3:
+	case s.format < format.V3, q.extras == &noExtras:
 	case q.config.DeadLetter || q.outbox.Len() == 0:
 		q.former = nil
 	case before.DeadLetter:
@@ -113,6 +114,7 @@ func (s *Set) afterOutbox(q *queue) {
 
 // dropOutbox lets go of dead letters.
 func (s *Set) dropOutbox(q *queue, from, to uint64) {
+	q.ownExtras()
 	q.outbox.Take(from, to, func(chunk *ledger.Chunk[dead], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()

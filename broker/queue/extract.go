@@ -24,6 +24,7 @@ func (q *queue) extract(parts []runs.Part) (all []picked) {
 		all = append(all, picked{r, to})
 	}
 	q.lanes.Extract(parts, take)
+	q.ownExtras()
 	q.returned.Extract(parts, take)
 	slices.SortFunc(all, func(a, b picked) int { return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset)) })
 	return all

@@ -224,6 +224,7 @@ func (c *TakeBack) apply(s *Set) {
 	if q == nil {
 		return
 	}
+	q.ownExtras()
 	q.outbox.Take(c.From, c.To, func(chunk *ledger.Chunk[dead], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()

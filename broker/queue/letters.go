@@ -32,6 +32,7 @@ const (
 
 // note notes that a letter is here, and tells whether it was not.
 func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
+	q.ownExtras()
 	if q.letters == nil {
 		q.letters = letters{}
 	}

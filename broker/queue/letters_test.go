@@ -13,7 +13,7 @@ import (
 func TestLettersAsASet(t *testing.T) {
 	for seed := range uint64(50) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		q, have, floor := &queue{}, map[uint64]bool{}, uint64(1)
+		q, have, floor := &queue{extras: &noExtras}, map[uint64]bool{}, uint64(1)
 		for step := range 2000 {
 			if random.IntN(20) == 0 {
 				floor += random.Uint64N(20)
@@ -43,7 +43,7 @@ func TestLettersAsASet(t *testing.T) {
 
 // TestLettersAreBounded in their sources and in the spans of one.
 func TestLettersAreBounded(t *testing.T) {
-	q := &queue{}
+	q := &queue{extras: &noExtras}
 	for n := range uint64(3 * spansMax) {
 		q.note(&message.Letter{Source: 1, Number: 10 + 2*n, Floor: 1}, n)
 	}

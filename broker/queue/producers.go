@@ -93,6 +93,7 @@ func (u *Unsent) apply(s *Set) {
 
 // producer finds a producer, or begins to remember it.
 func (q *queue) producer(id, index uint64) *producer {
+	q.ownExtras()
 	if q.producers == nil {
 		q.producers = producers{}
 	}

@@ -13,39 +13,31 @@ type queue struct {
 	name   string
 	config *Config // shared with other queues: it is never changed
 
-	lanes    runs.Lanes   // never delivered
-	returned runs.Returns // delivered before, and put back
-	ready    int64        // messages in lanes and returned
-	bytes    int64        // of these
-	unacked  int64
-	held     int64 // bytes of unacked
+	lanes   runs.Lanes // never delivered
+	ready   int64      // messages in lanes and returned
+	bytes   int64      // of these
+	unacked int64
+	held    int64 // bytes of unacked
 
-	consumers   []*consumer // in the order they came
-	detached    []*consumer // holders: detached ones, and those that only get
-	reach       runs.Place  // of the last message in the log that consumers were given who are gone
-	levels      []level     // those that may be served now, highest priority first
-	single      *consumer   // of a queue with a single active consumer
-	exclusive   *consumer
-	quiescing   bool  // single gets nothing more: a better one waits for it to finish
-	everUsed    bool  // had a consumer: auto-delete may strike
-	scanning    bool  // some reader of the stream has more to pass over
-	deleted     bool  // lives on only until its outbox is empty
-	lastUsed    int64 // log time of the last sign of use, for expiry
-	stream      runs.Stream
-	waiting     runs.Wheel // held back until their time
-	keyring     keyring    // for deduplication
-	producers   producers
-	letters     letters // that came out of other queues' outboxes
-	overdue     int64   // when a consumer may have been too slow, at the earliest; 0: no such limit
-	outbox      ledger.Ledger[dead]
-	outboxNext  uint64
-	outboxBytes int64
-	told        uint64  // entry of the last DeadLetters effect
-	former      *Config // nil: the letters that wait go where config says; see keepExchange
+	consumers  []*consumer // in the order they came
+	detached   []*consumer // holders: detached ones, and those that only get
+	reach      runs.Place  // of the last message in the log that consumers were given who are gone
+	levels     []level     // those that may be served now, highest priority first
+	single     *consumer   // of a queue with a single active consumer
+	exclusive  *consumer
+	quiescing  bool  // single gets nothing more: a better one waits for it to finish
+	everUsed   bool  // had a consumer: auto-delete may strike
+	scanning   bool  // some reader of the stream has more to pass over
+	deleted    bool  // lives on only until its outbox is empty
+	lastUsed   int64 // log time of the last sign of use, for expiry
+	overdue    int64 // when a consumer may have been too slow, at the earliest; 0: no such limit
+	outboxNext uint64
 
 	armed int64 // log time at which the alarms call it; 0: never
 	place int   // among the alarms, if armed
 	stats Stats
+
+	*extras // shared until ownExtras is called, which has to come before anything is added to them
 }
 
 // Stats counts what happened to a queue since it was declared. Messages.
@@ -61,7 +53,7 @@ type level struct {
 }
 
 func (s *Set) newQueue(id ID, vhost, name string, config Config) *queue {
-	q := &queue{id: id, vhost: vhost, name: name, outboxNext: 1}
+	q := &queue{id: id, vhost: vhost, name: name, outboxNext: 1, extras: &noExtras}
 	s.configure(q, config)
 	return q
 }
@@ -131,6 +123,7 @@ func (q *queue) add(r runs.Run) {
 
 // putBack makes r ready again: at its old place, or behind what came back before.
 func (q *queue) putBack(r runs.Run) {
+	q.ownExtras()
 	q.ready += int64(r.Count)
 	q.bytes += r.Bytes()
 	if q.config.Type == Quorum {
@@ -169,6 +162,8 @@ func (q *queue) takeFront(from int, n uint32) runs.Run {
 
 // takeAll empties the ready messages and visits them.
 func (q *queue) takeAll(visit func(*runs.Run)) {
+	q.ownExtras()
+	defer q.shareExtras()
 	q.stream.Within(0, Everything, visit)
 	q.stream = runs.Stream{Next: q.stream.Next}
 	q.returned.Each(visit)

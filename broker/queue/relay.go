@@ -32,6 +32,7 @@ func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 		return
 	}
 	r.Due = s.now + delay + 1 // it came within the millisecond that now began, and is not to leave early
+	q.ownExtras()
 	q.waiting.Add(r, s.now)
 }
 
@@ -96,6 +97,7 @@ const forEver = 1 << 62
 
 // fresh tells whether a relay has not seen the key, and remembers it for so many milliseconds, 0: as it is configured.
 func (s *Set) fresh(q *queue, key string, ttl int64) bool {
+	q.ownExtras()
 	q.keyring.forget(s.now)
 	if m, known := q.keyring.keys[key]; known {
 		if m.until > s.now {

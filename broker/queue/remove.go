@@ -34,6 +34,7 @@ func (s *Set) begin(d *Declare, before *queue) {
 		q.outboxNext = s.index * lettersAtOnce
 	}
 	if before != nil {
+		q.ownExtras()
 		q.outbox, q.outboxBytes, q.told = before.outbox, before.outboxBytes, before.told
 		q.outboxNext = max(q.outboxNext, before.outboxNext)
 		q.outbox.Each(func(c *ledger.Chunk[dead]) {
@@ -118,6 +119,7 @@ func (s *Set) remove(q *queue, why Outcome) {
 		s.emit(Effect{Kind: Gone, Queue: q.id, Outcome: why})
 	}
 	delete(s.jobs, q.id)
+	q.ownExtras()
 	q.deleted, q.keyring, q.producers, q.letters = true, keyring{}, nil, nil
 	s.alarms.remove(q)
 	if q.outbox.Len() == 0 {

@@ -84,7 +84,7 @@ func (s *Set) Restore(from io.Reader) error {
 	}
 	fresh.codeShared(r, version != snapshotPlain)
 	for n := codec.Count(r, 0); n > 0 && !r.Bad; n-- {
-		q := &queue{}
+		q := &queue{extras: &noExtras}
 		if fresh.codeQueue(r, q); !r.Bad {
 			fresh.adopt(q)
 		}

@@ -121,6 +121,8 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 		var config Config
 		config.code(w)
 		s.configure(q, config)
+		q.ownExtras()
+		defer q.shareExtras()
 	} else {
 		q.config.code(w)
 	}
@@ -247,9 +249,13 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 
 // codeTurns codes who is served, and in which order: each consumer by its place among those of the queue, from 1; 0 is nobody.
 func (q *queue) codeTurns(w *codec.Codec) {
+	places := map[*consumer]int{}
+	for i, c := range q.consumers {
+		places[c] = i + 1
+	}
 	place := func(c **consumer) {
 		if !w.Reading {
-			codec.Count(w, slices.Index(q.consumers, *c)+1)
+			codec.Count(w, places[*c])
 		} else if n := codec.Count(w, 0); n > 0 && n <= len(q.consumers) {
 			*c = q.consumers[n-1]
 		}

@@ -18,6 +18,7 @@ func (s *Set) record(q *queue, h *message.Head, r runs.Run) {
 		r.Deliveries = FilterHash(h.Filter)
 	}
 	s.retainBytes(&r)
+	q.ownExtras()
 	q.stream.Push(r, q.config.SegmentBytes)
 }
 

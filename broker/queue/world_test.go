@@ -3,6 +3,7 @@ package queue
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -157,6 +158,9 @@ func consistent(s *Set, live map[uint64]int64) error {
 }
 
 func (q *queue) consistent(s *Set) error {
+	if !reflect.ValueOf(noExtras).IsZero() {
+		return fmt.Errorf("the extras that queues share were written to: %+v", noExtras)
+	}
 	var ready, size, unacked, held, outbox int64
 	sum := func(count, bytes *int64) func(*runs.Run) {
 		return func(r *runs.Run) { *count += int64(r.Count); *bytes += r.Bytes() }

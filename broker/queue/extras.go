@@ -1,0 +1,39 @@
+package queue
+
+import (
+	"reflect"
+
+	"github.com/warrenmq/warren/broker/ledger"
+	"github.com/warrenmq/warren/broker/queue/runs"
+)
+
+// extras is the part of a queue's state that most queues never need. It would be two fifths of an idle queue's memory.
+type extras struct {
+	returned    runs.Returns // delivered before, and put back
+	stream      runs.Stream
+	waiting     runs.Wheel // held back until their time
+	keyring     keyring    // for deduplication
+	producers   producers
+	letters     letters // that came out of other queues' outboxes
+	outbox      ledger.Ledger[dead]
+	outboxBytes int64
+	told        uint64  // entry of the last DeadLetters effect
+	former      *Config // nil: the letters that wait go where config says; see keepExchange
+}
+
+// noExtras is shared by all queues, of all groups, that have none. It must never be written to; the random tests check that after each step.
+var noExtras extras
+
+// ownExtras makes the queue's extras writable.
+func (q *queue) ownExtras() {
+	if q.extras == &noExtras {
+		q.extras = &extras{}
+	}
+}
+
+// shareExtras gives up extras that hold nothing.
+func (q *queue) shareExtras() {
+	if reflect.ValueOf(q.extras).Elem().IsZero() {
+		q.extras = &noExtras
+	}
+}
