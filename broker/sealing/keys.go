@@ -41,11 +41,8 @@ func New(env Env) *Keys {
 
 // VHost gives the keys of a vhost, nil if it is not encrypted, or not there. It may have to ask the service.
 func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
-	if k == nil {
-		return nil, nil
-	}
-	record := k.Catalog().VHost(name)
-	if record == nil || !record.Encrypted() {
+	record := k.ifEncrypted(name)
+	if record == nil {
 		return nil, nil
 	}
 	v := k.vhost(name)
@@ -53,6 +50,17 @@ func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
 		return nil, fmt.Errorf("vhost %q is encrypted, and closed: %w", name, err)
 	}
 	return v, nil
+}
+
+// ifEncrypted finds a vhost if it is encrypted.
+func (k *Keys) ifEncrypted(name string) *topology.VHost {
+	if k == nil {
+		return nil
+	}
+	if record := k.Catalog().VHost(name); record != nil && record.Encrypted() {
+		return record
+	}
+	return nil
 }
 
 func (k *Keys) vhost(name string) *VHost {

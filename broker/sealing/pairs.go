@@ -28,6 +28,9 @@ func (k *Keys) Pairs() *Pairs { return &Pairs{keys: k, known: map[string]Pair{}}
 
 // Of gives what reads and seals messages of a vhost. An error means that its keys cannot be had now.
 func (p *Pairs) Of(vhost string) (Pair, error) {
+	if p.keys.ifEncrypted(vhost) == nil { // it is asked for each message, and a timer is not for free
+		return Pair{}, nil
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
 	keys, err := p.keys.VHost(ctx, vhost)
