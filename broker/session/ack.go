@@ -21,6 +21,9 @@ type ack struct {
 	requeue  bool
 }
 
+// alike tells whether both do the same to their messages.
+func (a *ack) alike(b *ack) bool { return a.method == b.method && a.requeue == b.requeue }
+
 // settling is acknowledgements of one consumer that lie side by side, gathered into one command.
 type settling struct {
 	consumer *consumer
@@ -49,7 +52,7 @@ func (w *writer) acknowledge(a *ack) {
 		return
 	}
 	if o.tx != nil {
-		o.tx.acks = append(o.tx.acks, txAck{from: from, to: min(to, o.next-1), like: *a})
+		o.tx.add(from, min(to, o.next-1), a)
 		return
 	}
 	w.take(o, from, to, a)
@@ -91,7 +94,7 @@ func (w *writer) take(o *writerChannel, from, to uint64, a *ack) {
 func (w *writer) settle(c *consumer, from, to uint64, a *ack) {
 	c.unacked -= int(to - from + 1)
 	s := &w.settling
-	if s.consumer == c && s.to+1 == from && s.like.method == a.method && s.like.requeue == a.requeue {
+	if s.consumer == c && s.to+1 == from && s.like.alike(a) {
 		s.to = to
 		return
 	}

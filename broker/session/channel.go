@@ -152,20 +152,16 @@ func (r *reader) resumeChannels() bool {
 	return len(numbers) > 0
 }
 
-// unpark handles the frames that were kept, until one of them parks the channel again.
+// unpark handles the frames that were kept, until one of them parks the channel again. Those behind its closing are for the next channel with its number.
 func (r *reader) unpark(c *channel) {
 	c.parked = false
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
-		if err != nil || n == 0 || r.channelFrame(c, f) != nil {
+		if err != nil || n == 0 || r.frame(f) != nil {
 			break // what was kept was whole
 		}
 		c.frames = c.frames[n:]
 		r.kept -= n
-		if r.channels[c.number] != c { // closed meanwhile: what follows is not for it
-			r.kept -= len(c.frames)
-			c.frames = nil
-		}
 	}
 	if len(c.frames) == 0 {
 		c.frames = nil

@@ -197,3 +197,22 @@ func TestAConnectionGivesBackItsBudgets(t *testing.T) {
 		})
 	}
 }
+
+// TestAChannelsNumberServesAgainAtOnce, also if its closing and the next opening had to wait behind a request.
+func TestAChannelsNumberServesAgainAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.send(1, &protocol.QueueDeclare{Queue: "q", Exclusive: true})
+		want[*protocol.QueueDeclareOk](p)
+		n.hold()
+		p.send(1, &protocol.QueuePurge{Queue: "q"}, &protocol.QueuePurge{Queue: "none"})
+		p.send(1, &protocol.ChannelCloseOk{}, &protocol.ChannelOpen{}, &protocol.TxSelect{})
+		synctest.Wait()
+		n.lift()
+		want[*protocol.QueuePurgeOk](p)
+		want[*protocol.ChannelClose](p)
+		want[*protocol.ChannelOpenOk](p)
+		want[*protocol.TxSelectOk](p)
+	})
+}

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestACommitToAGroupThatCannotBeReached is refused, as a message without a transaction is; it does not hang.
@@ -132,5 +134,19 @@ func TestATransactionIsWrittenAsAWhole(t *testing.T) {
 	}
 	if tx.claimed > 1<<30 {
 		t.Errorf("it has %d bytes", tx.claimed)
+	}
+}
+
+// TestAcknowledgementsOfATransactionAreJoined: each new one is compared with all that are noted.
+func TestAcknowledgementsOfATransactionAreJoined(t *testing.T) {
+	acked, requeued := ack{method: protocol.BasicAckID}, ack{method: protocol.BasicNackID, requeue: true}
+	var tx txAcks
+	for tag := uint64(1); tag <= 1000; tag++ {
+		tx.add(tag, tag, &acked)
+	}
+	tx.add(1001, 1001, &requeued)
+	tx.add(1003, 1003, &requeued)
+	if wanted := []txAck{{1, 1000, acked}, {1001, 1001, requeued}, {1003, 1003, requeued}}; !slices.Equal(tx.acks, wanted) {
+		t.Errorf("noted: %+v", tx.acks)
 	}
 }

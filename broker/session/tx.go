@@ -280,6 +280,15 @@ func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
 	}
 }
 
+// add notes that the tags from..to were acknowledged.
+func (t *txAcks) add(from, to uint64, a *ack) {
+	if n := len(t.acks); n > 0 && t.acks[n-1].to+1 == from && t.acks[n-1].like.alike(a) {
+		t.acks[n-1].to = to
+		return
+	}
+	t.acks = append(t.acks, txAck{from: from, to: to, like: *a})
+}
+
 // has tells whether a tag was acknowledged in the transaction already.
 func (t *txAcks) has(tag uint64) bool {
 	for i := range t.acks {

@@ -195,7 +195,7 @@ func (w *writer) sendReturn(number uint16, frames []byte) {
 // answers that were promised before.
 func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	o := w.channels[c.number]
-	if o == nil || o.closed || w.refused {
+	if o == nil || o.channel != c || o.closed || w.refused {
 		return
 	}
 	c.failed.Store(true) // what was half read is the reader's
