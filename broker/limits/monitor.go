@@ -26,6 +26,7 @@ type Monitor struct {
 	relieved int    // checks since Relieve
 	free     uint64 // on the disk, when it was last looked at
 	hurried  int    // how often the disk is looked at again soon
+	sooner   int    // looks at the disk alone, since memory was looked at
 }
 
 // interval is how often a Monitor looks: often enough for publishing to resume seconds after space has returned.
@@ -55,12 +56,15 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// look looks once, at the disk alone if it is in a hurry, and gives when to look again.
+// look looks once, and gives when to look again. In a hurry it looks at memory no more often than otherwise.
 func (m *Monitor) look() time.Duration {
-	if m.hurried > 0 {
-		m.hurried--
+	alone := m.hurried > 0 && m.sooner+1 < int(interval/hurry)
+	m.hurried = max(m.hurried-1, 0)
+	if alone {
+		m.sooner++
 		m.checkDisk()
 	} else {
+		m.sooner = 0
 		m.Check()
 	}
 	if m.hurried > 0 {

@@ -75,3 +75,20 @@ func TestADiskThatFillsUpIsLookedAtMoreOften(t *testing.T) {
 		t.Errorf("nothing happens on the disk, and it is looked at again after %v", next)
 	}
 }
+
+// TestMemoryIsWatchedWhileTheDiskFillsUp, which a small disk does all the time.
+func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
+	free, used := uint64(diskNear), uint64(0)
+	m := &Monitor{
+		Alarms: &Alarms{}, Logger: zerolog.Nop(), DiskLimit: 1, MemoryLimit: 100,
+		DiskFree: func() (uint64, error) { free--; return free, nil }, Memory: func() (uint64, error) { return used, nil },
+	}
+	for _, used = range []uint64{0, 0, 101, 0} {
+		for passed := time.Duration(0); passed < interval; {
+			passed += m.look()
+		}
+		if raised := m.Alarms.Raised(Memory); raised != (used > m.MemoryLimit) {
+			t.Errorf("%d of %d bytes are used, and the alarm is raised: %v", used, m.MemoryLimit, raised)
+		}
+	}
+}
