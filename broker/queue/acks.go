@@ -257,3 +257,9 @@ func (a *Adjust) apply(s *Set) {
 	c.queue.invite(c)
 	s.settle(c.queue)
 }
+
+func (k *Keep) apply(s *Set) {
+	if c := s.consumer(k.Consumer); c != nil && c.noAck && !c.getter {
+		c.noAck, c.automatic = false, true
+	}
+}

@@ -46,6 +46,7 @@ const (
 	OpTakeBack
 	OpBegan
 	OpSettleEarly
+	OpKeep
 )
 
 // commandVersion is the form in which commands are written. Older forms stay readable.
@@ -212,6 +213,9 @@ type Adjust struct {
 	Consumer uint32
 	Prefetch uint32
 }
+
+// Keep changes a consumer with NoAck into one with Automatic: its queue keeps what it gives it until the session has sent it. From format.V3 on.
+type Keep struct{ Consumer uint32 }
 
 // Knows says that whoever hands in what follows has metadata of a revision that the leader's may not have.
 type Knows struct{ Revision uint64 }

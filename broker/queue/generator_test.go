@@ -145,6 +145,9 @@ func (g *generator) step(p *player) any {
 	case n < 57:
 		return g.get(p)
 	case n < 58:
+		if g.model.format >= format.V3 && g.chance(50) {
+			return &Keep{Consumer: g.held(p).id}
+		}
 		return &Adjust{Consumer: g.held(p).id, Prefetch: pick[uint32](g, 0, 1, 3, 10)}
 	case n < 60:
 		return &Credit{Consumer: g.held(p).id, Bytes: uint32(g.rng.IntN(2000))}

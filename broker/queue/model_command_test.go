@@ -264,6 +264,10 @@ func (m *model) command(c Command) {
 		m.work(c)
 	case *Leave:
 		m.leaveChannel(c)
+	case *Keep:
+		if con := m.consumer(c.Consumer); con != nil && con.noAck && !con.getter {
+			con.noAck, con.automatic = false, true
+		}
 	case *Adjust:
 		if con := m.consumer(c.Consumer); con != nil && con.attached {
 			con.prefetch = int(c.Prefetch)

@@ -32,6 +32,7 @@ var commands = [...]func(*Set) Command{
 	OpForwarded:   func(*Set) Command { return new(Forwarded) },
 	OpLeave:       func(*Set) Command { return new(Leave) },
 	OpAdjust:      func(*Set) Command { return new(Adjust) },
+	OpKeep:        func(*Set) Command { return new(Keep) },
 	OpKnows:       func(*Set) Command { return new(Knows) },
 	OpRaise:       func(*Set) Command { return new(Raise) },
 	OpHeard:       func(*Set) Command { return new(Heard) },
@@ -117,6 +118,7 @@ func (*Move) op() Op        { return OpMove }
 func (*TakeBack) op() Op    { return OpTakeBack }
 func (*Began) op() Op       { return OpBegan }
 func (*SettleEarly) op() Op { return OpSettleEarly }
+func (*Keep) op() Op        { return OpKeep }
 
 // The fields of the commands, as they lie in logs and go between nodes: their order never changes.
 
@@ -124,6 +126,7 @@ func (c *Detach) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Request
 func (c *Credit) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Bytes) }
 func (c *Reject) code(w *codec.Codec)   { (*Return)(c).code(w) }
 func (*Tick) code(*codec.Codec)         {}
+func (c *Keep) code(w *codec.Codec)     { codec.Int32(w, &c.Consumer) }
 func (c *Adjust) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Prefetch) }
 func (c *Knows) code(w *codec.Codec)    { codec.Int64(w, &c.Revision) }
 func (c *Raise) code(w *codec.Codec)    { codec.Int32(w, &c.Format) }

@@ -22,7 +22,7 @@ func (n *node) limitUser(limit topology.Rate, to int) {
 	if err := n.editor.SetUserLimit(context.Background(), "guest", limit.String(), json.Number(strconv.Itoa(to)), nil); err != nil {
 		n.t.Fatal(err)
 	}
-	n.env.Registry.Rates.Follow(topology.Change{Catalog: n.editor.Catalog()})
+	n.env.Registry.Follow(topology.Change{Catalog: n.editor.Catalog()})
 }
 
 // flood publishes messages as fast as they are taken.
@@ -146,7 +146,7 @@ func (p *piped) deliveries(into *atomic.Int64) {
 }
 
 // TestDeliveriesAreHeldToTheirRate, and are whole: what a consumer was not sent goes back when it is cancelled, as if nobody had seen
-// it. One that does not acknowledge gets the rest at once, which its queue has forgotten.
+// it.
 func TestDeliveriesAreHeldToTheirRate(t *testing.T) {
 	const all, size = 3000, 100
 	for limit, to := range map[topology.Rate]int{topology.DeliverRate: 100, topology.DeliverBytesRate: 100 * (size + 2)} {
@@ -173,7 +173,7 @@ func TestDeliveriesAreHeldToTheirRate(t *testing.T) {
 					p.send(1, &protocol.BasicCancel{ConsumerTag: "c"})
 					<-done
 					synctest.Wait()
-					if sent, ready := int(got.Load()), n.ready("q"); sent+ready != all || !noAck && !near(sent, 1000) {
+					if sent, ready := int(got.Load()), n.ready("q"); sent+ready != all || !near(sent, 1000) {
 						t.Errorf("%d of %d messages were sent, and %d are in the queue", sent, all, ready)
 					}
 				})
@@ -236,6 +236,7 @@ func (n *node) limitWithPolicy(to int, definition map[string]any) {
 	if _, err := n.editor.PutPolicy(context.Background(), "/", "all", false, topology.PolicyWish{Pattern: "", Definition: definition}, nil); err != nil {
 		n.t.Fatal(err)
 	}
+	n.env.Registry.Follow(topology.Change{Catalog: n.editor.Catalog()})
 }
 
 // TestWhatIsTooMuchIsRefusedByPolicy: with basic.nack, which costs the client no time. Without confirms nothing is lost.

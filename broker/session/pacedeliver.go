@@ -7,17 +7,21 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
 // A consumer rests as a channel does that publishes: what is delivered to it waits here, its window bounds how much, and
-// acknowledgements go on.
+// acknowledgements go on. What waits must not be lost when the consumer ends, so its queue keeps it, even if the client acknowledges nothing.
 
 // heedRates looks whether limits have changed, once for many messages.
 func (w *writer) heedRates() {
 	if w.rates.heed(w.Session, deliverLimits) {
 		for _, c := range w.consumers {
 			w.pace(c)
+			if c.forgotten && !c.gone && !c.resting && w.paces(c) && !w.env.old() {
+				c.forgotten = !w.propose(c.group, &queue.Keep{Consumer: c.id})
+			}
 		}
 	}
 }
@@ -33,12 +37,15 @@ func (w *writer) pace(c *consumer) {
 	}
 }
 
-// pass sends messages to a consumer, unless it rests: then they wait.
+// paces tells whether some limit applies to a consumer.
+func (w *writer) paces(c *consumer) bool { return w.rates.any || c.paced != nil }
+
+// pass sends messages to a consumer, unless it rests: then they wait. Those that its queue had forgotten before it heard of the limit do not.
 func (w *writer) pass(c *consumer, e *group.Event) {
 	switch {
 	case c.resting:
 		c.early = append(c.early, *e)
-	case w.rates.any || c.paced != nil:
+	case w.paces(c) && e.NoAck == c.forgotten:
 		w.passPaced(c, e)
 	default:
 		w.send(c, e)
@@ -139,7 +146,7 @@ func (w *writer) endRest(c *consumer) (back bool) {
 		return false
 	}
 	c.resting, c.early = false, nil
-	if !c.noAck {
+	if !c.forgotten {
 		return len(early) > 0
 	}
 	for i := range early {
@@ -150,7 +157,7 @@ func (w *writer) endRest(c *consumer) (back bool) {
 
 // endsResting tells whether the session ends while something waits for a consumer that rests.
 func (w *writer) endsResting(c *consumer) bool {
-	return c.resting && !c.gone && !c.noAck && len(c.early) > 0
+	return c.resting && !c.gone && !c.forgotten && len(c.early) > 0
 }
 
 // limits tells whether a consumer counts toward the channel's common limit.

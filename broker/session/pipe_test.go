@@ -80,7 +80,7 @@ func (p *piped) frame() (f protocol.Frame, ok bool) {
 		var chunk [4096]byte
 		n, err = p.conn.Read(chunk[:])
 		if p.in = append(p.in, chunk[:n]...); err != nil {
-			if !errors.Is(err, io.EOF) {
+			if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrClosedPipe) { // the test has closed it
 				p.t.Fatal(err)
 			}
 			return f, false

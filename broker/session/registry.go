@@ -225,10 +225,10 @@ func (g *Registry) Abort() {
 	}
 }
 
-// Follow ends the connections whose vhost or user is gone. It does not wait for them.
+// Follow ends the connections whose vhost or user is gone, and tells others of new limits. It does not wait for them.
 func (g *Registry) Follow(change topology.Change) {
 	g.Rates.Follow(change)
-	if len(change.VHosts) == 0 && len(change.Users) == 0 {
+	if change.Catalog.Turn != change.Catalog.Revision && len(change.VHosts)+len(change.Users) == 0 {
 		return
 	}
 	g.Each(func(s *Session) {
@@ -237,6 +237,8 @@ func (g *Registry) Follow(change topology.Change) {
 			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is deleted", s.entered))
 		case slices.Contains(change.Users, user):
 			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "user '%s' is deleted", user))
+		case s.forgetful.Load():
+			s.writer.box.order((*writer).heedRates)
 		}
 	})
 }

@@ -50,9 +50,15 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 		w.refuseMethod(o, protocol.Errorf(protocol.CodeNotAllowed, "reached maximum (%d) of consumers per channel", limit), protocol.BasicConsumeID)
 		return
 	}
+	if wish.NoAck {
+		w.forgetful.Store(true) // before the limits are looked at
+		w.heedRates()
+	}
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
+	// Where a leader may change, or a limit holds deliveries back, its queue keeps what is on the way to a client that acknowledges nothing.
+	c.forgotten = c.noAck && (w.env.old() || !w.paces(c) && !(w.env.Replicated && wish.queue.Lasting()))
 	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
@@ -73,11 +79,9 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		w.resume(o.number)
 		w.attached(o, c, wish, e.Outcome)
 	})
-	// Where a leader may change, its queue keeps what is on the way to a client that acknowledges nothing.
-	automatic := c.noAck && w.env.Replicated && wish.queue.Lasting() && !w.env.old()
 	w.propose(c.group, &queue.Attach{
 		Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, Prefetch: prefetch(wish.prefetch, wish.globalPrefetch),
-		Window: c.window, NoAck: c.noAck && !automatic, Automatic: automatic, Exclusive: wish.Exclusive, Priority: wish.priority,
+		Window: c.window, NoAck: c.forgotten, Automatic: c.noAck && !c.forgotten, Exclusive: wish.Exclusive, Priority: wish.priority,
 		TimeoutMs: wish.timeoutMs, Tag: c.tag, Arguments: wish.Arguments,
 		From: wish.stream.from, Filters: wish.stream.filters, Unfiltered: wish.stream.unfiltered,
 	})

@@ -127,6 +127,8 @@ type Session struct {
 	own  [topology.Rates]*limits.Rate // limits of this connection alone; nil: none
 	held atomic.Pointer[Held]
 
+	forgetful atomic.Bool // it has had a consumer that acknowledges nothing, and must hear of new limits at once
+
 	blocked atomic.Bool   // held back by an alarm
 	limited atomic.Bool   // the client was told that a limit holds it back
 	closing atomic.Bool   // connection.close was sent or came: nothing but closes counts

@@ -53,6 +53,7 @@ type consumer struct {
 	group     uint64
 	prefix    protocol.DeliverPrefix
 	noAck     bool
+	forgotten bool // its queue does not keep what it gives it: noAck, without queue.Attach.Automatic
 	getter    bool
 	letters   bool // what it rejects goes to a dead-letter exchange
 	prefetch  int
