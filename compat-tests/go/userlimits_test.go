@@ -54,6 +54,7 @@ func TestChannelLimitOfAUser(t *testing.T) {
 	}
 	channelOf(t, conn)
 	channelOf(t, conn)
+	m.shows(user, "/vhosts/"+inPath+"/channels", 1, "user") // RabbitMQ counts a channel some time after it has opened it
 	_, err = conn.Channel()
 	wantRefusal(t, err, amqp.NotAllowed, "number of channels opened for user '"+user+"' has reached the maximum allowed user limit of 2")
 }
