@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/sealing"
 )
 
 // resealing has what this node keeps sealed anew after a vhost has got another key: each node goes through its own copies, one group after another.
@@ -30,29 +31,14 @@ func (b *Broker) reseal() {
 	r := &b.resealing
 	r.load(b.resealedPath())
 	for b.await(time.After(resealPause)) {
-		if wanted := b.newestKeys(); !r.has(wanted) && b.resealAll() {
-			r.finish(wanted, b.resealedPath())
+		if renewer := b.keys.Renewer(); renewer != nil && !r.has(renewer.Newest) && b.resealAll(renewer) {
+			r.finish(renewer.Newest, b.resealedPath())
 		}
 	}
-}
-
-// newestKeys gives the number of the newest key of each vhost that has several.
-func (b *Broker) newestKeys() map[string]uint32 {
-	newest := map[string]uint32{}
-	for v := range b.editor.Catalog().VHosts {
-		if n := len(v.Keys); n > 1 {
-			newest[v.Name] = v.Keys[n-1].Number
-		}
-	}
-	return newest
 }
 
 // resealAll goes through all groups, and tells whether that was all of them.
-func (b *Broker) resealAll() bool {
-	renewer := b.keys.Renewer()
-	if renewer == nil { // the vhosts are closed
-		return false
-	}
+func (b *Broker) resealAll(renewer *sealing.Renewer) bool {
 	list := slices.SortedFunc(maps.Values(*b.groups.open.Load()), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
 	b.config.Logger.Info().Int("groups", len(list)).Msg("messages are sealed anew with the newest keys of their vhosts")
 	for i, g := range list {
@@ -95,27 +81,32 @@ func (b *Broker) resealedPath() string {
 
 // load reads what is done. If that is not known it is done again.
 func (r *resealing) load(path string) {
+	var done map[string]uint32
 	if text, err := os.ReadFile(path); err == nil {
-		_ = json.Unmarshal(text, &r.done)
+		_ = json.Unmarshal(text, &done)
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done = map[string]uint32{}
+	maps.Copy(r.done, done)
 }
 
 // finish notes what is done, also for the next start.
 func (r *resealing) finish(done map[string]uint32, path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.done = done
-	if text, err := json.Marshal(done); err == nil && path != "" {
+	maps.Copy(r.done, done)
+	if text, err := json.Marshal(r.done); err == nil && path != "" {
 		_ = os.WriteFile(path, text, 0o600) // without it, it is done again
 	}
 }
 
 // resealed tells how far it is.
 func (b *Broker) resealed(vhost string) cluster.Resealing {
-	wanted := b.newestKeys()[vhost]
+	v := b.editor.Catalog().VHost(vhost)
 	b.resealing.mu.Lock()
 	defer b.resealing.mu.Unlock()
 	p := b.resealing.progress
-	p.Done = b.resealing.done[vhost] == wanted
+	p.Done = v == nil || len(v.Keys) < 2 || b.resealing.done[vhost] == v.Keys[len(v.Keys)-1].Number
 	return p
 }

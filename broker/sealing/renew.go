@@ -11,7 +11,9 @@ import (
 type Renewer struct {
 	// Renewed counts the records that were sealed anew, Left those that could not be read: they stay as they are.
 	Renewed, Left uint64
-	old           map[uint32]*renewed // by the numbers of keys that are not the newest of their vhost
+	// Newest has the vhosts that it is for, each with the number of the key that it seals with.
+	Newest map[string]uint32
+	old    map[uint32]*renewed // by the numbers of keys that are not the newest of their vhost
 }
 
 // renewed is what a vhost's records are opened and sealed with.
@@ -25,11 +27,12 @@ const gap = 4
 
 // Renewer makes a Renewer for all vhosts that have more than one key, nil if there are none. Those that are closed are left out.
 func (k *Keys) Renewer() *Renewer {
-	r := &Renewer{old: map[uint32]*renewed{}}
+	r := &Renewer{Newest: map[string]uint32{}, old: map[uint32]*renewed{}}
 	k.encrypted(func(record *topology.VHost, v *VHost) {
 		if len(record.Keys) < 2 || !v.has(record.Keys) {
 			return
 		}
+		r.Newest[record.Name] = record.Keys[len(record.Keys)-1].Number
 		of := &renewed{v.Opener(), v.Sealer()}
 		for _, key := range record.Keys[:len(record.Keys)-1] {
 			r.old[key.Number] = of

@@ -7,12 +7,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // id is that of a queue.
@@ -271,5 +274,27 @@ func TestOldRecordsAreSealedAnew(t *testing.T) {
 		if err := v.Opener().Parse(now, 9, &m); !errors.Is(err, ErrChanged) {
 			t.Errorf("record %d is for other queues now: %v", i, err)
 		}
+	}
+}
+
+// TestAClosedVHostIsNotSealedAnew, and nobody is told that it is.
+func TestAClosedVHostIsNotSealedAnew(t *testing.T) {
+	ctx, master := context.Background(), masterOf(t, 1)
+	editor, err := topology.Open(ctx, meta.NewMemory(nil, 0), topology.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, by := range map[string]Service{"open": master, "closed": masterOf(t, 2)} {
+		keys := []topology.VHostKey{keyOf(t, by, name), keyOf(t, by, name)}
+		_, err := editor.PutVHost(ctx, name, nil, nil)
+		if err := errors.Join(err, editor.ReplaceVHostKeys(ctx, name, func([]topology.VHostKey) []topology.VHostKey { return keys })); err != nil {
+			t.Fatal(err)
+		}
+	}
+	k := New(Env{Service: master, Catalog: editor.Catalog})
+	k.look(ctx, map[string]time.Time{})
+	want := map[string]uint32{"open": editor.Catalog().VHost("open").Keys[1].Number}
+	if got := k.Renewer().Newest; !maps.Equal(got, want) {
+		t.Errorf("it is for %v, want %v", got, want)
 	}
 }
