@@ -1,6 +1,7 @@
 package matching
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
@@ -73,7 +74,7 @@ func bindWeight(b *Binding) *protocol.Error {
 }
 
 // consistentHash gives each destination as many buckets as the weight of its first binding, in the order of these
-// bindings, and selects one bucket by the jump consistent hash.
+// bindings, and selects one bucket by the jump consistent hash. That order is their ranks': every node has to find the same, in whatever order it hears of them.
 type consistentHash struct {
 	source   hashSource
 	bindings []*Binding
@@ -88,7 +89,10 @@ type share struct {
 
 // With implements Index.
 func (x *consistentHash) With(b *Binding) Index {
-	return x.rebuild(append(slices.Clip(x.bindings), b))
+	at, _ := slices.BinarySearchFunc(x.bindings, b, func(a, b *Binding) int {
+		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Target.compare(b.Target), strings.Compare(a.Key, b.Key))
+	})
+	return x.rebuild(slices.Insert(slices.Clip(x.bindings), at, b))
 }
 
 // Without implements Index.
@@ -183,12 +187,9 @@ func (x *modulusHash) ByKey() bool { return true }
 
 func newModulus(all list) *modulusHash {
 	x := &modulusHash{all: all}
-	all.each(func(t *Target) {
-		if !slices.Contains(x.ring, t) {
-			x.ring = append(x.ring, t)
-		}
-	})
-	slices.SortFunc(x.ring, func(a, b *Target) int { return strings.Compare(a.Name, b.Name) })
+	all.each(func(t *Target) { x.ring = append(x.ring, t) })
+	slices.SortFunc(x.ring, (*Target).compare)
+	x.ring = slices.Compact(x.ring)
 	return x
 }
 

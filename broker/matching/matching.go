@@ -27,11 +27,23 @@ type Target struct {
 	Local    bool   // a queue on this node
 }
 
+// compare orders targets by name, a queue before the exchange of its name.
+func (t *Target) compare(with *Target) int {
+	switch {
+	case t.Name != with.Name || t.Exchange == with.Exchange:
+		return strings.Compare(t.Name, with.Name)
+	case t.Exchange:
+		return 1
+	}
+	return -1
+}
+
 // Binding is one binding of an exchange. Its fields are set once.
 type Binding struct {
 	Key       string
 	Arguments protocol.RawTable
 	Target    *Target
+	Rank      int64 // its place among the bindings of a Kind that is Ranked: later ones have higher numbers
 	headers   *headerMatch
 	weight    int
 }
@@ -58,6 +70,7 @@ type Kind struct {
 	Name        string
 	Description string
 	Memory      Memory
+	Ranked      bool // where a message goes depends on the order in which the bindings were made
 	make        func(arguments protocol.RawTable) (Index, *protocol.Error)
 	bind        func(b *Binding) *protocol.Error
 }
@@ -68,7 +81,7 @@ var kinds = []Kind{
 	{Name: "fanout", Description: "AMQP fanout exchange, as per the AMQP specification", make: plain(Index(&fanout{}))},
 	{Name: "headers", Description: "AMQP headers exchange, as per the AMQP specification", make: plain(Index(&headers{})), bind: bindHeaders},
 	{Name: "topic", Description: "AMQP topic exchange, as per the AMQP specification", make: plain(Index(&topic{})), bind: bindTopic},
-	{Name: "x-consistent-hash", Description: "Consistent Hashing Exchange", make: newConsistentHash, bind: bindWeight},
+	{Name: "x-consistent-hash", Description: "Consistent Hashing Exchange", Ranked: true, make: newConsistentHash, bind: bindWeight},
 	{Name: "x-delayed-message", Description: "Delayed Message Exchange.", Memory: Delays},
 	{Name: "x-local-random", Description: "Picks one random local binding (queue) to route via (to).", make: plain(Index(&random{local: true})), bind: bindLocal},
 	{Name: "x-message-deduplication", Description: "Message Deduplication Exchange.", Memory: Deduplicates, make: newDeduplicating},

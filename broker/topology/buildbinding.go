@@ -14,7 +14,13 @@ const (
 	toExchange = "x"
 )
 
-// edge takes a binding's key apart. It holds everything there is to know of a binding.
+// bindingRecord is what is stored of a binding beside its key.
+type bindingRecord struct {
+	// Rank is its matching.Binding.Rank, from format.V3 on. Without it that is its revision, which a copy of the metadata does not keep.
+	Rank int64 `json:"rank,omitempty"`
+}
+
+// edge takes a binding's key apart.
 func edge(kv parsedKV) *Edge {
 	if len(kv.names) != 6 {
 		return nil
@@ -45,10 +51,21 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 		b.orphan(kv.Key, kv.Revision)
 		return nil
 	}
-	if _, exists := source.outgoing.Get(e.key); exists {
-		return nil
-	}
 	e.binding = &matching.Binding{Key: e.Key, Arguments: e.Arguments, Target: target}
+	if source.routing.Ranked {
+		record := bindingRecord{Rank: kv.Revision}
+		if err := json.Unmarshal(kv.Value, &record); err != nil {
+			return err
+		}
+		e.binding.Rank = record.Rank
+	}
+	if have, exists := source.outgoing.Get(e.key); exists {
+		if have.binding.Rank == e.binding.Rank {
+			return nil
+		}
+		b.detach(v, have)
+		source = v.Exchange(e.Source)
+	}
 	if refusal := source.routing.Prepare(e.binding); refusal != nil {
 		return refusal
 	}

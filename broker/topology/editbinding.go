@@ -55,11 +55,22 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		if lasting {
 			with = key(sectionExchange, v.Name, w.Source)
 		}
-		return meta.Txn{
-			Guards: []meta.Guard{guard, {Key: key(sectionExchange, v.Name, w.Source), Revision: source.Revision}},
-			Ops:    []meta.Op{{Key: edge.key, Value: []byte("{}"), Ephemeral: !e.endures(&source.ExchangeRecord) || !lasting, With: with}},
-		}, nil
+		op := put(edge.key, e.nextBinding(source), !e.endures(&source.ExchangeRecord) || !lasting)
+		op.With = with
+		return meta.Txn{Guards: []meta.Guard{guard, {Key: key(sectionExchange, v.Name, w.Source), Revision: source.Revision}}, Ops: []meta.Op{op}}, nil
 	})
+}
+
+// nextBinding gives the record of a new binding: behind all others, where their order counts.
+func (e *Editor) nextBinding(source *Exchange) (record bindingRecord) {
+	if !source.routing.Ranked || !e.finalised() {
+		return record
+	}
+	for edge := range source.Outgoing {
+		record.Rank = max(record.Rank, edge.binding.Rank)
+	}
+	record.Rank++
+	return record
 }
 
 func (w *BindingRequest) edge() *Edge {
