@@ -79,6 +79,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 			continue
 		}
 		vhost = q.VHost // the same for all
+		route.Held = route.Held || q.Hidden()
 		at := slices.IndexFunc(route.Groups, func(g routing.GroupQueues) bool { return g.Group == q.Group })
 		if at < 0 {
 			at = len(route.Groups)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -152,6 +153,38 @@ func TestDeadLettersGoHome(t *testing.T) {
 	}
 	if d, ok, err := ch.Get("orders", true); err != nil || !ok || d.RoutingKey != "orders.again" || dead() != 37 {
 		t.Errorf("%v %v %+v, %d are left", ok, err, d, dead())
+	}
+	p.stop()
+}
+
+// TestWhatIsMovedThroughAnExchangeIsDelayedAsItSays, like a message that is published there.
+func TestWhatIsMovedThroughAnExchangeIsDelayedAsItSays(t *testing.T) {
+	p := run(t, t.TempDir())
+	ch := p.channel()
+	_, err := ch.QueueDeclare("from", true, false, false, false, nil)
+	_, err2 := ch.QueueDeclare("to", true, false, false, false, nil)
+	if err := errors.Join(err, err2,
+		ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "fanout"}),
+		ch.QueueBind("to", "", "later", false, nil),
+		ch.Publish("", "from", false, false, amqp.Publishing{Body: []byte("in an hour"), Headers: amqp.Table{"x-delay": 3_600_000}}),
+		ch.Publish("", "from", false, false, amqp.Publishing{Body: []byte("soon"), Headers: amqp.Table{"x-delay": 1}}),
+	); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "both are there", func() bool { return len(p.look("from", "", 100)) == 2 })
+	var j job
+	if status, said := p.request("POST", "/queues/%2F/from/moves", `{"to":{"exchange":"later"}}`, &j); status != 201 {
+		t.Fatal(status, said)
+	}
+	if j = p.ended(j.ID); j.Moved != 2 {
+		t.Fatalf("%+v", j)
+	}
+	deliveries, err := ch.Consume("to", "", true, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := <-deliveries; string(d.Body) != "soon" {
+		t.Errorf("%q came first", d.Body)
 	}
 	p.stop()
 }
