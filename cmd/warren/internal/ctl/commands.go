@@ -21,7 +21,9 @@ type command struct {
 	// offline tells that no broker is asked.
 	offline bool
 	// direct tells that it is about a node's process, which another node is asked to reach only if there is no other way.
-	direct  bool
+	direct bool
+	// idle tells that it does nothing, whatever its options say.
+	idle    bool
 	banner  func(c *call) string
 	needs   func(c *call) error // what has to be there before it runs; may be nil
 	run     func(c *call) (output, error)
@@ -69,7 +71,9 @@ func (cmd *command) in(tool string) bool {
 
 // check says what is wrong with the arguments.
 func (cmd *command) check(c *call) string {
-	switch {
+	switch foreign := cmd.foreign(c); {
+	case len(foreign) > 0:
+		return "Invalid options for this command:\n" + strings.Join(foreign, ", ")
 	case len(c.args) < cmd.least:
 		return "not enough arguments."
 	case cmd.most >= 0 && len(c.args) > cmd.most:
@@ -82,6 +86,24 @@ func (cmd *command) check(c *call) string {
 		}
 	}
 	return ""
+}
+
+// narrowing are the options that say what a command is to touch, or where it is to go. One that passed over them would do more than
+// it was told: purge_queue --match would drop every message.
+var narrowing = strings.Fields("match count limit offset since if-empty if-unused pattern queue-pattern vhost-pattern user exchange routing-key to-vhost encrypted")
+
+// foreign gives those of them that were said, and that the usage does not have.
+func (cmd *command) foreign(c *call) (list []string) {
+	if cmd.idle || cmd.offline {
+		return nil
+	}
+	own := option.FindAllString(cmd.args, -1)
+	for _, name := range narrowing {
+		if _, given := c.more[name]; given && !slices.Contains(own, "--"+name) {
+			list = append(list, "--"+name)
+		}
+	}
+	return list
 }
 
 // perform runs the command, and shows its output.
@@ -103,8 +125,12 @@ func request(method, path string, code int) func(*call) (output, error) {
 	return func(c *call) (output, error) { return output{}, as(code, c.client.do(method, c.path(path), nil, nil)) }
 }
 
-// argument and optional are parts of a usage.
-var argument, optional = regexp.MustCompile(`<[^>]+>`), regexp.MustCompile(`\[[^\]]*\]`)
+// Parts of a usage.
+var (
+	argument = regexp.MustCompile(`<[^>]+>`)
+	optional = regexp.MustCompile(`\[[^\]]*\]`)
+	option   = regexp.MustCompile(`--[a-z-]+`)
+)
 
 func (cmd *command) usage(i Invocation, w io.Writer) {
 	fmt.Fprintf(w, "\nUsage\n\n%s\n", strings.TrimSpace(i.Tool+" [--node <node>] [--longnames] [--quiet] "+cmd.name+" "+cmd.args))

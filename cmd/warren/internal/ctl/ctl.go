@@ -143,7 +143,9 @@ func (c *call) do() int {
 				fmt.Fprintln(c.Stdout, text)
 			}
 		}
-		err = c.cmd.perform(c)
+		if !c.has("dry-run") { // as in RabbitMQ's tools, the banner is all of it
+			err = c.cmd.perform(c)
+		}
 	}
 	return c.complain(err)
 }

@@ -83,7 +83,7 @@ var idle = []struct{ name, tools, why string }{
 func idleCommands() (list []*command) {
 	for _, one := range idle {
 		list = append(list, &command{
-			name: one.name, group: operationsGroup, tools: one.tools, most: -1, help: "Does nothing: " + one.why,
+			name: one.name, group: operationsGroup, tools: one.tools, most: -1, idle: true, help: "Does nothing: " + one.why,
 			run: func(c *call) (output, error) {
 				_, err := c.node() // there has to be a broker
 				if c.quiet {

@@ -69,6 +69,9 @@ func parse(args []string) (o options, rest []string, err error) {
 			if !assigned {
 				value, args = args[0], args[1:]
 			}
+			if value == "" && values[name] == "vhost" { // a variable of a script that is not set: / is not meant
+				return o, rest, fmt.Errorf("option %s must not be empty", text)
+			}
 			o.take(values[name], value)
 		}
 	}
@@ -138,6 +141,15 @@ func (o *options) machine() bool {
 
 // has tells whether a switch was given.
 func (o *options) has(name string) bool { return o.more[name] == "true" }
+
+// number gives an option that counts something, 0 if it was not given.
+func (o *options) number(name string) (int, error) {
+	n, err := strconv.ParseUint(cmp.Or(o.more[name], "0"), 10, 31)
+	if err != nil {
+		return 0, fail(exitUsage, "--%s %s: that is no number", name, o.more[name])
+	}
+	return int(n), nil
+}
 
 // host is the vhost in question.
 func (o *options) host() string { return cmp.Or(o.vhost, "/") }

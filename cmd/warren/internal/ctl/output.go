@@ -16,6 +16,12 @@ import (
 // object is a thing of the API.
 type object = map[string]any
 
+// nameOf is the name of an object as it is. What text gives is for people.
+func nameOf(o object) string {
+	name, _ := o["name"].(string)
+	return name
+}
+
 // output is what a command has to show: rows under columns, or a value with a text for people.
 type output struct {
 	columns []string

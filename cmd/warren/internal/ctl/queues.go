@@ -1,10 +1,12 @@
 package ctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 )
 
 const queuesGroup, operationsGroup = "Queues", "Operations"
@@ -38,14 +40,11 @@ var queueCommands = []*command{
 				return fmt.Sprintf("Closing all connections to node (global), reason: %s...", c.args[0])
 			}
 			return fmt.Sprintf("Closing all connections in vhost %s, reason: %s...", c.host(), c.args[0])
-		}, run: func(c *call) (output, error) {
-			n, err := c.closeConnections(c.args[0], func(o object) bool { return c.has("global") || o["vhost"] == c.host() })
-			return say("Closed %d connections", n), err
-		}},
+		}, run: closeAll},
 	{name: "close_all_user_connections", group: operationsGroup, args: "<username> <explanation>", least: 2, most: 2, help: "Closes all connections of a user",
 		banner: says("Closing connections of user {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
-			_, err := c.closeConnections(c.args[1], func(o object) bool { return o["user"] == c.args[0] })
+			_, err := c.closeConnections(c.args[1], "user", c.args[0])
 			return output{}, err
 		}},
 }
@@ -73,11 +72,36 @@ func deleteQueue(c *call) (output, error) {
 	return say("Queue was successfully deleted with %v ready messages", q.Messages), nil
 }
 
-// closeConnections closes those that one wants closed, and gives their number.
-func (c *call) closeConnections(reason string, wanted func(object) bool) (n int, err error) {
-	rows, err := only(c, api("connections"), wanted)
-	for _, row := range rows {
-		closed := c.client.remove(api("connections", text(row["name"])), "X-Reason", reason)
+// closeAll closes the connections of a vhost on all nodes, or with --global those of all vhosts on one node.
+func closeAll(c *call) (output, error) {
+	field, wanted := "vhost", c.host()
+	if c.has("global") {
+		node, err := c.node()
+		if err != nil {
+			return output{}, err
+		}
+		field, wanted = "node", node
+	}
+	n, err := c.closeConnections(c.args[0], field, wanted)
+	return say("Closed %d connections", n), err
+}
+
+// closeConnections closes those whose field has a value, as many and as fast as the options say, and gives their number.
+func (c *call) closeConnections(reason, field, value string) (n int, err error) {
+	limit, wrong := c.number("limit")
+	delayMs, wrong2 := c.number("per-connection-delay")
+	if err := cmp.Or(wrong, wrong2); err != nil {
+		return 0, err
+	}
+	rows, err := only(c, api("connections"), func(o object) bool { return o[field] == value })
+	if limit > 0 {
+		rows = rows[:min(limit, len(rows))]
+	}
+	for i, row := range rows {
+		if i > 0 {
+			time.Sleep(time.Duration(delayMs) * time.Millisecond)
+		}
+		closed := c.client.remove(api("connections", nameOf(row)), "X-Reason", reason)
 		switch {
 		case closed == nil:
 			n++

@@ -91,7 +91,7 @@ var userCommands = []*command{
 				return output{}, err
 			}
 			for _, v := range vhosts {
-				if err := c.permit(api("permissions", text(v["name"]), c.args[0]), object{"configure": c.args[1], "write": c.args[2], "read": c.args[3]}); err != nil {
+				if err := c.permit(api("permissions", nameOf(v), c.args[0]), object{"configure": c.args[1], "write": c.args[2], "read": c.args[3]}); err != nil {
 					return output{}, err
 				}
 			}
@@ -118,6 +118,9 @@ var userCommands = []*command{
 			return fmt.Sprintf("Clearing topic permissions %sfor user %q in vhost %q ...", on, c.args[0], c.host())
 		},
 		run: func(c *call) (output, error) {
+			if len(c.args) == 2 && c.args[1] == "" { // the path would be that of all exchanges
+				return output{}, fail(exitUsage, "<exchange> must not be empty.")
+			}
 			words := append([]string{"topic-permissions", c.host()}, c.args...)
 			return output{}, ignoreMissing(c.client.remove(api(words...)))
 		}},
