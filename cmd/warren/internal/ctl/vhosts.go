@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -14,14 +15,14 @@ var vhostCommands = []*command{
 	{name: "add_vhost", group: vhostsGroup, args: "<vhost> [--description <description> --tags \"<tag1>,<tag2>,<...>\" --default-queue-type <quorum|classic|stream>] [--encrypted]",
 		least: 1, most: 1, help: "Creates a virtual host", run: addVHost,
 		banner: says("Adding vhost {1:q} ...")},
-	{name: "update_vhost_metadata", group: vhostsGroup, args: "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type <quorum|classic|stream>]",
+	{name: "update_vhost_metadata", group: vhostsGroup, args: "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type <quorum|classic|stream>] [--protected-from-deletion <true|false>]",
 		least: 1, most: 1, help: "Updates metadata (tags, description, default queue type) of a virtual host",
 		banner: says("Updating metadata of vhost {1:q} ..."),
 		needs:  namedVHost, run: addVHost},
 	{name: "set_vhost_tags", group: vhostsGroup, args: "<vhost> <tag> [...]", least: 1, most: -1, help: "Sets virtual host tags",
 		banner: says("Setting tags for vhost {1:q} to [{rest}] ..."),
 		needs:  namedVHost, run: func(c *call) (output, error) {
-			return output{}, asData(c.client.put(api("vhosts", c.args[0]), object{"tags": strings.Join(c.args[1:], ",")}))
+			return output{}, c.changeVHost(c.args[0], object{"tags": strings.Join(c.args[1:], ",")})
 		}},
 	{name: "delete_vhost", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, help: "Deletes a virtual host",
 		banner: says("Deleting vhost {1:q} ..."),
@@ -93,14 +94,34 @@ func (c *call) noSuchVHost() error {
 	return nil
 }
 
-func addVHost(c *call) (output, error) {
+// changeVHost makes or changes a vhost, and keeps what the wish does not mention: the API would make that as it is in a new one.
+func (c *call) changeVHost(name string, wish object) error {
+	var old struct{ Metadata object }
+	if err := ignoreMissing(c.client.get(api("vhosts", name), &old)); err != nil {
+		return asData(err)
+	}
 	vhost := object{}
-	for option, key := range map[string]string{"description": "description", "tags": "tags", "default-queue-type": "default_queue_type", "encrypted": "encrypted"} {
+	maps.Copy(vhost, old.Metadata)
+	maps.Copy(vhost, wish)
+	return asData(c.client.put(api("vhosts", name), vhost))
+}
+
+func addVHost(c *call) (output, error) {
+	protected, decided := c.more["protected-from-deletion"]
+	method := map[string]string{"true": http.MethodPost, "false": http.MethodDelete}[protected]
+	if decided && method == "" {
+		return output{}, fail(exitUsage, "--protected-from-deletion is true or false")
+	}
+	wish := object{}
+	for _, option := range []string{"description", "tags", "default-queue-type", "encrypted"} {
 		if value, given := c.more[option]; given {
-			vhost[key] = value
+			wish[strings.ReplaceAll(option, "-", "_")] = value
 		}
 	}
-	return output{}, asData(c.client.put(api("vhosts", c.args[0]), vhost))
+	if err := c.changeVHost(c.args[0], wish); err != nil || !decided {
+		return output{}, err
+	}
+	return request(method, "vhosts/{1}/deletion/protection", exitData)(c)
 }
 
 func vhostKeyStatus(c *call) (output, error) {
@@ -116,5 +137,5 @@ func (c *call) trace(on bool, done string) (output, error) {
 		}
 		return output{}, err
 	}
-	return say(done, c.host()), c.client.put(api("vhosts", c.host()), object{"tracing": on})
+	return say(done, c.host()), c.changeVHost(c.host(), object{"tracing": on})
 }
