@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // admin is a call of rabbitmqadmin, in the grammar of its first version: options, a verb, a noun, and key=value. asFirst makes that of the second's.
@@ -20,6 +22,7 @@ type admin struct {
 	client *client
 	vhost  string // "": none was given
 	format string
+	order  string // of lists, as a query
 	quiet  bool
 	values map[string]string
 	names  []string // arguments that are not key=value
@@ -52,7 +55,7 @@ const adminHelp = `Usage: rabbitmqadmin [options] subcommand
   export, import    FILE
 
   -H HOST -P PORT -u USER -p PASSWORD -V VHOST  -s TLS  -k any certificate  -U http://host:port  -q quiet
-  -f table|tsv|long|raw_json|pretty_json|bash
+  -c FILE -N SECTION  -f table|tsv|long|raw_json|pretty_json|bash  -S COLUMN to sort by  -R in reverse
 
 The grammar of the second version is taken, too: declare queue --name NAME --type quorum, queues list, get messages --queue NAME,
 health_check local_alarms, feature_flags enable_all, users permissions
@@ -122,14 +125,31 @@ func usage(format string, args ...any) error { return &adminUsage{fmt.Sprintf(fo
 // adminTimeout is how long a request may take.
 const adminTimeout = 2 * time.Minute
 
-// connect asks whom the options name. If they name nobody, the local broker is asked over its socket, if there is one.
+// connect takes the options, with those of the file, and finds the broker.
 func (a *admin) connect(flags map[string]string) error {
+	if err := a.configure(flags); err != nil {
+		return err
+	}
 	a.vhost, a.quiet = flags["vhost"], flags["quiet"] != ""
+	if flags["sort"] != "" {
+		a.order = "?" + url.Values{"sort": {flags["sort"]}, "sort_reverse": {cmp.Or(flags["sort-reverse"], "false")}}.Encode()
+	}
 	if f := flags["format"]; f != "" {
 		a.format = f
 	} else if flags["non-interactive"] != "" {
 		a.format = "tsv"
 	}
+	if !slices.Contains(adminFormats, a.format) { // before get has taken what could not be shown
+		return usage("Format %q not recognised", a.format)
+	}
+	return a.reach(flags)
+}
+
+// adminFormats are what --format takes.
+var adminFormats = []string{"table", "tsv", "long", "kvp", "bash", "raw_json", "pretty_json"}
+
+// reach asks whom the options name. If they name nobody, the local broker is asked over its socket, if there is one.
+func (a *admin) reach(flags map[string]string) error {
 	named := slices.ContainsFunc([]string{"host", "port", "username", "password", "base-uri", "ssl"}, func(f string) bool { return flags[f] != "" })
 	if !named && a.Getenv(variableURL) == "" && a.Socket != "" {
 		if _, err := os.Stat(a.Socket); err == nil {
@@ -246,11 +266,29 @@ func (a *admin) want(keys ...string) ([]string, error) {
 	return list, nil
 }
 
+// only refuses other keys than these and the vhost: with a misspelt one something else would be done than was meant.
+func (a *admin) only(keys ...string) error {
+	for _, key := range sorted(a.values) {
+		if key != "vhost" && !slices.Contains(keys, key) {
+			return usage("Argument %q not recognised", key)
+		}
+	}
+	return nil
+}
+
+// takes gives the values that must be there, and refuses all others but those that may. Keys stand between blanks.
+func (a *admin) takes(must, may string) ([]string, error) {
+	if err := a.only(strings.Fields(must + " " + may)...); err != nil {
+		return nil, err
+	}
+	return a.want(strings.Fields(must)...)
+}
+
 // host is the vhost in question.
 func (a *admin) host() string { return cmp.Or(a.values["vhost"], a.vhost, "/") }
 
 func (a *admin) publish() error {
-	v, err := a.want("routing_key")
+	v, err := a.takes("routing_key", "exchange payload properties payload_encoding")
 	if err != nil {
 		return err
 	}
@@ -262,13 +300,17 @@ func (a *admin) publish() error {
 		}
 		payload = string(text)
 	}
+	encoding := cmp.Or(a.values["payload_encoding"], "string")
+	if encoding == "string" && !utf8.ValidString(payload) { // JSON would replace what is no text
+		payload, encoding = base64.StdEncoding.EncodeToString([]byte(payload)), "base64"
+	}
 	properties, err := decoded(cmp.Or(a.values["properties"], "{}"))
 	if err != nil {
 		return err
 	}
 	var answer struct{ Routed bool }
 	err = a.client.do(http.MethodPost, api("exchanges", a.host(), cmp.Or(a.values["exchange"], "amq.default"), "publish"), object{
-		"routing_key": v[0], "payload": payload, "properties": properties, "payload_encoding": cmp.Or(a.values["payload_encoding"], "string"),
+		"routing_key": v[0], "payload": payload, "properties": properties, "payload_encoding": encoding,
 	}, &answer)
 	if answer.Routed {
 		return a.done(err, "Message published")
@@ -277,23 +319,44 @@ func (a *admin) publish() error {
 }
 
 func (a *admin) get() error {
-	v, err := a.want("queue")
+	v, err := a.takes("queue", "count ackmode encoding payload_file")
 	if err != nil {
 		return err
 	}
-	var rows []object
-	if err := a.client.do(http.MethodPost, api("queues", a.host(), v[0], "get"), object{
-		"count": json.Number(cmp.Or(a.values["count"], "1")), "ackmode": cmp.Or(a.values["ackmode"], "ack_requeue_true"), "encoding": cmp.Or(a.values["encoding"], "auto"),
-	}, &rows); err != nil {
-		return err
+	count := cmp.Or(a.values["count"], "1")
+	take := func(into any) error {
+		return a.client.do(http.MethodPost, api("queues", a.host(), v[0], "get"), object{
+			"count": json.Number(count), "ackmode": cmp.Or(a.values["ackmode"], "ack_requeue_true"), "encoding": cmp.Or(a.values["encoding"], "auto"),
+		}, into)
 	}
 	if file := a.values["payload_file"]; file != "" {
-		if len(rows) != 1 {
-			return fmt.Errorf("the queue gave %d messages, payload_file wants one", len(rows))
+		if count != "1" {
+			return usage("Cannot get multiple messages using payload_file")
 		}
-		return os.WriteFile(file, []byte(text(rows[0]["payload"])), 0o600)
+		return writeFile(file, func(w io.Writer) error { return writePayload(w, take) })
+	}
+	var rows []object
+	if err := take(&rows); err != nil {
+		return err
 	}
 	return a.display(rows, []string{"routing_key", "exchange", "message_count", "payload", "payload_bytes", "payload_encoding", "properties", "redelivered"})
+}
+
+// writePayload takes a message, and writes its body as it was published.
+func writePayload(w io.Writer, take func(into any) error) error {
+	var got []messageOf
+	if err := take(&got); err != nil {
+		return err
+	}
+	if len(got) == 0 {
+		return errors.New("the queue is empty")
+	}
+	var body io.Reader = strings.NewReader(got[0].Payload)
+	if got[0].Encoding == "base64" {
+		body = base64.NewDecoder(base64.StdEncoding, body)
+	}
+	_, err := io.Copy(w, body)
+	return err
 }
 
 func (a *admin) export() error {

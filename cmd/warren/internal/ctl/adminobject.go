@@ -81,15 +81,13 @@ func (a *admin) declare(noun string) error {
 	if err != nil {
 		return err
 	}
-	body := object{}
-	for key := range a.values {
-		if _, takes := k.body[key]; !takes && !slices.Contains(used, key) && key != "queue_type" && key != "vhost" {
-			return usage("Argument %q not recognised", key)
-		}
+	if err := a.only(slices.Concat(sorted(k.body), used, []string{"queue_type"})...); err != nil {
+		return err
 	}
 	if _, err := a.want(k.must...); err != nil {
 		return err
 	}
+	body := object{}
 	for key, fallback := range k.body {
 		value, given := a.values[key]
 		if !given {
@@ -115,7 +113,7 @@ func (a *admin) declare(noun string) error {
 }
 
 func (a *admin) bind() error {
-	v, err := a.want("source", "destination")
+	v, err := a.takes("source destination", "destination_type routing_key arguments")
 	if err != nil {
 		return err
 	}
@@ -138,36 +136,42 @@ func (a *admin) binding(v []string) string {
 }
 
 func (a *admin) remove(noun string) error {
-	var path string
-	if noun == "binding" {
-		v, err := a.want("source", "destination", "properties_key")
-		if err != nil {
-			return err
-		}
-
-		path = a.binding(v)
-	} else {
-		k, known := kinds[noun]
-		if !known {
-			return usage("Type %s not recognised", noun)
-		}
-		var err error
-		if path, _, err = a.place(k); err != nil {
-			return err
-		}
+	path, err := a.toRemove(noun)
+	if err != nil {
+		return err
 	}
-	err := a.client.remove(path)
+	err = a.client.remove(path)
 	if a.values["idempotently"] == "true" {
 		err = ignoreMissing(err)
 	}
 	return a.done(err, noun+" deleted")
 }
 
+// toRemove is the path of what is to be deleted.
+func (a *admin) toRemove(noun string) (string, error) {
+	if noun == "binding" {
+		v, err := a.takes("source destination properties_key", "destination_type routing_key arguments idempotently")
+		if err != nil {
+			return "", err
+		}
+		return a.binding(v), nil
+	}
+	k, known := kinds[noun]
+	if !known {
+		return "", usage("Type %s not recognised", noun)
+	}
+	path, used, err := a.place(k)
+	if err != nil {
+		return "", err
+	}
+	return path, a.only(append(used, "idempotently")...)
+}
+
 func (a *admin) close(noun string) error {
 	if noun != "connection" {
 		return usage("Don't know how to close %s", noun)
 	}
-	v, err := a.want("name")
+	v, err := a.takes("name", "idempotently")
 	if err == nil {
 		err = a.client.remove(api("connections", v[0]))
 	}
@@ -178,7 +182,7 @@ func (a *admin) purge(noun string) error {
 	if noun != "queue" {
 		return usage("Don't know how to purge %s", noun)
 	}
-	v, err := a.want("name")
+	v, err := a.takes("name", "")
 	if err == nil {
 		err = a.client.remove(api("queues", a.host(), v[0], "contents"))
 	}
@@ -207,7 +211,7 @@ func (a *admin) list(noun string) error {
 		return usage("Don't know how to list %s", noun)
 	}
 	var rows []object
-	if err := a.client.get(path, &rows); err != nil {
+	if err := a.client.get(path+a.order, &rows); err != nil {
 		return err
 	}
 	return a.display(rows, strings.Fields(columns))
@@ -226,42 +230,33 @@ func (a *admin) show(noun string) error {
 
 // display shows rows in the format that is wanted.
 func (a *admin) display(rows []object, columns []string) error {
-	if a.format == "raw_json" || a.format == "pretty_json" {
-		if rows == nil {
-			rows = []object{}
-		}
-		text, err := marshal(rows)
-		if a.format == "pretty_json" && err == nil {
-			var pretty []byte
-			pretty, err = json.MarshalIndent(rows, "", "  ")
-			text = string(pretty)
-		}
-		fmt.Fprintln(a.Stdout, text)
-		return err
+	if rows == nil {
+		rows = []object{}
 	}
 	if len(a.names) > 0 {
 		columns = a.names
 	}
 	texts := each(tabulate(rows, columns...).rows, func(row []any) []string { return each(row, adminText) })
 	switch a.format {
+	case "raw_json":
+		return writeJSON(a.Stdout, rows)
+	case "pretty_json":
+		pretty := json.NewEncoder(a.Stdout)
+		pretty.SetIndent("", "  ")
+		return pretty.Encode(rows)
 	case "tsv":
 		return writeTSV(a.Stdout, columns, texts)
 	case "bash":
-		for _, row := range texts {
-			fmt.Fprint(a.Stdout, row[0]+" ")
-		}
-		fmt.Fprintln(a.Stdout)
-		return nil
+		_, err := fmt.Fprintln(a.Stdout, strings.Join(each(texts, func(row []string) string { return row[0] + " " }), ""))
+		return err
 	case "long", "kvp":
 		return a.long(columns, texts)
-	case "table":
-		if len(rows) == 0 {
-			a.say("No items")
-			return nil
-		}
-		return writeBox(a.Stdout, columns, texts, true)
 	}
-	return usage("Format %q not recognised", a.format)
+	if len(rows) == 0 {
+		a.say("No items")
+		return nil
+	}
+	return writeBox(a.Stdout, columns, texts, true)
 }
 
 // adminText shows a value as rabbitmqadmin does.
@@ -296,7 +291,9 @@ func (a *admin) long(columns []string, rows [][]string) error {
 		} else {
 			fmt.Fprintln(a.Stdout, strings.Repeat("-", 80))
 		}
-		fmt.Fprintln(a.Stdout, strings.Join(parts, separator))
+		if _, err := fmt.Fprintln(a.Stdout, strings.Join(parts, separator)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -131,12 +131,15 @@ func singular(noun string) string {
 	return strings.TrimSuffix(noun, "s")
 }
 
+// anywhere are the global options that may stand behind the command, too.
+var anywhere = []string{"help", "vhost", "quiet", "non-interactive", "table-style"}
+
 // pairs makes key=value of options. One without a value is true.
 func pairs(noun string, options []string) (list []string) {
 	for len(options) > 0 {
 		text := options[0]
 		options = options[1:]
-		if !strings.HasPrefix(text, "-") || adminSwitches[text] == "help" {
+		if !strings.HasPrefix(text, "-") || slices.Contains(anywhere, adminSwitches[text]) {
 			list = append(list, text)
 			continue
 		}
@@ -152,6 +155,9 @@ func pairs(noun string, options []string) (list []string) {
 		switch {
 		case key == "file":
 			list = append(list, value)
+			continue
+		case slices.Contains(anywhere, adminFlags["--"+name]), name == "V":
+			list = append(list, "--"+cmp.Or(adminFlags["--"+name], "vhost")+"="+value)
 			continue
 		case key == "type" && noun == "queue":
 			key = "queue_type"

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 )
 
 var messageFileCommands = []*command{
@@ -37,25 +36,18 @@ func exportMessages(c *call) (output, error) {
 	defer from.Close()
 	shown := &counted{progress: c.progress()}
 	defer shown.end()
+	fill := func(to io.Writer) error {
+		_, err := io.Copy(io.MultiWriter(to, shown), from)
+		return cutOff(err)
+	}
 	if c.args[1] == "-" {
-		_, err := io.Copy(io.MultiWriter(c.Stdout, shown), from)
-		return output{}, cutOff(err)
+		return output{}, fill(c.Stdout)
 	}
-	file, err := os.CreateTemp(filepath.Dir(c.args[1]), filepath.Base(c.args[1])+".part-*")
-	if err != nil {
-		return output{}, fail(exitData, "%v", err)
+	err = writeFile(c.args[1], fill)
+	if _, said := errors.AsType[*failure](err); err != nil && !said {
+		err = fail(exitData, "%v", err)
 	}
-	defer os.Remove(file.Name())
-	if _, err = io.Copy(io.MultiWriter(file, shown), from); err != nil {
-		return output{}, errors.Join(cutOff(err), file.Close())
-	}
-	if err = errors.Join(file.Sync(), file.Close()); err == nil {
-		err = os.Rename(file.Name(), c.args[1])
-	}
-	if err != nil {
-		return output{}, fail(exitData, "%v", err)
-	}
-	return say("%d messages are in %s, and still in the queue.", shown.lines, c.args[1]), nil
+	return say("%d messages are in %s, and still in the queue.", shown.lines, c.args[1]), err
 }
 
 func cutOff(err error) error {

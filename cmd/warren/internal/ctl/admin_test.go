@@ -1,0 +1,113 @@
+package ctl
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const getPath = "POST /api/queues/%2F/q/get"
+
+func TestBodiesPassThroughFilesUnchanged(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "body")
+	for answer, want := range map[string]string{
+		`[{"payload":"a\n\\b\t","payload_encoding":"string"}]`: "a\n\\b\t",
+		`[{"payload":"/wA=","payload_encoding":"base64"}]`:     "\xff\x00",
+	} {
+		_, stderr, code := newFake(t, map[string]string{getPath: answer}).run("rabbitmqadmin", "get", "queue=q", "payload_file="+file)
+		if got, err := os.ReadFile(file); code != 0 || string(got) != want {
+			t.Errorf("exit code %d, %s; the file has %q: %v", code, stderr, got, err)
+		}
+	}
+	f := newFake(t, nil)
+	f.run("rabbitmqadmin", "publish", "routing_key=q", "payload=\xff\x00")
+	if len(f.bodies) != 1 || !strings.Contains(f.bodies[0], `"payload":"/wA=","payload_encoding":"base64"`) {
+		t.Errorf("published %q", f.bodies)
+	}
+}
+
+func TestAdminAsksNothingAfterAMistake(t *testing.T) {
+	dir := t.TempDir()
+	for _, args := range []string{
+		"get queue=q ackmode=ack_requeue_false count=2 payload_file=" + filepath.Join(dir, "body"),
+		"get queue=q ackmode=ack_requeue_false payload_file=" + filepath.Join(dir, "none", "body"),
+		"-f json get queue=q ackmode=ack_requeue_false",
+		"get messages --queue q --ackmod ack_requeue_true",
+		"delete queue name=q vhots=v",
+		"purge queue name=q vhots=v",
+		"queues delete --name q --host elsewhere",
+		"declare binding source=x destination=q routingkey=k",
+		"publish message --routing-key q --payload-file body",
+		"-c " + filepath.Join(dir, "none") + " delete queue name=q",
+	} {
+		f := newFake(t, nil)
+		if _, stderr, code := f.run("rabbitmqadmin", strings.Fields(args)...); code != 1 || len(f.asked) > 0 {
+			t.Errorf("%s: exit code %d, %s, asked %q", args, code, stderr, f.asked)
+		}
+	}
+}
+
+func TestAdminHeedsItsOptions(t *testing.T) {
+	for args, want := range map[string]string{
+		"queues list --vhost v":                                     "GET /api/queues/v",
+		"queues purge --quiet --name q -V v --non-interactive":      "DELETE /api/queues/v/q/contents",
+		"parameters set --vhost v --component c --name n --value 1": "PUT /api/parameters/c/v/n",
+		"definitions export_from_vhost --vhost=v":                   "GET /api/definitions/v",
+		"-S messages -R list queues":                                "GET /api/queues?sort=messages&sort_reverse=true",
+	} {
+		f := newFake(t, nil)
+		if _, stderr, _ := f.run("rabbitmqadmin", strings.Fields(args)...); len(f.asked) == 0 || f.asked[0] != want {
+			t.Errorf("%s: %s, asked %q", args, stderr, f.asked)
+		}
+	}
+}
+
+func TestAdminGoesWhereItsFileSays(t *testing.T) {
+	meant, other := newFake(t, nil), newFake(t, nil)
+	port := meant.server.URL[strings.LastIndex(meant.server.URL, ":")+1:]
+	file := filepath.Join(t.TempDir(), "conf")
+	for _, text := range []string{
+		"[default]\nvhost = x\n\n[prod]\nhostname = 127.0.0.1\nport: " + port + "\n# vhost = y\nvhost = v\nssl = False\n",
+		"\ufeff[prod]\r\nhostname = \"127.0.0.1\" # here\r\nport = " + port + " # there\r\nvhost = 'v'\r\ntls = false\r\n[test]\r\nvhost = \"x\"\r\n",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		meant.asked = nil
+		other.run("rabbitmqadmin", "-c", file, "-N", "prod", "delete", "queue", "name=q")
+		other.run("rabbitmqadmin", "-c", file, "-N", "prod", "-V", "w", "delete", "queue", "name=q")
+		other.run("rabbitmqadmin", "-c", file, "-N", "none", "delete", "queue", "name=q")
+		if got := strings.Join(meant.asked, ", "); got != "DELETE /api/queues/v/q, DELETE /api/queues/w/q" || len(other.asked) > 0 {
+			t.Errorf("%q: asked %q, and of another broker %q", text, got, other.asked)
+		}
+	}
+}
+
+// full is a disk without room.
+type full struct{}
+
+func (full) Write([]byte) (int, error) { return 0, errors.New("no space left") }
+
+func TestAdminFailsIfItCannotShowWhatItTook(t *testing.T) {
+	f := newFake(t, map[string]string{getPath: `[{"payload":"a"}]`})
+	for _, format := range adminFormats {
+		args := []string{"-U", f.server.URL, "-f", format, "get", "queue=q"}
+		if Run(Invocation{Tool: "rabbitmqadmin", Args: args, Stdout: full{}, Stderr: full{}, Getenv: func(string) string { return "" }}) == 0 {
+			t.Errorf("%s: exit code 0", format)
+		}
+	}
+}
+
+func TestAnExportGoesThroughALink(t *testing.T) {
+	file, link := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(file, link); err != nil {
+		t.Skip("there are no links here:", err)
+	}
+	f := newFake(t, map[string]string{"GET /api/queues/%2F/q/messages/export?match=": "{}\n"})
+	_, stderr, code := f.run(ownTool, "export_messages", "q", link)
+	if got, err := os.ReadFile(file); code != exitOK || string(got) != "{}\n" {
+		t.Errorf("exit code %d, %s; the file has %q: %v", code, stderr, got, err)
+	}
+}
