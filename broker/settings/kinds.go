@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -98,8 +99,8 @@ func (s *Setting) check(value string) error {
 			return errors.New("is no URL that begins with https://")
 		}
 	case Bytes:
-		_, err := bytesOf(value)
-		return err
+		n, err := bytesOf(value)
+		return cmp.Or(err, s.checkBounds(int64(n)))
 	case Text, Words:
 	}
 	return nil
@@ -120,9 +121,14 @@ func (s *Setting) idle(value string) string {
 
 func (s *Setting) checkNumber(value string) error {
 	n, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case err != nil:
+	if err != nil {
 		return errors.New("is no whole number")
+	}
+	return s.checkBounds(n)
+}
+
+func (s *Setting) checkBounds(n int64) error {
+	switch {
 	case n < s.Least:
 		return fmt.Errorf("is too low, the least is %d", s.Least)
 	case s.Most > 0 && n > s.Most:

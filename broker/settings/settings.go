@@ -29,7 +29,7 @@ type Setting struct {
 	Also []string
 	// Choices are the values of a Choice.
 	Choices []string
-	// Least and Most bound a Number, Most a Ratio too; Most 0 is no bound.
+	// Least and Most bound a Number and Bytes, Most a Ratio too; Most 0 is no bound.
 	Least, Most int64
 	// Means are words that RabbitMQ has for values, and the values.
 	Means map[string]string

@@ -137,6 +137,12 @@ func (v *Values) Size(key string) uint64 {
 	return n
 }
 
+// Bytes gives a setting of that kind, 0 where there is none.
+func (v *Values) Bytes(key string) int64 {
+	value := v.value(key)
+	return value.Bytes()
+}
+
 // Duration gives a Duration, 0 where there is none.
 func (v *Values) Duration(key string) time.Duration {
 	d, _ := time.ParseDuration(v.Text(key))

@@ -43,7 +43,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 		MaxConnections: int(v.Number("max_connections")), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
 		TargetNodes: int(v.Number("cluster_formation.target_cluster_size_hint")), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
 		Session: session.Settings{
-			FrameMax: uint32(v.Number("frame_max")), ChannelMax: channelMax(v), MaxMessageSize: v.Size("max_message_size"),
+			FrameMax: uint32(v.Bytes("frame_max")), ChannelMax: channelMax(v), MaxMessageSize: v.Size("max_message_size"),
 			HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: int(v.Number("consumer_max_per_channel")),
 			AddressConnectionMax: int(v.Number("max_connections_per_address")),
 		},
