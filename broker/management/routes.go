@@ -64,9 +64,13 @@ type Rules struct {
 const TokensPath = "/js/oidc-oauth/token-endpoint/"
 
 // need is what somebody has to be for a route.
-func (s *Server) need(r *api.Route) api.Need {
-	if r.Need == api.Nobody && s.PrivateReference && r.Path == referencePath {
+func (q *request) need(r *api.Route) api.Need {
+	if r.Need == api.Nobody && q.PrivateReference && r.Path == referencePath {
 		return api.AnyUser
+	}
+	ofOperator := q.Values["component"] == topology.ComponentOperator || q.Values["component"] == topology.ComponentLimits
+	if ofOperator && r.Method != http.MethodGet { // as at their own routes: they bind those who make policies
+		return api.Administrator
 	}
 	return r.Need
 }
@@ -75,7 +79,8 @@ const referencePath = "/openapi.json"
 
 // isFixed tells whether a request would change what nobody may change over this API.
 func (q *request) isFixed(r *api.Route) bool {
-	fixed := q.FixedOperatorPolicies && strings.HasPrefix(r.Path, "/operator-policies/") || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
+	operatorPolicy := strings.HasPrefix(r.Path, "/operator-policies/") || q.Values["component"] == topology.ComponentOperator
+	fixed := q.FixedOperatorPolicies && operatorPolicy || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
 	return fixed && r.Method != http.MethodGet && !q.Principal.IsOperator()
 }
 

@@ -53,3 +53,28 @@ func TestRulesOfTheOperator(t *testing.T) {
 	}
 	w.do(201, "PUT", "/users/u", `{"password":"12345","tags":""}`)
 }
+
+// TestParametersAreNoWayAround: operator policies and limits are parameters too, and are guarded there as at their own routes.
+func TestParametersAreNoWayAround(t *testing.T) {
+	w := newWorld(t)
+	w.user("tenant", "policymaker")
+	w.permit("tenant", "/")
+	bodies := map[string]string{
+		"/parameters/operator_policy/%2F/p":   `{"value":{"pattern":"","definition":{"max-length":1}}}`,
+		"/parameters/vhost-limits/%2F/limits": `{"value":{"max-queues":5}}`,
+	}
+	for path, body := range bodies {
+		if r := w.as("guest", "PUT", path, body); r.status/100 != 2 {
+			t.Errorf("%s, by an administrator: %d", path, r.status)
+		}
+		for method, status := range map[string]int{"GET": 200, "PUT": 401, "DELETE": 401} {
+			if r := w.as("tenant", method, path, body); r.status != status {
+				t.Errorf("%s %s, by a policymaker: %d", method, path, r.status)
+			}
+		}
+	}
+	w.FixedOperatorPolicies = true
+	const policy = "/parameters/operator_policy/%2F/p"
+	w.do(405, "PUT", policy, bodies[policy])
+	w.do(405, "DELETE", policy, "")
+}
