@@ -205,3 +205,23 @@ func TestDefinitionsThatPeopleBring(t *testing.T) {
 		}
 	}
 }
+
+func TestATracedVHostComesBackTraced(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/vhosts/v", `{"tracing":true}`)
+	file := w.do(200, "GET", "/definitions", "").body
+	w.do(204, "DELETE", "/vhosts/v", "")
+	w.do(204, "POST", "/definitions", file)
+	if at(w.get("/vhosts/v"), "tracing") != true {
+		t.Error("it is not traced")
+	}
+}
+
+// TestAQueueWithoutANameIsLeftOut: each import, and so each start, would make another.
+func TestAQueueWithoutANameIsLeftOut(t *testing.T) {
+	w := newWorld(t)
+	w.do(204, "POST", "/definitions", `{"queues":[{"name":"","vhost":"/"},{"name":"q","vhost":"/"}]}`)
+	if n := w.Editor.Catalog().VHost("/").QueueCount(); n != 1 {
+		t.Errorf("there are %d queues", n)
+	}
+}

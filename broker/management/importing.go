@@ -273,6 +273,10 @@ func (q *request) importQueue(o api.Object, w []string) error {
 	} else if v.Queue(w[1]) != nil || strings.HasPrefix(w[1], "amq.") {
 		return nil
 	}
+	if w[1] == "" { // each import would make another
+		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")
+		return nil
+	}
 	lasting(o)
 	delete(o, "node") // of a list of queues: where it was
 	q.cutKey(o["arguments"], "x-dead-letter-routing-key")

@@ -107,13 +107,17 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 	if err != nil {
 		return nil, err
 	}
-	tracing, wrong := api.Flag(body, "tracing")
+	saysTracing := body
+	if _, given := body["tracing"]; !given {
+		saysTracing = inner // as an export has it
+	}
+	tracing, wrong := api.Flag(saysTracing, "tracing")
 	protected, wrong2 := api.Flag(inner, "protected_from_deletion")
 	encrypted, wrong3 := api.Flag(body, "encrypted")
 	if err := cmp.Or(wrong, wrong2, wrong3); err != nil {
 		return nil, err
 	}
-	_, traced := body["tracing"]
+	_, traced := saysTracing["tracing"]
 	_, decided := body["encrypted"]
 	return func(r *topology.VHostRecord) {
 		r.Description, r.Tags, r.DefaultQueueType = description, tags, queueType
