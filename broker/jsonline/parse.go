@@ -25,10 +25,14 @@ const ofThePast = message.FlagLetter | message.FlagProducer
 // Parse reads a message that a Writer wrote.
 func Parse(text []byte) (m Message, err error) {
 	var l line
+	text = bytes.TrimPrefix(text, []byte("\ufeff")) // also within a file: files are put one behind the other
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	if err := d.Decode(&l); err != nil {
 		return m, fmt.Errorf("%w: %w", errLine, err)
+	}
+	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return m, fmt.Errorf("%w: the line goes on behind the message", errLine)
 	}
 	if l.Queue == "" || l.VHost == "" {
 		return m, fmt.Errorf("%w: it does not say which queue of which vhost", errLine)

@@ -49,3 +49,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestALineIsOneMessage(t *testing.T) {
+	one := string(lineWith(""))
+	for text, good := range map[string]bool{one + " \r\n": true, "\ufeff" + one: true, one + one: false, one + "\r" + one: false} {
+		if _, err := Parse([]byte(text)); (err == nil) != good {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

@@ -1,6 +1,13 @@
 package plaintext
 
-import "testing"
+import (
+	"encoding/binary"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"unicode/utf16"
+)
 
 func TestTheSameTextFromEveryEditor(t *testing.T) {
 	const want = "# für\nname = süß\n"
@@ -16,6 +23,19 @@ func TestTheSameTextFromEveryEditor(t *testing.T) {
 	for _, other := range []string{"", "\xff\xfe", "s\xfc\xdf\r\n", "\xff"} {
 		if got := string(Of([]byte(other))); got != other && got != "" {
 			t.Errorf("%q became %q", other, got)
+		}
+	}
+}
+
+func TestALongTextIsReadInPieces(t *testing.T) {
+	want := strings.Repeat("a\U0001F407ü\n", 2000)
+	data := []byte("\xff\xfe")
+	for _, unit := range append(utf16.Encode([]rune(want)), 0xd800, 'z', 0xd800) {
+		data = binary.LittleEndian.AppendUint16(data, unit)
+	}
+	for _, r := range []io.Reader{strings.NewReader(string(data)), iotest.OneByteReader(strings.NewReader(string(data)))} {
+		if err := iotest.TestReader(Reader(r), []byte(want+"\ufffdz\ufffd")); err != nil {
+			t.Errorf("%.200s", err)
 		}
 	}
 }

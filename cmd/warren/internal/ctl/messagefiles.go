@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+
+	"github.com/warrenmq/warren/broker/plaintext"
 )
 
 var messageFileCommands = []*command{
@@ -92,7 +94,7 @@ func importMessages(c *call) (output, error) {
 	}
 	shown := &counted{progress: c.progress()}
 	defer shown.end()
-	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(from, shown))
+	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(plaintext.Reader(from), shown))
 	if err != nil {
 		return output{}, noQueue(err)
 	}

@@ -1,6 +1,8 @@
 package ctl
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -25,5 +27,16 @@ func TestSearchingGoesOn(t *testing.T) {
 	}
 	if _, stderr, code := f.run(ownTool, "browse_queue", "none"); code != exitData || !strings.Contains(stderr, "there is no such queue") {
 		t.Errorf("%d %s", code, stderr)
+	}
+}
+
+func TestAnExportThatPowerShellSavedIsImported(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "export")
+	if err := os.WriteFile(file, []byte("\xff\xfe{\x00}\x00\r\x00\n\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := newFake(t, map[string]string{"POST /api/messages/import": `{"messages":1}`})
+	if _, stderr, code := f.run(ownTool, "import_messages", file); code != exitOK || f.bodies[0] != "{}\r\n" {
+		t.Errorf("exit code %d, %s, sent %q", code, stderr, f.bodies)
 	}
 }

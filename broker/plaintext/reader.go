@@ -1,0 +1,72 @@
+package plaintext
+
+import (
+	"bufio"
+	"encoding/binary"
+	"io"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Reader takes the mark off that editors put before a text, and makes UTF-8 of UTF-16. It waits for the first bytes.
+func Reader(from io.Reader) io.Reader {
+	r := bufio.NewReader(from)
+	switch {
+	case skip(r, "\xff\xfe"):
+		return &wide{from: r, order: binary.LittleEndian}
+	case skip(r, "\xfe\xff"):
+		return &wide{from: r, order: binary.BigEndian}
+	}
+	skip(r, "\xef\xbb\xbf")
+	return r
+}
+
+// skip steps over a mark if it is there. It looks no further than it has to: somebody may be typing.
+func skip(r *bufio.Reader, mark string) bool {
+	for n := 1; n <= len(mark); n++ {
+		if head, _ := r.Peek(n); string(head) != mark[:n] {
+			return false
+		}
+	}
+	_, _ = r.Discard(len(mark)) // it was seen
+	return true
+}
+
+// wide reads UTF-16 as UTF-8. Half a unit at the end is dropped.
+type wide struct {
+	from  *bufio.Reader
+	order binary.ByteOrder
+	ready []byte
+}
+
+// Read implements io.Reader.
+func (w *wide) Read(b []byte) (int, error) {
+	for len(w.ready) == 0 || len(w.ready) < len(b) && w.from.Buffered() >= 4 {
+		r, err := w.next()
+		if err != nil {
+			return 0, err
+		}
+		w.ready = utf8.AppendRune(w.ready, r)
+	}
+	n := copy(b, w.ready)
+	w.ready = w.ready[n:]
+	return n, nil
+}
+
+// next reads a character of one unit or of two. Half a pair becomes the replacement character.
+func (w *wide) next() (rune, error) {
+	units, err := w.from.Peek(2)
+	if err != nil {
+		return 0, err
+	}
+	r, size := rune(w.order.Uint16(units)), 2
+	if utf16.IsSurrogate(r) {
+		if units, err = w.from.Peek(4); err == nil {
+			if r = utf16.DecodeRune(r, rune(w.order.Uint16(units[2:]))); r != utf8.RuneError {
+				size = 4
+			}
+		}
+	}
+	_, err = w.from.Discard(size)
+	return r, err
+}
