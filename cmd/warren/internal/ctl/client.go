@@ -57,7 +57,7 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fail(exitUsage, "the address is not of the form http://user:password@host:15672")
 	}
-	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), user: u.User, http: http.Client{Timeout: timeout}}
+	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), user: u.User, http: http.Client{Timeout: timeout, CheckRedirect: sameRequest}}
 	if cl.user == nil {
 		cl.user = url.UserPassword("guest", "guest")
 	}
@@ -80,7 +80,20 @@ func socketClient(path string, timeout time.Duration) *client {
 // dialingClient asks over connections that need no credentials.
 func dialingClient(dial func(context.Context) (net.Conn, error), timeout time.Duration) *client {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
-	return &client{base: "http://local", http: http.Client{Timeout: timeout, Transport: transport}}
+	return &client{base: "http://local", http: http.Client{Timeout: timeout, Transport: transport, CheckRedirect: sameRequest}}
+}
+
+// redirectsMax is how many redirections are followed.
+const redirectsMax = 10
+
+// sameRequest follows a redirection only if it does the same elsewhere. Otherwise a DELETE becomes a GET that succeeds, or, where a path with
+// an empty name is cleaned, deletes something else.
+func sameRequest(r *http.Request, before []*http.Request) error {
+	first := before[0]
+	if len(before) >= redirectsMax || r.Method != first.Method || !strings.HasSuffix(r.URL.EscapedPath(), first.URL.EscapedPath()) {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }
 
 // trust takes any certificate.
@@ -281,7 +294,15 @@ func (cl *client) remove(path string, headers ...string) error {
 }
 
 // api makes a path of words.
-func api(words ...string) string { return "/api/" + strings.Join(each(words, url.PathEscape), "/") }
+func api(words ...string) string { return "/api/" + strings.Join(each(words, segment), "/") }
+
+// segment is a name as a part of a path, in which . and .. would be steps.
+func segment(name string) string {
+	if name == "." || name == ".." {
+		return strings.Repeat("%2E", len(name))
+	}
+	return url.PathEscape(name)
+}
 
 // node gives the name of the node that answers, and checks that it is the one that is meant.
 func (c *call) node() (string, error) {

@@ -1,6 +1,8 @@
 package ctl
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -71,5 +73,30 @@ func TestNamesAreUsedAsTheyAre(t *testing.T) {
 	f := newFake(t, map[string]string{"GET /api/vhosts": `[{"name":"a\\b"}]`, "PUT /api/permissions/a%5Cb/u": "201 "})
 	if _, stderr, code := f.run("rabbitmqctl", "set_permissions_globally", "u", ".*", ".*", ".*"); code != exitOK {
 		t.Errorf("exit code %d, %s, asked %q", code, stderr, f.asked)
+	}
+}
+
+func TestARequestIsNotRedirectedToSomethingElse(t *testing.T) {
+	f := newFake(t, map[string]string{"DELETE /api/queues/v/contents": "204 ", "DELETE /api/queues/v/%2E/contents": "204 ", "GET /api/queues/v/q/contents": "{}"})
+	behind, mux := f.server.Config.Handler, http.NewServeMux() // which cleans paths, as that of the control socket does
+	mux.Handle("/", behind)
+	mux.Handle("DELETE /api/queues/v/q/contents", http.RedirectHandler("/api/queues/v/q/contents", http.StatusMovedPermanently))
+	front := httptest.NewServer(mux)
+	defer front.Close()
+	for _, name := range []string{".", "", "q"} {
+		_, _, code := f.run("rabbitmqadmin", "-U", front.URL, "-V", "v", "purge", "queue", "name="+name)
+		if (code == 0) != (name == ".") {
+			t.Errorf("%q: exit code %d", name, code)
+		}
+	}
+	if !slices.Equal(f.asked, []string{"DELETE /api/queues/v/%2E/contents"}) {
+		t.Errorf("asked %q", f.asked)
+	}
+}
+
+func TestATerminalObeysNoName(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/queues/%2F": `[{"name":"\u001b[2Jé\u0000\u007f\n\\"}]`})
+	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "name"); stdout != `\033[2Jé\000\177\n\\`+"\n" {
+		t.Errorf("it shows %q", stdout)
 	}
 }

@@ -152,7 +152,7 @@ func text(value any) string {
 	case nil:
 		return ""
 	case string:
-		return escape(v)
+		return escapes.Replace(v)
 	case []any:
 		return "[" + strings.Join(each(v, text), ", ") + "]"
 	case []string:
@@ -171,10 +171,14 @@ func text(value any) string {
 	return fmt.Sprint(value)
 }
 
-// escape keeps a text on its line.
-func escape(s string) string {
-	return strings.NewReplacer("\\", "\\\\", "\t", "\\t", "\n", "\\n", "\r", "\\r").Replace(s)
-}
+// escapes keep a text on its line, and keep a terminal from obeying it.
+var escapes = func() *strings.Replacer {
+	pairs := []string{`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`, "\x7f", `\177`}
+	for control := range ' ' {
+		pairs = append(pairs, string(control), fmt.Sprintf(`\%03o`, control))
+	}
+	return strings.NewReplacer(pairs...)
+}()
 
 // term shows a value within a table of arguments.
 func term(value any) string {
