@@ -23,6 +23,9 @@ func TestSendAndReceive(t *testing.T) {
 		{"one\r\ntwo\n\n\x1b[2J", []string{"send", "hello"}, 0, "4 messages in queue \"hello\"\n", ""},
 		{"", []string{"receive", "hello", "--count", "2"}, 0, "one\ntwo\n", ""},
 		{"", []string{"receive", "--follow", "--count=2", "hello"}, 0, "\n\x1b[2J\n", ""},
+		{"\xff\xfea\x00\r\x00\n\x00\xfc\x00", []string{"send", "hello"}, 0, "2 messages in queue \"hello\"\n", ""},
+		{"", []string{"receive", "hello", "--count", "2"}, 0, "a\nü\n", ""},
+		{"", []string{"send", "", "body"}, 1, "", "the name of the queue is empty"},
 		{"", []string{"receive", "hello", "--count", "0"}, 1, "", "1 or more"},
 		{"", []string{"receive"}, 1, "", "usage: warren receive"},
 		{"", []string{"send", "hello", "a", "b"}, 1, "", "usage: warren send"},
@@ -37,5 +40,20 @@ func TestSendAndReceive(t *testing.T) {
 	}
 	if q, err := p.channel().QueueDeclarePassive("hello", true, false, false, false, nil); err != nil || q.Messages != 0 {
 		t.Errorf("%d messages are left: %v", q.Messages, err)
+	}
+}
+
+// TestReceiveTouchesNoMoreThanItPrints: a message that is delivered and given back counts towards its limit of deliveries.
+func TestReceiveTouchesNoMoreThanItPrints(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral")
+	if _, err := p.channel().QueueDeclare("q", true, false, false, false, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": 0}); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]string{{"send q", "7 messages in queue \"q\"\n"}, {"receive q --follow --count 3", "1\n2\n3\n"}, {"receive q --count 9", "4\n5\n6\n7\n"}} {
+		c := exec.Command(binary, append(strings.Fields(step[0]), "--url", "amqp://"+p.addr)...)
+		c.Stdin = strings.NewReader("1\n2\n3\n4\n5\n6\n7\n")
+		if printed, err := c.Output(); err != nil || string(printed) != step[1] {
+			t.Errorf("%s: printed %q, %v", step[0], printed, err)
+		}
 	}
 }

@@ -66,18 +66,19 @@ func (s *session) take(queue string, count int, out *printer) error {
 	return nil
 }
 
-// prefetch is how many messages are on their way to somebody who waits for them.
-const prefetch = 100
+// consumerTag names the one consumer.
+const consumerTag = "warren receive"
 
-// follow prints what comes, up to count messages if that is not 0.
+// follow prints what comes, up to count messages if that is not 0. It is sent one at a time, and none behind the last: what it gave back would
+// count as delivered, and be dropped by a queue that limits deliveries.
 func (s *session) follow(queue string, count int, out *printer) error {
-	if err := s.channel.Qos(min(max(count, 1), prefetch), 0, false); err != nil {
+	if err := s.channel.Qos(1, 0, false); err != nil {
 		return err
 	}
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(interrupted)
-	messages, err := s.channel.Consume(queue, "", false, false, false, false, nil)
+	messages, err := s.channel.Consume(queue, consumerTag, false, false, false, false, nil)
 	if err != nil {
 		return err
 	}
@@ -88,6 +89,11 @@ func (s *session) follow(queue string, count int, out *printer) error {
 		case m, more := <-messages:
 			if !more {
 				return s.lost(fmt.Errorf("the queue %q was deleted, or is not available", queue))
+			}
+			if n == count {
+				if err := s.channel.Cancel(consumerTag, false); err != nil {
+					return s.lost(err)
+				}
 			}
 			if err := out.print(&m); err != nil || n == count {
 				return err

@@ -2,6 +2,7 @@ package talk
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker/plaintext"
 )
 
 // window is how many messages are on their way at once.
@@ -39,7 +42,7 @@ func Send(args []string) error {
 	} else {
 		err = p.lines(os.Stdin)
 	}
-	if err := errors.Join(err, p.wait(0)); err != nil {
+	if err := cmp.Or(err, p.wait(0)); err != nil {
 		return fmt.Errorf("%s in queue %q, then: %w", plural(p.confirmed), rest[0], err)
 	}
 	fmt.Printf("%s in queue %q\n", plural(p.confirmed), rest[0])
@@ -64,7 +67,7 @@ func (p *publisher) lines(from io.Reader) error {
 	if isTerminal(os.Stdin) {
 		fmt.Fprintln(os.Stderr, "each line is a message; Ctrl-D ends")
 	}
-	for r := bufio.NewReader(from); ; {
+	for r := bufio.NewReader(plaintext.Reader(from)); ; {
 		line, err := r.ReadString('\n')
 		if errors.Is(err, io.EOF) && line == "" {
 			return nil

@@ -40,6 +40,9 @@ func (o *options) parse(args []string, least, most int) ([]string, error) {
 	if n := o.NArg(); n < least || n > most {
 		return nil, fmt.Errorf("usage: %s", o.usage)
 	}
+	if o.Arg(0) == "" { // the broker would make one with a name of its own
+		return nil, errors.New("the name of the queue is empty")
+	}
 	return o.Args(), nil
 }
 
