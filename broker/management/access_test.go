@@ -239,3 +239,19 @@ func TestMessagesOverHTTPNeedNoMechanism(t *testing.T) {
 		t.Error(r.body)
 	}
 }
+
+// TestAnEmptyNameIsNoConnection: as a condition it would let all of them through, and whoever has one would see the first.
+func TestAnEmptyNameIsNoConnection(t *testing.T) {
+	w := newWorld(t)
+	w.user("tenant", "management")
+	w.permit("tenant", "/")
+	w.client("guest", "/")
+	w.client("tenant", "/")
+	for _, asked := range [][3]string{
+		{"tenant", "GET", "/connections//"}, {"tenant", "GET", "/connections//channels"}, {"tenant", "GET", "/channels/%20(1)"}, {"guest", "DELETE", "/connections//"},
+	} {
+		if r := w.as(asked[0], asked[1], asked[2], ""); r.status != 404 {
+			t.Errorf("%s: %d %.200s", asked, r.status, r.body)
+		}
+	}
+}

@@ -37,7 +37,7 @@ func (s *API) Routes() []api.Route {
 // connection finds the connection of the path, on any node. Who does not monitor finds its own.
 func (q *request) connection() (objectRef, error) {
 	found := q.gather(sessionsAsked{Name: q.Values["name"]})
-	if len(found) == 0 {
+	if len(found) == 0 || q.Values["name"] == "" { // which is no condition, and finds all
 		return objectRef{}, api.ErrNotFound
 	}
 	if !q.Monitors() && !q.owns(q.Values["name"]) {
