@@ -116,7 +116,7 @@ func filesOf(path string) ([]string, error) {
 		if !info.IsDir() {
 			return []string{path}, nil
 		}
-		path = filepath.Join(path, "*.conf")
+		return FilesIn(path, "*.conf")
 	} else if _, err := os.Stat(path + ".conf"); err == nil {
 		return []string{path + ".conf"}, nil
 	} else if !strings.ContainsAny(path, "*?[") {
@@ -124,5 +124,16 @@ func filesOf(path string) ([]string, error) {
 	}
 	list, err := filepath.Glob(path)
 	slices.Sort(list)
+	return list, err
+}
+
+// FilesIn gives what a pattern matches in a directory, sorted. The name of the directory is no pattern, and one that cannot be read is an error.
+func FilesIn(dir, pattern string) (list []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if fits, _ := filepath.Match(pattern, entry.Name()); fits { // the pattern is the caller's own
+			list = append(list, filepath.Join(dir, entry.Name()))
+		}
+	}
 	return list, err
 }

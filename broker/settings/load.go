@@ -204,9 +204,12 @@ func (l *loading) read(files []string) error {
 				l.lines = append(l.lines, placed{one, file})
 				continue
 			}
-			included, err := filepath.Glob(filepath.Join(filepath.Dir(file), one.value))
+			included, err := filepath.Glob(includedBy(file, one.value))
 			if err != nil {
 				return &ParseError{fmt.Sprintf("%s:%d", file, one.number), "include: " + err.Error()}
+			}
+			if len(included) == 0 && !strings.ContainsAny(one.value, "*?[") {
+				l.warn("%s:%d: include: there is no file %s", file, one.number, one.value)
 			}
 			if err := l.read(included); err != nil {
 				return err
@@ -214,6 +217,14 @@ func (l *loading) read(files []string) error {
 		}
 	}
 	return nil
+}
+
+// includedBy is the pattern of what a file includes. The name of the file's own directory is taken as it is.
+func includedBy(file, pattern string) string {
+	if filepath.IsAbs(pattern) {
+		return pattern
+	}
+	return filepath.Join(strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(filepath.Dir(file)), pattern)
 }
 
 // filesMax is how many files there may be.

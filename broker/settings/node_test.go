@@ -42,3 +42,22 @@ func TestFrameMaxHasUnits(t *testing.T) {
 		}
 	}
 }
+
+func TestIncludedFilesAreFound(t *testing.T) {
+	dir, other := filepath.Join(t.TempDir(), "[prod]"), filepath.Join(t.TempDir(), "far.conf")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	main := filepath.Join(dir, "rabbitmq.conf")
+	for name, text := range map[string]string{
+		main: "include near.*\ninclude " + other + "\ninclude none.conf\ninclude none/*.conf\n", filepath.Join(dir, "near.txt"): "heartbeat = 7", other: "max_connections = 8",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v := load(t, Sources{Flags: map[string]string{"config": main}})
+	if v.Number("heartbeat") != 7 || v.Number("max_connections") != 8 || len(v.Warnings) != 1 {
+		t.Errorf("read %q, warned %q", v.Files, v.Warnings)
+	}
+}

@@ -13,7 +13,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -78,7 +77,7 @@ func readDefinitions(path string) (list []broker.Definitions, err error) {
 		return nil, err
 	}
 	if info.IsDir() {
-		if names, err = filepath.Glob(filepath.Join(path, "[^.]*")); err != nil {
+		if names, err = settings.FilesIn(path, "[^.]*"); err != nil {
 			return nil, err
 		}
 	}
