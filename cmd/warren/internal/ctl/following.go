@@ -28,15 +28,20 @@ var followCommands = []*command{
 type told struct {
 	Key        string `json:"routing_key"`
 	Payload    string `json:"payload"`
-	Properties struct {
-		Headers object `json:"headers"`
-	} `json:"properties"`
+	Properties any    `json:"properties"`
+}
+
+// headersOf gives the headers among the properties of a message. Where there are no properties the API has an empty list.
+func headersOf(properties any) object {
+	all, _ := properties.(object)
+	headers, _ := all["headers"].(object)
+	return headers
 }
 
 // eventLine makes one object of an event: its name, and what is known of it.
 func eventLine(m *told) (string, error) {
 	event := object{"event": m.Key}
-	maps.Copy(event, m.Properties.Headers)
+	maps.Copy(event, headersOf(m.Properties))
 	return marshal(event)
 }
 
@@ -59,7 +64,8 @@ func (c *call) follow(exchange, pattern string, line func(*told) (string, error)
 	const vhost = "/"
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())
 	queue := api("queues", vhost, name)
-	if err := c.client.put(queue, object{"arguments": object{"x-expires": followExpiry, "x-max-length": 100_000}}); err != nil {
+	// Durable, because a broker may permit no others.
+	if err := c.client.put(queue, object{"durable": true, "arguments": object{"x-expires": followExpiry, "x-max-length": 100_000}}); err != nil {
 		return err
 	}
 	defer func() { _ = c.client.remove(queue) }() // else it expires
@@ -121,20 +127,19 @@ func peekedMessage(text json.RawMessage) (output, error) {
 	var m struct {
 		messageOf
 		Deliveries json.Number `json:"deliveries"`
-		Properties struct {
-			Headers object `json:"headers"`
-		} `json:"properties"`
+		Properties any         `json:"properties"`
 	}
-	if err := json.Unmarshal(text, &m); err != nil {
+	if err := decode(text, &m); err != nil {
 		return output{}, err
 	}
 	o := output{columns: []string{"keys", "values"}, rows: [][]any{
 		{"routing_keys", m.RoutingKey}, {"exchange", m.Exchange}, {fmt.Sprintf("payload (max %d bytes)", peeked), m.Payload},
 		{"header.x-delivery-count", cmp.Or(m.Deliveries.String(), "0")},
 	}}
-	for _, name := range sorted(m.Properties.Headers) {
+	headers := headersOf(m.Properties)
+	for _, name := range sorted(headers) {
 		if name != "x-delivery-count" {
-			o.rows = append(o.rows, []any{"header." + name, m.Properties.Headers[name]})
+			o.rows = append(o.rows, []any{"header." + name, headers[name]})
 		}
 	}
 	return o, nil

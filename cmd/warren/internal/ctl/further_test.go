@@ -92,6 +92,8 @@ func TestTheFileOfPluginsKeepsWhatIsInIt(t *testing.T) {
 		{"", "rabbitmq_management", "[rabbitmq_management].\n"},
 		{"% ours\n[rabbitmq_management,\n rabbitmq_prometheus\n]. % end\n", "rabbitmq_management", "% ours\n[rabbitmq_management,\n rabbitmq_prometheus\n]. % end\n"},
 		{"% ours\n[rabbitmq_management\n]. % end\n", "rabbitmq_prometheus rabbitmq_management", "% ours\n[rabbitmq_management,rabbitmq_prometheus]. % end\n"},
+		{"[rabbitmq_management].\n% was [a].\n", "rabbitmq_prometheus", "[rabbitmq_management,rabbitmq_prometheus].\n% was [a].\n"},
+		{"[rabbitmq_management % ours\n].\n", "rabbitmq_prometheus", "[rabbitmq_management,rabbitmq_prometheus % ours\n].\n"},
 		{"[].\n", "rabbitmq_prometheus", "[rabbitmq_prometheus].\n"},
 	} {
 		if c.before != "" {

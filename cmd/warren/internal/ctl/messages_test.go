@@ -40,3 +40,10 @@ func TestAnExportThatPowerShellSavedIsImported(t *testing.T) {
 		t.Errorf("exit code %d, %s, sent %q", code, stderr, f.bodies)
 	}
 }
+
+func TestPeekingAtAMessageWithoutProperties(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/queues/%2F/q/messages?count=1&truncate=64&from=": `{"messages":[{"payload":"hi","properties":[]}]}`})
+	if stdout, stderr, code := f.run(queues, "peek", "q", "1"); code != exitOK || !strings.Contains(stdout, "\thi\n") {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+}

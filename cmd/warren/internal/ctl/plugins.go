@@ -143,14 +143,19 @@ func addPlugins(file string, names []string) error {
 	more := strings.Join(slices.Compact(names), ",")
 	old, err := os.ReadFile(file)
 	text := string(plaintext.Of(old))
-	end := strings.LastIndex(text, "]")
+	code := erlangComment.ReplaceAllStringFunc(text, func(comment string) string { return strings.Repeat(" ", len(comment)) })
+	end := strings.LastIndex(code, "]")
 	switch {
 	case err != nil || end < 0:
 		text = "[" + more + "].\n"
 	case len(have) == 0:
 		text = text[:end] + more + text[end:]
 	default:
-		text = strings.TrimRight(text[:end], " \t\r\n") + "," + more + text[end:]
+		last := len(strings.TrimRight(code[:end], " \t\r\n"))
+		if strings.TrimSpace(text[last:end]) != "" { // a comment, which stays
+			end = last
+		}
+		text = text[:last] + "," + more + text[end:]
 	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // it holds no secret
 		return err

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -25,4 +27,13 @@ func TestAVHostKeepsWhatIsNotChanged(t *testing.T) {
 			t.Errorf("after %s: %q", step.line, got)
 		}
 	}
+}
+
+func TestEventsAreFollowedWhereNoTransientQueueIsPermitted(t *testing.T) {
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	if err := os.WriteFile(filepath.Join(i.dir, "rabbitmq.conf"), []byte("deprecated_features.permit.transient_nonexcl_queues = false\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	i.start()
+	i.must("rabbitmq-diagnostics consume_event_stream --duration 0.01")
 }
