@@ -35,12 +35,14 @@ var adminFlags = map[string]string{
 	"-c": "config", "--config": "config", "-N": "node", "--node": "node", "--path-prefix": "path-prefix", "--request-timeout": "timeout",
 	"-t": "timeout", "--timeout": "timeout", "--table-style": "table-style", "-d": "depth", "--depth": "depth", "-S": "sort", "--sort": "sort",
 	"--ssl-ca-cert-file": "ca", "--ssl-cert-file": "cert", "--ssl-key-file": "key",
+	"--tls-ca-cert-file": "ca", "--tls-cert-file": "cert", "--tls-key-file": "key",
 }
 
 // adminSwitches are those without.
 var adminSwitches = map[string]string{
 	"-q": "quiet", "--quiet": "quiet", "--non-interactive": "non-interactive", "-s": "ssl", "--ssl": "ssl", "--tls": "ssl", "-k": "ssl-insecure", "--ssl-insecure": "ssl-insecure",
 	"-R": "sort-reverse", "--sort-reverse": "sort-reverse", "--ssl-disable-hostname-verification": "ssl-insecure", "-h": "help", "--help": "help", "--version": "version",
+	"--use-tls": "ssl", "--insecure": "ssl-insecure", "-v": "verbose", "--verbose": "verbose",
 }
 
 const adminHelp = `Usage: rabbitmqadmin [options] subcommand
@@ -179,11 +181,8 @@ func (a *admin) reach(flags map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if flags["ssl-insecure"] != "" {
-		cl.trust()
-	}
 	a.client = cl
-	return nil
+	return cl.secure(flags)
 }
 
 // run does what verb and noun say.

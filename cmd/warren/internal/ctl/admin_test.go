@@ -1,7 +1,11 @@
 package ctl
 
 import (
+	"encoding/pem"
 	"errors"
+	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -109,5 +113,44 @@ func TestAnExportGoesThroughALink(t *testing.T) {
 	_, stderr, code := f.run(ownTool, "export_messages", "q", link)
 	if got, err := os.ReadFile(file); code != exitOK || string(got) != "{}\n" {
 		t.Errorf("exit code %d, %s; the file has %q: %v", code, stderr, got, err)
+	}
+}
+
+func TestWhatTheSecondVersionNamesOtherwise(t *testing.T) {
+	const between, ends = "/api/bindings/%2F/e/x/q/q", " --source x --destination-type queue --destination q --routing-key k"
+	for args, want := range map[string]string{
+		"bindings delete" + ends:                             "DELETE " + between + "/k",
+		"exchanges unbind" + ends + ` --arguments {"a":1}`:   "DELETE " + between + "/k~hash",
+		"bindings delete" + ends + "other --idempotently":    "",
+		"exchanges bind" + ends:                              "POST " + between,
+		"permissions delete --username u":                    "DELETE /api/permissions/%2F/u",
+		"delete user_limit --username u --name max-channels": "DELETE /api/user-limits/u/max-channels",
+		"connections close --name gone --idempotently":       "DELETE /api/connections/gone",
+	} {
+		f := newFake(t, map[string]string{
+			want:             "204 ",
+			"GET " + between: `[{"routing_key":"k","arguments":{"a":1},"properties_key":"k~hash"},{"routing_key":"k","arguments":{},"properties_key":"k"}]`,
+		})
+		delete(f.answers, "DELETE /api/connections/gone")
+		if _, stderr, code := f.run("rabbitmqadmin", strings.Fields(args)...); code != 0 || strings.Join(f.changes(), " ") != want {
+			t.Errorf("%s: exit code %d, %s, asked %q", args, code, stderr, f.asked)
+		}
+	}
+}
+
+func TestAdminTrustsTheAuthorityThatIsNamed(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/queues": "[]"})
+	server := httptest.NewUnstartedServer(f.server.Config.Handler)
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for option, want := range map[string]int{"--quiet": 1, "--insecure": 0, "--tls-ca-cert-file=" + ca: 0, "--ssl-ca-cert-file=" + ca: 0} {
+		if _, stderr, code := f.run("rabbitmqadmin", "-U", server.URL, option, "list", "queues"); code != want {
+			t.Errorf("%s: exit code %d, %s", option, code, stderr)
+		}
 	}
 }

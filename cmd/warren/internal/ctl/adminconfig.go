@@ -2,8 +2,11 @@ package ctl
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,6 +19,7 @@ import (
 var configKeys = map[string]string{
 	"hostname": "host", "port": "port", "username": "username", "password": "password", "vhost": "vhost", "virtual_host": "vhost",
 	"base_uri": "base-uri", "path_prefix": "path-prefix", "ssl": "ssl", "tls": "ssl", "ssl_insecure": "ssl-insecure",
+	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key",
 }
 
 // configure adds to the options what a section of rabbitmqadmin's file says: that of --node in the file of --config. A file or a section that
@@ -78,4 +82,27 @@ func unquoted(value string) string {
 	}
 	value, _, _ = strings.Cut(value, " #")
 	return strings.TrimSpace(value)
+}
+
+// secure has the client trust whom rabbitmqadmin's options say, and show the certificate that they name.
+func (cl *client) secure(flags map[string]string) error {
+	config := &tls.Config{InsecureSkipVerify: flags["ssl-insecure"] != ""} //nolint:gosec // it was asked for
+	if file := flags["ca"]; file != "" {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+			return usage("%s has no certificate", file)
+		}
+	}
+	if file := flags["cert"]; file != "" {
+		pair, err := tls.LoadX509KeyPair(file, cmp.Or(flags["key"], file))
+		if err != nil {
+			return err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	cl.http.Transport = &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}
+	return nil
 }

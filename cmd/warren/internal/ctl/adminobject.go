@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -137,24 +138,53 @@ func (a *admin) binding(v []string) string {
 
 func (a *admin) remove(noun string) error {
 	path, err := a.toRemove(noun)
-	if err != nil {
-		return err
+	if err == nil {
+		err = a.client.remove(path)
 	}
-	err = a.client.remove(path)
+	return a.gone(err, noun+" deleted")
+}
+
+// gone is done for what was to be taken away: it need not have been there, if that was said.
+func (a *admin) gone(err error, text string) error {
 	if a.values["idempotently"] == "true" {
 		err = ignoreMissing(err)
 	}
-	return a.done(err, noun+" deleted")
+	return a.done(err, text)
+}
+
+// boundAt is the path of a binding. The first version names it by its properties_key, the second by its routing key and its arguments.
+func (a *admin) boundAt() (string, error) {
+	ends, err := a.takes("source destination", "properties_key destination_type routing_key arguments idempotently")
+	if err != nil {
+		return "", err
+	}
+	if key, given := a.values["properties_key"]; given {
+		return a.binding(append(ends, key)), nil
+	}
+	key, err := a.want("routing_key")
+	if err != nil {
+		return "", err
+	}
+	arguments, err := decoded(cmp.Or(a.values["arguments"], "{}"))
+	if err != nil {
+		return "", err
+	}
+	var between []object
+	if err := a.client.get(a.binding(ends), &between); err != nil {
+		return "", err
+	}
+	for _, b := range between {
+		if b["routing_key"] == key[0] && reflect.DeepEqual(b["arguments"], arguments) {
+			return a.binding(append(ends, fmt.Sprint(b["properties_key"]))), nil
+		}
+	}
+	return "", &refusal{status: http.StatusNotFound}
 }
 
 // toRemove is the path of what is to be deleted.
 func (a *admin) toRemove(noun string) (string, error) {
 	if noun == "binding" {
-		v, err := a.takes("source destination properties_key", "destination_type routing_key arguments idempotently")
-		if err != nil {
-			return "", err
-		}
-		return a.binding(v), nil
+		return a.boundAt()
 	}
 	k, known := kinds[noun]
 	if !known {
@@ -175,7 +205,7 @@ func (a *admin) close(noun string) error {
 	if err == nil {
 		err = a.client.remove(api("connections", v[0]))
 	}
-	return a.done(err, "connection closed")
+	return a.gone(err, "connection closed")
 }
 
 func (a *admin) purge(noun string) error {

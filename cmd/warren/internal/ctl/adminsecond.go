@@ -81,6 +81,9 @@ func asFirst(args []string) []string {
 	if asOwn[verb+" "+noun] != "" { // admin.run knows
 		return slices.Concat(args[:at], []string{verb, noun}, pairs("", options))
 	}
+	if does, is := map[string]string{"bind": "declare", "unbind": "delete"}[noun]; is && verb == "exchanges" {
+		verb, noun = "bindings", does
+	}
 	noun = cmp.Or(secondNames[verb+" "+noun], noun)
 	swapped := !slices.Contains(adminVerbs, verb) && slices.Contains(adminVerbs, noun)
 	if swapped {
@@ -161,6 +164,8 @@ func pairs(noun string, options []string) (list []string) {
 			continue
 		case key == "type" && noun == "queue":
 			key = "queue_type"
+		case key == "username" && (noun == "permission" || noun == "user_limit"):
+			key = "user"
 		}
 		list = append(list, key+"="+value)
 	}
