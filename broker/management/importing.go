@@ -51,7 +51,7 @@ func (q *request) readDefinitions() (d definitions, err error) {
 
 // formFile gives the part of a form that is called file.
 func formFile(data []byte, boundary string) ([]byte, error) {
-	r := multipart.NewReader(strings.NewReader(string(data)), boundary)
+	r := multipart.NewReader(bytes.NewReader(data), boundary)
 	for {
 		part, err := r.NextPart()
 		if err != nil {

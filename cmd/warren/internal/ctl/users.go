@@ -3,9 +3,6 @@ package ctl
 import (
 	"bufio"
 	"cmp"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -136,8 +134,13 @@ func (c *call) password() (string, error) {
 		return c.args[1], nil
 	}
 	fmt.Fprint(c.Stderr, "Password: ")
+	defer fmt.Fprintln(c.Stderr)
+	return c.typedPassword()
+}
+
+// typedPassword is a line of standard input.
+func (c *call) typedPassword() (string, error) {
 	line, err := bufio.NewReader(c.Stdin).ReadString('\n')
-	fmt.Fprintln(c.Stderr)
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
 		return "", errors.Join(fail(exitData, "the password is empty"), err)
 	}
@@ -303,19 +306,14 @@ func notJSON(text string) error {
 }
 
 // hashPassword makes a record that definitions and --pre-hashed-password take, of RabbitMQ and of Warren.
-func hashPassword(c *call) (output, error) {
-	password := ""
-	if len(c.args) > 0 {
-		password = c.args[0]
-	} else {
+func hashPassword(c *call) (out output, err error) {
+	password := c.first("")
+	if len(c.args) == 0 {
 		fmt.Fprint(c.Stderr, "Please enter a password to hash.\n")
-		line, err := bufio.NewReader(c.Stdin).ReadString('\n')
-		if password = strings.TrimRight(line, "\r\n"); password == "" {
-			return output{}, errors.Join(fail(exitData, "the password is empty"), err)
+		if password, err = c.typedPassword(); err != nil {
+			return output{}, err
 		}
 	}
-	salt := make([]byte, 4)
-	rand.Read(salt)
-	sum := sha256.Sum256(append(salt, password...))
-	return say("%s", base64.StdEncoding.EncodeToString(append(salt[:4:4], sum[:]...))), nil
+	hash, err := auth.Hash(auth.SHA256, password)
+	return output{text: hash}, err
 }
