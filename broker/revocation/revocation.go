@@ -156,12 +156,12 @@ func (k *known) holds(name string) bool {
 }
 
 func readDirectory(dir string) (lists []*x509.RevocationList, err error) {
-	names, err := filepath.Glob(filepath.Join(dir, "*"))
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
-		text, err := os.ReadFile(name)
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(dir, file.Name()))
 		if err != nil {
 			continue // a directory, or gone at this moment
 		}

@@ -389,7 +389,8 @@ func TestRevokedCertificates(t *testing.T) {
 	}, s.certificate, s.key)
 	s.must(err)
 	lists.HandleFunc("/list", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(list) })
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "lists [2026]") // which is no pattern
+	s.must(os.Mkdir(dir, 0o700))
 	s.must(os.WriteFile(filepath.Join(dir, "list.pem"), pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: list}), 0o600))
 	for _, c := range []struct {
 		lines       string
