@@ -239,7 +239,7 @@ var furtherSettings = []Setting{
 
 	// Connections.
 	{Name: "heartbeat", Kind: Number, Most: 65535, Default: "60", Reload: true, Text: "seconds of silence that are suggested to clients"},
-	{Name: "frame_max", Kind: Bytes, Least: 8192, Most: 1 << 31, Default: "131072", Reload: true, Text: "bytes of the largest frame"},
+	{Name: "frame_max", Kind: Bytes, Least: 8192, Most: 1 << 31, Default: "131072", Means: map[string]string{"0": "131072"}, Reload: true, Text: "bytes of the largest frame"},
 	{Name: "channel_max", Kind: Number, Least: 1, Most: 65535, Default: "2047", Means: noBound, Reload: true, Text: "channels of one connection"},
 	{Name: "max_channels_per_connection", Kind: Number, Least: 1, Most: 65535, Means: noBound, Reload: true, Text: "another name of channel_max"},
 	{Name: "max_connections_per_address", Kind: Number, Least: 1, Means: endless, Reload: true, Text: "connections from one address; without it one for each 256 KiB of vm_memory_high_watermark"},

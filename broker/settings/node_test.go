@@ -31,7 +31,7 @@ func TestANodeBesideOthers(t *testing.T) {
 }
 
 func TestFrameMaxHasUnits(t *testing.T) {
-	for text, want := range map[string]int64{"128KB": 131072, "1MB": 1 << 20, "8192": 8192} {
+	for text, want := range map[string]int64{"128KB": 131072, "1MB": 1 << 20, "8192": 8192, "0": 131072} {
 		if got := load(t, Sources{Flags: map[string]string{"frame_max": text}}).Bytes("frame_max"); got != want {
 			t.Errorf("%s is %d", text, got)
 		}
