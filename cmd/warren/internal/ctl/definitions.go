@@ -3,6 +3,7 @@ package ctl
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,14 +33,17 @@ func exportDefinitions(c *call) (output, error) {
 	if err := c.client.get(api("definitions"), &raw); err != nil {
 		return output{}, err
 	}
+	write := func(to io.Writer) error {
+		_, err := to.Write(raw)
+		return err
+	}
 	if c.args[0] == "-" {
-		_, err := c.Stdout.Write(raw)
-		return output{}, err
+		return output{}, write(c.Stdout)
 	}
 	if _, err := os.Stat(filepath.Dir(c.args[0])); os.IsNotExist(err) {
 		return output{}, failPlain(exitData, "Error (argument validation): Bad argument: Directory %s does not exist", filepath.Dir(c.args[0]))
 	}
-	return output{}, os.WriteFile(c.args[0], raw, 0o600) // it holds the hashes of passwords
+	return output{}, writeFile(c.args[0], write)
 }
 
 func importDefinitions(c *call) (output, error) {
