@@ -28,7 +28,7 @@ func TestWhatALimitHoldsBackIsNotLost(t *testing.T) {
 	for whose, limit := range limits {
 		for how, end := range ends {
 			for _, c := range []pacedCase{{limit, end, false, false}, {limit, end, true, false}, {limit, end, true, true}} {
-				t.Run(fmt.Sprintf("%s/%s/noAck=%v/late=%v", whose, how, c.noAck, c.late), func(t *testing.T) { synctest.Test(t, c.run) })
+				t.Run(fmt.Sprintf("%s/%s/noAck=%v/late=%v", whose, how, c.noAck, c.late), c.run)
 			}
 		}
 	}
@@ -42,31 +42,33 @@ type pacedCase struct {
 }
 
 func (c pacedCase) run(t *testing.T) {
-	const all = 1000
-	n := newSilentNode(t)
-	if !c.late {
-		c.limit(n)
-	}
-	p := n.pipe(0)
-	p.send(1, &protocol.QueueDeclare{Queue: "q"}, &protocol.BasicConsume{Queue: "q", ConsumerTag: "c", NoAck: c.noAck})
-	want[*protocol.QueueDeclareOk](p)
-	want[*protocol.BasicConsumeOk](p)
-	if c.late {
-		c.limit(n)
-	}
-	var got atomic.Int64
-	go p.deliveries(&got)
-	synctest.Wait()
-	p.flood(1, all, 10)
-	time.Sleep(2 * time.Second)
-	synctest.Wait()
-	sent := int(got.Load())
-	if !c.noAck {
-		p.send(1, &protocol.BasicAck{DeliveryTag: uint64(sent), Multiple: true})
-	}
-	c.end(p)
-	synctest.Wait()
-	if ready := n.ready("q"); !near(sent, 250) || sent+ready != all {
-		t.Errorf("%d of %d messages were sent, and %d are in the queue", sent, all, ready)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const all = 1000
+		n := newSilentNode(t)
+		if !c.late {
+			c.limit(n)
+		}
+		p := n.pipe(0)
+		p.send(1, &protocol.QueueDeclare{Queue: "q"}, &protocol.BasicConsume{Queue: "q", ConsumerTag: "c", NoAck: c.noAck})
+		want[*protocol.QueueDeclareOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		if c.late {
+			c.limit(n)
+		}
+		var got atomic.Int64
+		go p.deliveries(&got)
+		synctest.Wait()
+		p.flood(1, all, 10)
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		sent := int(got.Load())
+		if !c.noAck {
+			p.send(1, &protocol.BasicAck{DeliveryTag: uint64(sent), Multiple: true})
+		}
+		c.end(p)
+		synctest.Wait()
+		if ready := n.ready("q"); !near(sent, 250) || sent+ready != all {
+			t.Errorf("%d of %d messages were sent, and %d are in the queue", sent, all, ready)
+		}
+	})
 }
