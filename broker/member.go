@@ -16,6 +16,9 @@ func (c *Cluster) member() copies.Member {
 	return member{c}
 }
 
+// Has implements copies.Member: such a Cluster has no function that would tell.
+func (member) Has(uint64) bool { return false }
+
 // Left implements copies.Member, as do the others.
 func (m member) Left(id uint64) bool { return m.Cluster.Left(id) }
 

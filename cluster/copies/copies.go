@@ -31,6 +31,8 @@ type Groups interface {
 
 // Member is this node as a member of its cluster. Its methods do not wait.
 type Member interface {
+	// Has tells whether a copy of a group is stored here, or may be: what cannot be read counts.
+	Has(id uint64) bool
 	// Left tells whether a group's own log says that this node is no longer a member.
 	Left(id uint64) bool
 	// Era gives which era of a group is open here, and Advance makes what is stored of one that is closed part of an era: see
@@ -81,17 +83,37 @@ func New(node uint64, member Member, places map[uint64]Place) *Copies {
 // Layout is where all groups are.
 func (c *Copies) Layout() *Layout { return c.layout.Load() }
 
-// Begin opens all groups that are to have a copy here.
-func (c *Copies) Begin() error {
+// Begin opens all groups that are to have a copy here, and those that have one still.
+func (c *Copies) Begin() (err error) {
 	l := c.Layout()
 	for _, id := range l.IDs {
 		if l.Holds(id, c.Node) {
-			if err := c.open(id, l.begins(id, c.Node)); err != nil {
-				return err
-			}
+			err = c.open(id, l.begins(id, c.Node))
+		} else {
+			err = c.openLeaving(id)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// openLeaving opens the copy of a group that was on its way to other nodes when this one stopped, if there is one. Until the group's own log
+// says otherwise, its vote may be needed, and nobody else may have its messages.
+func (c *Copies) openLeaving(id uint64) error {
+	if c.Member == nil || !c.Member.Has(id) {
+		return nil
+	}
+	_, err := c.enter(id)
+	if err == nil && c.Member.Has(id) { // else it was of an era that is over
+		err = c.Groups.Open(id, nil)
+	}
+	if errors.Is(err, oplog.ErrDamaged) { // it is not noted: nobody would replace it
+		c.Logger.Error().Err(err).Uint64("group", id).Msg("the copy of a group that is to leave this node stays closed; warren store export writes what can be read")
+		return nil
+	}
+	return err
 }
 
 // Arrange tells where the groups are now. Those that are to have a copy here and have none are opened, and those that this node has left are

@@ -106,6 +106,12 @@ func (n *node) answer() {
 	}
 }
 
+// Has implements Member.
+func (n *node) Has(id uint64) bool {
+	_, has := n.stored[id]
+	return has && n.eras[id] == 0
+}
+
 // Left implements Member.
 func (n *node) Left(id uint64) bool { return slices.Contains(n.gone, id) }
 
@@ -194,6 +200,21 @@ func TestCopiesComeAndGo(t *testing.T) {
 	if l := n.copies.Layout(); l.Holds(1, 1) || fmt.Sprint(l.OfSize(5, 3), l.OfSize(3, 3)) != "[7] [1 2 3]" {
 		t.Errorf("%+v", l)
 	}
+}
+
+// TestACopyThatIsLeavingOutlivesARestart, unless it is damaged or of an era that is over.
+func TestACopyThatIsLeavingOutlivesARestart(t *testing.T) {
+	elsewhere := Place{Members: []uint64{2}, First: []uint64{1}}
+	places := map[uint64]Place{1: elsewhere, 2: elsewhere, 3: elsewhere, 4: {Members: []uint64{2}, Era: 1, Kept: 2}}
+	n := newNode(t, places)
+	n.stored = map[uint64]error{1: nil, 3: errRotten, 4: nil}
+	if err := n.copies.Begin(); err != nil || len(n.copies.Damage()) > 0 {
+		t.Fatal(err, n.copies.Damage())
+	}
+	n.did("open 1 []", "advance 4 to 1, keep: false, first: []")
+	n.gone = []uint64{1}
+	n.arrange(places)
+	n.did("renewed 4", "close 1", "drop 1")
 }
 
 // TestADamagedCopyIsReplaced without anybody counting on it: it is closed when the group would go on without it, and dropped when nobody counts on

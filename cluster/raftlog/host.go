@@ -146,6 +146,15 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 	return m, nil
 }
 
+// Has tells whether the disk has a member of a group that knows the others: not one that was dropped, or that was never sent anything.
+// What cannot be read counts.
+func (h *Host) Has(group uint64) bool {
+	s := entries.New(h.Store, group)
+	_, snapshot, unreadHead := s.SnapshotHead()
+	how, _, unreadBeginning := s.Beginning()
+	return snapshot || len(how.Voters) > 0 || unreadHead != nil || unreadBeginning != nil
+}
+
 // Drop removes everything of a group that is not open from the disk, but for the promises it gave (entries.Store.DropTo). It
 // is for what is left of a member that the group no longer has: one that it has would be missed.
 func (h *Host) Drop(group uint64) error {

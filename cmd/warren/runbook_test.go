@@ -9,10 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rs/zerolog"
-
 	"github.com/warrenmq/warren/broker/settings"
-	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
@@ -189,18 +186,7 @@ func TestTheClusteringRunbook(t *testing.T) {
 
 // TestTheRunbookWithAnEtcdElsewhere: the settings name the cluster, so a node that is reset comes back into it, also one that did not ask.
 func TestTheRunbookWithAnEtcdElsewhere(t *testing.T) {
-	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3)}
-	c.hold(3)
-	at := freePorts(t, 2)
-	etcd, err := etcdmeta.Embed(t.Context(), etcdmeta.EmbedOptions{
-		Name: "one", Dir: filepath.Join(c.dir, "etcd"), ClientURL: "http://" + at[0], PeerURL: "http://" + at[1], Logger: zerolog.Nop(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(etcd.Close)
-	c.flags = []string{"--etcd-endpoints", "http://" + at[0]}
-	c.start()
+	c := startBesideEtcd(t, 3)
 	c.keep(0, "q")
 	c.healthy(2, 3)
 	for i, reset := range []string{"reset", "force_reset"} {

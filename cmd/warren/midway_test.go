@@ -1,0 +1,61 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+)
+
+// startBesideEtcd starts nodes whose etcd runs in the test.
+func startBesideEtcd(t *testing.T, nodes int) *trio {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, nodes)}
+	c.hold(nodes)
+	at := freePorts(t, 2)
+	etcd, err := etcdmeta.Embed(t.Context(), etcdmeta.EmbedOptions{
+		Name: "one", Dir: filepath.Join(c.dir, "etcd"), ClientURL: "http://" + at[0], PeerURL: "http://" + at[1], Logger: zerolog.Nop(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(etcd.Close)
+	c.flags = []string{"--etcd-endpoints", "http://" + at[0]}
+	for i := range nodes {
+		c.begin(i)
+		c.nodes[i].ready()
+	}
+	c.healthy(0, nodes)
+	return c
+}
+
+// TestANodeRestartsWhileItsGroupsMoveAway: it still has their only copies, and the move goes on.
+func TestANodeRestartsWhileItsGroupsMoveAway(t *testing.T) {
+	c := startBesideEtcd(t, 2)
+	ch := c.nodes[0].channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, map[string]any{"x-queue-leader-locator": "client-local"}); err != nil {
+		t.Fatal(err)
+	}
+	publish(t, ch, "q", "kept")
+	said := len(c.nodes[0].stdout.String())
+	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGSTOP) // it is sent nothing
+	shrink := exec.CommandContext(t.Context(), binary, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "shrink", "n1")
+	if err := shrink.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = shrink.Wait() })
+	eventually(t, "the groups begin to move", func() bool {
+		return strings.Contains(c.nodes[0].stdout.String()[said:], "ConfChangeAddLearnerNode")
+	})
+	c.nodes[0].kill()
+	_ = c.nodes[1].cmd.Process.Signal(syscall.SIGCONT)
+	c.begin(0)
+	c.nodes[0].ready()
+	c.has(1, "q")
+	c.must(0, "shrink n1", "stop_app", "reset")
+	c.has(1, "q")
+}
