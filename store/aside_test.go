@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// TestSetAside: the files go, what has a directory of its own stays, and where the moving ended too soon nobody takes what is
+// TestSetAside: the store's files go, the operator's and other directories stay, and where the moving ended too soon nobody takes what is
 // left for a store.
 func TestSetAside(t *testing.T) {
 	must := func(err error) {
@@ -30,18 +30,20 @@ func TestSetAside(t *testing.T) {
 	s.Commit(b, func() { close(written) })
 	<-written
 	must(s.Close())
+	must(os.WriteFile(filepath.Join(dir, "warren.conf"), nil, 0o600))
+	must(os.WriteFile(filepath.Join(dir, "node-id"), nil, 0o600))
 	before, err := filepath.Glob(filepath.Join(dir, "*"))
 	must(err)
-	to, err := SetAside(dir)
+	to, err := SetAside(dir, "damaged", "node-id", "missing")
 	must(err)
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	must(err)
-	if want := []string{to, filepath.Join(dir, "etcd")}; !slices.Equal(left, want) {
+	if want := []string{filepath.Join(dir, "LOCK"), to, filepath.Join(dir, "etcd"), filepath.Join(dir, "warren.conf")}; !slices.Equal(left, want) {
 		t.Errorf("%q is left, and not %q", left, want)
 	}
 	moved, err := filepath.Glob(filepath.Join(to, "*"))
 	must(err)
-	if len(moved) != len(before)-1 {
+	if len(moved) != len(before)-3 {
 		t.Errorf("%q were moved of %q", moved, before)
 	}
 	must(os.Rename(filepath.Join(to, "synced"), filepath.Join(dir, "synced"))) // as when it ended before the last file

@@ -160,7 +160,7 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 		switch {
 		case strings.HasPrefix(name, "MANIFEST-"):
 			newest = max(newest, name)
-		case found == "" && (strings.HasSuffix(name, ".log") || strings.HasPrefix(name, optionsPrefix) || name == keys.SyncedFile):
+		case found == "" && (strings.HasSuffix(name, ".log") && ownName.MatchString(name) || strings.HasPrefix(name, optionsPrefix) || name == keys.SyncedFile):
 			found = name
 		}
 	}

@@ -57,6 +57,8 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 		"tables that nothing names":     {[]string{"000005.sst"}, "MANIFEST-"},
 		"a new disk":                    {[]string{"lost+found/x"}, ""},
 		"a cookie, settings and others": {[]string{".erlang.cookie", "rabbit@host.pid", "warren.conf", "cluster/node.pem", "etcd/member/snap/db", "damaged-20260101T000000/000005.sst"}, ""},
+		"the broker's log":              {[]string{"warren.log", "rabbit@host.log"}, ""},
+		"a log that nothing names":      {[]string{"000005.log"}, "MANIFEST-"},
 		"nothing":                       {nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -51,7 +51,7 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 	if inCluster(v) {
 		return plan.Obstacle, false
 	}
-	if stored, _ := storedNames(v.Text("data_dir")); len(stored) > 0 && !v.Boolean("ephemeral") { // the store says why it cannot be read
+	if store.Used(v.Text("data_dir")) && !v.Boolean("ephemeral") {
 		return errors.New("it has the data of a broker that was alone. To begin the cluster with them, run warren cluster init and restart it; " +
 			"to join without them, run rabbitmqctl stop_app, reset and start_app"), false
 	}

@@ -59,3 +59,18 @@ func TestANodeRestartsWhileItsGroupsMoveAway(t *testing.T) {
 	c.must(0, "shrink n1", "stop_app", "reset")
 	c.has(1, "q")
 }
+
+// TestWhoBeginsAnewKeepsTheOperatorsFiles: without its settings it would not start again.
+func TestWhoBeginsAnewKeepsTheOperatorsFiles(t *testing.T) {
+	c := startBesideEtcd(t, 3)
+	dir := filepath.Join(c.dir, "n3")
+	c.nodes[2].stop()
+	c.flags = append(c.flags, "--config", write(t, dir, "warren.conf", "log.file = "+filepath.Join(dir, "warren.log")+"\nlog.console = true\n"))
+	remove(t, dir, "MANIFEST-*")
+	for range 2 {
+		c.begin(2)
+		c.nodes[2].ready()
+		c.healthy(0, 3)
+		c.nodes[2].stop()
+	}
+}

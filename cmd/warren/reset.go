@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/store"
-	"github.com/warrenmq/warren/store/keys"
 )
 
 // departTime bounds asking the cluster to do without this node.
@@ -36,23 +33,18 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 		return "", fmt.Errorf("%s: %w (%w)", dir, store.ErrInUse, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	names, err := storedNames(dir)
-	if err != nil {
-		return "", err
-	}
-	if clustered.Known(dir) {
-		more, err := p.depart(ctx, o.Force)
-		if err != nil {
+	var names []string // of what goes with the data
+	switch {
+	case clustered.Known(dir):
+		if names, err = p.depart(ctx, o.Force); err != nil {
 			return "", err
 		}
-		names = append(names, more...)
-	} else if there(chosenFile(p.values)) { // it has joined, and not started since
-		names = append(names, "cluster")
-	}
-	if len(names) == 0 {
+	case there(chosenFile(p.values)): // it has joined, and not started since
+		names = []string{"cluster"}
+	case !store.Used(dir):
 		return "", nil
 	}
-	to, err := moveAside(dir, names)
+	to, err := store.SetAside(dir, "reset", names...)
 	if err != nil {
 		return "", err
 	}
@@ -101,35 +93,4 @@ func (p *program) othersSign(ctx context.Context, identity *authority.Identity) 
 	}
 	return fmt.Errorf("no other node that runs can renew certificates: copy %s to one, and run warren cluster init --authority FILE there",
 		filepath.Join(string(dir), "authority.pem"))
-}
-
-// storedName matches the files that a broker writes its data to. An operator may keep others beside them: settings, keys, the cookie.
-var storedName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
-
-// storedNames gives those files, and last the one by which a store that has lost some is known as such.
-func storedNames(dir string) (names []string, err error) {
-	files, err := os.ReadDir(dir)
-	for _, f := range files {
-		if storedName.MatchString(f.Name()) {
-			names = append(names, f.Name())
-		}
-	}
-	if there(filepath.Join(dir, keys.SyncedFile)) {
-		names = append(names, keys.SyncedFile)
-	}
-	return names, err
-}
-
-// moveAside moves what has these names into a new directory within dir, in their order.
-func moveAside(dir string, names []string) (to string, err error) {
-	to = filepath.Join(dir, "reset-"+time.Now().UTC().Format("20060102T150405.000000000"))
-	if err := os.Mkdir(to, 0o700); err != nil {
-		return "", err
-	}
-	for _, name := range names {
-		if err := os.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return to, fmt.Errorf("setting aside what is in %s: %w", dir, err)
-		}
-	}
-	return to, errors.Join(authority.SyncDir(to), authority.SyncDir(dir))
 }

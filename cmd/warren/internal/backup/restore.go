@@ -108,16 +108,7 @@ func finish(dir string, made bool) error {
 	if err := os.Remove(filepath.Join(dir, unfinished)); err != nil {
 		return err
 	}
-	return SyncDir(dir)
-}
-
-// SyncDir returns when the names in a directory are on the disk.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return store.SyncDir(dir)
 }
 
 // giveToOwner gives what is in a directory to the owner of that.

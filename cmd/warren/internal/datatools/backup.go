@@ -16,6 +16,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/store"
 )
 
 var (
@@ -91,7 +92,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 		_ = os.Remove(to.Name()) // it says itself that it is not whole
 		return fmt.Errorf("there is no backup: %w", err)
 	}
-	if err := backup.SyncDir(filepath.Dir(file)); err != nil {
+	if err := store.SyncDir(filepath.Dir(file)); err != nil {
 		return err
 	}
 	fmt.Printf("%s: %s, written in %.1f s\n", file, describeBackup(&r), time.Since(began).Seconds())
