@@ -49,8 +49,8 @@ func (o *EmbedOptions) advertised() (client, peer string) {
 	return cmp.Or(o.ClientAddress, o.ClientURL), cmp.Or(o.PeerAddress, o.PeerURL)
 }
 
-// fresh tells whether the member has no data yet.
-func (o *EmbedOptions) fresh() bool {
+// Fresh tells whether the member has no data yet.
+func (o *EmbedOptions) Fresh() bool {
 	_, err := os.Stat(filepath.Join(o.Dir, "member"))
 	return errors.Is(err, os.ErrNotExist)
 }
@@ -63,7 +63,7 @@ const lookTime = 10 * time.Second
 
 // GiveUpOthers makes a member that does not run the only one, with what it has, once it has looked for the others in vain.
 func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
-	if o.fresh() {
+	if o.Fresh() {
 		return fmt.Errorf("%s has no data of etcd", o.Dir)
 	}
 	looking, stop := context.WithTimeout(ctx, lookTime)

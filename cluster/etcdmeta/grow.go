@@ -24,7 +24,7 @@ const growTime = 5 * time.Second
 // Grow makes a member that has no data yet one of the etcd that the client is connected to: at first without a vote. It is
 // called before Embed, and does nothing for a member that has data. What was begun before a crash is gone on with.
 func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error {
-	if !o.fresh() {
+	if !o.Fresh() {
 		return nil
 	}
 	_, peer := o.advertised()

@@ -74,3 +74,24 @@ func TestWhoBeginsAnewKeepsTheOperatorsFiles(t *testing.T) {
 		c.nodes[2].stop()
 	}
 }
+
+// joined gives a cluster of two, and a third node that is alone.
+func joined(t *testing.T) *runbook {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := startRunbook(t, 3)
+	r.keep(0, "q")
+	r.must(1, "join_cluster "+r.address(0))
+	r.healthy(0, 2)
+	return r
+}
+
+// TestANodeOutlivesTheOneThatItHasJoined, which has begun another cluster at the same address.
+func TestANodeOutlivesTheOneThatItHasJoined(t *testing.T) {
+	r := joined(t)
+	command(t, append([]string{"cluster", "init", "--authority", filepath.Join(r.dir, "n1", "cluster", "authority.pem")}, r.args(1)...)...)
+	r.must(0, "shrink n1", "stop_app", "reset", "start_app")
+	r.must(1, "stop_app", "start_app")
+	r.has(1, "q")
+}

@@ -66,7 +66,7 @@ func (n *Node) embed(ctx context.Context) error {
 	if n.Embed == nil {
 		return nil
 	}
-	if len(n.Grow) > 0 {
+	if len(n.Grow) > 0 && n.Embed.Fresh() { // later, who was there may be of another cluster
 		client, err := n.dialEtcd(ctx, n.Grow)
 		if err != nil {
 			return err
