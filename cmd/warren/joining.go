@@ -193,5 +193,5 @@ func (p *program) clusteredWith(name string) bool {
 	if p.running != nil && p.running.cluster != nil {
 		last = p.running.cluster.Last()
 	}
-	return last != nil && slices.Contains(last.Others, name)
+	return slices.Contains(last.Others, name)
 }

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"net"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -94,4 +96,30 @@ func TestANodeOutlivesTheOneThatItHasJoined(t *testing.T) {
 	r.must(0, "shrink n1", "stop_app", "reset", "start_app")
 	r.must(1, "stop_app", "start_app")
 	r.has(1, "q")
+}
+
+// TestAResetAfterAStartThatFailed: the node had got into the cluster, whose etcd would wait for its vote for ever.
+func TestAResetAfterAStartThatFailed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := startRunbook(t, 2)
+	r.keep(0, "q")
+	for _, port := range []int{3, 0} { // of etcd's members, and of AMQP: it fails before it has a vote, and after
+		r.must(1, "stop_app", "join_cluster "+r.address(0))
+		taken, err := net.Listen("tcp", r.ports[portsOfNode+port])
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.expect(1, "start_app", 69, "address already in use")
+		taken.Close()
+		if said, code := r.ctl(1, "reset"); code != 0 { // it may have been given groups meanwhile
+			r.expect(1, "reset", 69, "shrink")
+			t.Log(said)
+			r.must(1, "start_app", "shrink n2", "stop_app", "reset")
+		}
+		r.must(0, "add_vhost "+strconv.Itoa(port))
+		r.healthy(0, 1)
+	}
+	r.has(0, "q")
 }

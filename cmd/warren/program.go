@@ -38,15 +38,15 @@ type program struct {
 	damage  damage
 	socket  *controlSocket // nil: there is none
 	remote  *remote
-	opened  func() error    // calls open the first time
-	booting atomic.Bool     // a broker is being started; any goroutine may look
-	address string          // where other nodes reach this one; "": nowhere
-	unlist  func()          // takes the node out of the list of this machine; nil: it is not in it
-	running *server         // nil: the broker is stopped
-	search  *search         // nil: the node does not wait for its peers
-	last    *clustered.Last // of the cluster that the stopped node is of; nil: there is none
-	founds  bool            // it was reset with its certificate, and makes another one when it starts
-	undo    []func() error  // in the order in which they were opened
+	opened  func() error   // calls open the first time
+	booting atomic.Bool    // a broker is being started; any goroutine may look
+	address string         // where other nodes reach this one; "": nowhere
+	unlist  func()         // takes the node out of the list of this machine; nil: it is not in it
+	running *server        // nil: the broker is stopped
+	search  *search        // nil: the node does not wait for its peers
+	last    clustered.Last // of the cluster that the stopped node is of
+	founds  bool           // it was reset with its certificate, and makes another one when it starts
+	undo    []func() error // in the order in which they were opened
 }
 
 // serve runs a broker until it is told to stop.
@@ -169,7 +169,7 @@ func (p *program) startBroker(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
-	p.running, p.last, p.founds = s, nil, false
+	p.running, p.last, p.founds = s, clustered.Last{}, false
 	p.logger.Info().Msgf("Server startup complete; ready %d ms after the process began", time.Since(began).Milliseconds())
 	p.tellSupervisor(daemon.SdNotifyReady)
 	if isatty.IsTerminal(os.Stdout.Fd()) {

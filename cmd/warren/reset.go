@@ -48,7 +48,7 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	if err != nil {
 		return "", err
 	}
-	p.last = nil
+	p.last = clustered.Last{}
 	p.logger.Warn().Str("moved_to", to).Msg("the node is reset")
 	return fmt.Sprintf("What the node held is in %s: remove that when you no longer need it.", to), nil
 }
@@ -66,14 +66,14 @@ func (p *program) depart(ctx context.Context, force bool) (names []string, err e
 	if o.OwnsEtcd() {
 		names = append(names, "etcd")
 	}
-	mayGo := func() error { return nil }
+	mayGo := func([]string) error { return nil }
 	ctx, cancel := context.WithTimeout(ctx, departTime)
 	defer cancel()
 	if identity != nil && !clusterBySettings(p.values) {
 		names = append(names, "cluster")
-		mayGo = func() error { return p.othersSign(ctx, identity) }
+		mayGo = func(others []string) error { return p.othersSign(ctx, identity, others) }
 	}
-	if !force && p.last != nil { // nil: it has not got into the cluster since it was reset
+	if !force {
 		if err := clustered.Depart(ctx, o, p.last, mayGo); err != nil {
 			return nil, err
 		}
@@ -83,12 +83,12 @@ func (p *program) depart(ctx context.Context, force bool) (names []string, err e
 }
 
 // othersSign refuses to take the only key of the authority out of a cluster, whose certificates would run out.
-func (p *program) othersSign(ctx context.Context, identity *authority.Identity) error {
+func (p *program) othersSign(ctx context.Context, identity *authority.Identity, others []string) error {
 	dir := clusterDir(p.values)
 	if _, err := dir.Authority(); errors.Is(err, authority.ErrNone) {
 		return nil
 	}
-	if slices.ContainsFunc(p.last.Addresses, func(address string) bool { return identity.SignedAt(ctx, address) }) {
+	if slices.ContainsFunc(others, func(address string) bool { return identity.SignedAt(ctx, address) }) {
 		return nil
 	}
 	return fmt.Errorf("no other node that runs can renew certificates: copy %s to one, and run warren cluster init --authority FILE there",

@@ -104,13 +104,18 @@ type Node struct {
 
 // Open joins the cluster. ctx bounds the opening.
 func Open(ctx context.Context, o Options) (*Node, error) {
-	n := &Node{Options: o, again: make(chan struct{}, 1)}
-	n.upgrade.node = n
-	n.ways = newWays(n)
+	n := newNode(o)
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
+}
+
+func newNode(o Options) *Node {
+	n := &Node{Options: o, again: make(chan struct{}, 1)}
+	n.upgrade.node = n
+	n.ways = newWays(n)
+	return n
 }
 
 func (n *Node) open(ctx context.Context) error {

@@ -13,19 +13,18 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// Last is what a node knew of its cluster when it stopped.
+// Last is what a node knew of its cluster when it stopped. One that has not run knows nothing.
 type Last struct {
-	Others    []string            // names of the other nodes
-	Addresses []string            // where they listen for nodes
-	etcd      []string            // URLs of etcd
-	voters    map[uint64][]uint64 // of the groups here
+	Others []string            // names of the other nodes
+	etcd   []string            // URLs of etcd
+	voters map[uint64][]uint64 // of the groups here
 }
 
 // Last gives what a node that is about to stop needs to leave its cluster later.
-func (n *Node) Last() *Last {
+func (n *Node) Last() Last {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
-	last := &Last{Addresses: n.Addresses(), etcd: slices.Concat(n.EtcdURLs(ctx), n.Grow), voters: map[uint64][]uint64{}}
+	last := Last{etcd: n.EtcdURLs(ctx), voters: map[uint64][]uint64{}}
 	for id, node := range n.registry.View().Nodes {
 		if id != n.Self.ID {
 			last.Others = append(last.Others, node.Name)
@@ -42,14 +41,13 @@ func (n *Node) Last() *Last {
 func (o *Options) OwnsEtcd() bool { return o.Embed != nil && o.Embed.Members == "" }
 
 // Depart takes a node that does not run out of its cluster, unless the others need it. Its data directory stays as it is.
-// mayGo is asked last, if there are others.
-func Depart(ctx context.Context, o Options, last *Last, mayGo func() error) (err error) {
-	o.Anew = func(error) {} // nothing runs that would have to begin anew
-	n := &Node{Options: o}
-	n.ways = newWays(n)
-	if n.OwnsEtcd() && n.removed(ctx, last.etcd) {
+// mayGo is asked last, with the addresses of the others, if there are any.
+func Depart(ctx context.Context, o Options, last Last, mayGo func(others []string) error) (err error) {
+	if o.OwnsEtcd() && o.Embed.Fresh() || Removed(ctx, o, last) { // it never got in, or is out
 		return nil
 	}
+	o.Anew = func(error) {} // nothing runs that would have to begin anew
+	n := newNode(o)
 	uuid, err := identity(n.Dir)
 	if err != nil {
 		return err
@@ -58,13 +56,14 @@ func Depart(ctx context.Context, o Options, last *Last, mayGo func() error) (err
 	if err := n.openEtcd(ctx); err != nil {
 		return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", err)
 	}
-	v := n.registry.View()
-	id := v.Identify(uuid)
-	if id != 0 && len(v.Nodes) == 1 && n.OwnsEtcd() { // the cluster ends with it
+	id := n.registry.View().Identify(uuid)
+	n.Self.ID = id
+	others := n.Addresses()
+	if len(others) == 0 && n.OwnsEtcd() { // the cluster ends with it
 		return nil
 	}
 	if id != 0 {
-		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), mayGo()); err != nil {
+		if err := errors.Join(n.awaitDispensable(ctx, id, last.voters), mayGo(others)); err != nil {
 			return err
 		}
 		if err := n.registry.Forget(ctx, id); err != nil {
@@ -72,6 +71,11 @@ func Depart(ctx context.Context, o Options, last *Last, mayGo func() error) (err
 		}
 	}
 	return n.removeOwnMember(ctx)
+}
+
+// Removed tells whether the others have taken the member of etcd of a node that does not run out of their cluster.
+func Removed(ctx context.Context, o Options, last Last) bool {
+	return o.OwnsEtcd() && newNode(o).removed(ctx, slices.Concat(last.etcd, o.Grow))
 }
 
 // settleTime is how long the others have to note what they could not while etcd lacked this node's member.
