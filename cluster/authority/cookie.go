@@ -78,6 +78,12 @@ func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signe
 	return t, signer, err
 }
 
+// Name gives that of the node at an address, which has to have the same cookie.
+func (c Cookie) Name(ctx context.Context, address string) (string, error) {
+	r, err := c.ask(ctx, address, question{})
+	return r.Node, err
+}
+
 // findSigner gives the answer of a node that signs, and its address.
 func (c Cookie) findSigner(ctx context.Context, address, name string, q question) (r reply, signer string, err error) {
 	if r, err = c.ask(ctx, address, q); err != nil {

@@ -80,24 +80,30 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	known := cmp.Or(name, o.Node)
-	if p.clusteredWith(known) {
-		return "The node is already a member of this cluster", nil
-	}
 	if err := p.readSettings(); err != nil {
 		return "", err
 	}
+	cookie, noCookie := p.joiningCookie(o)
+	known := cmp.Or(name, o.Node)
+	if name == "" { // an address has many spellings
+		called, _ := cookie.Name(ctx, address) // what is wrong is said later
+		known = cmp.Or(called, known)
+	}
 	switch v := p.values; {
+	case p.clusteredWith(ctx, known):
+		return "The node is already a member of this cluster", nil
 	case known == v.Text("node_name") || address == p.address:
-		return "", errors.New("a node cannot join itself")
+		return "", errItself
 	case v.Boolean("ephemeral"):
 		return "", errors.New("an ephemeral node is in no cluster")
 	case clusterBySettings(v) && v.Said("cluster_listen"):
 		return "The settings say which cluster this node is of: it is in that one whenever it runs.", nil
 	case v.Text("cluster_tls.certfile") != "":
 		return "", errors.New("a node with a certificate of cluster_tls is told its cluster by etcd_endpoints or etcd_members")
+	case noCookie != nil:
+		return "", noCookie
 	}
-	enter, err := p.admission(ctx, order{Node: name, Cookie: o.Cookie, Far: far}, address)
+	enter, err := p.admission(ctx, cookie, address, order{Node: name, From: p.values.Text("node_name"), Far: far})
 	if err != nil {
 		return "", err
 	}
@@ -107,6 +113,20 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 		err = errors.Join(err, p.startApp(ctx))
 	}
 	return said, err
+}
+
+var errItself = errors.New("a node cannot join itself, or another of the same name")
+
+// joiningCookie gives the cookie of an order, else that of the settings.
+func (p *program) joiningCookie(o order) (authority.Cookie, error) {
+	if o.Cookie != "" {
+		return authority.Cookie(o.Cookie), nil
+	}
+	cookie, err := cookieOf(p.values)
+	if err == nil && cookie == "" {
+		err = errors.New("this node has no cookie: give all nodes the same distributed_cookie or RABBITMQ_ERLANG_COOKIE, or use warren cluster join")
+	}
+	return cookie, err
 }
 
 // changeCluster leaves the node's cluster, and enters another.
@@ -125,16 +145,7 @@ func (p *program) changeCluster(ctx context.Context, enter func() error) (string
 }
 
 // admission makes sure that the node at an address takes this one, and gives what joins it.
-func (p *program) admission(ctx context.Context, o order, address string) (enter func() error, err error) {
-	cookie := authority.Cookie(o.Cookie)
-	if cookie == "" {
-		if cookie, err = cookieOf(p.values); err != nil {
-			return nil, err
-		}
-	}
-	if cookie == "" {
-		return nil, errors.New("this node has no cookie: give all nodes the same distributed_cookie or RABBITMQ_ERLANG_COOKIE, or use warren cluster join")
-	}
+func (p *program) admission(ctx context.Context, cookie authority.Cookie, address string, o order) (enter func() error, err error) {
 	v, err := p.readyForCluster(o.Far)
 	if err != nil {
 		return nil, err
@@ -146,7 +157,7 @@ func (p *program) admission(ctx context.Context, o order, address string) (enter
 	_, signer, err := cookie.Token(ctx, address, o.Node)
 	op, _ := errors.AsType[*net.OpError](err)
 	if op != nil && op.Op == "remote error" { // TLS says that only operators are let in there
-		if err = askToBeFirst(ctx, cookie, address, order{Node: o.Node, Far: o.Far}); err == nil {
+		if err = askToBeFirst(ctx, cookie, address, o); err == nil {
 			_, signer, err = cookie.Token(ctx, address, o.Node)
 		}
 	} else if op != nil {
@@ -187,11 +198,14 @@ func clusterAddress(v *settings.Values) string {
 	return cmp.Or(v.Text("cluster_address"), v.Address("cluster_listen"))
 }
 
-// clusteredWith tells whether a node of that name is in this one's cluster.
-func (p *program) clusteredWith(name string) bool {
-	last := p.last
-	if p.running != nil && p.running.cluster != nil {
-		last = p.running.cluster.Last()
+// clusteredWith tells whether a node of that name is in this one's cluster. One that is stopped may have been forgotten meanwhile.
+func (p *program) clusteredWith(ctx context.Context, name string) bool {
+	if p.running != nil {
+		return p.running.cluster != nil && slices.Contains(p.running.cluster.Last().Others, name)
 	}
-	return slices.Contains(last.Others, name)
+	if !slices.Contains(p.last.Others, name) {
+		return false
+	}
+	o, _, err := clusterOptions(p.values, p.values.Text("data_dir"))
+	return err != nil || !clustered.Removed(ctx, o, p.last)
 }

@@ -123,3 +123,26 @@ func TestAResetAfterAStartThatFailed(t *testing.T) {
 	}
 	r.has(0, "q")
 }
+
+// TestJoiningWhereANodeIsAlready changes nothing, however the address is written. One that was forgotten is not there.
+func TestJoiningWhereANodeIsAlready(t *testing.T) {
+	r := joined(t)
+	stays := func(i int) {
+		t.Helper()
+		r.must(i, "join_cluster "+r.address(0))
+		if resets := strings.Count(r.nodes[i].stdout.String(), "the node is reset"); resets != 1 {
+			t.Fatalf("n%d was reset %d times", i+1, resets)
+		}
+	}
+	r.keep(2, "own")
+	r.expect(2, "join_cluster "+strings.Replace(r.address(2), "127.0.0.1", "localhost", 1), 69, "cannot join itself")
+	r.has(2, "own")
+	stays(1)
+	r.must(2, "join_cluster "+r.address(0))
+	r.healthy(0, 3)
+	r.must(2, "stop_app")
+	stays(2)
+	r.must(0, "forget_cluster_node n3")
+	r.must(2, "join_cluster "+r.address(0), "start_app")
+	r.has(2, "q")
+}

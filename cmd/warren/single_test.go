@@ -133,6 +133,7 @@ func TestASingleBrokerIsNotStoppedInVain(t *testing.T) {
 	g.refused("-n hare join_cluster --erlang-cookie X"+runbookCookie+" rabbit", "another cookie")
 	g.refused("-n hare join_cluster other@"+at, "is called rabbit@")
 	g.refused("-n hare join_cluster "+g.above("hare", 20000), "cannot join itself")
+	g.refused("-n hare join_cluster "+strings.Replace(g.above("hare", 20000), ":", ":0", 1), "cannot join itself")
 	g.refused("-n hare join_cluster rabbit", `the queue "brief"`)
 	g.ctl(at, "purge_queue brief")
 	taken, err := net.Listen("tcp", g.above("rabbit", 20100))

@@ -114,6 +114,7 @@ type order struct {
 	Force        bool   // reset: without asking the cluster
 	Node, Cookie string // join: whom, and by what if not by the settings
 	Far          bool   // become-first: for a node on another machine, which takes this one for Node
+	From         string // become-first: the name of the node that joins
 }
 
 // routes are the requests that need no broker.
@@ -147,6 +148,9 @@ func (p *program) ordered(c *controlSocket, do func(context.Context, order) (str
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 4<<10)).Decode(&o)
 		if r.Header.Get(datatools.HeaderNode) != "" {
 			err = errors.New("a node that is stopped cannot be reached through another one: run the command on the node itself")
+		}
+		if o.From == c.node { // it would wait for its own order to end
+			err = errItself
 		}
 		if err != nil {
 			answer(w, err)
