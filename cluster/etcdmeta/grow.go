@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 		return nil
 	}
 	_, peer := o.advertised()
+	absent := absentees{}
 	return again(ctx, growPause, "adding a member to etcd", func(ctx context.Context) (bool, error) {
 		list, err := client.MemberList(ctx)
 		if err != nil {
@@ -43,6 +45,9 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 			return true, fmt.Errorf("etcd has a member %s already: give this node another node_name", o.Name)
 		}
 		if known < 0 {
+			if err := absent.remove(ctx, client, members); err != nil {
+				return false, err
+			}
 			added, err := client.MemberAddAsLearner(ctx, []string{peer})
 			if err != nil {
 				return false, err
@@ -52,6 +57,39 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 		o.Members, o.Joining = o.initial(members, peer), true
 		return true, nil
 	})
+}
+
+// absentees are members without a vote, by number, and since when nobody listens at their addresses. etcd takes no other new member while it has
+// one, and its node, which has not got into the cluster, cannot be forgotten.
+type absentees map[uint64]time.Time
+
+// absentTime is how long one of them is waited for.
+const absentTime = 20 * time.Second
+
+// remove takes those out of etcd that have been away for too long.
+func (a absentees) remove(ctx context.Context, client *clientv3.Client, members []*etcdserverpb.Member) error {
+	for _, m := range members {
+		switch since, known := a[m.ID]; {
+		case !m.IsLearner || slices.ContainsFunc(m.PeerURLs, listens):
+			delete(a, m.ID)
+		case !known:
+			a[m.ID] = time.Now()
+		case time.Since(since) >= absentTime:
+			_, err := client.MemberRemove(ctx, m.ID)
+			return err
+		}
+	}
+	return nil
+}
+
+// listens tells whether somebody does at a URL.
+func listens(at string) bool {
+	_, address, _ := strings.Cut(at, "://")
+	conn, err := net.DialTimeout("tcp", address, growPause)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }
 
 // initial is how the cluster is told to a new member: all there are, with itself.

@@ -146,3 +146,22 @@ func TestJoiningWhereANodeIsAlready(t *testing.T) {
 	r.must(2, "join_cluster "+r.address(0), "start_app")
 	r.has(2, "q")
 }
+
+// TestANodeThatNeverStartedKeepsNoOtherOut: etcd has taken it for a new member, and takes one at a time.
+func TestANodeThatNeverStartedKeepsNoOtherOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := startRunbook(t, 3)
+	r.must(1, "stop_app", "join_cluster "+r.address(0))
+	taken, err := net.Listen("tcp", r.ports[portsOfNode+3])
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.expect(1, "start_app", 69, "address already in use")
+	taken.Close()
+	r.nodes[1].kill()
+	r.must(2, "join_cluster "+r.address(0))
+	r.begin(1)
+	r.healthy(0, 3)
+}
