@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -47,12 +45,6 @@ type EmbedOptions struct {
 // advertised is where others reach the member.
 func (o *EmbedOptions) advertised() (client, peer string) {
 	return cmp.Or(o.ClientAddress, o.ClientURL), cmp.Or(o.PeerAddress, o.PeerURL)
-}
-
-// Fresh tells whether the member has no data yet.
-func (o *EmbedOptions) Fresh() bool {
-	_, err := os.Stat(filepath.Join(o.Dir, "member"))
-	return errors.Is(err, os.ErrNotExist)
 }
 
 // ErrNotLost is returned for a member that can reach most of the others.

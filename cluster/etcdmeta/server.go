@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +36,11 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	config, err := o.config()
 	if err != nil {
 		return nil, err
+	}
+	if o.blank() {
+		if err := os.RemoveAll(filepath.Dir(o.logDir())); err != nil {
+			return nil, err
+		}
 	}
 	server, err := embed.StartEtcd(config)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
 
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 )
@@ -164,4 +166,27 @@ func TestANodeThatNeverStartedKeepsNoOtherOut(t *testing.T) {
 	r.must(2, "join_cluster "+r.address(0))
 	r.begin(1)
 	r.healthy(0, 3)
+}
+
+// TestEtcdsFirstStartWasCutShort: the first node is left with a log that has no entries, and the second with a directory that has no log.
+func TestEtcdsFirstStartWasCutShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	t.Setenv("RABBITMQ_ERLANG_COOKIE", runbookCookie)
+	r := &runbook{trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2), ports: freePorts(t, 2*portsOfNode)}}
+	member := func(node string) string { return filepath.Join(r.dir, node, "etcd", "member") }
+	log, err := wal.Create(zap.NewNop(), filepath.Join(member("n1"), "wal"), []byte{8, 1, 16, 1}) // member 1 of cluster 1
+	if err != nil || log.Close() != nil {
+		t.Fatal(err)
+	}
+	for i := range r.nodes {
+		r.begin(i)
+		r.nodes[i].ready()
+	}
+	r.keep(0, "q")
+	r.must(1, "stop_app", "join_cluster "+r.address(0))
+	write(t, member("n2"), "snap/db", "")
+	r.must(1, "start_app")
+	r.has(1, "q")
 }
