@@ -209,3 +209,19 @@ func TestNodesOfOneMachineKeepTheirOwnData(t *testing.T) {
 	has("renamed", "first", "RABBITMQ_NODE_PORT="+g.ports["rabbit"])
 	has("renamed", "first", "RABBITMQ_NODE_PORT=0")
 }
+
+// TestABrokerWithMuchMetadataIsJoined: it is copied to etcd in several requests.
+func TestABrokerWithMuchMetadataIsJoined(t *testing.T) {
+	const count = 4500
+	bindings := make([]string, count)
+	for i := range bindings {
+		bindings[i] = fmt.Sprintf(`{"vhost": "/", "source": "amq.direct", "destination": "amq.fanout", "destination_type": "exchange", "routing_key": "%d"}`, i)
+	}
+	g := newGuide(t, runbookCookie)
+	g.begin("rabbit").ready()
+	g.begin("hare").ready()
+	g.ctl("rabbit", "import_definitions "+write(t, g.dir, "definitions.json", `{"bindings": [`+strings.Join(bindings, ",")+"]}"))
+	if got := strings.Count(g.ctl("hare", "join_cluster rabbit", "list_bindings"), "amq.fanout"); got != count {
+		t.Errorf("there are %d bindings", got)
+	}
+}

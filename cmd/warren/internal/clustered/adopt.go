@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/store/entries"
@@ -73,21 +74,32 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	if !ours {
 		return fmt.Errorf("etcd has metadata under %s, and %s has its own: one of them has to go", n.Prefix, n.Dir)
 	}
+	for some := range slices.Chunk(missing, copyPairs) {
+		if err := n.copy(ctx, some); err != nil {
+			return err
+		}
+	}
+	n.Logger.Info().Int("pairs", len(missing)).Msg("the metadata was copied to etcd")
+	return nil
+}
+
+// copyPairs is how many pairs are copied at once. etcd gives up a request after some seconds, also one that it is busy with.
+const copyPairs = 2000
+
+// copy writes pairs that must not be there.
+func (n *Node) copy(ctx context.Context, pairs []meta.KV) error {
 	t := meta.Txn{}
-	for _, kv := range missing {
+	for _, kv := range pairs {
 		t.Guards = append(t.Guards, meta.Guard{Key: kv.Key})
 		t.Ops = append(t.Ops, meta.Op{Key: kv.Key, Value: kv.Value})
 	}
-	if len(missing) == 0 {
-		return nil
+	_, err := n.metadata.Store.Commit(ctx, t, nil)
+	if errors.Is(err, meta.ErrConflict) {
+		return fmt.Errorf("somebody else has begun to write metadata under %s", n.Prefix)
 	}
-	if _, err := n.metadata.Store.Commit(ctx, t, nil); err != nil {
-		if errors.Is(err, meta.ErrConflict) {
-			return fmt.Errorf("somebody else has begun to write metadata under %s", n.Prefix)
-		}
+	if err != nil {
 		return fmt.Errorf("copying the metadata: %w", err)
 	}
-	n.Logger.Info().Int("pairs", len(missing)).Msg("the metadata was copied to etcd")
 	return nil
 }
 
