@@ -117,18 +117,12 @@ func (c *clusterCall) own(args []string) (rest []string, err error) {
 
 // certifiedNames are what the node's certificate is for: where others reach it.
 func certifiedNames(v *settings.Values) (authority.Names, error) {
-	at := func(listen, address string) string {
-		if said := v.Text(address); said != "" {
-			return said
-		}
-		return v.Address(listen)
-	}
-	addresses := []string{at("cluster_listen", "cluster_address")}
+	addresses := []string{clusterAddress(v)}
 	if addresses[0] == "" {
 		return authority.Names{}, errors.New("give --cluster-listen, or --cluster-address: the certificate is for where others reach this node")
 	}
 	if v.Boolean("etcd_embed") {
-		addresses = append(addresses, at("etcd_listen", "etcd_address"), at("etcd_peer_listen", "etcd_peer_address"))
+		addresses = append(addresses, reachedAt(v, "etcd"), reachedAt(v, "etcd_peer"))
 	}
 	names, err := authority.NamesOf(addresses...)
 	if errors.Is(err, authority.ErrNoAddress) {
@@ -191,10 +185,7 @@ func (c *clusterCall) token() error {
 	if err != nil {
 		return err
 	}
-	where := c.values.Text("cluster_address")
-	if where == "" {
-		where = c.values.Address("cluster_listen")
-	}
+	where := clusterAddress(c.values)
 	if where == "" {
 		fmt.Fprintln(c.out, t)
 		return nil

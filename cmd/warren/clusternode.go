@@ -26,7 +26,10 @@ const joinTime = 2 * time.Minute
 
 // openCluster makes the broker a node of a cluster.
 func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, logs raftlog.Options, config *broker.Config) error {
-	cookie := s.cookie()
+	cookie, err := goodCookie(s.values)
+	if err != nil {
+		s.logger.Warn().Err(err).Msg("no node can join by the cookie")
+	}
 	if err := s.found(cookie); err != nil {
 		return err
 	}
@@ -63,7 +66,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	config.NoClients = s.values.Text("role") == "backend"
 	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), int(s.values.Size("cluster_backlog"))
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
-	s.cluster = node
+	s.cluster, s.logs = node, node.Host()
 	return nil
 }
 

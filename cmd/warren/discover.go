@@ -55,16 +55,13 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 		return errors.New("it has the data of a broker that was alone. To begin the cluster with them, run warren cluster init and restart it; " +
 			"to join without them, run rabbitmqctl stop_app, reset and start_app"), false
 	}
-	cookie, err := cookieOf(v)
+	cookie, err := goodCookie(v)
 	switch {
 	case plan.Obstacle != nil:
 		return plan.Obstacle, plan.Listed
 	case err == nil && cookie == "":
 		return errors.New("it has no cookie: give all nodes the same RABBITMQ_ERLANG_COOKIE or distributed_cookie"), plan.Listed
-	case err == nil:
-		err = cookie.Check()
-	}
-	if err == nil && !etcdmeta.CanEmbed {
+	case err == nil && !etcdmeta.CanEmbed:
 		err = errNoEtcd
 	}
 	return err, plan.Listed || plan.Size > 1

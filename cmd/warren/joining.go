@@ -36,17 +36,16 @@ func cookieOf(v *settings.Values) (authority.Cookie, error) {
 	return authority.Cookie(strings.TrimSpace(string(plaintext.Of(data)))), err
 }
 
-// cookie gives the one by which nodes may join here; "" if none may.
-func (s *server) cookie() authority.Cookie {
-	cookie, err := cookieOf(s.values)
+// goodCookie is cookieOf that gives none which can be guessed, but says so.
+func goodCookie(v *settings.Values) (authority.Cookie, error) {
+	cookie, err := cookieOf(v)
 	if err == nil && cookie != "" {
 		err = cookie.Check()
 	}
 	if err != nil {
-		s.logger.Warn().Err(err).Msg("no node can join by the cookie")
-		return ""
+		return "", err
 	}
-	return cookie
+	return cookie, nil
 }
 
 // found makes a new node with an etcd of its own and a cookie a cluster of one, as warren cluster init does: others can join it, and it them.
@@ -194,8 +193,11 @@ const whoListens = "a node listens once it has started with a cookie that cannot
 	"(RABBITMQ_ERLANG_COOKIE, or for rabbitmq-server ~/.erlang.cookie), if its port is free"
 
 // clusterAddress is where the settings say that other nodes reach this one.
-func clusterAddress(v *settings.Values) string {
-	return cmp.Or(v.Text("cluster_address"), v.Address("cluster_listen"))
+func clusterAddress(v *settings.Values) string { return reachedAt(v, "cluster") }
+
+// reachedAt is where others reach a listener: cluster, etcd or etcd_peer.
+func reachedAt(v *settings.Values, listener string) string {
+	return cmp.Or(v.Text(listener+"_address"), v.Address(listener+"_listen"))
 }
 
 // clusteredWith tells whether a node of that name is in this one's cluster. One that is stopped may have been forgotten meanwhile.

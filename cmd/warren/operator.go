@@ -71,9 +71,7 @@ func (o *operator) relay(next http.Handler) http.Handler {
 		}
 		r.Header.Del(datatools.HeaderNode)
 		if err := o.server.broker.Relay(w, r, node); err != nil {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusServiceUnavailable)
-			_ = json.NewEncoder(w).Encode(map[string]string{"error": "unavailable", "reason": err.Error()}) // whoever asked may be gone
+			reply(w, http.StatusServiceUnavailable, map[string]string{"error": "unavailable", "reason": err.Error()})
 		}
 	})
 }
@@ -104,9 +102,7 @@ func answer(w http.ResponseWriter, err error) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusBadRequest)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": "bad_request", "reason": err.Error()}) // whoever asked may be gone
+	reply(w, http.StatusBadRequest, map[string]string{"error": "bad_request", "reason": err.Error()})
 }
 
 func giveJSON(w http.ResponseWriter, value any, err error) {
@@ -114,6 +110,11 @@ func giveJSON(w http.ResponseWriter, value any, err error) {
 		answer(w, err)
 		return
 	}
+	reply(w, http.StatusOK, value)
+}
+
+func reply(w http.ResponseWriter, status int, value any) {
 	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
 }

@@ -330,23 +330,17 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 		Node: config.Node, Store: opened, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
 	}
 	budget.SizeLog(memory, &logs)
+	config.Storage = func() metrics.Storage { return usage(opened, s.logs) }
 	if s.values.Text("cluster_listen") != "" {
-		if err := s.openCluster(ctx, dir, metadata, logs, config); err != nil {
-			return err
-		}
-		host := s.cluster.Host()
-		s.logs = host
-		config.Storage = func() metrics.Storage { return usage(opened, host) }
-		return nil
+		return s.openCluster(ctx, dir, metadata, logs, config)
 	}
 	upgrade := &upgrade{server: s, store: opened}
 	if err := upgrade.begin(); err != nil {
 		return err
 	}
 	config.Upgrade = upgrade
-	host := raftlog.NewHost(logs)
-	s.logs = host
-	s.closeAll = append(s.closeAll, host.Close)
+	s.logs = raftlog.NewHost(logs)
+	s.closeAll = append(s.closeAll, s.logs.Close)
 	groups, err := entries.Groups(opened.DB)
 	if err != nil {
 		return err
@@ -354,8 +348,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	if len(groups) > 0 { // what was restored may have more than others begin with
 		config.Groups = max(config.Groups, int(slices.Max(groups)))
 	}
-	config.Meta, config.Log = metadata, host
-	config.Storage = func() metrics.Storage { return usage(opened, host) }
+	config.Meta, config.Log = metadata, s.logs
 	return nil
 }
 

@@ -56,14 +56,11 @@ func asMember(v *settings.Values) (*settings.Values, error) {
 // listenAlone lets operators reach a single broker by its cookie, and gives where; "" if they cannot.
 func (p *program) listenAlone() (address string, err error) {
 	v := p.values
-	cookie, why := cookieOf(v)
-	if why == nil && cookie != "" {
-		why = cookie.Check()
-	}
+	cookie, why := goodCookie(v)
 	if why != nil {
 		p.logger.Info().Msgf("no node or tool can reach this one by the cookie: %v", why)
 	}
-	if why != nil || p.socket == nil || !v.Boolean("distribution.listener.enabled") {
+	if p.socket == nil || !v.Boolean("distribution.listener.enabled") {
 		cookie = ""
 	}
 	chosen := discovery.ByHand(v, configure.Interface(v)).Defaults

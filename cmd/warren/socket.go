@@ -216,9 +216,7 @@ func (c *controlSocket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if booting {
 		reason = "the broker is starting: see rabbitmqctl await_startup"
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusServiceUnavailable)
-	_ = json.NewEncoder(w).Encode(map[string]any{ // whoever asked may be gone
+	reply(w, http.StatusServiceUnavailable, map[string]any{
 		"error": "stopped", "reason": reason, "booting": booting, "node": c.node, "pid": os.Getpid(),
 	})
 }
