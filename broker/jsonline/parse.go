@@ -12,6 +12,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/property"
+	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -104,8 +105,16 @@ func (l *line) readable() (m message.Message, err error) {
 		m.Expiration = ms
 	}
 	m.Props = list.Append(nil)
-	_, err = protocol.ParseProperties(m.Props) // as if a client had sent them
-	return m, err
+	if _, err = protocol.ParseProperties(m.Props); err != nil { // as if a client had sent them
+		return m, err
+	}
+	for header, value := range list.Headers.Each {
+		routing.Note(&m, header, value)
+	}
+	if l.Held {
+		m.Hold(routing.HeldFor(list.Headers))
+	}
+	return m, nil
 }
 
 func setProperty(l *protocol.PropertyList, name string, value any) error {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/message"
 )
 
 func lineWith(properties string) []byte {
@@ -55,6 +57,21 @@ func TestALineIsOneMessage(t *testing.T) {
 	for text, good := range map[string]bool{one + " \r\n": true, "\ufeff" + one: true, one + one: false, one + "\r" + one: false} {
 		if _, err := Parse([]byte(text)); (err == nil) != good {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+// TestTheHeadersOfAnEditedLineCount as they do when it is published: for filters of streams, for duplicates, and for the rest of a delay.
+func TestTheHeadersOfAnEditedLineCount(t *testing.T) {
+	text := lineWith(`"headers":{"x-stream-filter-value":"eu","x-deduplication-header":"order 7","x-delay":5000}`)
+	for held, delay := range map[string]uint64{"false": 0, "true": 5000} {
+		m, err := Parse(bytes.Replace(text, []byte("{"), []byte(`{"held_by_exchange":`+held+`,`), 1))
+		var stored message.Message
+		if err == nil {
+			err = message.Parse(message.Append(nil, &m.Message), &stored)
+		}
+		if err != nil || string(stored.Filter) != "eu" || !bytes.HasSuffix(stored.Dedup, []byte("order 7")) || stored.Delay != delay {
+			t.Errorf("held %s: %+v, %v", held, stored.Head, err)
 		}
 	}
 }

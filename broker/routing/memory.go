@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"crypto/sha256"
 	"strconv"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 // Headers that exchanges with a memory look at.
 const (
 	headerDelay   = "x-delay"
-	headerKey     = "x-deduplication-header"
 	headerTTL     = "x-cache-ttl"
 	headerNoStore = "x-recent-history-no-store"
 )
@@ -83,30 +81,4 @@ func number(value protocol.RawValue) (int64, bool) {
 	text, _ := value.Bytes()
 	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	return n, err == nil
-}
-
-// keyMax is the longest key that is kept as it is.
-const keyMax = 64
-
-// Key reads what a message is recognised by, nil if it has nothing of that kind. Values of different types differ, but
-// integers of all widths are one type.
-func Key(headers protocol.RawTable) []byte {
-	value, given := headers.Lookup(headerKey)
-	if !given {
-		return nil
-	}
-	var key []byte
-	switch n, isInteger := value.Int(); {
-	case isInteger:
-		key = strconv.AppendInt([]byte{'l'}, n, 10)
-	case value.Tag == 'A' || value.Tag == 'F':
-		return nil
-	default:
-		key = append([]byte{value.Tag}, value.Data...)
-	}
-	if len(key) > keyMax {
-		sum := sha256.Sum256(key)
-		return append([]byte{'#'}, sum[:]...)
-	}
-	return key
 }

@@ -95,23 +95,15 @@ func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal
 // readHeaders notes what queues and streams will want to know.
 func (r *reader) readHeaders(headers protocol.RawTable, m *message.Message) {
 	for key, value := range headers.Each {
-		switch string(key) {
-		case "x-deduplication-header":
-			if m.Dedup = routing.Key(headers); m.Dedup != nil {
-				m.Flags |= message.FlagDedup
-				r.settle() // an acknowledged message holds its key no longer
-			}
-		case "x-stream-filter-value":
-			if text, ok := value.Bytes(); ok && len(text) > 0 {
-				m.Flags |= message.FlagFilter
-				m.Filter = filterValue(text)
-			}
-		case "x-producer-seq":
-			if n, ok := sequence(value); ok && r.producer != 0 {
-				m.Flags |= message.FlagProducer
-				m.Producer, m.Sequence = r.producer, n
-			}
+		if string(key) != "x-producer-seq" {
+			routing.Note(m, key, value)
+		} else if n, ok := sequence(value); ok && r.producer != 0 {
+			m.Flags |= message.FlagProducer
+			m.Producer, m.Sequence = r.producer, n
 		}
+	}
+	if m.Dedup != nil {
+		r.settle() // an acknowledged message holds its key no longer
 	}
 }
 

@@ -1,10 +1,10 @@
 package session
 
 import (
-	"crypto/sha256"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -70,24 +70,15 @@ func streamOffset(value protocol.RawValue) (queue.StreamOffset, bool) {
 // streamFilters reads x-stream-filter: one value or several.
 func streamFilters(value protocol.RawValue) (hashes []uint32) {
 	if text, ok := value.Bytes(); ok {
-		return []uint32{queue.FilterHash(filterValue(text))}
+		return []uint32{queue.FilterHash(routing.FilterValue(text))}
 	}
 	list, _ := value.Array()
 	for element := range list.Each {
 		if text, ok := element.Bytes(); ok {
-			hashes = append(hashes, queue.FilterHash(filterValue(text)))
+			hashes = append(hashes, queue.FilterHash(routing.FilterValue(text)))
 		}
 	}
 	return hashes
-}
-
-// filterValue is what stands for a filter value: itself, or a digest if it is too long for a record.
-func filterValue(text []byte) []byte {
-	if len(text) <= shortstrMax {
-		return text
-	}
-	digest := sha256.Sum256(text)
-	return digest[:]
 }
 
 // streamed gives a message's properties as a stream's reader gets them: with its offset, always with a delivery mode, and

@@ -1,0 +1,56 @@
+package routing
+
+import (
+	"crypto/sha256"
+	"math"
+	"strconv"
+
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// Note puts into a message what one of its headers tells queues and streams, which do not read headers.
+func Note(m *message.Message, header []byte, value protocol.RawValue) {
+	switch string(header) {
+	case "x-deduplication-header":
+		if m.Dedup = dedupKey(value); m.Dedup != nil {
+			m.Flags |= message.FlagDedup
+		}
+	case "x-stream-filter-value":
+		if text, ok := value.Bytes(); ok && len(text) > 0 {
+			m.Flags |= message.FlagFilter
+			m.Filter = FilterValue(text)
+		}
+	}
+}
+
+// FilterValue is what stands for a filter value: itself, or a digest if it is too long for a record.
+func FilterValue(text []byte) []byte {
+	if len(text) <= math.MaxUint8 {
+		return text
+	}
+	digest := sha256.Sum256(text)
+	return digest[:]
+}
+
+// keyMax is the longest key that is kept as it is.
+const keyMax = 64
+
+// dedupKey gives what a message is recognised by, nil if the value is of no use for that. Values of different types differ, but
+// integers of all widths are one type.
+func dedupKey(value protocol.RawValue) []byte {
+	var key []byte
+	switch n, isInteger := value.Int(); {
+	case isInteger:
+		key = strconv.AppendInt([]byte{'l'}, n, 10)
+	case value.Tag == 'A' || value.Tag == 'F':
+		return nil
+	default:
+		key = append([]byte{value.Tag}, value.Data...)
+	}
+	if len(key) > keyMax {
+		sum := sha256.Sum256(key)
+		return append([]byte{'#'}, sum[:]...)
+	}
+	return key
+}
