@@ -73,13 +73,15 @@ func (q *request) importMessages() (*api.Answer, error) {
 // aim reads where messages are to go: into the queue of the path, to where they died, or to where they were.
 func (in *messageImport) aim() error {
 	to := in.HTTP.URL.Query().Get("to")
-	switch {
-	case in.Values["name"] != "":
+	switch _, named := in.Values["name"]; {
+	case named && to != "":
+		return api.BadRequest("the path names the queue: to is for /api/messages/import")
+	case named:
 		one, err := in.Queue()
 		if err != nil {
 			return err
 		}
-		if refusal := in.Principal.Authorize(in.Catalog, one.VHost, topology.Write, "queue", one.Name); refusal != nil {
+		if refusal := in.authorize(one.VHost, topology.Write, "queue", one.Name); refusal != nil {
 			return api.Unauthorised(refusal.Text)
 		}
 		in.place = func(m *jsonline.Message) error {
@@ -177,7 +179,7 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 	if m.Held {
 		kind = "exchange"
 	}
-	if refusal := in.Principal.Authorize(in.Catalog, m.VHost, topology.Write, kind, m.Queue); refusal != nil {
+	if refusal := in.authorize(m.VHost, topology.Write, kind, m.Queue); refusal != nil {
 		return errors.New(refusal.Text)
 	}
 	v := in.Catalog.VHost(m.VHost)

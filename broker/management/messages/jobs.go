@@ -49,6 +49,9 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	if err := q.mayRead(one); err != nil {
 		return nil, err
 	}
+	if refusal := one.Locked(topology.Owner{}); refusal != nil {
+		return nil, api.Refused(refusal)
+	}
 	if err := q.mayMove(one, task); err != nil {
 		return nil, err
 	}
@@ -107,6 +110,8 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 		return q.askForEach(task, `where messages are to go: "to": {"queue": "..."}`)
 	case v == nil:
 		return api.BadRequest("there is no vhost " + vhost)
+	case !q.Principal.MayEnter(q.Catalog, vhost): // before anything is said of what is in it
+		return unauthorised(q.Principal.Outside(vhost))
 	case to.ByExchange && v.Exchange(to.Exchange) == nil:
 		return api.BadRequest("there is no exchange " + to.Exchange)
 	case to.ByExchange:
@@ -275,7 +280,7 @@ func (q *request) listJobs() (*api.Answer, error) {
 	})
 	list := []api.Object{}
 	for i := range all {
-		if one := q.Catalog.QueueByID(all[i].Queue); one != nil && q.Principal.Authorize(q.Catalog, one.VHost, topology.Read, "queue", one.Name) == nil {
+		if one := q.Catalog.QueueByID(all[i].Queue); one != nil && q.mayRead(one) == nil {
 			list = append(list, all[i].object(q.Catalog))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/clients"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // API answers requests about messages.
@@ -67,9 +68,21 @@ type request struct {
 	*API
 }
 
+// authorize refuses what the user may not do with a queue or exchange. It asks what a connection would be asked, and so about the vhost too: a
+// back end's answer about a resource takes it for granted that the user was let in.
+func (q *request) authorize(vhost string, o topology.Operation, kind, name string) *protocol.Error {
+	if refusal := q.Principal.Authorize(q.Catalog, vhost, o, kind, name); refusal != nil {
+		return refusal
+	}
+	if q.Catalog.VHost(vhost) == nil { // only an operator comes here, and is told so by the caller
+		return nil
+	}
+	return q.Principal.Enter(q.Catalog, vhost)
+}
+
 // mayRead refuses who may not read a queue.
 func (q *request) mayRead(one *topology.Queue) error {
-	return unauthorised(q.Principal.Authorize(q.Catalog, one.VHost, topology.Read, "queue", one.Name))
+	return unauthorised(q.authorize(one.VHost, topology.Read, "queue", one.Name))
 }
 
 // readable finds the queue of the path, which the user has to be allowed to read.

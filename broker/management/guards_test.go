@@ -1,0 +1,92 @@
+package management
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// tenants is a back end like a directory with a query for vhosts and none for resources: it lets its user into the vhost mine, and refuses
+// nothing else. As with tokens, the secret says who somebody is.
+type tenants struct{}
+
+func (tenants) Name() string { return "tenants" }
+
+func (tenants) Login(_ context.Context, c *auth.Credentials) (*auth.Account, error) {
+	if c.Password != "tenant" {
+		return nil, auth.ErrRefused
+	}
+	return &auth.Account{Name: "tenant", Tags: []string{"management"}, Check: func(_ context.Context, q auth.Question) error {
+		if q.Resource == "" && q.VHost != "mine" {
+			return auth.ErrRefused
+		}
+		return nil
+	}}, nil
+}
+
+// withTenants is a crowd with that back end, and a queue q in both vhosts. It gives what was imported.
+func withTenants(t *testing.T) (*world, *[]jsonline.Message) {
+	w, imported := crowd(t), new([]jsonline.Message)
+	w.Authority.Chain = []auth.Step{{Who: auth.Internal}, {Who: tenants{}}}
+	w.MessageMax = 1 << 20
+	w.Deposit = func(_ context.Context, list []jsonline.Message) ([]int, error) {
+		*imported = append(*imported, list...)
+		return nil, nil
+	}
+	w.do(201, "PUT", "/queues/mine/q", `{"durable":true}`)
+	w.do(201, "PUT", "/queues/theirs/q", `{"durable":true}`)
+	return w, imported
+}
+
+func line(vhost, queue string) string {
+	var text strings.Builder
+	_ = jsonline.NewWriter(&text).Write(&jsonline.Message{VHost: vhost, Queue: queue, Message: message.Message{Props: []byte{0, 0}}})
+	return text.String()
+}
+
+func TestNoRouteLeadsIntoAVHostThatABackEndRefuses(t *testing.T) {
+	w, imported := withTenants(t)
+	got := w.as("tenant", "POST", "/messages/import", line("theirs", "q")+line("mine", "q"))
+	if len(*imported) != 1 || (*imported)[0].VHost != "mine" {
+		t.Errorf("%d messages are imported: %s", len(*imported), got.body)
+	}
+	for _, to := range []string{`"queue":"q"`, `"exchange":"amq.direct"`, `"queue":"none"`, `"exchange":"none"`} {
+		for _, user := range []string{"tenant", "management"} {
+			if got := w.as(user, "POST", "/queues/mine/q/moves", `{"to":{"vhost":"theirs",`+to+`}}`); got.status != 401 {
+				t.Errorf("%s moves to %s: %d %s", user, to, got.status, got.body)
+			}
+		}
+	}
+	w.do(201, "POST", "/queues/theirs/q/moves", `{"to":"nowhere"}`)
+	job, _ := at(w.get("/jobs"), 0, "id").(string)
+	if got := w.as("tenant", "GET", "/jobs", ""); strings.Contains(got.body, `"vhost":"theirs"`) {
+		t.Errorf("jobs: %s", got.body)
+	}
+	if got := w.as("tenant", "DELETE", "/jobs/"+job, ""); got.status != 401 {
+		t.Errorf("cancelling: %d %s", got.status, got.body)
+	}
+}
+
+func TestAnImportGoesWhereItsPathSays(t *testing.T) {
+	w, imported := withTenants(t)
+	w.do(404, "POST", "/queues/mine//messages/import", line("theirs", "q"))
+	w.do(400, "POST", "/queues/mine/q/messages/import?to=origin", line("theirs", "q"))
+	if len(*imported) > 0 {
+		t.Errorf("imported: %v", *imported)
+	}
+}
+
+func TestNoJobTakesFromAnExclusiveQueue(t *testing.T) {
+	w := newWorld(t)
+	_, err := w.client("guest", "/").Call(1, &protocol.QueueDeclare{Queue: "own", Exclusive: true})
+	w.must(err)
+	purge := w.as("guest", "DELETE", "/queues/%2F/own/contents", "")
+	if got := w.as("guest", "POST", "/queues/%2F/own/moves", `{"to":"nowhere"}`); got.status != purge.status || !strings.Contains(got.body, "exclusive") {
+		t.Errorf("%d %s; a purge gets %d %s", got.status, got.body, purge.status, purge.body)
+	}
+}
