@@ -8,9 +8,11 @@
 package audit
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -74,8 +76,8 @@ func Handler(l *Log, next http.Handler) http.Handler {
 			return
 		}
 		answer := &logs.Watched{ResponseWriter: w, Status: http.StatusOK}
-		next.ServeHTTP(answer, r)
 		user, _, _ := r.BasicAuth()
+		next.ServeHTTP(answer, r.WithContext(context.WithValue(r.Context(), userKey{}, &user)))
 		e := Event{Action: "http", User: user, From: host(r.RemoteAddr), Name: r.URL.EscapedPath(), Detail: r.Method, Status: answer.Status}
 		if answer.Status >= http.StatusBadRequest {
 			e.Refused = http.StatusText(answer.Status)
@@ -84,15 +86,28 @@ func Handler(l *Log, next http.Handler) http.Handler {
 	})
 }
 
-// audited tells whether a request is one to remember: not the reading ones, but exports are; not messages.
+// userKey is where the context of a request that is recorded has the user's name.
+type userKey struct{}
+
+// Identify says whose a request has turned out to be, before it is answered. A token or a certificate names its user, whatever name comes with it.
+func Identify(r *http.Request, user string) {
+	if name, recorded := r.Context().Value(userKey{}).(*string); recorded {
+		*name = user
+	}
+}
+
+// audited tells whether a request is one to remember: not the reading ones, but exports are; not messages. It goes by the places of words in
+// the path, for a user or a queue may have any name.
 func audited(r *http.Request) bool {
+	words := strings.Split(strings.TrimSuffix(strings.TrimPrefix(r.URL.EscapedPath(), "/api/"), "/"), "/")
+	first, _ := url.PathUnescape(words[0]) // what is malformed is no route
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		return strings.Contains(r.URL.Path, "/definitions") || strings.Contains(r.URL.Path, "/all-configuration")
-	case http.MethodOptions:
-		return false
+		return first == "definitions" || first == "all-configuration"
+	case http.MethodPost:
+		return len(words) != 4 || !(first == "exchanges" && words[3] == "publish" || first == "queues" && words[3] == "get")
 	}
-	return !strings.HasSuffix(r.URL.Path, "/publish") && !strings.HasSuffix(r.URL.Path, "/get")
+	return r.Method != http.MethodOptions
 }
 
 func host(address string) string {
