@@ -208,7 +208,12 @@ type importer struct {
 // Name implements topology.Actor.
 func (i importer) Name() string { return i.name }
 
+// importUser leaves a protected user as it is: an export has such users too, and has to come back.
 func (q *request) importUser(o api.Object, w []string) error {
+	if q.protects(w[0]) {
+		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and stays as it is")
+		return nil
+	}
 	_, err := q.setUser(w[0], o)
 	return err
 }

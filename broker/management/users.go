@@ -49,7 +49,21 @@ func (q *request) user() (*topology.User, error) { return api.Found(q.Catalog.Us
 
 func (q *request) getUser(u *topology.User) (*api.Answer, error) { return api.OK(userObject(u)) }
 
+// protects tells whether a user has the tag that leaves changing and deleting it to who administers the broker from its own machine.
+func (q *request) protects(user string) bool {
+	u := q.Catalog.User(user)
+	return u != nil && u.HasTag("protected") && !q.Principal.IsOperator()
+}
+
+var (
+	errProtectedChange   = api.BadRequest("User updates via API are disabled for this user")
+	errProtectedDeletion = api.BadRequest("User deletion via API is disabled for this user")
+)
+
 func (q *request) putUser(body api.Object) (*api.Answer, error) {
+	if q.protects(q.Values["user"]) {
+		return nil, errProtectedChange
+	}
 	return api.Created(q.setUser(q.Values["user"], body))
 }
 
@@ -147,6 +161,9 @@ func readPassword(body api.Object, a *auth.Authority) (hash, algorithm string, e
 }
 
 func (q *request) deleteUser() (*api.Answer, error) {
+	if q.protects(q.Values["user"]) {
+		return nil, errProtectedDeletion
+	}
 	return api.Removed(q.Editor.DeleteUser(q.Context(), q.Values["user"], nil))
 }
 
@@ -155,11 +172,18 @@ func (q *request) deleteUsers(body api.Object) (*api.Answer, error) {
 	if !isList {
 		return nil, api.BadRequest("users should be a list")
 	}
-	for _, name := range names {
+	users := make([]string, len(names))
+	for i, name := range names {
 		user, isText := name.(string)
 		if !isText {
 			return nil, api.BadRequest("users should be a list of names")
 		}
+		if q.protects(user) {
+			return nil, errProtectedDeletion
+		}
+		users[i] = user
+	}
+	for _, user := range users {
 		if _, err := q.Editor.DeleteUser(q.Context(), user, nil); err != nil {
 			return nil, err
 		}
