@@ -50,6 +50,17 @@ var argonTime atomic.Int64
 // Known tells whether passwords can be hashed with that algorithm.
 func Known(algorithm string) bool { return algorithm == Argon2 || salted[algorithm] != nil }
 
+// AlgorithmOf tells by its length which of RabbitMQ's algorithms has made a hash; SHA256 if none has.
+func AlgorithmOf(hash string) string {
+	stored, _ := base64.StdEncoding.DecodeString(hash) // what is not base64 fits none
+	for name, fresh := range salted {
+		if len(stored) == saltSize+fresh().Size() {
+			return name
+		}
+	}
+	return SHA256
+}
+
 // Hash makes the record of a password: base64 of the salt and the hash behind it.
 func Hash(algorithm, password string) (string, error) {
 	salt := make([]byte, saltBytes(algorithm))

@@ -127,8 +127,8 @@ func readPassword(body api.Object, a *auth.Authority) (hash, algorithm string, e
 	secret, hasPassword := body["password"]
 	stored, hasHash := body["password_hash"]
 	fallback := a.Algorithm()
-	if hasHash {
-		fallback = auth.SHA256
+	if hash, isText := stored.(string); isText {
+		fallback = auth.AlgorithmOf(hash)
 	}
 	if algorithm, err = api.Text(body, "hashing_algorithm", fallback); err != nil {
 		return "", "", err

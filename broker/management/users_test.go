@@ -1,8 +1,11 @@
 package management
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/auth"
 )
 
 func TestOnlyTheOperatorChangesAProtectedUser(t *testing.T) {
@@ -22,5 +25,22 @@ func TestOnlyTheOperatorChangesAProtectedUser(t *testing.T) {
 	r.SetBasicAuth(w.Authority.Operator())
 	if w.ServeHTTP(out, r); out.Code != 204 {
 		t.Errorf("the operator: %d %s", out.Code, out.Body)
+	}
+}
+
+func TestHashesOfTheConfiguredAlgorithmLetUsersIn(t *testing.T) {
+	for configured, meant := range map[string]string{auth.SHA512: auth.SHA512, auth.Argon2: auth.SHA256} {
+		w := newWorld(t)
+		w.Authority.SetAlgorithm(configured)
+		own, err := auth.Hash(meant, "own")
+		w.must(err)
+		asked := at(w.get("/auth/hash_password/asked"), "ok")
+		w.do(201, "PUT", "/users/own", fmt.Sprintf(`{"password_hash":%q,"tags":"management"}`, own))
+		w.do(201, "PUT", "/users/asked", fmt.Sprintf(`{"password_hash":%q,"hashing_algorithm":%q,"tags":"management"}`, asked, meant))
+		for _, user := range []string{"own", "asked"} {
+			if got := w.as(user, "GET", "/whoami", ""); got.status != 200 {
+				t.Errorf("%s with %s: %d", user, configured, got.status)
+			}
+		}
 	}
 }

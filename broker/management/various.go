@@ -120,8 +120,13 @@ func (q *request) messageSizes() (*api.Answer, error) {
 	return api.OK(list)
 }
 
+// hashPassword hashes as the broker is set to, if RabbitMQ knows that way.
 func (q *request) hashPassword() (*api.Answer, error) {
-	hash, err := auth.Hash(auth.SHA256, q.Values["password"])
+	algorithm := q.Authority.Algorithm()
+	if algorithm == auth.Argon2 {
+		algorithm = auth.SHA256
+	}
+	hash, err := auth.Hash(algorithm, q.Values["password"])
 	if err != nil {
 		return nil, err
 	}
