@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -64,7 +65,17 @@ func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	if q.protects(q.Values["user"]) {
 		return nil, errProtectedChange
 	}
-	return api.Created(q.setUser(q.Values["user"], body))
+	first, err := q.readFirstPermissions(body["permissions"])
+	if err != nil {
+		return nil, err
+	}
+	created, err := q.setUser(q.Values["user"], body)
+	for vhost, p := range first {
+		if created && err == nil {
+			_, err = q.Editor.PutPermission(q.Context(), vhost, q.Values["user"], p[0], p[1], p[2], nil)
+		}
+	}
+	return api.Created(created, err)
 }
 
 // setUser makes or changes a user as JSON describes it.
@@ -77,6 +88,33 @@ func (q *request) setUser(name string, body api.Object) (created bool, err error
 		err = q.setUserLimits(name, body["limits"])
 	}
 	return created, err
+}
+
+// readFirstPermissions reads the permissions that a user gets if it is new: configure, write and read, by vhosts. They are checked here, for a
+// second try would find the user there and set none.
+func (q *request) readFirstPermissions(value any) (map[string][]string, error) {
+	byVHost, isObject := value.(api.Object)
+	if none, isList := value.([]any); value != nil && !isObject && (!isList || len(none) > 0) {
+		return nil, api.BadRequest("permissions should be an object")
+	}
+	first := map[string][]string{}
+	for vhost, given := range byVHost {
+		o, _ := given.(api.Object)
+		p, err := patterns(o, "configure", "write", "read")
+		if err != nil {
+			return nil, err
+		}
+		if q.Editor.Catalog().VHost(vhost) == nil {
+			return nil, api.BadRequest([]any{"no_such_vhost", vhost})
+		}
+		for _, text := range p {
+			if _, err := pattern.Compile(text); err != nil {
+				return nil, &pattern.Error{Pattern: text, Err: err}
+			}
+		}
+		first[vhost] = p
+	}
+	return first, nil
 }
 
 // setUserLimits sets the limits that come with a user.

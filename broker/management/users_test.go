@@ -44,3 +44,17 @@ func TestHashesOfTheConfiguredAlgorithmLetUsersIn(t *testing.T) {
 		}
 	}
 }
+
+func TestANewUserGetsThePermissionsThatComeWithIt(t *testing.T) {
+	w := newWorld(t)
+	const user = `{"password":"p","tags":"","permissions":{"/":{"configure":"","write":%q,"read":".*"}}}`
+	w.do(201, "PUT", "/users/app", fmt.Sprintf(user, "^first$"))
+	w.do(204, "PUT", "/users/app", fmt.Sprintf(user, "^later$"))
+	if got := at(w.get("/permissions/%2F/app"), "write"); got != "^first$" {
+		t.Errorf("write: %v", got)
+	}
+	for _, wrong := range []string{`"all"`, `{"/":{"read":".*"}}`, `{"none":{"configure":"","write":"","read":""}}`, `{"/":{"configure":"(","write":"","read":""}}`} {
+		w.do(400, "PUT", "/users/half", `{"tags":"","permissions":`+wrong+`}`)
+		w.do(404, "GET", "/users/half", "")
+	}
+}
