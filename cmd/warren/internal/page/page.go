@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -83,10 +84,24 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		if r.Header.Get(Asked) != "" {
 			p.lend(r)
+			unmark(r.URL)
 			w = quiet{w}
 		}
 		p.api.ServeHTTP(w, r)
 	}
+}
+
+// unmark restores the names . and .. in a path. A browser takes them for steps, however they are encoded, so the page writes $. and $..;
+// a dollar sign that belongs to a name it encodes.
+func unmark(u *url.URL) {
+	parts := strings.Split(u.EscapedPath(), "/")
+	for i, part := range parts {
+		if part == "$." || part == "$.." {
+			parts[i] = part[1:]
+		}
+	}
+	u.RawPath = strings.Join(parts, "/")
+	u.Path, _ = url.PathUnescape(u.RawPath) // it was escaped properly
 }
 
 // file answers with a file of the page.

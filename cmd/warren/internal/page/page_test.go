@@ -173,3 +173,20 @@ func TestThePageIsSmall(t *testing.T) {
 		t.Errorf("the page has %d bytes", total)
 	}
 }
+
+func TestNamesThatAreDotsReachTheAPI(t *testing.T) {
+	var reached string
+	h := New(Options{})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { reached = r.URL.EscapedPath() }))
+	for _, c := range []struct{ asked, mark, want string }{
+		{"/api/queues/%2F/$./contents", "1", "/api/queues/%2F/./contents"},
+		{"/api/queues/$../$..", "1", "/api/queues/../.."},
+		{"/api/queues/%2F/%24.", "1", "/api/queues/%2F/%24."},
+		{"/api/queues/%2F/$.", "", "/api/queues/%2F/$."},
+	} {
+		r := httptest.NewRequest("DELETE", c.asked, nil)
+		r.Header.Set(Asked, c.mark)
+		if h.ServeHTTP(httptest.NewRecorder(), r); reached != c.want {
+			t.Errorf("%s is %s", c.asked, reached)
+		}
+	}
+}

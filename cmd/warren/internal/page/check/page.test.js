@@ -261,3 +261,27 @@ does('a lost connection says so and comes back by itself', async ({ page }) => {
   await page.context().setOffline(false);
   await page.getByText('The broker answers again.').waitFor();
 });
+
+does('a queue whose name is a dot is purged, and no other is touched', async ({ page, connection }) => {
+  const channel = await connection.createConfirmChannel();
+  for (const name of ['.', 'contents']) await channel.assertQueue(name);
+  channel.sendToQueue('.', Buffer.from('one'));
+  await channel.waitForConfirms();
+  await go(page, 'queues/%2F/.');
+  await press('Purge');
+  await press('Drop 1 message', dialog());
+  await dialog().waitFor({ state: 'hidden' });
+  assert.equal((await channel.checkQueue('.')).messageCount, 0);
+  await api('GET', 'queues/%2F/contents');
+  await channel.close();
+});
+
+does('the topic permission of the default exchange is taken away alone', async ({ page }) => {
+  await api('PUT', 'users/narrow', { tags: '' });
+  for (const exchange of ['', 'amq.topic']) await api('PUT', 'topic-permissions/%2F/narrow', { exchange, write: '^own', read: '^own' });
+  await go(page, 'users/narrow');
+  await press('Take away', page.getByRole('row').filter({ hasText: '^own', hasNotText: 'amq.topic' }));
+  await press('Take it away', dialog());
+  await dialog().waitFor({ state: 'hidden' });
+  assert.deepEqual((await api('GET', 'users/narrow/topic-permissions')).map((p) => p.exchange), ['amq.topic']);
+});

@@ -25,6 +25,9 @@ export function path(...parts) {
   return parts.map((part) => encodeURIComponent(part)).join('/');
 }
 
+/** Marks the names . and .. in an address, which a browser would take for steps. The broker takes the mark off. @param {string} url */
+const marked = (url) => url.replace(/^[^?]*/, (at) => at.split('/').map((part) => (part === '.' || part === '..' ? `$${part}` : part)).join('/'));
+
 /** The default exchange has no name, and no path could hold that. @param {string} name */
 export const exchangePath = (name) => name || 'amq.default';
 
@@ -42,7 +45,7 @@ export async function get(at, query, signal) {
 /** Fetches what is too large for the memory. @param {string} at @param {Record<string, string | undefined>} query @returns {Promise<Blob>} */
 export async function fetchFile(at, query) {
   try {
-    const answer = await fetch(address(at, query), { headers: { 'X-Warren-Page': '1' }, cache: 'no-store' });
+    const answer = await fetch(marked(address(at, query)), { headers: { 'X-Warren-Page': '1' }, cache: 'no-store' });
     if (answer.ok) return await answer.blob();
     throw new Refusal(answer.status, await answer.text());
   } catch (error) {
@@ -86,7 +89,7 @@ async function request(method, url, body, signal, headers) {
   try {
     const begun = method === 'GET' ? early.get(url) : undefined;
     early.delete(url);
-    answer = await (begun ?? fetch(url, { method, body: given, signal: signal ?? null, headers: { 'X-Warren-Page': '1', ...headers }, cache: 'no-store' }));
+    answer = await (begun ?? fetch(marked(url), { method, body: given, signal: signal ?? null, headers: { 'X-Warren-Page': '1', ...headers }, cache: 'no-store' }));
     text = await answer.text();
   } catch (problem) {
     if (signal?.aborted) throw problem;

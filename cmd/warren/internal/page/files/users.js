@@ -110,7 +110,7 @@ const narrow = (at, known) => ask({
 const forbid = (at, p, kind) => ask({
   title: `Take this from ${visible(p.user)}?`, verb: 'Take it away', loses: true,
   text: h('p', null, kind === 'permissions' ? `${visible(p.user)} can no longer use the virtual host ${visible(p.vhost)}.` : `${visible(p.user)} may use all routing keys with ${visible(p.exchange)}.`),
-  run: () => send('DELETE', `${path(kind, p.vhost, p.user)}${p.exchange ? `/${path(p.exchange)}` : ''}`),
+  run: () => send('DELETE', kind === 'permissions' ? path(kind, p.vhost, p.user) : `${path(kind, p.vhost, p.user, p.exchange)}/`), // the slash keeps an empty name a name
 }).then(at.refresh);
 
 /** @param {Place} at @param {Json} u */
