@@ -54,6 +54,9 @@ type session struct {
 }
 
 func (o *options) dial() (*session, error) {
+	if _, err := url.Parse(o.url); err != nil { // which quotes the password
+		return nil, errors.New("--url: this is no URL; characters such as %, / and # in a password have to be percent-encoded")
+	}
 	conn, err := amqp.DialConfig(o.url, amqp.Config{Properties: amqp.Table{"connection_name": "warren " + o.Name()}})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.where(), err)
