@@ -31,6 +31,9 @@ func TestPerf(t *testing.T) {
 		{"-qp each-%d -qpt 3 --every-queue -qa x-max-length=10,x-overflow=reject-publish -y 0 -C 33 -c 1", counts{Sent: 33, Confirmed: 30, Nacked: 3}},
 		{"-x 40 -y 40 -C 5 -c 5 -r 100 -prsd 0.05 -s 5000", counts{Sent: 200, Confirmed: 200, Received: 200}},
 		{"-u full -qa x-max-length=10,x-overflow=reject-publish -y 0 -C 30 -c 1", counts{Sent: 30, Confirmed: 10, Nacked: 20}},
+		{"-k key -C 7 -qa x-dead-letter-exchange=t", counts{Sent: 7, Received: 7}},
+		{"-t fanout -K -C 7", counts{Sent: 7, Received: 7}},
+		{"-p -e amq.topic -k key -y 0 -C 7", counts{Sent: 7}},
 		{"-k nowhere -e amq.direct -p -u nobody -y 0 -f mandatory -C 7 -c 10", counts{Sent: 7, Confirmed: 7, Returned: 7}},
 	} {
 		text, code := perf(append(strings.Fields(c.args), "--json", "-")...)

@@ -3,10 +3,13 @@ package perf
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -46,25 +49,59 @@ func (o *options) dial(i int) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", where(uri), err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), dialTime)
-	defer cancel()
-	address := net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
-	var socket net.Conn
-	if u.Scheme == "amqps" {
-		socket, err = (&tls.Dialer{}).DialContext(ctx, "tcp", address)
-	} else {
-		socket, err = (&net.Dialer{}).DialContext(ctx, "tcp", address)
-	}
+	socket, err := reach(&u)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", where(uri), err)
 	}
-	opened, err := client.Open(socket, "PLAIN", "\x00"+u.Username+"\x00"+u.Password, u.Vhost)
+	mechanism, response := "PLAIN", "\x00"+u.Username+"\x00"+u.Password
+	if len(u.AuthMechanism) > 0 && strings.EqualFold(u.AuthMechanism[0], "EXTERNAL") {
+		mechanism, response = "EXTERNAL", ""
+	}
+	opened, err := client.Open(socket, mechanism, response, u.Vhost)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", where(uri), err)
 	}
 	c := &conn{}
 	c.Conn, c.in, c.max, err = opened.Release()
 	return c, err
+}
+
+// reach opens the socket to a broker.
+func reach(u *amqp.URI) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTime)
+	defer cancel()
+	address := net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
+	if u.Scheme != "amqps" {
+		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	}
+	config, err := secured(u)
+	if err != nil {
+		return nil, err
+	}
+	return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+}
+
+// secured is TLS as the query of a URI has it: cacertfile, certfile, keyfile and server_name_indication.
+func secured(u *amqp.URI) (*tls.Config, error) {
+	config := &tls.Config{ServerName: u.ServerName}
+	if u.CACertFile != "" {
+		authorities, err := os.ReadFile(u.CACertFile)
+		if err != nil {
+			return nil, err
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(authorities) {
+			return nil, fmt.Errorf("%s has no certificate", u.CACertFile)
+		}
+	}
+	if u.CertFile != "" {
+		own, err := tls.LoadX509KeyPair(u.CertFile, u.KeyFile)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{own}
+	}
+	return config, nil
 }
 
 // A connection's buffer begins with readLeast bytes, and doubles up to readMost whenever a read fills it. That holds several of the largest frames.

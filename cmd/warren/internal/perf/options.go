@@ -3,6 +3,7 @@ package perf
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -88,7 +89,7 @@ func parse(args []string) (*options, error) {
 	f.StringToStringVar(&o.consumerArgs, "consumer-args", nil, "arguments of consumers; also -ca")
 	f.StringToStringVar(&o.props, "message-properties", nil, "priority=5,contentType=text/plain,...; what is no property is a header; also -mp")
 	f.BoolVarP(&o.predeclared, "predeclared", "p", false, "queues and exchange are there: nothing is declared")
-	f.StringVarP(&o.exchange, "exchange", "e", "", "publish to this exchange, to which the queues are bound; without it straight to the queues")
+	f.StringVarP(&o.exchange, "exchange", "e", "", "publish to this exchange, to which the queues are bound; without it straight to the queues, or with -t, -k or -K to one that is named as its type")
 	f.StringVarP(&o.kind, "type", "t", "direct", "the exchange's type")
 	f.StringVarP(&o.key, "routing-key", "k", "", "the routing key; without it the queue's name")
 	f.BoolVarP(&o.randomKey, "random-routing-key", "K", false, "another routing key for each message")
@@ -105,6 +106,9 @@ func parse(args []string) (*options, error) {
 	}
 	if len(o.uris) == 0 {
 		o.uris = []string{uri}
+	}
+	if !f.Changed("exchange") && !o.predeclared && (f.Changed("type") || o.key != "" || o.randomKey) { // these say nothing without one
+		o.exchange = o.kind // as PerfTest names it
 	}
 	o.lasts, o.interval, o.latency = duration(seconds), time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond
 	o.warmup, o.startDelay = duration(warmup), duration(delay)
@@ -139,6 +143,11 @@ func spelled(args []string) []string {
 func (o *options) check() (err error) {
 	if o.flags.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q; see warren perf --help", o.flags.Arg(0))
+	}
+	for _, uri := range o.uris {
+		if _, err := url.Parse(uri); err != nil { // which quotes the password
+			return errors.New("--uri: this is no URI; characters such as %, / and # in a password have to be percent-encoded")
+		}
 	}
 	for _, f := range o.flag {
 		if f != "persistent" && f != "mandatory" {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestShortForms: flags of PerfTest with several letters are taken, and what looks like one is not.
@@ -33,5 +35,26 @@ func TestValuesTakeTurns(t *testing.T) {
 	}
 	if none := (cycle{}); none.at(time.Second, -1) != -1 {
 		t.Error("without steps something else holds")
+	}
+}
+
+func TestAMalformedURIDoesNotShowItsPassword(t *testing.T) {
+	if _, err := parse([]string{"-h", "amqp://guest:canary%zz@127.0.0.1"}); err == nil || strings.Contains(err.Error(), "canary") {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestPropertiesGoByTheNamesOfPerfTest(t *testing.T) {
+	o, err := parse([]string{"-mp", "correlationId=c,replyTo=r,messageId=m,userId=u,priority=3,timestamp=1970-01-01T01:01:00+01:00"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoded, err := o.properties()
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := protocol.Properties(encoded).Decode()
+	if l.CorrelationID+l.ReplyTo+l.MessageID+l.UserID != "crmu" || l.Priority != 3 || l.Timestamp != 60 || len(l.Headers) > 0 {
+		t.Errorf("%+v", l)
 	}
 }

@@ -31,6 +31,7 @@ func (o *options) plan() (plan, error) {
 			}
 			p.queues = append(p.queues, name)
 		}
+	case o.predeclared && o.exchange != "" && o.consumers == 0: // nobody needs a queue
 	case o.queue == "":
 		if o.predeclared {
 			return p, errors.New("--predeclared: which queue is it? See --queue")
@@ -124,8 +125,8 @@ func table(list map[string]string) amqp.Table {
 	for key, text := range list {
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			t[key] = n
-		} else if is, err := strconv.ParseBool(text); err == nil {
-			t[key] = is
+		} else if strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
+			t[key] = strings.EqualFold(text, "true")
 		} else {
 			t[key] = text
 		}

@@ -280,31 +280,59 @@ func (o *options) properties() ([]byte, error) {
 	}
 	var headers protocol.Table
 	for key, value := range o.props {
-		n, bad := strconv.ParseUint(value, 10, 8)
-		switch key {
-		case "contentType":
-			l.Present, l.ContentType = l.Present|protocol.FlagContentType, value
-		case "contentEncoding":
-			l.Present, l.ContentEncoding = l.Present|protocol.FlagContentEncoding, value
-		case "deliveryMode":
-			l.Present, l.DeliveryMode = l.Present|protocol.FlagDeliveryMode, uint8(n)
-		case "priority":
-			l.Present, l.Priority = l.Present|protocol.FlagPriority, uint8(n)
-		case "expiration":
-			l.Present, l.Expiration = l.Present|protocol.FlagExpiration, value
-		case "type":
-			l.Present, l.Type = l.Present|protocol.FlagType, value
-		case "appId":
-			l.Present, l.AppID = l.Present|protocol.FlagAppID, value
-		default:
-			headers, bad = append(headers, protocol.Field{Key: key, Value: value}), nil
+		known, err := setProperty(&l, key, value)
+		if err != nil {
+			return nil, fmt.Errorf("--message-properties %s=%s: %w", key, value, err)
 		}
-		if bad != nil && (key == "deliveryMode" || key == "priority") {
-			return nil, fmt.Errorf("--message-properties %s=%s: it is a number up to 255", key, value)
+		if !known {
+			headers = append(headers, protocol.Field{Key: key, Value: value})
 		}
 	}
 	if headers != nil {
 		l.Present, l.Headers = l.Present|protocol.FlagHeaders, headers.Raw()
 	}
 	return l.Append(nil), nil
+}
+
+// setProperty sets a property by PerfTest's name for it, if there is one of that name.
+func setProperty(l *protocol.PropertyList, name, value string) (known bool, err error) {
+	texts := map[string]struct {
+		flag protocol.PropertyFlags
+		into *string
+	}{
+		"contentType": {protocol.FlagContentType, &l.ContentType}, "contentEncoding": {protocol.FlagContentEncoding, &l.ContentEncoding},
+		"correlationId": {protocol.FlagCorrelationID, &l.CorrelationID}, "replyTo": {protocol.FlagReplyTo, &l.ReplyTo},
+		"expiration": {protocol.FlagExpiration, &l.Expiration}, "messageId": {protocol.FlagMessageID, &l.MessageID},
+		"type": {protocol.FlagType, &l.Type}, "userId": {protocol.FlagUserID, &l.UserID},
+		"appId": {protocol.FlagAppID, &l.AppID}, "clusterId": {protocol.FlagClusterID, &l.ClusterID},
+	}
+	if text, is := texts[name]; is {
+		l.Present, *text.into = l.Present|text.flag, value
+		return true, nil
+	}
+	switch name {
+	case "deliveryMode":
+		l.Present |= protocol.FlagDeliveryMode
+		l.DeliveryMode, err = octet(value)
+	case "priority":
+		l.Present |= protocol.FlagPriority
+		l.Priority, err = octet(value)
+	case "timestamp":
+		at, wrong := time.Parse(time.RFC3339, value)
+		if wrong != nil {
+			return true, errors.New("it is a time such as 2026-12-31T23:00:00Z")
+		}
+		l.Present, l.Timestamp = l.Present|protocol.FlagTimestamp, uint64(at.Unix())
+	default:
+		return false, nil
+	}
+	return true, err
+}
+
+func octet(text string) (uint8, error) {
+	n, err := strconv.ParseUint(text, 10, 8)
+	if err != nil {
+		return 0, errors.New("it is a number up to 255")
+	}
+	return uint8(n), nil
 }
