@@ -7,7 +7,9 @@ import (
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -88,5 +90,30 @@ func TestNoJobTakesFromAnExclusiveQueue(t *testing.T) {
 	purge := w.as("guest", "DELETE", "/queues/%2F/own/contents", "")
 	if got := w.as("guest", "POST", "/queues/%2F/own/moves", `{"to":"nowhere"}`); got.status != purge.status || !strings.Contains(got.body, "exclusive") {
 		t.Errorf("%d %s; a purge gets %d %s", got.status, got.body, purge.status, purge.body)
+	}
+}
+
+func TestAnImportKeepsToLimits(t *testing.T) {
+	w, imported := withTenants(t)
+	large := jsonline.Message{VHost: "mine", Queue: "q", Message: message.Message{Props: []byte{0, 0}, Body: []byte("12345")}}
+	var text strings.Builder
+	w.must(jsonline.NewWriter(&text).Write(&large))
+	for _, c := range []struct{ path, body, limit string }{
+		{"/vhost-limits/mine/max-message-size", `{"value":4}`, "max-message-size"},
+		{"/user-limits/management/max-message-size", `{"value":4}`, "max-message-size"},
+		{"/policies/mine/small", `{"pattern":"q","definition":{"max-message-size":4}}`, "max-message-size"},
+		{"/vhost-limits/mine/max-stored-messages", `{"value":3}`, "max-stored-messages"},
+	} {
+		if got := w.as("guest", "PUT", c.path, c.body); got.status >= 300 {
+			t.Fatalf("%s: %d %s", c.path, got.status, got.body)
+		}
+		w.Registry.Rates.Store(map[string]int64{limits.Key{What: topology.StoredMessages, Of: limits.OfVHost, Name: "mine"}.String(): 3})
+		if got := w.as("management", "POST", "/messages/import", text.String()); len(*imported) > 0 || !strings.Contains(got.body, c.limit) {
+			t.Errorf("%s: %s", c.path, got.body)
+		}
+		w.do(204, "DELETE", c.path, "")
+	}
+	if got := w.as("management", "POST", "/messages/import", text.String()); len(*imported) != 1 {
+		t.Errorf("without limits: %s", got.body)
 	}
 }

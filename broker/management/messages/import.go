@@ -170,7 +170,10 @@ func (in *messageImport) check(m *jsonline.Message) error {
 		wrong = in.mayPut(m)
 		in.rights[at] = wrong
 	}
-	return wrong
+	if wrong != nil {
+		return wrong
+	}
+	return in.withinLimits(m)
 }
 
 // mayPut tells why the user may put nothing into a message's queue.
