@@ -448,6 +448,7 @@ linters:
           {list-mode: lax, files: ["**/broker/management/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$,
              github.com/warrenmq/warren/broker/client$, github.com/warrenmq/warren/broker/dispatch$, github.com/warrenmq/warren/broker/erlang$,
+             github.com/warrenmq/warren/broker/jsonline$, github.com/warrenmq/warren/broker/message$,
              github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/logs$,
              github.com/warrenmq/warren/broker/management$, github.com/warrenmq/warren/broker/management/api$,
              github.com/warrenmq/warren/broker/management/clients$, github.com/warrenmq/warren/broker/management/cluster$,

@@ -148,7 +148,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax}, s}
-	if f := q.Authorise(s.Authority, q.need(route)); f != nil {
+	if f := q.authorise(route); f != nil {
 		f.Send(w)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -62,6 +63,15 @@ type Rules struct {
 
 // TokensPath is where pages look for that, as they do with RabbitMQ.
 const TokensPath = "/js/oidc-oauth/token-endpoint/"
+
+// authorise refuses whom a route is not for, and tells the audit log who has logged in.
+func (q *request) authorise(r *api.Route) *api.Failure {
+	f := q.Authorise(q.Authority, q.need(r))
+	if name := q.Principal.Name(); name != "" {
+		audit.Identify(q.HTTP, name)
+	}
+	return f
+}
 
 // need is what somebody has to be for a route.
 func (q *request) need(r *api.Route) api.Need {

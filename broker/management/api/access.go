@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -59,7 +58,6 @@ func (q *Request) login(authority *auth.Authority) *Failure {
 	case err != nil:
 		return &Failure{Status: http.StatusUnauthorized, Kind: "not_authorized", Reason: "Not_Authorized"}
 	}
-	audit.Identify(q.HTTP, principal.Name())
 	q.Principal, q.Actor = principal, principal
 	q.Catalog = authority.Catalog()
 	return nil
