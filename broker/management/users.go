@@ -56,14 +56,11 @@ func (q *request) protects(user string) bool {
 	return u != nil && u.HasTag("protected") && !q.Principal.IsOperator()
 }
 
-var (
-	errProtectedChange   = api.BadRequest("User updates via API are disabled for this user")
-	errProtectedDeletion = api.BadRequest("User deletion via API is disabled for this user")
-)
+var errProtected = api.BadRequest("Protected users cannot be modified via the HTTP API")
 
 func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	if q.protects(q.Values["user"]) {
-		return nil, errProtectedChange
+		return nil, errProtected
 	}
 	first, err := q.readFirstPermissions(body["permissions"])
 	if err != nil {
@@ -200,7 +197,7 @@ func readPassword(body api.Object, a *auth.Authority) (hash, algorithm string, e
 
 func (q *request) deleteUser() (*api.Answer, error) {
 	if q.protects(q.Values["user"]) {
-		return nil, errProtectedDeletion
+		return nil, errProtected
 	}
 	return api.Removed(q.Editor.DeleteUser(q.Context(), q.Values["user"], nil))
 }
@@ -210,18 +207,14 @@ func (q *request) deleteUsers(body api.Object) (*api.Answer, error) {
 	if !isList {
 		return nil, api.BadRequest("users should be a list")
 	}
-	users := make([]string, len(names))
-	for i, name := range names {
+	for _, name := range names {
 		user, isText := name.(string)
 		if !isText {
 			return nil, api.BadRequest("users should be a list of names")
 		}
 		if q.protects(user) {
-			return nil, errProtectedDeletion
+			continue
 		}
-		users[i] = user
-	}
-	for _, user := range users {
 		if _, err := q.Editor.DeleteUser(q.Context(), user, nil); err != nil {
 			return nil, err
 		}

@@ -14,8 +14,9 @@ func TestOnlyTheOperatorChangesAProtectedUser(t *testing.T) {
 	w.user("other")
 	w.do(400, "PUT", "/users/kept", `{"password":"new","tags":""}`)
 	w.do(400, "DELETE", "/users/kept", "")
-	w.do(400, "POST", "/users/bulk-delete", `{"users":["other","kept"]}`)
-	w.do(200, "GET", "/users/other", "")
+	w.do(204, "POST", "/users/bulk-delete", `{"users":["kept","other"]}`)
+	w.do(200, "GET", "/users/kept", "")
+	w.do(404, "GET", "/users/other", "")
 	w.do(204, "POST", "/definitions", `{"users":[{"name":"kept","password":"new","tags":""},{"name":"next","tags":""}]}`)
 	w.do(200, "GET", "/users/next", "")
 	if got := w.as("kept", "GET", "/whoami", ""); got.status != 200 {
