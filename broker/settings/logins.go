@@ -62,7 +62,7 @@ func audience(prefix string) []Setting {
 	return []Setting{
 		{Name: prefix + ".scope_prefix", Text: "what scopes for this broker begin with; without it its id and a dot"},
 		{Name: prefix + ".resource_server_type", Text: "the type of authorization_details for this broker"},
-		{Name: prefix + ".additional_scopes_key", Text: "further claims with scopes, with spaces between them; a dot leads into a claim"},
+		{Name: prefix + ".additional_scopes_key", Text: "further claims with scopes, with spaces between them; a dot leads into a claim, unless one has the whole name"},
 		{Name: prefix + ".scope_aliases.$alias", Text: "the scopes that another one stands for, with spaces between them"},
 		{Name: prefix + ".scope_aliases.$n.alias", Text: "the same for an alias that cannot stand in a key, with scope_aliases.$n.scope"},
 		{Name: prefix + ".scope_aliases.$n.scope", Text: "its scopes"},

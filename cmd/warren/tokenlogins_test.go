@@ -294,7 +294,7 @@ func TestScopesComeFromEverywhere(t *testing.T) {
 	e := enter(t, fmt.Sprintf(`auth_backends.1 = oauth2
 auth_oauth2.resource_server_id = rabbitmq
 auth_oauth2.resource_server_type = warren
-auth_oauth2.additional_scopes_key = roles realm_access.roles
+auth_oauth2.additional_scopes_key = roles realm_access.roles https://shop.example/roles
 auth_oauth2.scope_aliases.developer = rabbitmq.configure:*/dev-* rabbitmq.read:*/dev-*
 auth_oauth2.scope_aliases.1.alias = api://Read.All
 auth_oauth2.scope_aliases.1.scope = rabbitmq.configure:*/all
@@ -317,6 +317,7 @@ auth_oauth2.resource_servers.2.scope_pattern_syntax = regexpr
 		{"an alias that is no word", i.token("ann", time.Hour, "api://Read.All", nil), "all", "ann"},
 		{"a claim", i.token("ann", time.Hour, "", jwt.MapClaims{"roles": []string{"rabbitmq.configure:*/r"}}), "r", "ann"},
 		{"a claim within a claim", i.token("ann", time.Hour, "", jwt.MapClaims{"realm_access": map[string]any{"roles": "rabbitmq.configure:*/a rabbitmq.configure:*/b"}}), "b", "c"},
+		{"a claim with dots", i.token("ann", time.Hour, "", jwt.MapClaims{"https://shop.example/roles": "rabbitmq.configure:*/u"}), "u", "c"},
 		{"by resource server", i.token("ann", time.Hour, "", jwt.MapClaims{"roles": map[string]any{"rabbitmq": []string{"configure:*/m"}}}), "m", "c"},
 		{"a variable", i.token("ann", time.Hour, "rabbitmq.configure:{vhost}/{sub}-*", nil), "ann-1", "bob-1"},
 		{"a variable that would widen it", i.token("*", time.Hour, "rabbitmq.configure:*/{sub}", nil), "*", "bob"},

@@ -39,7 +39,11 @@ const requesting = "authorization.permissions.scopes"
 func (s *Server) grants(claims jwt.MapClaims) (*grants, error) {
 	all := textsOf(claims["scope"])
 	for _, path := range append([]string{requesting}, s.MoreScopes...) {
-		all = append(all, s.scopesAt(map[string]any(claims), strings.Split(path, "."))...)
+		steps := strings.Split(path, ".")
+		if _, whole := claims[path]; whole { // claims are often named by URLs
+			steps = []string{path}
+		}
+		all = append(all, s.scopesAt(map[string]any(claims), steps)...)
 	}
 	for _, one := range all {
 		all = append(all, s.Aliases[one]...)
