@@ -113,6 +113,8 @@ func (s *Setting) idle(value string) string {
 		return "it listens on TCP only"
 	case strings.HasSuffix(s.Name, ".versions.$n") && (value == "tlsv1.1" || value == "tlsv1" || value == "sslv3"):
 		return "it is not safe"
+	case s.Name == "password_hash" && strings.Contains(value, "_") && s.Means[value] == "": // another module of Erlang
+		return "new passwords are hashed with argon2id, sha256 or sha512"
 	case strings.HasSuffix(s.Name, ".hostname_verification") && value == "none":
 		return "as in RabbitMQ, a server's certificate has to have its name all the same, or the one that sni says"
 	}

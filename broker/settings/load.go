@@ -231,7 +231,7 @@ func includedBy(file, pattern string) string {
 const filesMax = 1000
 
 // aliases are other names that RabbitMQ has for a key.
-var aliases = map[string]string{"connection_max": "max_connections"}
+var aliases = map[string]string{"connection_max": "max_connections", "password_hashing_module": "password_hash"}
 
 func (l *loading) line(one *placed) error {
 	where := one.where()
