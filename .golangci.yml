@@ -212,7 +212,7 @@ linters:
         broker-jsonline:
           {list-mode: lax, files: ["**/broker/jsonline/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/jsonline$, github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/property$,
-             github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/broker/routing$, github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-ledger:
           {list-mode: lax, files: ["**/broker/ledger/*.go"], deny: *others,
@@ -308,7 +308,8 @@ linters:
         broker-limits:
           {list-mode: lax, files: ["**/broker/limits/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/shares$, github.com/warrenmq/warren/broker/stats$,
-             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-sealing:
           {list-mode: lax, files: ["**/broker/sealing/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/dispatch"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/protocol"
@@ -100,7 +101,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		return
 	}
 	if len(r.rates.sizes) > 0 {
-		if refusal := oversized(r.rates.sizes, h.BodySize, ct.properties); refusal != nil {
+		if refusal := r.rates.sizes.Refuse(h.BodySize, ct.properties); refusal != nil {
 			r.fail(c, refusal, protocol.BasicPublishID)
 			return
 		}
@@ -238,7 +239,7 @@ func (r *reader) publish(c *channel) {
 	}
 	route, refusal := r.resolve(c, m)
 	if refusal == nil && route.Paced != nil {
-		refusal = oversized(boundsOn(route), ct.size, ct.properties)
+		refusal = limits.Sizes{}.With(route.Paced...).Refuse(ct.size, ct.properties)
 	}
 	if refusal == nil && c.tx != nil {
 		refusal = c.tx.claim(&r.env.Budgets.Transactions, route, m)

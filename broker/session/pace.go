@@ -20,7 +20,7 @@ type rates struct {
 	known bool
 	of    *ratesByKind // never changed, but replaced
 	any   bool         // messages that this half passes on are limited
-	sizes []bound
+	sizes limits.Sizes
 }
 
 // ratesByKind are limits by what they limit.
@@ -44,7 +44,7 @@ func (p *rates) heed(s *Session, passing []topology.Rate) (changed bool) {
 	if p.known && p.turn == c.Turn {
 		return false
 	}
-	p.known, p.turn, p.sizes = true, c.Turn, s.boundsHere(c)
+	p.known, p.turn, p.sizes = true, c.Turn, limits.SizesOf(c, s.principal.Name(), s.vhost)
 	p.of = s.ratesHere(c)
 	p.any = slices.ContainsFunc(passing, func(what topology.Rate) bool { return len(p.of[what]) > 0 })
 	return true
