@@ -87,7 +87,7 @@ func (c *Copies) Layout() *Layout { return c.layout.Load() }
 func (c *Copies) Begin() (err error) {
 	l := c.Layout()
 	for _, id := range l.IDs {
-		if l.Holds(id, c.Node) {
+		if l.Holds(id, c.Node) || c.owes(id, l) {
 			err = c.open(id, l.begins(id, c.Node))
 		} else {
 			err = c.openLeaving(id)
@@ -97,6 +97,16 @@ func (c *Copies) Begin() (err error) {
 		}
 	}
 	return nil
+}
+
+// owes tells whether a group that this node alone was to begin is to move away, and was never opened here. Nobody else can begin it.
+func (c *Copies) owes(id uint64, l *Layout) bool {
+	of := l.Of(id)
+	if of.From != c.Node || !slices.Equal(of.First, []uint64{c.Node}) || c.Member.Has(id) {
+		return false
+	}
+	term, err := c.Member.Term(id) // a copy that was dropped leaves its term
+	return err == nil && term == 0
 }
 
 // openLeaving opens the copy of a group that was on its way to other nodes when this one stopped, if there is one. Until the group's own log
@@ -125,11 +135,12 @@ func (c *Copies) Arrange(places map[uint64]Place) error {
 	c.mu.Unlock()
 	for _, id := range l.IDs {
 		c.advance(id, l)
-		if !l.Holds(id, c.Node) {
+		if l.Holds(id, c.Node) {
+			if err := c.heal(id, l); err != nil {
+				return err
+			}
+		} else if !c.owes(id, l) {
 			continue
-		}
-		if err := c.heal(id, l); err != nil {
-			return err
 		}
 		if !c.serves(id) && c.Refuses(id) == nil && !c.given[id] {
 			if err := c.open(id, l.begins(id, c.Node)); err != nil {
@@ -223,6 +234,7 @@ func (c *Copies) Learn(places map[uint64]Place) {
 type Place struct {
 	Members []uint64 // the nodes that are to hold it
 	First   []uint64 // those it began with
+	From    uint64   // the node that alone had it, until the members have everything; 0: they have
 	Size    int      // how many members it is to have, as soon as there are as many nodes; 0: as many as is usual
 	Era     uint64   // how often it has begun anew because most of its members were lost
 	Kept    uint64   // the node with whose copy it did so; 0: it began with nothing, or never did

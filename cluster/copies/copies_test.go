@@ -33,6 +33,7 @@ type node struct {
 	beside  uint64           // the group that cannot be opened even when it is empty: the damage lies beside it
 	hidden  map[uint64]error // damage of served copies that only a search finds
 	forgot  uint64           // the group whose term cannot be read
+	unknown []uint64         // groups that were never opened
 	done    []string
 	answers []func()
 }
@@ -151,6 +152,9 @@ func (n *node) Term(id uint64) (uint64, error) {
 	if id == n.forgot {
 		return 0, errRotten
 	}
+	if slices.Contains(n.unknown, id) {
+		return 0, nil
+	}
 	return 3, nil
 }
 
@@ -215,6 +219,21 @@ func TestACopyThatIsLeavingOutlivesARestart(t *testing.T) {
 	n.gone = []uint64{1}
 	n.arrange(places)
 	n.did("renewed 4", "close 1", "drop 1")
+}
+
+// TestAGroupIsBegunByItsFirstNodeThoughItIsToLeave, at a start or later; not if the node has had it, or others can begin it.
+func TestAGroupIsBegunByItsFirstNodeThoughItIsToLeave(t *testing.T) {
+	leaving := Place{Members: []uint64{2}, First: []uint64{1}, From: 1}
+	places := map[uint64]Place{1: leaving, 2: leaving, 3: {Members: []uint64{2}, First: []uint64{1}}, 4: {Members: []uint64{2}, First: []uint64{1, 2, 3}, From: 1}}
+	n := newNode(t, places)
+	n.unknown = []uint64{1, 3, 4, 5}
+	if err := n.copies.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	n.did("open 1 [1]")
+	places[5] = leaving
+	n.arrange(places)
+	n.did("open 5 [1]")
 }
 
 // TestADamagedCopyIsReplaced without anybody counting on it: it is closed when the group would go on without it, and dropped when nobody counts on

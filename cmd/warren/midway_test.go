@@ -190,3 +190,26 @@ func TestEtcdsFirstStartWasCutShort(t *testing.T) {
 	r.must(1, "start_app")
 	r.has(1, "q")
 }
+
+// TestAGroupLeavesANodeThatNeverOpenedIt: nobody else can begin it.
+func TestAGroupLeavesANodeThatNeverOpenedIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	c := startBesideEtcd(t, 3)
+	ch, said := c.nodes[0].channel(), len(c.nodes[0].stdout.String())
+	_ = c.nodes[2].cmd.Process.Signal(syscall.SIGSTOP)
+	if _, err := ch.QueueDeclare("q", true, false, false, false, map[string]any{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1}); err != nil {
+		t.Fatal(err)
+	}
+	shrink := exec.CommandContext(t.Context(), binary, "ctl", "--data-dir", filepath.Join(c.dir, "n1"), "shrink", "n3")
+	if err := shrink.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = shrink.Wait() })
+	eventually(t, "its groups are to move", func() bool { return strings.Count(c.nodes[0].stdout.String()[said:], "placing groups") >= 2 })
+	c.nodes[2].kill()
+	c.begin(2)
+	c.nodes[2].ready()
+	c.healthy(0, 3)
+}
