@@ -50,6 +50,9 @@ func (o *EmbedOptions) advertised() (client, peer string) {
 // ErrNotLost is returned for a member that can reach most of the others.
 var ErrNotLost = errors.New("most members of etcd can be reached from here: nothing is lost")
 
+// ErrRemoved is returned for a member that the others have taken out of their cluster.
+var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd")
+
 // lookTime is how long a member looks for the others before it gives them up.
 const lookTime = 10 * time.Second
 

@@ -54,8 +54,13 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	case <-server.Server.ReadyNotify():
 		return e, nil
 	case err := <-server.Err():
-		e.Close()
-		return nil, fmt.Errorf("the embedded etcd ended: %w; if the cluster was told to forget this node, it comes back with an empty directory", err)
+		defer e.Close()
+		select {
+		case <-server.Server.StoppingNotify(): // it stops by itself only when the others turn it away
+			return nil, ErrRemoved
+		default:
+			return nil, fmt.Errorf("the embedded etcd ended: %w", err)
+		}
 	case <-ctx.Done():
 		server.Server.HardStop() // Close would wait for what was waited for in vain
 		e.Close()

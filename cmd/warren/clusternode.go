@@ -73,6 +73,9 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 // discoveredJoinTime is joinTime for nodes with peer discovery, whose operators are used to RabbitMQ's.
 const discoveredJoinTime = 5 * time.Minute
 
+// errNeedsReset is why a node that was forgotten does not start.
+var errNeedsReset = errors.New("run rabbitmqctl reset here, which sets its data aside, then join_cluster if it is to come back, and start_app")
+
 // openNode waits for the others. If that is in vain, it names the ports that peer discovery has chosen: a firewall made for RabbitMQ lacks two.
 func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*clustered.Node, error) {
 	patience, chosen := joinTime, !v.Said("cluster_listen")
@@ -82,6 +85,9 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	node, err := clustered.Open(ctx, o)
+	if errors.Is(err, etcdmeta.ErrRemoved) && o.OwnsEtcd() {
+		return nil, fmt.Errorf("%w: %w", err, errNeedsReset)
+	}
 	if err != nil && chosen && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; most nodes have to run, and to reach each other on ports like this one's: %s, %s and %s",
 			err, v.Text("cluster_address"), v.Text("etcd_address"), v.Text("etcd_peer_address"))

@@ -79,6 +79,11 @@ func serve(args []string, from settings.Sources) (err error) {
 	if errors.Is(err, membership.ErrOldCopy) {
 		return p.again(err)
 	}
+	if errors.Is(err, errNeedsReset) && p.socket != nil { // which takes a process
+		p.logger.Error().Msgf("the broker stays stopped: %v", err)
+		p.remote.hold()
+		return p.run(ctx)
+	}
 	if errors.Is(err, store.ErrInUse) && p.values.DirBeside() != "" {
 		err = fmt.Errorf("%w; a second node needs its own RABBITMQ_NODENAME and RABBITMQ_NODE_PORT, or its own RABBITMQ_MNESIA_DIR or --data-dir", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
@@ -53,7 +54,9 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	if err := n.openEtcd(ctx); err != nil {
+	if err := n.openEtcd(ctx); errors.Is(err, etcdmeta.ErrRemoved) {
+		return nil
+	} else if err != nil {
 		return fmt.Errorf("the cluster cannot be asked whether it needs this node: %w; force_reset does not ask", err)
 	}
 	id := n.registry.View().Identify(uuid)
