@@ -152,3 +152,20 @@ func ClientURLs(ctx context.Context, client *clientv3.Client) (list []string, er
 	}
 	return list, nil
 }
+
+// RemoveMember takes the member of a name out of etcd, and tells whether there is one. If stopped is set, one that listens is refused.
+func RemoveMember(ctx context.Context, client *clientv3.Client, name string, stopped bool) (found bool, err error) {
+	list, err := client.MemberList(ctx)
+	if err != nil {
+		return false, unavailable(err)
+	}
+	at := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == name })
+	if at < 0 {
+		return false, nil
+	}
+	if stopped && slices.ContainsFunc(list.Members[at].PeerURLs, listens) {
+		return true, fmt.Errorf("node %s is running: stop it first", name)
+	}
+	_, err = client.MemberRemove(ctx, list.Members[at].ID)
+	return true, err
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net"
 	"strings"
 	"testing"
 )
@@ -24,4 +25,20 @@ func TestAForgottenNodeWaitsForItsReset(t *testing.T) {
 	r.must(0, "reset", "start_app")
 	r.healthy(0, 1)
 	r.has(1, "q")
+}
+
+// TestForgettingWhatOnlyEtcdKnows: a first start has failed after the node's member was added. A forgetting that ends halfway leaves the same.
+func TestForgettingWhatOnlyEtcdKnows(t *testing.T) {
+	r := joined(t)
+	r.must(2, "stop_app", "join_cluster "+r.address(0), "stop")
+	r.nodes[2].ends()
+	taken, err := net.Listen("tcp", r.address(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	r.begin(2)
+	r.nodes[2].ends()
+	r.must(0, "forget_cluster_node n3")
+	r.expect(0, "forget_cluster_node n3", 69, "there is no node n3")
 }

@@ -36,6 +36,8 @@ type Cluster struct {
 	Expiry func() time.Time
 	// Forget takes a node that does not live out of the cluster for good.
 	Forget func(ctx context.Context, node uint64) error
+	// ForgetRest removes what is left of a node that is not among Nodes, and tells whether there was anything. It may be nil.
+	ForgetRest func(ctx context.Context, name string) (found bool, err error)
 	// Drain notes that this node is to be spared, or no longer, and carries it out.
 	Drain func(ctx context.Context, on bool) error
 	// Vacate has a node give its members to others, or take its share again. It returns when that is decided; the data follow.

@@ -73,11 +73,16 @@ func (q *request) forgetNode() (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return nil, cluster.ErrAlone
 	}
-	n, err := q.NodeOf(q.Request)
-	if err != nil {
-		return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", q.Values["node"]))
+	name := q.Values["node"]
+	if n, is := q.Named(name); is {
+		return api.Done(api.Wrong(q.Nodes.Forget(q.Context(), n.ID)))
 	}
-	return api.Done(api.Wrong(q.Nodes.Forget(q.Context(), n.ID)))
+	if q.Nodes.ForgetRest != nil {
+		if found, err := q.Nodes.ForgetRest(q.Context(), name); found || err != nil {
+			return api.Done(api.Wrong(err))
+		}
+	}
+	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
 }
 
 // moveLeader makes a member lead a group, for good: also after this node has seen it, nobody hands it back.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/placement"
 	"github.com/warrenmq/warren/cluster/raftlog"
@@ -23,7 +24,7 @@ import (
 func (n *Node) shown() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Expiry: n.expiry,
-		Forget: n.forget, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
+		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
 		RebalanceGroups: func(groups []uint64) int {
 			return n.rebalance(func(id uint64) bool { return slices.Contains(groups, id) })
@@ -89,18 +90,21 @@ func (n *Node) forget(ctx context.Context, id uint64) error {
 	if n.Embed == nil {
 		return nil
 	}
-	list, err := n.client.MemberList(ctx)
-	if err != nil {
-		return fmt.Errorf("node %s is forgotten, but may still be a member of etcd: %w", name, err)
-	}
-	for _, m := range list.Members {
-		if m.Name == name {
-			if _, err := n.client.MemberRemove(ctx, m.ID); err != nil {
-				return fmt.Errorf("node %s is forgotten, but still a member of etcd: %w", name, err)
-			}
-		}
+	if _, err := etcdmeta.RemoveMember(ctx, n.client, name, false); err != nil {
+		return fmt.Errorf("node %s is forgotten, but may still be a member of etcd: %w; repeat the command", name, err)
 	}
 	return nil
+}
+
+// forgetRest removes the member of etcd of a node that is not of the cluster: one that never got in, or was forgotten by half.
+func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err error) {
+	if n.Embed == nil {
+		return false, nil
+	}
+	if found, err = etcdmeta.RemoveMember(ctx, n.client, name, true); found && err == nil {
+		n.Logger.Warn().Str("name", name).Msg("a member of etcd that had no node was removed")
+	}
+	return found, err
 }
 
 // giveWay has this node drained, but for its clients.
