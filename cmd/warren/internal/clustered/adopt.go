@@ -55,6 +55,10 @@ func (n *Node) placeOwn(ctx context.Context) error {
 // aloneNode is the number of a broker that is alone.
 const aloneNode = 1
 
+// errNotFirst is said of a data directory.
+var errNotFirst = errors.New("holds the messages of a broker that was alone: it can begin a cluster, and not join one that has nodes already; " +
+	"start it alone as before, or join with an empty data directory")
+
 // bring copies the metadata to a cluster that has none.
 func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	v := n.registry.View()
@@ -64,7 +68,7 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 		}
 	}
 	if len(v.Nodes) > 0 {
-		return fmt.Errorf("%s holds the messages of a broker that was alone: it can begin a cluster, and not join one that has nodes already", n.Dir)
+		return fmt.Errorf("%s %w", n.Dir, errNotFirst)
 	}
 	there, _, err := n.metadata.Load(ctx, nil)
 	if err != nil {

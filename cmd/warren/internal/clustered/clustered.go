@@ -14,6 +14,8 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -83,6 +85,7 @@ type Node struct {
 	Options
 	Self     membership.Node
 	etcd     *etcdmeta.Embedded
+	learner  bool // etcd had no vote when it started
 	client   *clientv3.Client
 	metadata *spread
 	registry *membership.Registry
@@ -119,17 +122,7 @@ func newNode(o Options) *Node {
 }
 
 func (n *Node) open(ctx context.Context) error {
-	if err := n.checkIdentity(ctx); err != nil {
-		return err
-	}
-	uuid, err := identity(n.Dir)
-	if err != nil {
-		return err
-	}
-	if err := n.openEtcd(ctx); err != nil {
-		return err
-	}
-	begins, err := n.adopt(ctx, uuid)
+	uuid, begins, err := n.approach(ctx)
 	if err != nil {
 		return err
 	}
@@ -150,6 +143,9 @@ func (n *Node) open(ctx context.Context) error {
 		return errors.Join(err, l.Close())
 	}
 	if err := n.Directory.KeepLife(); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	if err := n.vote(ctx); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	n.Self, err = n.join(ctx, membership.Node{
@@ -181,6 +177,25 @@ func (n *Node) open(ctx context.Context) error {
 	n.ways.Help(helpers{n})
 	n.registry.Listen(n.meet)
 	return n.control(ctx)
+}
+
+// approach finds out who the node is, opens etcd, and brings there what a broker that was alone has. One that is refused stays a broker alone.
+func (n *Node) approach(ctx context.Context) (uuid string, begins format.Version, err error) {
+	known := Known(n.Dir)
+	if err := n.checkIdentity(ctx); err != nil {
+		return "", 0, err
+	}
+	if uuid, err = identity(n.Dir); err != nil {
+		return "", 0, err
+	}
+	if err := n.openEtcd(ctx); err != nil {
+		return "", 0, err
+	}
+	begins, err = n.adopt(ctx, uuid)
+	if errors.Is(err, errNotFirst) && !known {
+		err = errors.Join(err, os.Remove(filepath.Join(n.Dir, IdentityFile)))
+	}
+	return uuid, begins, err
 }
 
 // finaliseTime is how long going over to the newest format may take.

@@ -19,9 +19,9 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	if err := n.embed(ctx); err != nil {
 		return err
 	}
-	endpoints, learner := n.Endpoints, false
+	endpoints := n.Endpoints
 	if n.etcd != nil {
-		if learner, _ = n.etcd.Learner(); learner {
+		if n.learner, _ = n.etcd.Learner(); n.learner {
 			endpoints = n.Grow // a member without a vote does not answer clients
 		}
 	}
@@ -29,12 +29,6 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 		return err
 	}
 	n.undo = append(n.undo, n.client.Close)
-	if learner {
-		if err := n.etcd.Vote(ctx, n.client); err != nil {
-			return err
-		}
-		n.client.SetEndpoints(n.Endpoints...)
-	}
 	metadata, err := n.openPart(ctx, "meta/")
 	if err != nil {
 		return err
@@ -48,6 +42,18 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	n.undo = append(n.undo, members.Close)
 	n.registry, err = membership.Open(ctx, members)
 	return err
+}
+
+// vote gives a new member of etcd its vote. That comes after all that may refuse the node: the others would miss it in their majority.
+func (n *Node) vote(ctx context.Context) error {
+	if !n.learner {
+		return nil
+	}
+	if err := n.etcd.Vote(ctx, n.client); err != nil {
+		return err
+	}
+	n.client.SetEndpoints(n.Endpoints...)
+	return nil
 }
 
 func (n *Node) dialEtcd(ctx context.Context, endpoints []string) (*clientv3.Client, error) {

@@ -36,12 +36,16 @@ func CheckAlone(dir string) error {
 	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir", dir, ErrAlone)
 }
 
-// checkIdentity refuses a directory that has lost who it is: what it holds was promised under another number than it would get.
+// checkIdentity refuses a directory that has lost who it is: what it holds was promised under another number than it would get. It
+// also refuses that of a broker that was alone, and is about to join.
 func (n *Node) checkIdentity(ctx context.Context) error {
 	if Known(n.Dir) {
 		return nil
 	}
 	pairs, _, err := n.Local.Load(ctx, nil)
+	if err == nil && len(pairs) > 0 && len(n.Grow) > 0 { // before its member of etcd is made
+		return fmt.Errorf("%s %w", n.Dir, errNotFirst)
+	}
 	if err != nil || len(pairs) > 0 { // it was alone
 		return err
 	}
