@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -60,4 +61,37 @@ func TestSetAside(t *testing.T) {
 		t.Errorf("what was set aside is there: %v", err)
 	}
 	must(s.Close())
+}
+
+// TestFinishAside does what a SetAside has left undone, once, and nothing on the word of half a note.
+func TestFinishAside(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	finds := func(want string, used bool) {
+		t.Helper()
+		if to, err := FinishAside(dir); to != want || err != nil || Used(dir) != used {
+			t.Fatalf("moved to %q, used: %v: %v", to, Used(dir), err)
+		}
+	}
+	write("000002.log", "")
+	write("synced", "")
+	write(movingFile, `{"to":"reset-1","names":["000002.log"`)
+	finds("", true)
+	to, err := SetAside(dir, "reset", "\x00") // no file can have this name
+	if err == nil || !Used(dir) {
+		t.Fatal("the moving has not ended too soon")
+	}
+	note, err := os.ReadFile(filepath.Join(dir, movingFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(movingFile, strings.Replace(string(note), `\u0000`, "missing", 1))
+	finds(to, false)
+	write("synced", "")
+	finds("", true)
 }

@@ -72,6 +72,9 @@ func serve(args []string, from settings.Sources) (err error) {
 		return err
 	}
 	p.logger = p.journal.Area("default")
+	if err := p.finishAside(); err != nil {
+		return errors.Join(err, p.journal.Close())
+	}
 	p.remote = newRemote(p.logger)
 	p.undo = []func() error{p.journal.Close, p.remote.end}
 	p.opened = sync.OnceValue(p.open)
@@ -215,7 +218,7 @@ func (p *program) startApp(ctx context.Context) error {
 	if p.running != nil {
 		return nil
 	}
-	if err := errors.Join(p.endSearch(), p.readSettings()); err != nil {
+	if err := errors.Join(p.endSearch(), p.finishAside(), p.readSettings()); err != nil {
 		return err
 	}
 	err := p.begin(ctx)

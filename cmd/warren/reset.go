@@ -28,6 +28,9 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	if p.values.Boolean("ephemeral") {
 		return "", nil
 	}
+	if err := p.finishAside(); err != nil {
+		return "", err
+	}
 	lock, err := pebble.LockDirectory(dir, vfs.Default)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w (%w)", dir, store.ErrInUse, err)
@@ -51,6 +54,24 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	p.last = clustered.Last{}
 	p.logger.Warn().Str("moved_to", to).Msg("the node is reset")
 	return fmt.Sprintf("What the node held is in %s: remove that when you no longer need it.", to), nil
+}
+
+// finishAside sets the rest of the data aside, if that was cut short. The settings depend on what the directory holds, and are read again.
+func (p *program) finishAside() error {
+	if p.values.Boolean("ephemeral") {
+		return nil
+	}
+	to, err := store.FinishAside(p.values.Text("data_dir"))
+	if err != nil || to == "" {
+		return err
+	}
+	p.logger.Warn().Str("moved_to", to).Msg("setting the node's data aside had been cut short, and is done now")
+	p.last = clustered.Last{}
+	values, err := loadSettings(p.from)
+	if err == nil {
+		p.values = values
+	}
+	return err
 }
 
 // depart leaves the cluster, and gives what of the data directory belongs to it.

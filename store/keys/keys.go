@@ -23,7 +23,7 @@
 // The package format says which format versions there are. Version 1 had no packed entries.
 //
 // Beside Pebble's files the directory has the file SyncedFile: up to which write the write-ahead log was synced, see
-// store.syncedMark.
+// store.syncedMark. While its files are set aside it has setting-aside.json, which lists them: see store.SetAside.
 package keys
 
 import (
