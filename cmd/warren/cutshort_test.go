@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -17,5 +18,33 @@ func TestAResetThatWasKilled(t *testing.T) {
 	run(t, dir, "--data-dir", data, "--metrics-listen", "")
 	if moved, _ := os.ReadDir(filepath.Join(data, "reset-1")); len(moved) != 4 {
 		t.Errorf("set aside are %v", moved)
+	}
+}
+
+// TestARestoreOntoANewDisk, which has a lost+found. Half of a restore does not pass for a whole.
+func TestARestoreOntoANewDisk(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir()}
+	data, file, disk := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "backup"), filepath.Join(c.dir, "disk")
+	c.nodes = []*process{run(t, c.dir, "--data-dir", data, "--metrics-listen", "")}
+	c.keep(0, "q")
+	command(t, "backup", "--data-dir", data, file)
+	whole, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := write(t, disk, "lost+found/#12", "")
+	if p := launch(t, c.dir, "restore", write(t, c.dir, "cut", string(whole[:len(whole)-1])), disk); p.ends() != 1 || !there(found) {
+		t.Fatalf("a restore that fails: %s", p.stderr.String())
+	}
+	command(t, "restore", file, disk)
+	c.nodes[0] = run(t, c.dir, "--data-dir", disk, "--metrics-listen", "")
+	c.has(0, "q")
+	c.nodes[0].stop()
+
+	write(t, disk, "restore-unfinished", "")
+	for _, tool := range []string{"verify", "export"} {
+		if p := launch(t, c.dir, "store", tool, disk); p.ends() != 1 || !strings.Contains(p.stderr.String(), "did not end") {
+			t.Errorf("%s of half a restore: %s", tool, p.stderr.String())
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -81,9 +82,18 @@ func readHead(in *reader) (h Head, err error) {
 	return h, nil
 }
 
+// lostAndFound is in the top directory of a file system, also of a new one. It is left alone.
+const lostAndFound = "lost+found"
+
+// contents gives what is in a directory, but for lostAndFound.
+func contents(dir string) ([]os.DirEntry, error) {
+	names, err := os.ReadDir(dir)
+	return slices.DeleteFunc(names, func(n os.DirEntry) bool { return n.Name() == lostAndFound && n.IsDir() }), err
+}
+
 // prepare makes the directory, and notes in it that it is not whole. made tells that it was not there.
 func prepare(dir string) (made bool, err error) {
-	names, err := os.ReadDir(dir)
+	names, err := contents(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		made = true
@@ -121,9 +131,12 @@ func giveToOwner(dir string) error {
 	if !ok {
 		return nil
 	}
-	return filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+	return filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
 		if err != nil {
 			return err
+		}
+		if entry.Name() == lostAndFound && entry.IsDir() {
+			return filepath.SkipDir
 		}
 		return os.Lchown(path, int(owner.Uid), int(owner.Gid)) //nolint:gosec // nobody else has the directory yet
 	})
@@ -131,13 +144,13 @@ func giveToOwner(dir string) error {
 
 // giveUp removes what was made. The note that it is not whole goes last, and stays if anything else does.
 func giveUp(dir string, made bool) {
-	names, _ := os.ReadDir(dir) // what stays says itself that it is not whole
+	names, _ := contents(dir) // what stays says itself that it is not whole
 	for _, n := range names {
 		if n.Name() != unfinished {
 			_ = os.RemoveAll(filepath.Join(dir, n.Name()))
 		}
 	}
-	if names, err := os.ReadDir(dir); err != nil || len(names) > 1 {
+	if names, err := contents(dir); err != nil || len(names) > 1 {
 		return
 	}
 	_ = os.Remove(filepath.Join(dir, unfinished))

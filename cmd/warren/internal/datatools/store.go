@@ -26,6 +26,7 @@ import (
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/archive"
+	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/store"
 )
@@ -71,6 +72,9 @@ func verifyStore(dir string, out io.Writer) error {
 }
 
 func verdict(dir string, r *archive.Result) error {
+	if err := backup.Check(dir); err != nil { // what is missing has left no gap
+		return err
+	}
 	if len(r.Damage) == 0 {
 		return nil
 	}
