@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -46,5 +49,30 @@ func TestARestoreOntoANewDisk(t *testing.T) {
 		if p := launch(t, c.dir, "store", tool, disk); p.ends() != 1 || !strings.Contains(p.stderr.String(), "did not end") {
 			t.Errorf("%s of half a restore: %s", tool, p.stderr.String())
 		}
+	}
+}
+
+// TestAnInterruptedImportSaysHowFarItCame: that is where the next one goes on.
+func TestAnInterruptedImportSaysHowFarItCame(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir()}
+	data := filepath.Join(c.dir, "n1")
+	c.nodes = []*process{run(t, c.dir, "--data-dir", data, "--metrics-listen", "")}
+	c.keep(0, "q")
+	c.nodes[0].stop()
+	line := command(t, "store", "export", data)
+	c.nodes[0] = run(t, c.dir, "--data-dir", data, "--metrics-listen", "")
+
+	var said output
+	cmd := exec.CommandContext(t.Context(), binary, "store", "import", "--data-dir", data, "-")
+	cmd.Stderr = &said
+	in, err := cmd.StdinPipe()
+	if err != nil || cmd.Start() != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(in, strings.Repeat(strings.TrimSpace(line)+"\n", 1500))
+	eventually(t, "some are stored", func() bool { return strings.Contains(c.must(0, "list_queues"), "1001") })
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	if err := cmd.Wait(); !strings.Contains(said.String(), "1000 messages imported, then: interrupted") {
+		t.Errorf("%v: %s", err, said.String())
 	}
 }

@@ -3,7 +3,6 @@ package datatools
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,7 +24,9 @@ func importStore(args []string) error {
 	if err != nil {
 		return err
 	}
-	from, _, err := input(context.Background(), file)
+	ctx, stop := untilInterrupted()
+	defer stop()
+	from, _, err := input(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -34,6 +35,9 @@ func importStore(args []string) error {
 	in, shown := newExportReader(from), newProgress(0)
 	for done := 0; ; {
 		lines, count, err := in.next()
+		if ctx.Err() != nil { // what was handed in has been waited for, so the count is right
+			err = errors.New("interrupted")
+		}
 		if err == nil && count > 0 {
 			err = post(client, socket, "import", "application/x-ndjson", lines)
 		}
