@@ -85,8 +85,11 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	node, err := clustered.Open(ctx, o)
-	if errors.Is(err, etcdmeta.ErrRemoved) && o.OwnsEtcd() {
-		return nil, fmt.Errorf("%w: %w", err, errNeedsReset)
+	if errors.Is(err, etcdmeta.ErrRemoved) {
+		if o.OwnsEtcd() {
+			return nil, fmt.Errorf("%w: %w", err, errNeedsReset)
+		}
+		return nil, fmt.Errorf("%w: to bring it back, empty its data directory, run warren cluster join, and start it once without etcd_members", err)
 	}
 	if err != nil && chosen && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; most nodes have to run, and to reach each other on ports like this one's: %s, %s and %s",

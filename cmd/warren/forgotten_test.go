@@ -42,3 +42,23 @@ func TestForgettingWhatOnlyEtcdKnows(t *testing.T) {
 	r.must(0, "forget_cluster_node n3")
 	r.expect(0, "forget_cluster_node n3", 69, "there is no node n3")
 }
+
+// TestAForgottenNodeOfAListSaysHowItComesBack: no reset helps, since the list gives its member of etcd the number that was removed.
+func TestAForgottenNodeOfAListSaysHowItComesBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3), ports: freePorts(t, 3*portsOfNode)}
+	t.Setenv("WARREN_ETCD_MEMBERS", "n1=http://"+c.ports[3]+",n2=http://"+c.ports[portsOfNode+3]+",n3=http://"+c.ports[2*portsOfNode+3])
+	for i := range c.nodes {
+		c.begin(i)
+	}
+	c.whole()
+	c.healthy(0, 3)
+	c.nodes[2].stop()
+	c.must(0, "forget_cluster_node n3")
+	c.begin(2)
+	if code := c.nodes[2].ends(); code != 1 || !strings.Contains(c.nodes[2].stderr.String(), "once without etcd_members") {
+		t.Errorf("exit code %d: %s", code, c.nodes[2].stderr.String())
+	}
+}
