@@ -155,7 +155,7 @@ func TestImpossibleSettingsStopTheStart(t *testing.T) {
 		says string
 		args []string
 	}{
-		{`c.conf:2: frame_max: "tall" is no whole number`, []string{"--config", "c.conf"}},
+		{`c.conf:2: frame_max: "tall" is no size`, []string{"--config", "c.conf"}},
 		{"ssl_options.certfile", []string{"--ephemeral", "--listen", "127.0.0.1:0", "--config", "tls.conf"}},
 		{"no such file", []string{"--config", "none.conf"}},
 		{"no such file", []string{"--ephemeral", "--listen-tls", "127.0.0.1:0", "--ssl-options-certfile", "x", "--ssl-options-keyfile", "y"}},
