@@ -226,6 +226,8 @@ type member3 struct {
 
 const nodes = 3
 
+// newCluster is for a bubble of synctest, whose clock stands while anybody works. By a real one, a leader on a busy machine takes its disk for
+// hanging, and hands over when no test expects it.
 func newCluster(t *testing.T, o Options) *cluster {
 	c := &cluster{t: t, options: o, told: make(chan struct{}), nodes: map[uint64]*member3{}}
 	c.batch = func(i int) string { return fmt.Sprint("batch ", i) }
