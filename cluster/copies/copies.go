@@ -70,12 +70,13 @@ type Copies struct {
 	damaged map[uint64]error
 	asked   map[uint64]*asking // about copies that are given up
 
+	seen map[uint64]uint64 // the era in which each group was met. owner: Arrange
 	healing
 }
 
 // New makes Copies of groups that are laid out like this.
 func New(node uint64, member Member, places map[uint64]Place) *Copies {
-	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*asking{}, healing: newHealing()}
+	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*asking{}, seen: map[uint64]uint64{}, healing: newHealing()}
 	c.layout.Store(newLayout(places))
 	return c
 }
@@ -83,47 +84,64 @@ func New(node uint64, member Member, places map[uint64]Place) *Copies {
 // Layout is where all groups are.
 func (c *Copies) Layout() *Layout { return c.layout.Load() }
 
-// Begin opens all groups that are to have a copy here, and those that have one still.
-func (c *Copies) Begin() (err error) {
+// Begin opens all groups that are to have a copy here, and those that are to leave and still need this node.
+func (c *Copies) Begin() error {
 	l := c.Layout()
 	for _, id := range l.IDs {
-		if l.Holds(id, c.Node) || c.owes(id, l) {
-			err = c.open(id, l.begins(id, c.Node))
-		} else {
-			err = c.openLeaving(id)
+		if err := c.meet(id, l); err != nil {
+			return err
 		}
-		if err != nil {
+		if !l.Holds(id, c.Node) {
+			continue
+		}
+		if err := c.open(id, l.begins(id, c.Node)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// owes tells whether a group that this node alone was to begin is to move away, and was never opened here. Nobody else can begin it.
-func (c *Copies) owes(id uint64, l *Layout) bool {
-	of := l.Of(id)
-	if of.From != c.Node || !slices.Equal(of.First, []uint64{c.Node}) || c.Member.Has(id) {
-		return false
+// meet looks, once in each era of a group, whether it is on its way to other nodes and needs this one.
+func (c *Copies) meet(id uint64, l *Layout) error {
+	era := l.Of(id).Era
+	if last, met := c.seen[id]; met && last == era || c.Member == nil {
+		return nil
 	}
-	term, err := c.Member.Term(id) // a copy that was dropped leaves its term
-	return err == nil && term == 0
+	if !l.Holds(id, c.Node) && !c.serves(id) {
+		if err := c.openLeaving(id, l); err != nil {
+			return err
+		}
+	}
+	c.seen[id] = era
+	return nil
 }
 
-// openLeaving opens the copy of a group that was on its way to other nodes when this one stopped, if there is one. Until the group's own log
+// openLeaving opens the copy of a group that is to leave this node, or begins one that the node has yet to begin. Until the group's own log
 // says otherwise, its vote may be needed, and nobody else may have its messages.
-func (c *Copies) openLeaving(id uint64) error {
-	if c.Member == nil || !c.Member.Has(id) {
+func (c *Copies) openLeaving(id uint64, l *Layout) error {
+	first := l.owes(id, c.Node)
+	if first == nil && !c.Member.Has(id) {
 		return nil
 	}
 	_, err := c.enter(id)
-	if err == nil && c.Member.Has(id) { // else it was of an era that is over
+	switch {
+	case err != nil:
+	case c.Member.Has(id): // else it was of an era that is over
 		err = c.Groups.Open(id, nil)
+	case first != nil && c.neverHad(id):
+		err = c.Groups.Open(id, first)
 	}
 	if errors.Is(err, oplog.ErrDamaged) { // it is not noted: nobody would replace it
 		c.Logger.Error().Err(err).Uint64("group", id).Msg("the copy of a group that is to leave this node stays closed; warren store export writes what can be read")
 		return nil
 	}
 	return err
+}
+
+// neverHad tells that of a group without a copy here: one that was dropped leaves its term.
+func (c *Copies) neverHad(id uint64) bool {
+	term, err := c.Member.Term(id)
+	return err == nil && term == 0
 }
 
 // Arrange tells where the groups are now. Those that are to have a copy here and have none are opened, and those that this node has left are
@@ -135,12 +153,14 @@ func (c *Copies) Arrange(places map[uint64]Place) error {
 	c.mu.Unlock()
 	for _, id := range l.IDs {
 		c.advance(id, l)
-		if l.Holds(id, c.Node) {
-			if err := c.heal(id, l); err != nil {
-				return err
-			}
-		} else if !c.owes(id, l) {
+		if err := c.meet(id, l); err != nil {
+			return err
+		}
+		if !l.Holds(id, c.Node) {
 			continue
+		}
+		if err := c.heal(id, l); err != nil {
+			return err
 		}
 		if !c.serves(id) && c.Refuses(id) == nil && !c.given[id] {
 			if err := c.open(id, l.begins(id, c.Node)); err != nil {
@@ -262,6 +282,15 @@ func (l *Layout) begins(id, node uint64) []uint64 {
 		return first
 	}
 	return nil
+}
+
+// owes is begins for a group that is to leave a node, and may have no leader without it. One that the node was to begin alone has led if
+// it has arrived elsewhere.
+func (l *Layout) owes(id, node uint64) []uint64 {
+	if of := l.places[id]; len(of.First) == 1 && of.From != node {
+		return nil
+	}
+	return l.begins(id, node)
 }
 
 // OfSize gives the groups of a size. Those that do not say theirs have the usual one.

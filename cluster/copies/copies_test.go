@@ -221,19 +221,19 @@ func TestACopyThatIsLeavingOutlivesARestart(t *testing.T) {
 	n.did("renewed 4", "close 1", "drop 1")
 }
 
-// TestAGroupIsBegunByItsFirstNodeThoughItIsToLeave, at a start or later; not if the node has had it, or others can begin it.
-func TestAGroupIsBegunByItsFirstNodeThoughItIsToLeave(t *testing.T) {
-	leaving := Place{Members: []uint64{2}, First: []uint64{1}, From: 1}
-	places := map[uint64]Place{1: leaving, 2: leaving, 3: {Members: []uint64{2}, First: []uint64{1}}, 4: {Members: []uint64{2}, First: []uint64{1, 2, 3}, From: 1}}
+// TestAGroupIsBegunByItsFirstNodesThoughItIsToLeave, at a start or later; not if the node has had it, or it has arrived without.
+func TestAGroupIsBegunByItsFirstNodesThoughItIsToLeave(t *testing.T) {
+	leaving, moved := Place{Members: []uint64{2}, First: []uint64{1}, From: 1}, Place{Members: []uint64{3, 4, 5}, First: []uint64{1, 2, 3}}
+	places := map[uint64]Place{1: leaving, 2: leaving, 3: {Members: []uint64{2}, First: []uint64{1}}, 4: moved, 7: moved}
 	n := newNode(t, places)
-	n.unknown = []uint64{1, 3, 4, 5}
+	n.unknown = []uint64{1, 3, 4, 5, 6}
 	if err := n.copies.Begin(); err != nil {
 		t.Fatal(err)
 	}
-	n.did("open 1 [1]")
-	places[5] = leaving
+	n.did("open 1 [1]", "open 4 [1 2 3]")
+	places[5], places[6] = leaving, moved
 	n.arrange(places)
-	n.did("open 5 [1]")
+	n.did("open 5 [1]", "open 6 [1 2 3]")
 }
 
 // TestADamagedCopyIsReplaced without anybody counting on it: it is closed when the group would go on without it, and dropped when nobody counts on

@@ -156,7 +156,8 @@ func (h *Host) Has(group uint64) bool {
 }
 
 // Drop removes everything of a group that is not open from the disk, but for the promises it gave (entries.Store.DropTo). It
-// is for what is left of a member that the group no longer has: one that it has would be missed.
+// is for what is left of a member that the group no longer has: one that it has would be missed. Term is above 0 afterwards, also
+// if the member has promised nothing.
 func (h *Host) Drop(group uint64) error {
 	h.opening.Lock()
 	defer h.opening.Unlock()
@@ -167,6 +168,9 @@ func (h *Host) Drop(group uint64) error {
 	b := s.NewBatch()
 	if err := s.DropTo(b); err != nil {
 		return errors.Join(fmt.Errorf("group %d: %w", group, damage(err)), b.Close())
+	}
+	if term, err := h.Term(group); err == nil && term == 0 {
+		s.SetHardState(b, entries.HardState{Term: firstTerm})
 	}
 	h.Store.CommitAndWait(b)
 	h.Store.Reclaim(h.held.Add(-h.heldBy(group).Swap(0)))

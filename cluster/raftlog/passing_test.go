@@ -101,3 +101,13 @@ func TestTheHostKnowsWhatIsStored(t *testing.T) {
 		t.Errorf("%d bytes are held of a group that was dropped", got)
 	}
 }
+
+// TestADroppedMemberLeavesATerm, though it has heard of none: that tells it from one that was never opened.
+func TestADroppedMemberLeavesATerm(t *testing.T) {
+	n := start(t, vfs.NewMem(), Options{})
+	defer n.stop()
+	must(t, n.host.Drop(7))
+	if term, err := n.host.Term(7); term == 0 || err != nil {
+		t.Errorf("term %d, %v", term, err)
+	}
+}
