@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,10 @@ const joinTime = 2 * time.Minute
 
 // openCluster makes the broker a node of a cluster.
 func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, logs raftlog.Options, config *broker.Config) error {
+	config.NoClients = s.values.Text("role") == "backend"
+	if err := tryListeners(config); err != nil {
+		return err
+	}
 	cookie, err := goodCookie(s.values)
 	if err != nil {
 		s.logger.Warn().Err(err).Msg("no node can join by the cookie")
@@ -63,10 +68,29 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 		s.closeAll = append(s.closeAll, inBackground(signing.run))
 	}
 	node.Configure(config)
-	config.NoClients = s.values.Text("role") == "backend"
 	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), int(s.values.Size("cluster_backlog"))
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster, s.logs = node, node.Host()
+	return nil
+}
+
+// tryListeners finds an address that the broker could not listen at, before the cluster counts on the node: its member of etcd would be
+// missed in the majority, and the groups that it is given would be away.
+func tryListeners(c *broker.Config) error {
+	specs := c.Management
+	if !c.NoClients {
+		specs = slices.Concat(c.Listeners, specs)
+	}
+	if !c.MetricsIfFree {
+		specs = slices.Concat(specs, c.Metrics)
+	}
+	for _, spec := range specs {
+		l, err := net.Listen("tcp", spec.Address)
+		if err != nil {
+			return err
+		}
+		_ = l.Close() // the broker will say if the address is not free
+	}
 	return nil
 }
 

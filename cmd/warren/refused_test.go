@@ -45,14 +45,16 @@ func TestAFirstStartThatFailsTakesNoVote(t *testing.T) {
 	c.begin(0)
 	c.nodes[0].ready()
 	c.join(1)
-	taken, err := net.Listen("tcp", c.ports[portsOfNode+1])
-	if err != nil {
-		t.Fatal(err)
+	for _, address := range []string{c.ports[portsOfNode+1], c.ports[portsOfNode]} { // for nodes, and for clients
+		taken, err := net.Listen("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.begin(1)
+		c.nodes[1].ends()
+		taken.Close()
+		c.must(0, "add_vhost "+address)
 	}
-	c.begin(1)
-	c.nodes[1].ends()
-	taken.Close()
-	c.must(0, "add_vhost more")
 	c.begin(1)
 	c.healthy(0, 2)
 }
