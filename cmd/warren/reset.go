@@ -37,13 +37,16 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	var names []string // of what goes with the data
+	if !clusterBySettings(p.values) {
+		names = []string{"etcd"} // a first start in a cluster may have failed
+	}
 	switch {
 	case clustered.Known(dir):
 		if names, err = p.depart(ctx, o.Force); err != nil {
 			return "", err
 		}
 	case there(chosenFile(p.values)): // it has joined, and not started since
-		names = []string{"cluster"}
+		names = append(names, "cluster")
 	case !store.Used(dir):
 		return "", nil
 	}

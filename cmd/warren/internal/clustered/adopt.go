@@ -59,13 +59,11 @@ const aloneNode = 1
 var errNotFirst = errors.New("holds the messages of a broker that was alone: it can begin a cluster, and not join one that has nodes already; " +
 	"start it alone as before, or join with an empty data directory")
 
-// bring copies the metadata to a cluster that has none.
+// bring copies the metadata to a cluster that has none. From then on the broker does not start alone.
 func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	v := n.registry.View()
-	for _, known := range v.Nodes {
-		if known.UUID == uuid {
-			return nil
-		}
+	if v.Identify(uuid) != 0 {
+		return nil
 	}
 	if len(v.Nodes) > 0 {
 		return fmt.Errorf("%s %w", n.Dir, errNotFirst)
@@ -77,6 +75,9 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	missing, ours := lacking(there, pairs)
 	if !ours {
 		return fmt.Errorf("etcd has metadata under %s, and %s has its own: one of them has to go", n.Prefix, n.Dir)
+	}
+	if err := keepIdentity(n.Dir, uuid); err != nil {
+		return err
 	}
 	for some := range slices.Chunk(missing, copyPairs) {
 		if err := n.copy(ctx, some); err != nil {

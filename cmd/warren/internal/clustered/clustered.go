@@ -14,8 +14,6 @@ import (
 	"io"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -122,8 +120,11 @@ func newNode(o Options) *Node {
 }
 
 func (n *Node) open(ctx context.Context) error {
-	uuid, begins, err := n.approach(ctx)
+	uuid, err := n.identify(ctx)
 	if err != nil {
+		return err
+	}
+	if err := n.openEtcd(ctx); err != nil {
 		return err
 	}
 	if v := n.registry.View().Format; v > format.Newest {
@@ -139,26 +140,8 @@ func (n *Node) open(ctx context.Context) error {
 	if n.Advertise == "" {
 		n.Advertise = l.Addr().String()
 	}
-	if err := n.checkCopy(uuid); err != nil {
+	if err := n.register(ctx, uuid); err != nil {
 		return errors.Join(err, l.Close())
-	}
-	if err := n.Directory.KeepLife(); err != nil {
-		return errors.Join(err, l.Close())
-	}
-	if err := n.vote(ctx); err != nil {
-		return errors.Join(err, l.Close())
-	}
-	n.Self, err = n.join(ctx, membership.Node{
-		UUID: uuid, Name: n.Name, Address: n.Advertise, Zone: n.Zone, Leads: n.Leads, Backend: !n.Frontend, Life: n.Life, Protocol: transport.Protocol(),
-		Knows: format.Newest, Begins: begins,
-	})
-	if err != nil {
-		return errors.Join(fmt.Errorf("joining the cluster: %w", err), l.Close())
-	}
-	if n.registry.View().Drained[n.Self.ID] { // that was before its restart
-		if err := n.patiently(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
-			return errors.Join(fmt.Errorf("ending maintenance mode: %w", err), l.Close())
-		}
 	}
 	n.living = newLiving(n.Self.ID)
 	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, Logger: n.Logger}
@@ -179,23 +162,34 @@ func (n *Node) open(ctx context.Context) error {
 	return n.control(ctx)
 }
 
-// approach finds out who the node is, opens etcd, and brings there what a broker that was alone has. One that is refused stays a broker alone.
-func (n *Node) approach(ctx context.Context) (uuid string, begins format.Version, err error) {
-	known := Known(n.Dir)
-	if err := n.checkIdentity(ctx); err != nil {
-		return "", 0, err
+// register makes the node one of the cluster, unless its directory is refused.
+func (n *Node) register(ctx context.Context, uuid string) error {
+	begins, err := n.adopt(ctx, uuid)
+	if err != nil {
+		return err
 	}
-	if uuid, err = identity(n.Dir); err != nil {
-		return "", 0, err
+	if err := n.checkCopy(uuid); err != nil {
+		return err
 	}
-	if err := n.openEtcd(ctx); err != nil {
-		return "", 0, err
+	if err := n.Directory.KeepLife(); err != nil {
+		return err
 	}
-	begins, err = n.adopt(ctx, uuid)
-	if errors.Is(err, errNotFirst) && !known {
-		err = errors.Join(err, os.Remove(filepath.Join(n.Dir, IdentityFile)))
+	if err := n.vote(ctx); err != nil {
+		return err
 	}
-	return uuid, begins, err
+	n.Self, err = n.join(ctx, membership.Node{
+		UUID: uuid, Name: n.Name, Address: n.Advertise, Zone: n.Zone, Leads: n.Leads, Backend: !n.Frontend, Life: n.Life, Protocol: transport.Protocol(),
+		Knows: format.Newest, Begins: begins,
+	})
+	if err != nil {
+		return fmt.Errorf("joining the cluster: %w", err)
+	}
+	if n.registry.View().Drained[n.Self.ID] { // that was before its restart
+		if err := n.patiently(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
+			return fmt.Errorf("ending maintenance mode: %w", err)
+		}
+	}
+	return nil
 }
 
 // finaliseTime is how long going over to the newest format may take.

@@ -36,19 +36,28 @@ func CheckAlone(dir string) error {
 	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir", dir, ErrAlone)
 }
 
-// checkIdentity refuses a directory that has lost who it is: what it holds was promised under another number than it would get. It
-// also refuses that of a broker that was alone, and is about to join.
-func (n *Node) checkIdentity(ctx context.Context) error {
+// identify finds out who the node is. A broker that was alone stays one until adopt has found that it can begin the cluster.
+func (n *Node) identify(ctx context.Context) (id string, err error) {
 	if Known(n.Dir) {
-		return nil
+		return identity(n.Dir)
 	}
 	pairs, _, err := n.Local.Load(ctx, nil)
-	if err == nil && len(pairs) > 0 && len(n.Grow) > 0 { // before its member of etcd is made
-		return fmt.Errorf("%s %w", n.Dir, errNotFirst)
+	switch id = uuid.NewString(); {
+	case err != nil:
+		return "", err
+	case len(pairs) > 0 && len(n.Grow) > 0: // before its member of etcd is made
+		return "", fmt.Errorf("%s %w", n.Dir, errNotFirst)
+	case len(pairs) > 0:
+		return id, nil
 	}
-	if err != nil || len(pairs) > 0 { // it was alone
-		return err
+	if err := n.checkEmpty(ctx); err != nil {
+		return "", err
 	}
+	return id, keepIdentity(n.Dir, id)
+}
+
+// checkEmpty refuses a directory that has lost who it is: what it holds was promised under another number than it would get.
+func (n *Node) checkEmpty(ctx context.Context) error {
 	from, to := keys.Groups()
 	it, err := n.Logs.Store.DB.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -62,21 +71,21 @@ func (n *Node) checkIdentity(ctx context.Context) error {
 		"or move everything out of the directory, and the node begins anew: the others send it what they have", n.Dir, IdentityFile)
 }
 
-// identity is what the data directory was born with. It is on the disk before anybody hears of it: a node that forgot who
-// it is would be another one.
+// identity is what the data directory was born with.
 func identity(dir string) (string, error) {
 	file := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(file)
-	if err == nil {
-		id, err := uuid.Parse(strings.TrimSpace(string(data)))
-		if err != nil {
-			return "", fmt.Errorf("%s does not say which node this is: %w", file, err)
-		}
-		return id.String(), nil
-	}
-	if !errors.Is(err, os.ErrNotExist) {
+	if err != nil {
 		return "", err
 	}
-	id := uuid.NewString()
-	return id, authority.WriteFile(file, []byte(id+"\n"))
+	id, err := uuid.Parse(strings.TrimSpace(string(data)))
+	if err != nil {
+		return "", fmt.Errorf("%s does not say which node this is: %w", file, err)
+	}
+	return id.String(), nil
+}
+
+// keepIdentity has it on the disk before anybody hears of it: a node that forgot who it is would be another one.
+func keepIdentity(dir, id string) error {
+	return authority.WriteFile(filepath.Join(dir, IdentityFile), []byte(id+"\n"))
 }
