@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
+	"github.com/warrenmq/warren/store"
 )
 
 var errClusterUsage = errors.New("usage: warren cluster init [--authority FILE] [FLAGS] | token [--valid TIME] [--revoke] [FLAGS] | join TOKEN ADDRESS [FLAGS] | recover [--force] [FLAGS]")
@@ -74,6 +75,9 @@ func (c *clusterCall) parse(args []string) error {
 		}
 	}
 	if c.values, err = settings.Load(from); err != nil {
+		return err
+	}
+	if _, err := store.FinishAside(c.values.Text("data_dir")); err != nil { // or it would take along what the command makes
 		return err
 	}
 	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far

@@ -24,6 +24,18 @@ func TestAResetThatWasKilled(t *testing.T) {
 	}
 }
 
+// TestACertificateAfterAResetThatWasKilled is not taken for the one that was to be set aside.
+func TestACertificateAfterAResetThatWasKilled(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1), ports: freePorts(t, portsOfNode)}
+	data := filepath.Join(c.dir, "n1")
+	write(t, data, "reset-1/cluster/node.pem", "")
+	write(t, data, "setting-aside.json", `{"to":"reset-1","names":["node-id","etcd","cluster","synced"]}`)
+	c.join(0)
+	c.begin(0)
+	c.nodes[0].ready()
+	command(t, "cluster", "token", "--data-dir", data)
+}
+
 // TestARestoreOntoANewDisk, which has a lost+found. Half of a restore does not pass for a whole.
 func TestARestoreOntoANewDisk(t *testing.T) {
 	c := &trio{t: t, dir: t.TempDir()}
