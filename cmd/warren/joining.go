@@ -156,6 +156,8 @@ func (p *program) admission(ctx context.Context, cookie authority.Cookie, addres
 	_, signer, err := cookie.Token(ctx, address, o.Node)
 	op, _ := errors.AsType[*net.OpError](err)
 	if op != nil && op.Op == "remote error" { // TLS says that only operators are let in there
+		p.asking.Store(true)
+		defer p.asking.Store(false)
 		if err = askToBeFirst(ctx, cookie, address, o); err == nil {
 			_, signer, err = cookie.Token(ctx, address, o.Node)
 		}

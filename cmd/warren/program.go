@@ -40,6 +40,7 @@ type program struct {
 	remote  *remote
 	opened  func() error   // calls open the first time
 	booting atomic.Bool    // a broker is being started; any goroutine may look
+	asking  atomic.Bool    // it waits for another node to become the first of a cluster; any goroutine may look
 	address string         // where other nodes reach this one; "": nowhere
 	unlist  func()         // takes the node out of the list of this machine; nil: it is not in it
 	running *server        // nil: the broker is stopped

@@ -2,11 +2,13 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -224,4 +226,48 @@ func TestABrokerWithMuchMetadataIsJoined(t *testing.T) {
 	if got := strings.Count(g.ctl("hare", "join_cluster rabbit", "list_bindings"), "amq.fanout"); got != count {
 		t.Errorf("there are %d bindings", got)
 	}
+}
+
+// TestTwoBrokersJoinEachOtherAtOnce: neither waits for the other's command to end.
+func TestTwoBrokersJoinEachOtherAtOnce(t *testing.T) {
+	g := newGuide(t, runbookCookie)
+	g.begin("rabbit").ready()
+	g.begin("hare").ready()
+	ended := make(chan string, 2)
+	var both sync.WaitGroup
+	both.Add(2)
+	for name, other := range map[string]string{"rabbit": "hare", "hare": "rabbit"} {
+		at := heldUp(t, g.above(other, 20000), sync.OnceFunc(func() { both.Done(); both.Wait() }))
+		go func() {
+			said, _ := g.exec("rabbitmqctl -n " + name + " join_cluster " + at)
+			ended <- said
+		}()
+	}
+	eventually(t, "both commands end", func() bool { return len(ended) == 2 })
+	t.Log(<-ended, <-ended)
+	g.ctl("hare", "join_cluster rabbit")
+	g.healthy("rabbit", 2)
+}
+
+// heldUp gives an address whose connections lead to another, each after wait has returned.
+func heldUp(t *testing.T, to string, wait func()) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	pass := func(from, to net.Conn) {
+		_, _ = io.Copy(to, from)
+		to.Close()
+	}
+	go func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			wait()
+			if out, err := net.Dial("tcp", to); err == nil {
+				go pass(in, out)
+				go pass(out, in)
+			}
+		}
+	}()
+	return l.Addr().String()
 }
