@@ -71,15 +71,16 @@ func TestWhatIsDeployedIsThere(t *testing.T) {
 	}
 }
 
-// TestSystemdIsTold when the broker is ready, and when it stops.
-func TestSystemdIsTold(t *testing.T) {
+// supervise is systemd for the brokers that are started from now on. It gives what demands the next word that it is told.
+func supervise(t *testing.T) (told func(want string)) {
 	dir := t.TempDir()
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: filepath.Join(dir, "notify")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	told := func(want string) {
+	t.Cleanup(func() { l.Close() })
+	t.Setenv("NOTIFY_SOCKET", l.LocalAddr().String())
+	return func(want string) {
 		t.Helper()
 		data := make([]byte, 4096)
 		if err := l.SetReadDeadline(time.Now().Add(patience)); err != nil {
@@ -90,8 +91,12 @@ func TestSystemdIsTold(t *testing.T) {
 			t.Errorf("%q, %v; not %s", said, err, want)
 		}
 	}
-	t.Setenv("NOTIFY_SOCKET", l.LocalAddr().String())
-	p := run(t, dir, "--ephemeral", "--metrics-listen", "")
+}
+
+// TestSystemdIsTold when the broker is ready, and when it stops.
+func TestSystemdIsTold(t *testing.T) {
+	told := supervise(t)
+	p := run(t, t.TempDir(), "--ephemeral", "--metrics-listen", "")
 	told("READY=1")
 	p.stop()
 	told("STOPPING=1")

@@ -19,8 +19,10 @@ func TestAForgottenNodeWaitsForItsReset(t *testing.T) {
 	r.healthy(0, 3)
 	r.nodes[0].stop()
 	r.must(1, "forget_cluster_node n1")
+	told := supervise(t)
 	r.begin(0)
 	r.nodes[0].says("run rabbitmqctl reset")
+	told("READY=1") // or systemd would kill it, and start it again
 	r.expect(0, "start_app", 69, "run rabbitmqctl reset")
 	r.must(0, "reset", "start_app")
 	r.healthy(0, 1)

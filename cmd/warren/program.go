@@ -86,6 +86,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	if errors.Is(err, errNeedsReset) && p.socket != nil { // which takes a process
 		p.logger.Error().Msgf("the broker stays stopped: %v", err)
 		p.remote.hold()
+		p.tellSupervisor(daemon.SdNotifyReady) // for commands, as after stop_app
 		return p.run(ctx)
 	}
 	if errors.Is(err, store.ErrInUse) && p.values.DirBeside() != "" {
