@@ -54,7 +54,7 @@ type route struct {
 const (
 	// connectTime is how long a way may take to connect if there is another.
 	connectTime = time.Second
-	// avoidTime is how long a way by which nothing came back is taken only if there is no other.
+	// avoidTime is how long a way that has failed is taken only if there is no other.
 	avoidTime = 10 * time.Second
 )
 
@@ -179,10 +179,14 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Close implements net.Conn.
+// Close implements net.Conn. A way through another node is avoided afterwards: that connects to its own etcd, which the client may have refused
+// because the certificate lacks the name that was asked for.
 func (c *conn) Close() error {
 	c.ways.mu.Lock()
 	delete(c.ways.conns, c)
+	if c.way.node != 0 {
+		c.ways.avoid(c.way)
+	}
 	c.ways.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -130,3 +130,17 @@ func TestWhatIsSilentIsAvoided(t *testing.T) {
 		t.Errorf("connected through %d a while later", node)
 	}
 }
+
+// TestADetourThatIsHungUpOnIsAvoided: another node leads to its own etcd, whose certificate may not have the name that was asked for.
+func TestADetourThatIsHungUpOnIsAvoided(t *testing.T) {
+	w := newWorld()
+	w.state[0] = "mute" // for a moment
+	conn, _ := w.connect(t)
+	w.ask(t, conn, false)
+	for _, want := range []uint64{2, 3, 0, 0} {
+		conn, node := w.connect(t)
+		if conn.Close(); node != want {
+			t.Errorf("connected through %d, not %d", node, want)
+		}
+	}
+}
