@@ -8,7 +8,7 @@ import (
 // ErrDropped is returned for a message that finds no open lane, or a full one.
 var ErrDropped = errors.New("transport: the peer cannot be reached")
 
-// laneMax is how many bytes may wait on a lane. More means that the peer takes nothing: the connection is given up.
+// laneMax is how many bytes may wait on a lane beside the largest message, which may have more by itself. More means that the peer takes nothing: the connection is given up.
 const laneMax = 256 << 20
 
 // sendMax is how many bytes of messages, or how large a one, are sent as one piece.
@@ -20,6 +20,7 @@ type laneOut struct {
 	arrived *sync.Cond
 	waiting [][][]byte // of each message the parts
 	bytes   int
+	largest int // of the messages since nothing waited
 	open    bool
 	full    bool
 	closed  bool
@@ -41,9 +42,9 @@ func (l *laneOut) push(message [][]byte) error {
 	if !l.open || l.full {
 		return ErrDropped
 	}
-	if l.bytes += length(message); l.bytes > laneMax {
-		l.full = true
-	}
+	size := length(message)
+	l.bytes, l.largest = l.bytes+size, max(l.largest, size)
+	l.full = l.bytes-l.largest > laneMax
 	l.waiting = append(l.waiting, message)
 	l.arrived.Signal()
 	return nil
@@ -70,7 +71,7 @@ func (l *laneOut) take() [][][]byte {
 	taken := l.waiting[:n:n]
 	l.waiting, l.bytes = l.waiting[n:], l.bytes-size
 	if len(l.waiting) == 0 {
-		l.waiting = nil
+		l.waiting, l.largest = nil, 0
 	}
 	return taken
 }
@@ -79,7 +80,7 @@ func (l *laneOut) take() [][][]byte {
 func (l *laneOut) set(open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.open, l.full, l.waiting, l.bytes = open, false, nil, 0
+	l.open, l.full, l.waiting, l.bytes, l.largest = open, false, nil, 0, 0
 	l.arrived.Broadcast()
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -260,5 +261,27 @@ func BenchmarkSend(b *testing.B) {
 				<-to.heard
 			}
 		})
+	}
+}
+
+// TestAMessageLargerThanALane is sent, and so is what follows it: max_message_size allows twice as much. A peer that takes nothing is given up all the same.
+func TestAMessageLargerThanALane(t *testing.T) {
+	var l laneOut
+	l.init()
+	l.set(true)
+	large := slices.Repeat([][]byte{make([]byte, 1<<20)}, 2*laneMax>>20)
+	for range 2 {
+		if err := errors.Join(l.push(large), l.push(large[:1])); err != nil {
+			t.Fatal(err)
+		}
+		if first, second := l.take(), l.take(); first == nil || second == nil {
+			t.Fatal("the lane is given up")
+		}
+	}
+	for range laneMax>>20 + 2 {
+		_ = l.push(large[:1])
+	}
+	if l.take() != nil {
+		t.Error("the lane has no bound")
 	}
 }
