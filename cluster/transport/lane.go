@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 )
 
 // ErrDropped is returned for a message that finds no open lane, or a full one.
@@ -89,4 +90,16 @@ func (l *laneOut) end() {
 	defer l.mu.Unlock()
 	l.closed = true
 	l.arrived.Broadcast()
+}
+
+// laneIn is a lane from a peer. The stream of a connection that the peer has given up may still bring something when the next is open.
+type laneIn struct {
+	newest  atomic.Uint64 // number of the one stream that is heard
+	handing sync.Mutex    // held while the handler is given messages: nobody waits for it but the next stream
+}
+
+// origin is which lane of which peer that is.
+type origin struct {
+	node uint64
+	lane Lane
 }

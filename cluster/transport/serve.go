@@ -56,6 +56,7 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
+	hear := t.takeOver(from, lane) // before the peer sends anything here
 	if err := stream.SendHeader(metadata.Pairs(headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10))); err != nil {
 		return err
 	}
@@ -67,15 +68,30 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	beating.Go(func() { t.beat(ctx, stream) })
 	defer beating.Wait() // nothing is sent once the stream is over
 	defer cancel()
-	return t.receive(from, lane, stream)
+	return receive(lane, stream, hear)
 }
 
-// receive gives the handler what comes on a lane, until it ends.
-func (t *Transport) receive(from uint64, lane Lane, stream grpc.ServerStream) error {
+// takeOver makes a stream the one that is heard on a lane, and gives what hands its messages on until there is a newer one.
+func (t *Transport) takeOver(from uint64, lane Lane) (hear func(data []byte) error) {
+	known, _ := t.incoming.LoadOrStore(origin{from, lane}, &laneIn{})
+	in := known.(*laneIn)
+	number := in.newest.Add(1)
+	return func(data []byte) error {
+		in.handing.Lock()
+		defer in.handing.Unlock()
+		if in.newest.Load() != number {
+			return status.Error(codes.Aborted, "the node has opened the lane again")
+		}
+		return t.unframe(from, lane, data)
+	}
+}
+
+// receive has what comes on a lane heard, until it ends.
+func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) error {
 	for {
 		data, free, err := receiveSome(lane, stream)
 		if err == nil {
-			err = t.unframe(from, lane, data)
+			err = hear(data)
 			free()
 		}
 		switch {

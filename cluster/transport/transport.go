@@ -83,6 +83,8 @@ type Transport struct {
 	peers map[uint64]*peer
 	runs  sync.WaitGroup
 
+	incoming sync.Map // of *laneIn, by origin
+
 	refusing sync.Mutex           // guards what follows
 	refused  map[uint64]complaint // nodes that speak another protocol
 }

@@ -285,3 +285,23 @@ func TestAMessageLargerThanALane(t *testing.T) {
 		t.Error("the lane has no bound")
 	}
 }
+
+// TestAnOldConnectionDoesNotOvertake: what was held up on a connection that its node has given up would arrive behind what was sent on the next.
+func TestAnOldConnectionDoesNotOvertake(t *testing.T) {
+	old, next, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
+	for _, a := range []*node{old, next} {
+		a.Peer(2, b.address)
+		a.wait("found", Calls)
+	}
+	if err := next.Send(2, Calls, []byte("second")); err != nil {
+		t.Fatal(err)
+	}
+	b.wait("received", Calls)
+	if err := old.Send(2, Calls, []byte("first")); err != nil {
+		t.Fatal(err)
+	}
+	old.wait("lost", Calls)
+	if len(b.heard) > 0 {
+		t.Errorf("%q has arrived", (<-b.heard).data)
+	}
+}
