@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,6 +12,10 @@ import (
 // msgNoMember tells another node that the group has it no more. A member that was away when it was removed would not hear of
 // it: nobody sends it anything, and what it asks is not answered. The type is one that raft sends to no other node.
 const msgNoMember = raftpb.MsgUnreachable
+
+// msgStillMember asks a leader whether the group has the sender, and is answered only with msgNoMember. Raft sends its type to no other node
+// either, and refuses it in versions that do not know the question.
+const msgStillMember = raftpb.MsgSnapStatus
 
 // listens tells whether a message from another node is for raft. owner: worker
 func (m *member) listens(r *round, message *raftpb.Message) bool {
@@ -27,6 +32,11 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	switch message.GetType() {
 	case msgNoMember:
 		m.dismiss(message.GetTerm())
+		return false
+	case msgStillMember:
+		if m.told {
+			m.tellStranger(r, from)
+		}
 		return false
 	case raftpb.MsgPreVote, raftpb.MsgVote:
 		if m.log.blank() {
@@ -64,7 +74,24 @@ func (m *member) forgot(leader, index uint64) {
 		m.group, leader, index, m.log.last))
 }
 
-// tellStranger answers a node that wants to be elected and is no member, if a leader is known, who has it so.
+// askIfMember asks the nodes that are to have the group, if this one is not among them and hears no leader. Campaigning would not tell it: it may
+// have no vote, or know only of members that have gone too.
+func (m *member) askIfMember(r *round) {
+	if m.leading || m.view.Load().Left || len(m.wish) == 0 || slices.Contains(m.wish, m.host.Node) {
+		return
+	}
+	if leader := m.raft.BasicStatus().Lead; leader != raft.None {
+		if m.worker.ticks < m.heard[leader]+2*electionTicks {
+			return
+		}
+		m.forgetLeader()
+	}
+	for _, to := range m.wish {
+		r.send(m, &raftpb.Message{Type: msgStillMember.Enum(), From: &m.host.Node, To: &to})
+	}
+}
+
+// tellStranger answers a node that is no member, if a leader is known, who has it so.
 func (m *member) tellStranger(r *round, node uint64) {
 	now := m.raft.BasicStatus()
 	if isMember(m.log.conf, node) || !isMember(m.log.conf, m.host.Node) || now.Lead == raft.None {
@@ -77,7 +104,7 @@ func (m *member) tellStranger(r *round, node uint64) {
 // is a member again.
 func (m *member) dismiss(term uint64) {
 	now := m.raft.BasicStatus()
-	if now.Lead != raft.None || term < now.GetTerm() || !isMember(m.log.conf, m.host.Node) {
+	if now.Lead != raft.None || term < now.GetTerm() || !m.log.blank() && !isMember(m.log.conf, m.host.Node) {
 		return
 	}
 	m.dismissed, m.changed = true, true

@@ -163,6 +163,30 @@ func TestTheFirstMemberComesBack(t *testing.T) {
 	})
 }
 
+// TestWhoIsLeftBehindFindsOut: a voter that was away while all others that it knows have gone too, and a node that was to join and was sent nothing.
+func TestWhoIsLeftBehindFindsOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, small).long()
+		c.stop(3)
+		c.propose(c.leader(3), 5)
+		for id := uint64(4); id <= 7; id++ {
+			c.add(id, nil)
+		}
+		c.reach(4, 5, 6)
+		c.stop(1)
+		c.stop(2)
+		c.start(3)
+		c.reach(4, 5, 6)
+		for _, id := range []uint64{7, 3} {
+			c.wait(fmt.Sprint("node ", id, " to know that it has left"), func() bool { return c.nodes[id].host.Left(1) })
+		}
+		c.reach(3, 4, 7)
+		if c.nodes[3].host.Left(1) || c.nodes[7].host.Left(1) {
+			t.Error("they are members, and say that they have left")
+		}
+	})
+}
+
 // TestOneBecomesThree: a group that began with one member, long ago.
 func TestOneBecomesThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

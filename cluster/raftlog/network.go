@@ -99,6 +99,9 @@ func (w *worker) tick() {
 		if m.closed {
 			continue
 		}
+		if w.ticks%viewTicks == 0 {
+			m.askIfMember(&r)
+		}
 		if !m.leading || !m.log.alone(m.host.Node) {
 			m.tick()
 			r.touch(m)

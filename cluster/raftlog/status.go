@@ -29,6 +29,7 @@ type Status struct {
 	LastTerm  uint64        // and its term
 	Committed uint64        // and of the newest that is
 	Silent    time.Duration // since when nothing was heard of the leader, if that is another node
+	Left      bool          // the group has this node no more
 	Peers     []Peer        // by the leader alone
 }
 
@@ -48,13 +49,19 @@ func (h *Host) Status() []Status {
 	return list
 }
 
+// Left tells whether a group that is open here has this node no more, by its log or by what others say.
+func (h *Host) Left(group uint64) bool {
+	m, err := h.member(group)
+	return err == nil && m.view.Load().Left
+}
+
 // look makes the view that others see. owner: worker
 func (m *member) look() {
 	m.changed = false
 	b := m.raft.BasicStatus()
 	s := &Status{
 		Group: m.group, Era: m.era, LastTerm: m.log.lastTerm, Leader: b.Lead, Term: b.GetTerm(), Voters: m.log.conf.Voters, Learners: m.log.conf.Learners, Last: m.log.last,
-		Committed: b.GetCommit(),
+		Committed: b.GetCommit(), Left: m.dismissed || !m.log.blank() && !isMember(m.log.conf, m.host.Node),
 	}
 	if m.dismissed {
 		s.Voters = slices.DeleteFunc(slices.Clone(s.Voters), func(id uint64) bool { return id == m.host.Node })

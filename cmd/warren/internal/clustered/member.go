@@ -1,8 +1,6 @@
 package clustered
 
 import (
-	"slices"
-
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/cluster/raftlog"
 )
@@ -14,12 +12,6 @@ type member struct {
 }
 
 var _ copies.Member = member{}
-
-// Left implements copies.Member.
-func (m member) Left(group uint64) bool {
-	voters, learners, _ := m.Members(group)
-	return len(voters) > 0 && !slices.Contains(voters, m.Node) && !slices.Contains(learners, m.Node)
-}
 
 // Stuck implements copies.Member.
 func (m member) Stuck() error { return m.node.Stuck() }
