@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"fmt"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -147,5 +148,21 @@ func TestASearchEndsWithItsAsker(t *testing.T) {
 	err := search.Next(ctx, started, time.Now().Add(time.Hour), func(*browse.Message) bool { leave(); return true })
 	if err != nil || search.Looked != 1 || search.Done {
 		t.Errorf("%d messages were looked at: %v", search.Looked, err)
+	}
+}
+
+func TestWhoHasGoneTakesNoMessages(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	w.send(w.client("guest", "/"), "q", 3, nil)
+	gone, leave := context.WithCancel(t.Context())
+	leave()
+	for _, mode := range []string{"ack_requeue_false", "reject_requeue_false"} {
+		r := httptest.NewRequestWithContext(gone, "POST", "/api/queues/%2F/q/get", strings.NewReader(`{"count":2,"encoding":"auto","ackmode":"`+mode+`"}`))
+		r.SetBasicAuth("guest", "guest")
+		w.ServeHTTP(httptest.NewRecorder(), r)
+		if got := fmt.Sprint(bodies(w.get("/queues/%2F/q/messages"))); got != "[0 1 2]" {
+			t.Errorf("%s leaves %s", mode, got)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package messages
 
 import (
+	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -136,7 +138,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 		return nil, err
 	}
 	defer c.Close()
-	all, err := get(c, one.Name, count, mode)
+	all, err := get(q.Context(), c, one.Name, count, mode)
 	if err != nil {
 		return nil, mayNotRead(err)
 	}
@@ -158,11 +160,14 @@ type found struct {
 	body  []byte
 }
 
-// get takes up to count messages and then does with all of them what mode says.
-func get(c *client.Conn, queue string, count int64, mode string) (all []found, err error) {
+// errGone is the answer that nobody reads.
+var errGone = api.BadRequest("the client has closed its connection")
+
+// get takes up to count messages and then does with all of them what mode says. If whoever asked has gone by then, they stay in the queue.
+func get(ctx context.Context, c *client.Conn, queue string, count int64, mode string) (all []found, err error) {
 	bytes := 0
-	for int64(len(all)) < min(count, messagesMax) && bytes < messageBytesMax {
-		m, err := c.Call(1, &protocol.BasicGet{Queue: queue, NoAck: mode == "ack_requeue_false"})
+	for int64(len(all)) < min(count, messagesMax) && bytes < messageBytesMax && ctx.Err() == nil {
+		m, err := c.Call(1, &protocol.BasicGet{Queue: queue})
 		if err != nil {
 			return nil, err
 		}
@@ -177,15 +182,21 @@ func get(c *client.Conn, queue string, count int64, mode string) (all []found, e
 		bytes += len(one.body)
 		all = append(all, one)
 	}
-	return all, giveBack(c, all, mode)
+	if ctx.Err() != nil {
+		return nil, cmp.Or(settle(c, all, "ack_requeue_true"), error(errGone))
+	}
+	return all, settle(c, all, mode)
 }
 
-func giveBack(c *client.Conn, all []found, mode string) error {
-	if len(all) == 0 || mode == "ack_requeue_false" {
+func settle(c *client.Conn, all []found, mode string) error {
+	if len(all) == 0 {
 		return nil
 	}
-	if mode == "ack_requeue_true" {
-		return c.Send(1, &protocol.BasicNack{DeliveryTag: all[len(all)-1].head.DeliveryTag, Multiple: true, Requeue: true})
+	switch last := all[len(all)-1].head.DeliveryTag; mode {
+	case "ack_requeue_false":
+		return c.Send(1, &protocol.BasicAck{DeliveryTag: last, Multiple: true})
+	case "ack_requeue_true":
+		return c.Send(1, &protocol.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true})
 	}
 	for i := range all {
 		m := &protocol.BasicReject{DeliveryTag: all[i].head.DeliveryTag, Requeue: mode == "reject_requeue_true"}
