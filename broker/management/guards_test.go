@@ -2,6 +2,7 @@ package management
 
 import (
 	"context"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -115,5 +116,21 @@ func TestAnImportKeepsToLimits(t *testing.T) {
 	}
 	if got := w.as("management", "POST", "/messages/import", text.String()); len(*imported) != 1 {
 		t.Errorf("without limits: %s", got.body)
+	}
+}
+
+func TestOnlyTheOperatorLooksIntoAnExclusiveQueue(t *testing.T) {
+	w := newWorld(t)
+	_, err := w.client("guest", "/").Call(1, &protocol.QueueDeclare{Queue: "own", Exclusive: true})
+	w.must(err)
+	for _, path := range []string{"/queues/%2F/own/messages", "/queues/%2F/own/messages/export", "/queues/%2F/own/deaths"} {
+		if got := w.as("guest", "GET", path, ""); got.status != 400 || !strings.Contains(got.body, "exclusive") {
+			t.Errorf("%s: %d %s", path, got.status, got.body)
+		}
+		r, out := w.httpRequest(path), httptest.NewRecorder()
+		r.SetBasicAuth(w.Authority.Operator())
+		if w.ServeHTTP(out, r); out.Code != 200 {
+			t.Errorf("%s for the operator: %d %s", path, out.Code, out.Body)
+		}
 	}
 }

@@ -85,13 +85,20 @@ func (q *request) mayRead(one *topology.Queue) error {
 	return unauthorised(q.authorize(one.VHost, topology.Read, "queue", one.Name))
 }
 
-// readable finds the queue of the path, which the user has to be allowed to read.
+// readable finds the queue of the path, which the user has to be allowed to read. What is in an exclusive queue is for its
+// connection alone, and for the operator.
 func (q *request) readable() (*topology.Queue, error) {
 	one, err := q.Queue()
 	if err != nil {
 		return nil, err
 	}
-	return one, q.mayRead(one)
+	if err := q.mayRead(one); err != nil {
+		return nil, err
+	}
+	if refusal := one.Locked(topology.Owner{}); refusal != nil && !q.Principal.IsOperator() {
+		return nil, api.Refused(refusal)
+	}
+	return one, nil
 }
 
 // record notes who has looked at messages, or moved them.
