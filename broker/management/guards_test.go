@@ -2,6 +2,7 @@ package management
 
 import (
 	"context"
+	"io"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -132,5 +133,38 @@ func TestOnlyTheOperatorLooksIntoAnExclusiveQueue(t *testing.T) {
 		if w.ServeHTTP(out, r); out.Code != 200 {
 			t.Errorf("%s for the operator: %d %s", path, out.Code, out.Body)
 		}
+	}
+}
+
+// TestAHeldMessageIsImportedOnlyWhereItCouldBePublished, whatever a queue of the same name allows.
+func TestAHeldMessageIsImportedOnlyWhereItCouldBePublished(t *testing.T) {
+	w, imported := withTenants(t)
+	w.do(201, "PUT", "/exchanges/mine/q", `{"type":"x-delayed-message","internal":true,"arguments":{"x-delayed-type":"direct"}}`)
+	w.do(201, "PUT", "/exchanges/mine/open", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"direct"}}`)
+	held := func(exchange string) string {
+		return strings.Replace(line("mine", exchange), "{", `{"held_by_exchange":true,`, 1)
+	}
+	got := w.as("management", "POST", "/messages/import", line("mine", "q")+held("q")+held("amq.direct")+held("open"))
+	if len(*imported) != 2 || !strings.Contains(got.body, "internal exchange 'q'") || !strings.Contains(got.body, "holds no messages") {
+		t.Errorf("%d messages are imported: %s", len(*imported), got.body)
+	}
+}
+
+// meanwhile is a part of a body that has no bytes: it is called when what is before it has been read.
+type meanwhile func()
+
+func (m meanwhile) Read([]byte) (int, error) {
+	m()
+	return 0, io.EOF
+}
+
+func TestAnImportEndsWithItsUsersPermission(t *testing.T) {
+	w, imported := withTenants(t)
+	revoke := meanwhile(func() { w.do(204, "DELETE", "/users/management", "") })
+	r := httptest.NewRequest("POST", "/api/messages/import", io.MultiReader(strings.NewReader(line("mine", "q")), revoke, strings.NewReader(line("mine", "q"))))
+	r.SetBasicAuth("management", "management")
+	out := httptest.NewRecorder()
+	if w.ServeHTTP(out, r); len(*imported) != 1 {
+		t.Errorf("%d messages are imported: %s", len(*imported), out.Body)
 	}
 }

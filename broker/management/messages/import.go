@@ -38,7 +38,6 @@ type refusedLine struct {
 type messageImport struct {
 	*request
 	place   func(*jsonline.Message) error // changes where a message goes; nil: it goes where it was
-	rights  map[[2]string]error           // why the user may put nothing into a queue, nil if they may
 	part    []jsonline.Message            // what comes next
 	lines   []int                         // of the part
 	bytes   int                           // of its bodies
@@ -49,7 +48,7 @@ type messageImport struct {
 
 // importMessages puts messages, each a line of JSON as exportMessages writes it, into queues. A line that is wrong is named, and the others are taken.
 func (q *request) importMessages() (*api.Answer, error) {
-	in := &messageImport{request: q, rights: map[[2]string]error{}, refused: []refusedLine{}}
+	in := &messageImport{request: q, refused: []refusedLine{}}
 	if err := in.aim(); err != nil {
 		return nil, err
 	}
@@ -155,8 +154,9 @@ func (in *messageImport) refuse(line int, why error) {
 	in.refused = append(in.refused, refusedLine{line, why.Error()})
 }
 
-// check tells why the user could not publish a message to its queue.
+// check tells why the user could not publish a message to its queue, now: a body may take any time to come.
 func (in *messageImport) check(m *jsonline.Message) error {
+	in.Catalog = in.Editor.Catalog()
 	if size := uint64(len(m.Body)); size > in.MessageMax {
 		return fmt.Errorf("the message has %d bytes; %d are the most", size, in.MessageMax)
 	}
@@ -164,14 +164,8 @@ func (in *messageImport) check(m *jsonline.Message) error {
 	if id, is := protocol.Properties(m.Props).UserID(); is && string(id) != p.Name() && !p.HasTag(in.Catalog, "impersonator", "administrator") {
 		return fmt.Errorf("its user_id is %q: to say so takes the tag impersonator or administrator", id)
 	}
-	at := [2]string{m.VHost, m.Queue}
-	wrong, known := in.rights[at]
-	if !known {
-		wrong = in.mayPut(m)
-		in.rights[at] = wrong
-	}
-	if wrong != nil {
-		return wrong
+	if err := in.mayPut(m); err != nil {
+		return err
 	}
 	return in.withinLimits(m)
 }
@@ -191,6 +185,10 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 		return fmt.Errorf("there is no vhost %q", m.VHost)
 	case m.Held && v.Exchange(m.Queue) == nil, !m.Held && v.Queue(m.Queue) == nil:
 		return fmt.Errorf("there is no %s %q in vhost %q", kind, m.Queue, m.VHost)
+	case m.Held && v.Exchange(m.Queue).Memory == nil:
+		return fmt.Errorf("the exchange %q in vhost %q holds no messages", m.Queue, m.VHost)
+	case m.Held && v.Exchange(m.Queue).Internal && !in.Principal.IsOperator():
+		return fmt.Errorf("cannot publish to internal exchange '%s' in vhost '%s'", m.Queue, m.VHost)
 	case m.Held:
 		return nil
 	}
