@@ -54,6 +54,8 @@ func (r *router) route(m *browse.Message) (to queue.Target, ok bool) {
 	t := &r.task.To
 	v := r.catalog.VHost(cmp.Or(t.VHost, r.from.VHost))
 	switch {
+	case !r.may(topology.Read, r.catalog.VHost(r.from.VHost), r.from.Name):
+		return to, false
 	case t.Word == Nowhere:
 		return to, true
 	case v == nil:
@@ -79,7 +81,7 @@ func (r *router) route(m *browse.Message) (to queue.Target, ok bool) {
 
 func (r *router) toQueue(v *topology.VHost, name string, to *queue.Target) bool {
 	q := v.Queue(name)
-	if q == nil || queue.ID(q.ID) == r.from.ID || !r.mayWrite(v, name) {
+	if q == nil || queue.ID(q.ID) == r.from.ID || !r.may(topology.Write, v, name) {
 		return false
 	}
 	to.Queues = []queue.ID{queue.ID(q.ID)}
@@ -88,7 +90,7 @@ func (r *router) toQueue(v *topology.VHost, name string, to *queue.Target) bool 
 
 func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.Message, to *queue.Target) bool {
 	x := v.Exchange(name)
-	if x == nil || !r.mayWrite(v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
+	if x == nil || !r.may(topology.Write, v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
 		return false
 	}
 	for _, g := range routing.Find(v, x, routing.NewMessage(key, m.Props)).Groups {
@@ -98,9 +100,9 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	return len(to.Queues) > 0 && !slices.Contains(to.Queues, r.from.ID)
 }
 
-// mayWrite tells whether whoever asked may write to a queue or exchange, now.
-func (r *router) mayWrite(v *topology.VHost, name string) bool {
-	return r.allow(v.Permission(r.task.User).Permits(topology.Write, name))
+// may tells whether whoever asked may do something with a queue or exchange, now.
+func (r *router) may(o topology.Operation, v *topology.VHost, name string) bool {
+	return r.allow(v != nil && v.Permission(r.task.User).Permits(o, name))
 }
 
 // mayUseKey tells whether whoever asked may publish to an exchange with a routing key, now.

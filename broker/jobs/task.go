@@ -12,7 +12,7 @@ import (
 // Task is what somebody wants to be moved, and where to. Its JSON stands in the queue's state: names stay.
 type Task struct {
 	User     string   `json:"user"`               // who asked
-	Checked  bool     `json:"checked,omitempty"`  // the user may write wherever the messages go: it need not be asked for each
+	Checked  bool     `json:"checked,omitempty"`  // the Catalog does not have the user's rights: they were checked when the job began
 	Match    string   `json:"match,omitempty"`    // as browse.Parse reads it; nothing is everything
 	Messages []string `json:"messages,omitempty"` // these alone, by their names, in the order of the queue
 	To       To       `json:"to"`

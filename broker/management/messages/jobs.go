@@ -84,6 +84,7 @@ func (q *request) task() (*jobs.Task, error) {
 		return nil, api.BadRequest(err.Error())
 	}
 	task := &jobs.Task{User: q.Principal.Name(), Match: asked.Match, Messages: asked.Messages, To: asked.To, Mark: rand.Text()}
+	task.Checked = q.Principal.IsOperator() || !q.Principal.InCatalog()
 	if err := task.Check(); err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
@@ -121,7 +122,6 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 	case v.Queue(to.Queue).ID == from.ID:
 		return api.BadRequest("the messages are in this queue already")
 	}
-	task.Checked = true
 	return unauthorised(q.Principal.Authorize(q.Catalog, vhost, topology.Write, "queue", to.Queue))
 }
 
@@ -137,17 +137,15 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 	if x.Type == "topic" && key == nil {
 		return q.askForEach(task, `with which routing key messages are to go: "to": {"exchange": "...", "routing_key": "..."}`)
 	}
-	task.Checked = true
 	if x.Type != "topic" {
 		return nil
 	}
 	return unauthorised(q.Principal.AuthorizeTopic(q.Catalog, x.VHost, topology.Write, x.Name, *key))
 }
 
-// askForEach has the Catalog asked for each message whether the user may write where it is to go. Who is not in the Catalog has to be an
-// administrator, or to say what is missing.
+// askForEach is for a task whose targets only the messages tell. The job can ask nobody but the Catalog about them: who is not in it has to be
+// an administrator, or to say what is missing.
 func (q *request) askForEach(task *jobs.Task, missing string) error {
-	task.Checked = q.Principal.IsOperator() || !q.Principal.InCatalog()
 	if task.Checked && !q.Principal.HasTag(q.Catalog, api.TagAdministrator) {
 		return api.BadRequest("whose rights are not kept by this broker says " + missing)
 	}

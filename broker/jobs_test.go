@@ -1,0 +1,102 @@
+package broker_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// call makes a request of the API as a user whose password is their name, which has to succeed.
+func (p *payer) call(user, method, path, body string) (answer map[string]any) {
+	p.t.Helper()
+	r, err := http.NewRequest(method, "http://"+p.Listeners()[1].Addr.String()+"/api"+path, strings.NewReader(body))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	r.SetBasicAuth(user, user)
+	r.Header.Set("Content-Type", "application/json")
+	got, err := http.DefaultClient.Do(r)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	defer got.Body.Close()
+	data, err := io.ReadAll(got.Body)
+	if err != nil || got.StatusCode/100 != 2 {
+		p.t.Fatalf("%s %s: %d %s %v", method, path, got.StatusCode, data, err)
+	}
+	_ = json.Unmarshal(data, &answer) // some answers are empty
+	return answer
+}
+
+// startMover has the user ann, who may do everything in the vhosts a and b. Each has the queues from and to, and a's from holds one message.
+func startMover(t *testing.T, headers string) *payer {
+	p := startPayer(t)
+	p.call("guest", "PUT", "/users/ann", `{"password":"ann","tags":"management"}`)
+	for _, vhost := range []string{"a", "b"} {
+		p.call("guest", "PUT", "/vhosts/"+vhost, "")
+		p.call("guest", "PUT", "/permissions/"+vhost+"/ann", `{"configure":".*","write":".*","read":".*"}`)
+		for _, name := range []string{"from", "to"} {
+			p.call("ann", "PUT", "/queues/"+vhost+"/"+name, `{"durable":true}`)
+		}
+	}
+	p.put("a", "from", headers)
+	return p
+}
+
+// put has guest publish a message of five bytes to a queue.
+func (p *payer) put(vhost, queue, headers string) {
+	p.t.Helper()
+	p.call("guest", "POST", "/exchanges/"+vhost+"/amq.default/publish",
+		`{"routing_key":"`+queue+`","properties":{"headers":`+headers+`},"payload":"12345","payload_encoding":"string"}`)
+}
+
+// move begins a job for the queue from in a, and gives its path.
+func (p *payer) move(user, body string) string {
+	p.t.Helper()
+	return fmt.Sprint("/jobs/", p.call(user, "POST", "/queues/a/from/moves", body)["id"])
+}
+
+// outcome waits for a job, and tells how many messages have moved, and why others have stayed.
+func (p *payer) outcome(path string) string {
+	p.t.Helper()
+	var job map[string]any
+	eventually(p.t, "the job is done", func() bool { job = p.call("guest", "GET", path, ""); return job["state"] == "done" })
+	return fmt.Sprint(job["moved"], " ", job["stayed_because"])
+}
+
+const (
+	oneMoved     = "1 <nil>"
+	oneForbidden = "0 map[forbidden:1]"
+)
+
+// diedIn are the headers of a dead letter of the queue to, which had come through an exchange.
+func diedIn(exchange string) string {
+	return `{"x-first-death-queue":"to","x-first-death-exchange":"` + exchange + `","x-first-death-reason":"rejected",
+		"x-death":[{"queue":"to","exchange":"` + exchange + `","reason":"rejected","count":1,"routing-keys":["k"]}]}`
+}
+
+func TestAJobEndsWithItsUsersPermission(t *testing.T) {
+	const mayNotWrite, mayNotRead = `{"configure":"","write":"","read":".*"}`, `{"configure":"","write":".*","read":""}`
+	for _, c := range []struct{ to, method, path, body, want string }{
+		{`{"queue":"to"}`, "GET", "/users/ann", "", oneMoved},
+		{`{"queue":"to"}`, "PUT", "/permissions/a/ann", mayNotWrite, oneForbidden},
+		{`{"exchange":"","routing_key":"to"}`, "PUT", "/permissions/a/ann", mayNotWrite, oneForbidden},
+		{`{"vhost":"b","queue":"to"}`, "PUT", "/permissions/a/ann", mayNotRead, oneForbidden},
+		{`"nowhere"`, "DELETE", "/users/ann", "", oneForbidden},
+	} {
+		p := startMover(t, "{}")
+		p.put("a", "from", `{"stuck":1}`)
+		p.call("guest", "PUT", "/queues/a/full", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
+		p.put("a", "full", "{}")
+		ahead := p.move("guest", `{"match":"headers.stuck = 1","to":{"queue":"full"}}`)
+		job := p.move("ann", `{"match":"headers.stuck != 1","to":`+c.to+`}`)
+		p.call("guest", c.method, c.path, c.body)
+		p.call("guest", "DELETE", ahead, "")
+		if got := p.outcome(job); got != c.want {
+			t.Errorf("to %s after %s %s %s: %s", c.to, c.method, c.path, c.body, got)
+		}
+	}
+}
