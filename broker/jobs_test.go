@@ -100,3 +100,14 @@ func TestAJobEndsWithItsUsersPermission(t *testing.T) {
 		}
 	}
 }
+
+func TestNoJobPublishesToAnInternalExchange(t *testing.T) {
+	for internal, want := range map[bool]string{false: oneMoved, true: oneForbidden} {
+		p := startMover(t, diedIn("x"))
+		p.call("guest", "PUT", "/exchanges/a/x", fmt.Sprintf(`{"type":"fanout","internal":%t}`, internal))
+		p.call("guest", "POST", "/bindings/a/e/x/q/to", "{}")
+		if got := p.outcome(p.move("ann", `{"to":"exchange"}`)); got != want {
+			t.Errorf("internal %t: %s", internal, got)
+		}
+	}
+}

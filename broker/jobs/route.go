@@ -90,6 +90,9 @@ func (r *router) toQueue(v *topology.VHost, name string, to *queue.Target) bool 
 
 func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.Message, to *queue.Target) bool {
 	x := v.Exchange(name)
+	if x != nil && x.Internal {
+		return r.forbid()
+	}
 	if x == nil || !r.may(topology.Write, v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
 		return false
 	}
@@ -111,10 +114,10 @@ func (r *router) mayUseKey(v *topology.VHost, x *topology.Exchange, key string) 
 	return r.allow(x.Type != "topic" || p == nil || p.Permits(topology.Write, key))
 }
 
-func (r *router) allow(may bool) bool {
-	if may || r.task.Checked {
-		return true
-	}
+func (r *router) allow(may bool) bool { return may || r.task.Checked || r.forbid() }
+
+// forbid notes why the message stays, and gives false.
+func (r *router) forbid() bool {
 	r.why = queue.StayForbidden
 	return false
 }
