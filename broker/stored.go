@@ -18,6 +18,7 @@ func (b *Broker) watchStored() {
 	for next := time.Tick(storedPause); b.await(next); {
 		if c := b.editor.Catalog(); c.Turn != turn {
 			quotas, turn = limits.QuotasOf(c), c.Turn
+			b.registry.Rates.Watch(c, &quotas)
 		}
 		if !quotas.None() {
 			groups = b.countStored(&quotas, groups)

@@ -3,6 +3,8 @@ package broker_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -46,4 +48,16 @@ func TestWhoStoresTooMuchIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestTheDoctorKnowsAQuotaThatNobodyPublishesTo(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("guest", "PUT", "/user-limits/ann/max-stored-messages", `{"value":1}`)
+	p.awaitFinding("max-stored-messages of user 'ann' (1): 1 are stored")
+}
+
+// awaitFinding waits until the doctor says something.
+func (p *payer) awaitFinding(what string) {
+	p.t.Helper()
+	eventually(p.t, "the doctor says: "+what, func() bool { return strings.Contains(fmt.Sprint(p.call("guest", "GET", "/warren/doctor", "")), what) })
 }

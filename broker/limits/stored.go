@@ -44,6 +44,16 @@ func (q *Quotas) Count(kept map[string]int64, vhost, user string, messages, byte
 	}
 }
 
+// Watch makes the buckets of quotas, so that they tell how much is used though nobody publishes here.
+func (r *Rates) Watch(c *topology.Catalog, q *Quotas) {
+	for of, all := range map[Scope]map[string][2]string{OfUser: q.users, OfVHost: q.vhosts} {
+		for name := range all {
+			r.Of(c, Key{What: topology.StoredMessages, Of: of, Name: name})
+			r.Of(c, Key{What: topology.StoredBytes, Of: of, Name: name})
+		}
+	}
+}
+
 // Store takes how much the queues keep that this node leads, by what nodes call the quotas.
 func (r *Rates) Store(kept map[string]int64) {
 	r.mu.Lock()
@@ -97,7 +107,7 @@ type Quota struct {
 	Near        bool // it is all used, or nearly
 }
 
-// Quotas gives those that clients of this node have counted toward.
+// Quotas gives all of them, with what the whole cluster keeps.
 func (r *Rates) Quotas() (list []Quota) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

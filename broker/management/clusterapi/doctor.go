@@ -42,8 +42,7 @@ type condition struct {
 	Alarms   []string         `json:"alarms"`
 	Low      []string         `json:"low"` // what is near an alarm
 	Full     bool             `json:"full"`
-	Held     []string         `json:"held,omitempty"`   // limits that hold somebody back, and for how long
-	Filled   []string         `json:"filled,omitempty"` // quotas that are used, or nearly
+	Held     []string         `json:"held,omitempty"` // limits that hold somebody back, and for how long
 
 	answers bool
 	apartMs int64 // by how much its clock differs from this node's, at least
@@ -87,11 +86,6 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	}
 	c.Forged = s.Keys.Refused()
 	c.Held = s.held()
-	for _, quota := range s.Registry.Rates.Quotas() {
-		if quota.Near {
-			c.Filled = append(c.Filled, fmt.Sprintf("%s: %d are stored", quota.With(quota.Limit), quota.Kept))
-		}
-	}
 	c.TimeMs = time.Now().UnixMilli()
 	return c, nil
 }
@@ -195,13 +189,24 @@ func (q *request) examine() (*api.Answer, error) {
 		list = append(list, stranded(n, groups)...)
 	}
 	list = append(list, spread(nodes, groups)...)
-	list = append(list, s.unfinished()...)
+	list = slices.Concat(list, s.filled(), s.unfinished())
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
 	if len(list) > 0 {
 		status = list[0].Severity
 	}
 	return api.OK(api.Object{"status": status, "nodes": len(s.Nodes.Nodes()), "groups": len(groups), "findings": list})
+}
+
+// filled says which quotas are used, or nearly. They are the cluster's: every node knows the same of them.
+func (s *API) filled() (list []complaint) {
+	for _, quota := range s.Registry.Rates.Quotas() {
+		if quota.Near {
+			list = append(list, complaint{isWarning, "", fmt.Sprintf("%s: %d are stored", quota.With(quota.Limit), quota.Kept),
+				"let consumers take messages, purge queues nobody reads, or raise the limit: publishers are held back when it is reached"})
+		}
+	}
+	return list
 }
 
 // strange says that a node does not hear the one that is asked, because they speak different protocols.
@@ -257,9 +262,6 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	}
 	for _, held := range c.Held {
 		say(isWarning, "node "+n.Name+": "+held, remedyOf(held))
-	}
-	for _, filled := range c.Filled {
-		say(isWarning, "node "+n.Name+": "+filled, "let consumers take messages, purge queues nobody reads, or raise the limit: publishers are held back when it is reached")
 	}
 	if c.apartMs > clocksApart.Milliseconds() {
 		say(isWarning, fmt.Sprintf("the clock of node %s is %d ms apart from the clock of the node that was asked", n.Name, c.apartMs),
