@@ -348,6 +348,7 @@ linters:
         broker-jobs:
           {list-mode: lax, files: ["**/broker/jobs/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/forward$, github.com/warrenmq/warren/broker/group$,
+             github.com/warrenmq/warren/broker/limits$,
              github.com/warrenmq/warren/broker/jobs$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/message$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/queue/runs$, github.com/warrenmq/warren/broker/routing$,
              github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,

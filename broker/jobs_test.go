@@ -101,6 +101,43 @@ func TestAJobEndsWithItsUsersPermission(t *testing.T) {
 	}
 }
 
+func TestAJobKeepsToLimitsOnSizes(t *testing.T) {
+	for _, c := range []struct{ path, body, to, want string }{
+		{"/vhost-limits/b/max-message-size", `{"value":5}`, `{"vhost":"b","queue":"to"}`, oneMoved},
+		{"/vhost-limits/b/max-message-size", `{"value":4}`, `{"vhost":"b","queue":"to"}`, oneForbidden},
+		{"/user-limits/ann/max-message-size", `{"value":4}`, `{"queue":"to"}`, oneForbidden},
+		{"/user-limits/ann/max-message-size", `{"value":4}`, `"nowhere"`, oneMoved},
+		{"/policies/a/p", `{"pattern":"to","definition":{"max-message-size":4}}`, `{"exchange":"","routing_key":"to"}`, oneForbidden},
+		{"/vhost-limits/a/max-headers", `{"value":1}`, `{"queue":"to"}`, oneForbidden},
+		{"/vhost-limits/a/max-headers", `{"value":1}`, `"origin"`, oneMoved}, // it leaves the headers of its death behind
+	} {
+		p := startMover(t, diedIn(""))
+		p.call("guest", "PUT", c.path, c.body)
+		if got := p.outcome(p.move("ann", `{"to":`+c.to+`}`)); got != c.want {
+			t.Errorf("to %s with %s %s: %s", c.to, c.path, c.body, got)
+		}
+	}
+}
+
+// TestAJobAddsNothingBeyondAQuota; what only changes its queue within the vhost adds nothing.
+func TestAJobAddsNothingBeyondAQuota(t *testing.T) {
+	p := startMover(t, "{}")
+	p.put("b", "to", "{}")
+	p.call("guest", "PUT", "/queues/a/other", `{"durable":true}`)
+	for _, name := range []string{"to", "other"} {
+		p.call("guest", "POST", "/bindings/a/e/amq.fanout/q/"+name, "{}")
+	}
+	for _, vhost := range []string{"a", "b"} {
+		p.call("guest", "PUT", "/vhost-limits/"+vhost+"/max-stored-messages", `{"value":1}`)
+		p.awaitFinding("vhost '" + vhost + "' (1): 1 are stored")
+	}
+	for _, c := range [][2]string{{`{"vhost":"b","queue":"to"}`, oneForbidden}, {`{"exchange":"amq.fanout"}`, oneForbidden}, {`{"queue":"to"}`, oneMoved}} {
+		if got := p.outcome(p.move("ann", `{"to":`+c[0]+`}`)); got != c[1] {
+			t.Errorf("to %s: %s", c[0], got)
+		}
+	}
+}
+
 func TestNoJobPublishesToAnInternalExchange(t *testing.T) {
 	for internal, want := range map[bool]string{false: oneMoved, true: oneForbidden} {
 		p := startMover(t, diedIn("x"))

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -27,6 +28,7 @@ type Env struct {
 	Catalog func() *topology.Catalog
 	Clock   func() int64  // milliseconds since the epoch
 	Keys    *sealing.Keys // of encrypted vhosts; nil: there are none
+	Rates   *limits.Rates // for the quotas
 	Logger  zerolog.Logger
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/browse"
 	"github.com/warrenmq/warren/broker/forward"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -15,6 +16,7 @@ import (
 // router finds where messages go, and writes it into a step.
 type router struct {
 	catalog *topology.Catalog
+	rates   *limits.Rates
 	task    *Task
 	from    *queue.Origin
 	move    *queue.Move
@@ -33,7 +35,7 @@ func (r *router) take(m *browse.Message) bool {
 	}
 	r.why = queue.StayNowhere
 	to, ok := r.route(m)
-	if !ok {
+	if !ok || !r.withinLimits(m, &to) {
 		r.move.Stayed[r.why]++
 		return true
 	}
@@ -101,6 +103,29 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	}
 	slices.Sort(to.Queues)
 	return len(to.Queues) > 0 && !slices.Contains(to.Queues, r.from.ID)
+}
+
+// withinLimits tells whether a message could be published where it is to go. One that only changes its queue within the vhost takes no more
+// room, and so no quota holds it: dead letters that fill a vhost can be retried.
+func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
+	if len(to.Queues) == 0 {
+		return true
+	}
+	vhost := cmp.Or(r.task.To.VHost, r.from.VHost)
+	if (vhost != r.from.VHost || len(to.Queues) > 1) && r.rates.UsedUp(r.catalog, r.task.User, vhost) != nil {
+		return r.forbid()
+	}
+	sizes := limits.SizesOf(r.catalog, r.task.User, vhost)
+	for _, id := range to.Queues {
+		if q := r.catalog.QueueByID(uint64(id)); q != nil {
+			sizes = sizes.With(q)
+		}
+	}
+	arrives := m.Message
+	if to.Home && len(sizes) > 0 {
+		forward.Revive(&arrives)
+	}
+	return sizes.Refuse(uint64(len(arrives.Body)), arrives.Props) == nil || r.forbid()
 }
 
 // may tells whether whoever asked may do something with a queue or exchange, now.

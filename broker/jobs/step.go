@@ -49,7 +49,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	if err != nil {
 		return true, err // it waits
 	}
-	r := &router{catalog: w.env.Catalog(), task: &task, from: &o.origin, move: move, targets: map[string]uint32{}}
+	r := &router{catalog: w.env.Catalog(), rates: w.env.Rates, task: &task, from: &o.origin, move: move, targets: map[string]uint32{}}
 	search := &browse.Search{Group: at.group, Queue: at.queue, Match: match, Keys: keys, End: o.job.At, Last: o.job.Last}
 	err = search.Pick(w.ctx, w.env.Clock(), time.Now().Add(stepTime), task.Messages, r.take)
 	if err != nil && search.End == o.job.At && !search.Done {

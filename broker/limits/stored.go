@@ -2,8 +2,10 @@ package limits
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -99,6 +101,18 @@ func (r *Rate) keep(kept int64) (now, limit int64, near bool) {
 }
 
 func (r *Rate) near() bool { return r.limit > 0 && float64(r.kept) >= quotaNear*float64(r.limit) }
+
+// UsedUp tells which quota of a user or a vhost has no room, nil if none. It is for who adds messages without a connection.
+func (r *Rates) UsedUp(c *topology.Catalog, user, vhost string) error {
+	for _, k := range []Key{{Of: OfVHost, Name: vhost}, {Of: OfUser, Name: user}} {
+		for _, k.What = range []topology.Rate{topology.StoredMessages, topology.StoredBytes} {
+			if quota := r.Of(c, k); quota != nil && quota.Owed().Rest(time.Now()) > 0 {
+				return fmt.Errorf("%s is reached", quota.With(quota.Limit()))
+			}
+		}
+	}
+	return nil
+}
 
 // Quota is how much of a quota is used.
 type Quota struct {

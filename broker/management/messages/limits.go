@@ -1,14 +1,10 @@
 package messages
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
-	"github.com/warrenmq/warren/broker/topology"
 )
 
 // An import passes no connection, which is where limits are kept to. So it looks at those of sizes and of what is stored itself.
@@ -19,7 +15,7 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 		return nil
 	}
 	user := in.Principal.Name()
-	if err := cmp.Or(in.hasRoom(limits.Key{Of: limits.OfVHost, Name: m.VHost}), in.hasRoom(limits.Key{Of: limits.OfUser, Name: user})); err != nil {
+	if err := in.Registry.Rates.UsedUp(in.Catalog, user, m.VHost); err != nil {
 		return err
 	}
 	sizes := limits.SizesOf(in.Catalog, user, m.VHost)
@@ -28,16 +24,6 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 	}
 	if refusal := sizes.Refuse(uint64(len(m.Body)), m.Props); refusal != nil {
 		return errors.New(refusal.Text)
-	}
-	return nil
-}
-
-// hasRoom tells which quota of a user or a vhost is used up.
-func (in *messageImport) hasRoom(of limits.Key) error {
-	for _, of.What = range []topology.Rate{topology.StoredMessages, topology.StoredBytes} {
-		if quota := in.Registry.Rates.Of(in.Catalog, of); quota != nil && quota.Owed().Rest(time.Now()) > 0 {
-			return fmt.Errorf("%s is reached", quota.With(quota.Limit()))
-		}
 	}
 	return nil
 }

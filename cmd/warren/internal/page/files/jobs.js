@@ -84,7 +84,7 @@ export const move = (at, q, { match, messages, many }) => ask({
 const mayGoOn = ({ state }) => state === 'running' || state === 'paused';
 
 /** Why messages stayed. @type {Record<string, string>} */
-const reasons = { held: 'consumers had them', nowhere_to_go: 'there is no queue for them', forbidden: 'who asked may not write there', queue_deleted: 'their new queue was deleted' };
+const reasons = { held: 'consumers had them', nowhere_to_go: 'there is no queue for them', forbidden: 'a permission or a limit forbids it', queue_deleted: 'their new queue was deleted' };
 
 /** @param {Json} j */
 const because = (j) => (j.stayed_because ? `: ${Object.entries(j.stayed_because).map(([why, n]) => `${reasons[why] ?? why} (${count(n)})`).join(', ')}` : '');
