@@ -148,3 +148,16 @@ func TestNoJobPublishesToAnInternalExchange(t *testing.T) {
 		}
 	}
 }
+
+func TestUsersPayForWhatTheyImport(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("ann", "PUT", "/queues/b/short", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
+	line := `{"vhost":"b","queue":"short","exchange":"","routing_key":"k","properties":{},"body":"MTIzNDU="}` + "\n"
+	p.call("ann", "POST", "/messages/import", line)
+	p.call("ann", "POST", "/messages/import", line) // is refused
+	if _, _, err := p.CallAPI(t.Context(), "POST", "/api/queues/b/to/messages/import", []byte(line)); err != nil {
+		t.Fatal(err)
+	}
+	p.Account()
+	eventually(t, "ann pays for one, the operator for none", func() bool { return p.bill("") == "a guest 12: 1 0; b ann 12: 1 0; " })
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
@@ -15,6 +16,8 @@ import (
 	"github.com/warrenmq/warren/broker/jobs"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -213,9 +216,23 @@ func (in *messageImport) deposit() error {
 	for _, i := range refused {
 		in.refuse(in.lines[i], fmt.Errorf("the queue %q in vhost %q takes no more: it is full, or its nodes do not answer", in.part[i].Queue, in.part[i].VHost))
 	}
+	in.pay(refused)
 	in.done += len(in.part) - len(refused)
 	in.part, in.lines, in.bytes = in.part[:0], in.lines[:0], 0
 	return nil
+}
+
+// pay counts the messages of the part as published, but for those that were refused. The operator does not pay.
+func (in *messageImport) pay(refused []int) {
+	if in.Usage == nil || !in.Usage.Tally.Counts() || in.Principal.IsOperator() {
+		return
+	}
+	for i := range in.part {
+		if m := &in.part[i]; !slices.Contains(refused, i) {
+			used := queue.Usage{Published: 1, PublishedBytes: int64(m.Length() - message.FixedSize)}
+			in.Usage.Tally.Add(queue.Account{VHost: m.VHost, User: in.Principal.Name()}, &used)
+		}
+	}
 }
 
 // lineReader reads lines, and counts them.
