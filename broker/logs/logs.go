@@ -7,6 +7,7 @@
 package logs
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -127,10 +128,11 @@ func (b *Book) SetLevel(name string, level zerolog.Level) error {
 // SetOutput sets the least level of the i-th output.
 func (b *Book) SetOutput(i int, level zerolog.Level) { b.outputs[i].level.Store(int32(level)) }
 
-// Write puts a line into the outputs that is an object already, whatever its level.
+// Write puts a line into the outputs that is an object with fields already, and has no level. It shows as info, and no level keeps it out.
 func (b *Book) Write(line []byte) (int, error) {
+	leveled := append([]byte(`{"level":"info",`), bytes.TrimPrefix(line, []byte("{"))...)
 	for _, o := range b.outputs {
-		if _, err := o.LevelWriter.Write(line); err != nil {
+		if _, err := o.LevelWriter.Write(leveled); err != nil {
 			return 0, err
 		}
 	}

@@ -81,3 +81,15 @@ func TestLevelNames(t *testing.T) {
 		t.Error("there is no such level")
 	}
 }
+
+func TestALineFromElsewhereHasALevel(t *testing.T) {
+	var text, object strings.Builder
+	b := New(nil, Output{Writer: &text, Level: zerolog.ErrorLevel}, Output{Writer: &object, JSON: true})
+	line := []byte(`{"action":"user.login","time":1}` + "\n")
+	if n, err := b.Write(line); n != len(line) || err != nil {
+		t.Fatal(n, err)
+	}
+	if !strings.HasSuffix(text.String(), " INF action=user.login\n") || object.String() != `{"level":"info","action":"user.login","time":1}`+"\n" {
+		t.Errorf("%q and %q", text.String(), object.String())
+	}
+}
