@@ -11,6 +11,8 @@ var (
 	protocol  = []string{"tlsv1.2", "tlsv1.3"}
 	noBound   = map[string]string{"0": "65535", "infinity": "65535"} // of channels: there are no more numbers
 	endless   = map[string]string{"infinity": "9007199254740992"}    // more than there can be
+	// As in RabbitMQ, 0 lets no more be made. So does 1, for there is one from the start.
+	noneOrEndless = map[string]string{"0": "1", "infinity": endless["infinity"]}
 )
 
 // web are the settings of a listener for HTTP, plain and over TLS, by RabbitMQ's keys.
@@ -234,8 +236,8 @@ var furtherSettings = []Setting{
 
 	{Name: "channel_max_per_node", Kind: Number, Least: 1, Means: endless, Text: "channels there may be on this node; without it one for each 8 KiB of vm_memory_high_watermark"},
 	{Name: "consumer_max_per_channel", Kind: Number, Least: 1, Means: endless, Reload: true, Text: "consumers of a channel; without it any number"},
-	{Name: "vhost_max", Kind: Number, Least: 1, Means: endless, Text: "vhosts there may be; without it any number. The same on all nodes, as are the next two"},
-	{Name: "cluster_exchange_limit", Kind: Number, Least: 1, Means: endless, Text: "exchanges there may be, those that vhosts begin with included"},
+	{Name: "vhost_max", Kind: Number, Least: 1, Means: noneOrEndless, Text: "vhosts there may be; without it any number. The same on all nodes, as are the next two"},
+	{Name: "cluster_exchange_limit", Kind: Number, Least: 1, Means: noneOrEndless, Text: "exchanges there may be, those that vhosts begin with included"},
 	{Name: "cluster_queue_limit", Kind: Number, Least: 1, Means: endless, Text: "queues there may be"},
 
 	// Connections.

@@ -219,7 +219,7 @@ func TestWhatRabbitMQTakes(t *testing.T) {
 		"listeners.tcp.1 = :::5672": "[::]:5672", "listeners.tcp.1 = ::1:5672": "[::1]:5672", "listeners.tcp.1 = fe80::2acf:e9ff:fe17:f97b:5672": "[fe80::2acf:e9ff:fe17:f97b]:5672",
 		"listeners.tcp.1 = 5672": ":5672", "listeners.tcp.1 = [::1]:5672": "[::1]:5672",
 		"password_hashing_module = rabbit_password_hashing_sha512": "sha512", "password_hashing_module = rabbit_password_hashing_md5": "!argon2id",
-		"max_connections = infinity": "0", "connection_max = 100": "100", "channel_max = 0": "65535",
+		"max_connections = infinity": "0", "connection_max = 100": "100", "channel_max = 0": "65535", "vhost_max = 0": "1", "cluster_exchange_limit = 0": "1",
 		"disk_free_limit.absolute = 2PB": "2000000000000000", "disk_free_limit.absolute = 512Mi": "536870912", "disk_free_limit.absolute = 1K": "1000",
 		"vm_memory_high_watermark.absolute = 2Gi": "2147483648", "vm_memory_high_watermark.absolute = 2G": "2000000000", "vm_memory_high_watermark.absolute = 128KB": "128000",
 		"default_pass = a#b": "a", "default_pass = 'a#b'": "a#b", "default_pass = '''\na'b\nc\n''' # d": "a'b\nc",
