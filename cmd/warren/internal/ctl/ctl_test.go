@@ -363,3 +363,15 @@ func TestAdmin(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalQueuesAreThoseThatTheNodeLeads(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"GET /api/overview":   `{"node":"w@a"}`,
+		"GET /api/queues/%2F": `[{"name":"1","node":"w@a"},{"name":"2","node":"w@b"},{"name":"3","node":"w@a","state":"down"},{"name":"4","node":"w@b","state":"down"}]`,
+	})
+	for args, want := range map[string]string{"list_queues --local": "1\n3\n", "list_queues --local --online": "1\n", "list_unresponsive_queues --local": "3\n"} {
+		if got := mustRun(t, f, "-s "+args+" name"); got != want {
+			t.Errorf("%s: %q", args, got)
+		}
+	}
+}

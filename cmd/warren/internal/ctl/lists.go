@@ -126,10 +126,22 @@ var listings = []listing{
 // queuesListed gives the queues of the vhost: those that are served, with --online, or those that are not, with --offline.
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
-	return only(c, api("queues", c.host()), func(q object) bool { return online == offline || offline == away(q) })
+	return queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
 }
 
-func queuesAway(c *call) ([]object, error) { return only(c, api("queues", c.host()), away) }
+func queuesAway(c *call) ([]object, error) { return queuesThat(c, away) }
+
+// queuesThat gives some queues of the vhost; with --local, of those that the node leads.
+func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
+	if !c.has("local") {
+		return only(c, api("queues", c.host()), wanted)
+	}
+	node, err := c.node()
+	if err != nil {
+		return nil, err
+	}
+	return only(c, api("queues", c.host()), func(q object) bool { return q["node"] == node && wanted(q) })
+}
 
 // away tells that a queue answers nobody, as the broker sees it.
 func away(q object) bool {
