@@ -56,7 +56,7 @@ const adminHelp = `Usage: rabbitmqadmin [options] subcommand
   get               queue=... [count=1] [ackmode=ack_requeue_true] [encoding=auto]
   export, import    FILE
 
-  -H HOST -P PORT -u USER -p PASSWORD -V VHOST  -s TLS  -k any certificate  -U http://host:port  -q quiet
+  -H HOST -P PORT -u USER -p PASSWORD -V VHOST  -s TLS  -k any certificate  -U http://host:port  -q quiet  -t SECONDS to wait
   -c FILE -N SECTION  -f table|tsv|long|raw_json|pretty_json|bash  -S COLUMN to sort by  -R in reverse
 
 The grammar of the second version is taken, too: declare queue --name NAME --type quorum, queues list, get messages --queue NAME,
@@ -124,7 +124,7 @@ func (u *adminUsage) Error() string { return u.text }
 
 func usage(format string, args ...any) error { return &adminUsage{fmt.Sprintf(format, args...)} }
 
-// adminTimeout is how long a request may take.
+// adminTimeout is how long a request may take, if --timeout does not say.
 const adminTimeout = 2 * time.Minute
 
 // connect takes the options, with those of the file, and finds the broker.
@@ -144,18 +144,22 @@ func (a *admin) connect(flags map[string]string) error {
 	if !slices.Contains(adminFormats, a.format) { // before get has taken what could not be shown
 		return usage("Format %q not recognised", a.format)
 	}
-	return a.reach(flags)
+	timeout, err := readTimeout(cmp.Or(flags["timeout"], "0"))
+	if err != nil {
+		return usage("%v", err)
+	}
+	return a.reach(flags, cmp.Or(duration(timeout), adminTimeout))
 }
 
 // adminFormats are what --format takes.
 var adminFormats = []string{"table", "tsv", "long", "kvp", "bash", "raw_json", "pretty_json"}
 
 // reach asks whom the options name. If they name nobody, the local broker is asked over its socket, if there is one.
-func (a *admin) reach(flags map[string]string) error {
+func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	named := slices.ContainsFunc([]string{"host", "port", "username", "password", "base-uri", "ssl"}, func(f string) bool { return flags[f] != "" })
 	if !named && a.Getenv(variableURL) == "" && a.Socket != "" {
 		if _, err := os.Stat(a.Socket); err == nil {
-			a.client = socketClient(a.Socket, adminTimeout)
+			a.client = socketClient(a.Socket, timeout)
 			return nil
 		}
 	}
@@ -177,7 +181,7 @@ func (a *admin) reach(flags map[string]string) error {
 	if flags["username"] != "" || u.User == nil {
 		u.User = url.UserPassword(cmp.Or(flags["username"], "guest"), cmp.Or(flags["password"], "guest"))
 	}
-	cl, err := newClient(u.String(), adminTimeout)
+	cl, err := newClient(u.String(), timeout)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 const getPath = "POST /api/queues/%2F/q/get"
@@ -151,6 +152,16 @@ func TestAdminTrustsTheAuthorityThatIsNamed(t *testing.T) {
 	for option, want := range map[string]int{"--quiet": 1, "--insecure": 0, "--tls-ca-cert-file=" + ca: 0, "--ssl-ca-cert-file=" + ca: 0} {
 		if _, stderr, code := f.run("rabbitmqadmin", "-U", server.URL, option, "list", "queues"); code != want {
 			t.Errorf("%s: exit code %d, %s", option, code, stderr)
+		}
+	}
+}
+
+func TestAdminWaitsAsLongAsItIsTold(t *testing.T) {
+	for args, want := range map[string]time.Duration{"-q": adminTimeout, "--timeout 600": 10 * time.Minute, "--request-timeout=5": 5 * time.Second, "-t soon": 0} {
+		a := &admin{Invocation: Invocation{Getenv: func(string) string { return "" }}, format: "table"}
+		flags, _, _ := adminOptions(strings.Fields(args))
+		if err := a.connect(flags); (err != nil) != (want == 0) || err == nil && a.client.http.Timeout != want {
+			t.Errorf("%s: %+v, %v", args, a.client, err)
 		}
 	}
 }

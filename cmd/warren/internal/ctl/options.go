@@ -115,13 +115,20 @@ var formatters = []string{"table", "json", "csv", "pretty_table", "json_stream",
 // timeoutMax is the longest time that a command may be given: thirty years, in seconds.
 const timeoutMax = 1e9
 
-func (o *options) check() error {
+// readTimeout reads a number of seconds.
+func readTimeout(text string) (float64, error) {
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(seconds >= 0 && seconds <= timeoutMax) { // which NaN is not
+		return 0, fmt.Errorf("the timeout %q is no number of seconds", text)
+	}
+	return seconds, nil
+}
+
+func (o *options) check() (err error) {
 	if text, given := o.more["timeout"]; given && text != "infinity" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		if err != nil || !(seconds >= 0 && seconds <= timeoutMax) { // which NaN is not
-			return fmt.Errorf("the timeout %q is no number of seconds", text)
+		if o.timeout, err = readTimeout(text); err != nil {
+			return err
 		}
-		o.timeout = seconds
 	}
 	if text, given := o.more["priority"]; given {
 		if _, err := strconv.Atoi(text); err != nil {
