@@ -196,6 +196,17 @@ auth_ldap.queries.tags = '''
 	}
 }
 
+// TestAUserNameMayBeADistinguishedName, as it is without auth_ldap.user_dn_pattern.
+func TestAUserNameMayBeADistinguishedName(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	e := enter(t, newSlapd(t, s).asked(s)+`auth_ldap.queries.vhost_access = {in_group, "cn=team,ou=groups,dc=example,dc=com"}`+"\n")
+	e.mustDial(`cn=Bob\, the builder,ou=people,dc=example,dc=com`, "bob1", "/")
+	if _, err := e.dial("uid=ann,ou=people,dc=example,dc=com", "ann1", "/"); err == nil {
+		t.Error("who is not in the group is in the vhost")
+	}
+}
+
 // TestADirectoryLooksNamesUp before the login, as somebody of its own, and finds groups within groups.
 func TestADirectoryLooksNamesUp(t *testing.T) {
 	s := newSigner(t)

@@ -110,7 +110,7 @@ type person struct {
 func (p *person) login(ctx context.Context) (tags []string, err error) {
 	d := p.directory
 	e := evaluation{args: p.args()}
-	p.dn = e.fillDN(d.UserDN)
+	p.dn = e.fillBind(d.UserDN)
 	if d.LookupAttribute != "" && (!d.LookupBind.asUser() || p.password == "") {
 		as := d.LookupBind
 		if as.asUser() {
@@ -123,7 +123,7 @@ func (p *person) login(ctx context.Context) (tags []string, err error) {
 	if p.password != "" {
 		bind := p.dn
 		if d.UserBind != "" && (d.LookupAttribute == "" || d.LookupBind.asUser()) {
-			bind = e.fillDN(d.UserBind)
+			bind = e.fillBind(d.UserBind)
 		}
 		err := d.pool.use(ctx, func(conn *ldap.Conn) error {
 			if err := refusal(conn.Bind(bind, string(p.password))); err != nil {
@@ -162,7 +162,7 @@ func (p *person) login(ctx context.Context) (tags []string, err error) {
 func (p *person) lookUp(conn *ldap.Conn) error {
 	d := p.directory
 	e := p.about(conn, p.args())
-	name := e.fill(d.UserDN, func(_, value string) string { return value })
+	name := e.fill(d.UserDN, verbatim)
 	entries, err := e.search(d.LookupBase, ldap.ScopeWholeSubtree, "("+d.LookupAttribute+"="+ldap.EscapeFilter(name)+")", "distinguishedName")
 	if err != nil {
 		return fmt.Errorf("looking up the distinguished name: %w", err)

@@ -316,6 +316,17 @@ func (e *evaluation) fillDN(text string) string {
 	})
 }
 
+// fillBind is fill for the name that a user binds with. In a pattern that is no distinguished name, such as ${username} or
+// ${username}@example.com, there is nothing to escape from: the user's name may be a whole one itself.
+func (e *evaluation) fillBind(text string) string {
+	if strings.Contains(text, "=") {
+		return e.fillDN(text)
+	}
+	return e.fill(text, verbatim)
+}
+
+func verbatim(_, value string) string { return value }
+
 // escapeUser leaves the backslash of Windows' DOMAIN\user alone, which servers want as it is.
 func escapeUser(name string) string {
 	domain, user, split := splitDomain(name)
