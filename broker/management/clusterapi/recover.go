@@ -66,6 +66,9 @@ func (g *groupView) hopeless(of, refused string, names func(uint64) string) (c c
 	if l.best == 0 {
 		what, do = of+" has lost everything that was stored of it", fmt.Sprintf("warren ctl give_up_group %d lets it begin anew with nothing", g.id)
 	}
+	if l.best == 0 && l.words != "" { // those may have all of it
+		what = of + " is stored only on nodes that are down"
+	}
 	if l.words != "" {
 		what, do = what+" ("+l.words+")", "start "+l.words+"; if that is lost for good: "+do
 	}

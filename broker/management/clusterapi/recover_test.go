@@ -44,6 +44,7 @@ func TestWhatAGroupHasLost(t *testing.T) {
 		{"one that learns", cluster.GroupWish{}, map[uint64]cluster.GroupMember{1: learns, 2: has(0, 5, 5, 10)}, []uint64{1, 2}, 1, []uint64{3, 4, 5}, "", "what a has"},
 		{"one of an era before", cluster.GroupWish{Era: 1}, map[uint64]cluster.GroupMember{1: has(0, 9, 9, 99), 2: has(1, 5, 5, 10)}, []uint64{1, 2}, 2, []uint64{3, 4, 5}, "", "what b has"},
 		{"nobody has anything", cluster.GroupWish{}, map[uint64]cluster.GroupMember{1: other, 2: {Group: 7}}, []uint64{1, 2}, 0, []uint64{3, 4, 5}, "", "give_up_group 7"},
+		{"its one member is stopped", cluster.GroupWish{Members: []uint64{3}}, nil, []uint64{1}, 0, []uint64{3}, "", "is stored only on nodes that are down (c); start c;"},
 		{"others took the place of all", cluster.GroupWish{Members: []uint64{1}}, map[uint64]cluster.GroupMember{1: {Group: 7}}, []uint64{1}, 0, nil, "", "has lost everything that was stored of it; warren ctl give_up_group 7"},
 	} {
 		said, alive := map[uint64][]cluster.GroupMember{}, map[uint64]bool{}
