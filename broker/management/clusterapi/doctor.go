@@ -228,7 +228,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isError, "node "+n.Name+" is down", "start it; if it does not come back: forget_cluster_node "+n.Name)
 		return list
 	case c == nil || !c.answers:
-		say(isError, "node "+n.Name+" does not answer, and is not known to be dead", "wait some seconds: who has just died is known to be dead once its lease ends. Then look at its log and its load, and at the network between the nodes")
+		say(isError, "node "+n.Name+" does not answer, and is not known to be dead", "wait some seconds: who has just died is known to be dead once its lease ends, if etcd can be reached. Then look at its log and its load, and at the network between the nodes")
 		return list
 	}
 	if n.Drained {
@@ -306,9 +306,9 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 	case lost:
 		list = append(list, hopeless)
 	case g.leader == 0 && refused != "":
-		list = append(list, complaint{isError, "", of + " has no leader: what is new for its queues is refused on " + refused, "start the nodes that hold it: " + strings.Join(g.named(names, g.wanted.Members), ", ")})
+		list = append(list, complaint{isError, "", of + " has no leader: what is new for its queues is refused on " + refused, g.wayToLeader(names)})
 	case g.leader == 0:
-		list = append(list, complaint{isError, "", of + " has no leader: its queues wait", "start the nodes that hold it: " + strings.Join(g.named(names, g.wanted.Members), ", ")})
+		list = append(list, complaint{isError, "", of + " has no leader: its queues wait", g.wayToLeader(names)})
 	case refused != "":
 		list = append(list, complaint{isError, "", of + " is led by " + names(g.leader) + ", which does not answer " + refused + ": what is new for its queues is refused there", "look at the network between these nodes"})
 	}
@@ -339,6 +339,15 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		list = append(list, complaint{isWarning, "", of + ": " + strings.Join(behind, ", "), "wait; if it does not pass, look at that node's disk and network"})
 	}
 	return list
+}
+
+// wayToLeader says what helps a group that has no leader, and may have one again.
+func (g *groupView) wayToLeader(names func(uint64) string) string {
+	away := slices.DeleteFunc(slices.Clone(g.wanted.Members), func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
+	if len(away) == 0 {
+		return "all its members run: wait for the election, then look at the network between " + strings.Join(g.named(names, g.wanted.Members), ", ")
+	}
+	return "start the nodes that hold it: " + strings.Join(g.named(names, away), ", ")
 }
 
 func (g *groupView) named(names func(uint64) string, nodes []uint64) []string {
