@@ -19,9 +19,10 @@ const (
 	ackEvery   = 7
 )
 
-func dial(addr string, properties amqp.Table) (*amqp.Connection, error) {
-	return amqp.DialConfig("amqp://guest:guest@"+addr, amqp.Config{
-		Heartbeat: heartbeat, Properties: properties,
+// dial connects to one node or another.
+func (c *course) dial(properties amqp.Table) (*amqp.Connection, error) {
+	return amqp.DialConfig("amqp://guest:guest@"+c.where(), amqp.Config{
+		Vhost: c.vhost, Heartbeat: heartbeat, Properties: properties,
 		Dial: func(network, addr string) (net.Conn, error) {
 			conn, err := net.DialTimeout(network, addr, dialTime)
 			if err == nil {
@@ -45,7 +46,12 @@ func (c *course) declare() error {
 }
 
 func (c *course) declareOnce() error {
-	conn, err := dial(c.where(), nil)
+	if c.vhost != "" {
+		if _, err := c.cluster.nodes[0].call("PUT", "vhosts/"+c.vhost, `{"encrypted": true}`); err != nil {
+			return err
+		}
+	}
+	conn, err := c.dial(nil)
 	if err != nil {
 		return err
 	}
@@ -84,8 +90,8 @@ func (c *course) clients() (list []func(<-chan struct{})) {
 	if c.beside != nil {
 		list = append(list, func(over <-chan struct{}) { c.beside(c, over) })
 	}
-	if c.consume == fromOffsets {
-		return append(list, func(over <-chan struct{}) { c.again(over, c.reading) })
+	if use := map[consuming]use{fromOffsets: c.reading, restlessly: c.work, seldom: c.visit}[c.consume]; use != nil {
+		return append(list, func(over <-chan struct{}) { c.again(over, use) })
 	}
 	for i := range c.queues {
 		list = append(list, func(over <-chan struct{}) {
@@ -98,8 +104,11 @@ func (c *course) clients() (list []func(<-chan struct{})) {
 // errEnding is returned by a client that has nothing left to do.
 var errEnding = errors.New("the load ends")
 
+// use is what a client does with a connection, until that breaks or the channel is closed.
+type use func(*amqp.Connection, <-chan struct{}) error
+
 // again uses one connection after another.
-func (c *course) again(over <-chan struct{}, use func(*amqp.Connection, <-chan struct{}) error) {
+func (c *course) again(over <-chan struct{}, use use) {
 	properties := amqp.Table{"x-producer-id": c.name}
 	for {
 		select {
@@ -107,7 +116,7 @@ func (c *course) again(over <-chan struct{}, use func(*amqp.Connection, <-chan s
 			return
 		case <-time.After(pauseTime):
 		}
-		conn, err := dial(c.where(), properties)
+		conn, err := c.dial(properties)
 		if err != nil {
 			continue
 		}
@@ -312,6 +321,15 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 			return errEnding
 		}
 	}
+}
+
+// visit lets a backlog gather, which outlasts faults on the disk, and then works on it for a moment.
+func (c *course) visit(conn *amqp.Connection, over <-chan struct{}) error {
+	for late := time.Now().Add(some(c.choices, 15*time.Second)); time.Now().Before(late) && !c.ending.Load(); {
+		time.Sleep(pauseTime)
+	}
+	defer time.AfterFunc(2*time.Second, func() { _ = conn.Close() }).Stop()
+	return c.work(conn, over)
 }
 
 // taker acknowledges what came on a channel.

@@ -21,8 +21,9 @@ import (
 type cluster struct {
 	binary, dir string
 	nodes       []*node
-	etcd        *node        // nil: there is one node
-	served      func() error // waits until every load has a confirm
+	etcd        *node                  // nil: there is one node
+	served      func() error           // waits until every load has a confirm
+	backup      func(*rand.Rand) error // takes one, and judges it
 	broken      atomic.Pointer[broken]
 	weak        bool // a node has given up copies because of damage, and the groups have not been whole since
 	second      bool // the fault at hand has met such groups
@@ -50,6 +51,9 @@ const readyTime = 60 * time.Second
 func startCluster(binary, dir string, nodes int) (*cluster, error) {
 	c := &cluster{binary: binary, dir: dir}
 	c.hits()
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(c.keyFile(), octets[:32], 0o600)); err != nil {
+		return c, err
+	}
 	if nodes > 1 {
 		if err := c.startEtcd(); err != nil {
 			return c, err
@@ -72,6 +76,9 @@ func startCluster(binary, dir string, nodes int) (*cluster, error) {
 	}
 	return c, c.strong()
 }
+
+// keyFile has the master key of encrypted vhosts.
+func (c *cluster) keyFile() string { return filepath.Join(c.dir, "master.key") }
 
 // port gives one that nobody has, below those that the system gives to connections.
 func port() (string, error) {
@@ -103,6 +110,7 @@ func (c *cluster) startEtcd() error {
 	}
 	c.etcd = &node{name: "etcd", dir: filepath.Join(c.dir, "etcd"), amqp: at[0], http: at[1], args: []string{
 		"--role", "frontend", "--cluster-listen", at[2], "--etcd-embed", "--etcd-listen", at[3], "--etcd-peer-listen", at[4], "--cluster-lease", "3s",
+		"--encryption-key-file", c.keyFile(),
 	}}
 	return c.etcd.start(c.binary) // it is ready when there are groups
 }
@@ -112,7 +120,7 @@ func (c *cluster) add(name string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{name: name, dir: filepath.Join(c.dir, name), amqp: at[0], http: at[1]}
+	n := &node{name: name, dir: filepath.Join(c.dir, name), amqp: at[0], http: at[1], args: []string{"--encryption-key-file", c.keyFile()}}
 	if c.etcd == nil {
 		return n, nil
 	}
@@ -122,10 +130,10 @@ func (c *cluster) add(name string) (*node, error) {
 	if n.metadata, err = newProxy(c.etcd.args[6]); err != nil {
 		return nil, err
 	}
-	n.args = []string{
-		"--cluster-listen", at[2], "--cluster-address", n.inbound.addr(), "--etcd-endpoints", "http://" + n.metadata.addr(),
+	n.args = append(n.args,
+		"--cluster-listen", at[2], "--cluster-address", n.inbound.addr(), "--etcd-endpoints", "http://"+n.metadata.addr(),
 		"--cluster-lease", "3s", "--cluster-patience", "3s",
-	}
+	)
 	return n, nil
 }
 

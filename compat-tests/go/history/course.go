@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type course struct {
 	where   func() string // an address to connect to
 	ending  atomic.Bool   // nothing more is published
 	offset  int64         // of a stream, to go on from; owner: its reader
+	choices *rand.Rand    // owner: the workers
 	cluster *cluster
 
 	mu      sync.Mutex // guards what follows
@@ -49,7 +51,7 @@ type shelf struct {
 }
 
 func newCourse(l load, j *judge, seed uint64) *course {
-	c := &course{load: l, judge: j, seed: seed, sent: make([]mark, 1), times: make([]int64, 1)}
+	c := &course{load: l, judge: j, seed: seed, choices: rand.New(rand.NewPCG(seed, 4)), sent: make([]mark, 1), times: make([]int64, 1)}
 	for range l.queues {
 		c.seen = append(c.seen, &shelf{marks: make([]mark, 1), high: map[int]uint64{}})
 	}
@@ -171,6 +173,15 @@ func (c *course) mark(queue int, list []uint64, m mark) {
 			}
 			marks[n] |= m
 		}
+	}
+}
+
+// forget notes that a message was refused for good: it may come again as a new one.
+func (c *course) forget(a arrival) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if marks := c.seen[a.queue].marks; a.n < uint64(len(marks)) {
+		marks[a.n] &^= delivered
 	}
 }
 

@@ -35,6 +35,10 @@ var faults = []fault{
 	{name: "damaged-file", cluster: true, make: damagedFile},
 	{name: "full-disk", make: fullDisk},
 	{name: "old-directory", cluster: true, make: oldDirectory},
+	{name: "alarm", make: alarm},
+	{name: "backup", make: func(c *cluster, r *rand.Rand) error { return c.backup(r) }},
+	{name: "handovers", cluster: true, make: handovers},
+	{name: "replica-removed", cluster: true, make: replicaRemoved},
 }
 
 // one gives the node that the fault at hand is for.

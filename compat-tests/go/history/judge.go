@@ -20,6 +20,7 @@ const (
 	ruleContent   = "bodies and headers are what was sent"
 	ruleStranger  = "nothing comes that was not sent here"
 	ruleExclusive = "a queue that lives with its connection goes with it"
+	ruleBackup    = "a backup has what was confirmed before it, and not acknowledged"
 	ruleService   = "when a fault is over, everybody is served"
 )
 

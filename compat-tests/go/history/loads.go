@@ -9,6 +9,7 @@ import (
 // load is a way to use the broker. Most are described by what is declared and how one publishes; a script does all by itself.
 type load struct {
 	name   string
+	vhost  string   // an encrypted one; "": the default
 	queues []queue  // that messages arrive in
 	also   []queue  // that they pass through
 	bind   []string // exchange, type; then pairs of queue and key
@@ -25,6 +26,7 @@ type load struct {
 	delay     int32
 	unordered bool
 	small     bool
+	buries    bool                           // workers refuse some messages for good
 	beside    func(*course, <-chan struct{}) // runs too
 	script    func(*course, <-chan struct{})
 }
@@ -53,15 +55,44 @@ const (
 	withAcks consuming = iota
 	committing
 	fromOffsets
+	restlessly // by workers
+	seldom     // by workers that are mostly away
 )
 
 const usual = 5 * time.Millisecond
 
-func allLoads() []load {
+// replicatedQueue is the queue whose replicas an operator changes.
+const replicatedQueue = "h.quorum"
+
+func allLoads() []load { return append(plainLoads(), troubledLoads()...) }
+
+// troubledLoads have consumers that do not simply acknowledge, or an operator beside them.
+func troubledLoads() []load {
+	retrying := amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(-1), "x-delayed-retry-type": "all", "x-delayed-retry-min": int32(20), "x-delayed-retry-max": int32(100)}
+	burying := func(in string) amqp.Table {
+		return amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": in}
+	}
+	list := []load{
+		{name: "workers", queues: []queue{{"h.workers", nil}}, consume: restlessly},
+		{name: "retries", queues: []queue{{"h.retries", retrying}}, consume: restlessly},
+		{name: "single-active", queues: []queue{{"h.single", amqp.Table{"x-single-active-consumer": true}}}, consume: restlessly},
+		{name: "throttled", queues: []queue{{"h.throttled", nil}}, consume: restlessly, beside: throttle},
+		{name: "moved", queues: []queue{{"h.moved", nil}}, also: []queue{{"h.attic", nil}}, to: [2]string{"", "h.attic"}, beside: moving("h.attic", `{"queue": "h.moved"}`)},
+		{name: "sent-home", queues: []queue{{"h.home", burying("h.buried")}}, also: []queue{{"h.buried", nil}}, consume: restlessly, buries: true,
+			beside: moving("h.buried", `"origin"`)},
+		{name: "sealed", vhost: "sealed", queues: []queue{{"h.sealed", amqp.Table{"x-max-priority": int32(5)}}}, priority: true, consume: seldom, beside: renewKey},
+	}
+	for i := range list {
+		list[i].pace, list[i].unordered = 2*usual, true
+	}
+	return list
+}
+
+func plainLoads() []load {
 	quorum := amqp.Table{"x-queue-type": "quorum"}
 	return []load{
 		{name: "classic", queues: []queue{{"h.classic", nil}}, pace: usual},
-		{name: "quorum", queues: []queue{{"h.quorum", quorum}}, pace: usual},
+		{name: "quorum", queues: []queue{{replicatedQueue, quorum}}, pace: usual},
 		{name: "priorities", queues: []queue{{"h.priorities", amqp.Table{"x-max-priority": int32(5)}}}, pace: usual, priority: true},
 		{name: "transactions", queues: []queue{{"h.transactions", nil}}, pace: usual, publish: inTransactions, consume: committing},
 		{name: "commits", queues: []queue{{"h.commits", quorum}}, pace: time.Millisecond, consume: committing, small: true},

@@ -4,7 +4,7 @@
 //  1. A cluster starts the nodes, with a proxy in front of what they say to each other and to etcd.
 //  2. Every load has queues of its own, a producer and consumers, and notes in its course what was sent, answered, delivered and
 //     settled.
-//  3. Meanwhile one fault comes after another (faults.go). After each of them everybody has to be served again.
+//  3. Meanwhile one fault comes after another (faults.go), and operators are at work (operator.go). After each of them everybody has to be served again.
 //  4. In the end all queues are emptied, and each course is judged.
 //
 // The seed fixes which faults come, to whom and for how long, and what is published; not how the processes are scheduled.
@@ -73,7 +73,7 @@ func run(o *options) (broken int, err error) {
 	}
 	j := &judge{began: time.Now()}
 	w := &world{cluster: c, judge: j, random: rand.New(rand.NewPCG(o.seed, 1)), over: make(chan struct{})}
-	c.served = w.served
+	c.served, c.backup = w.served, w.backup
 	if err := w.begin(o.loads, o.light); err != nil {
 		return 0, err
 	}

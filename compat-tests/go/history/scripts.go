@@ -119,7 +119,7 @@ func (c *course) channels(count int) (list []*amqp.Channel, end func(), err erro
 		}
 	}
 	for range count {
-		conn, err := dial(c.where(), nil)
+		conn, err := c.dial(nil)
 		if err != nil {
 			end()
 			return nil, nil, err

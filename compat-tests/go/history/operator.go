@@ -1,0 +1,150 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"time"
+)
+
+// What operators do must not harm clients. Some of it is made like a fault; the rest goes on beside a load, and so meets faults halfway.
+
+// command is a command of the broker's program.
+func (c *cluster) command(args ...string) *exec.Cmd {
+	return exec.Command(c.binary, args...) //nolint:gosec // that is what the program is for
+}
+
+// run runs such a command; the error has what it said.
+func (c *cluster) run(args ...string) error {
+	if said, err := c.command(args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("warren %v: %w: %s", args, err, said)
+	}
+	return nil
+}
+
+// alarm has a node block all publishers for a while.
+func alarm(c *cluster, r *rand.Rand) error {
+	n := c.one(r)
+	if err := c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0"); err != nil {
+		return c.unlessDamaged(err)
+	}
+	time.Sleep(some(r, 3*time.Second))
+	return c.unlessDamaged(c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0.4"))
+}
+
+// unlessDamaged excuses what fails while a node has a flipped bit: it may be beginning anew, or lack a copy.
+func (c *cluster) unlessDamaged(err error) error {
+	for _, n := range c.nodes {
+		if len(n.rotten) > 0 {
+			return nil
+		}
+	}
+	return err
+}
+
+// handovers gives groups other leaders, one after another.
+func handovers(c *cluster, r *rand.Rand) error {
+	said, err := c.nodes[0].call("GET", "warren/groups", "")
+	if err != nil {
+		return c.unlessDamaged(err)
+	}
+	var groups []struct{ Group uint64 }
+	if err := json.Unmarshal([]byte(said), &groups); err != nil {
+		return err
+	}
+	var refusals []error
+	const times = 20
+	for range times {
+		to := c.nodes[r.IntN(len(c.nodes))]
+		if _, err := to.call("POST", fmt.Sprintf("warren/groups/%d/leader/%s", groups[r.IntN(len(groups))].Group, to.name), ""); err != nil {
+			refusals = append(refusals, err) // a member that lags does not lead
+		}
+		time.Sleep(some(r, 200*time.Millisecond))
+	}
+	if len(refusals) == times {
+		return c.unlessDamaged(errors.Join(refusals...))
+	}
+	return nil
+}
+
+// replicaRemoved takes a node's replica of a queue away, kills a node, and gives the replica back.
+func replicaRemoved(c *cluster, r *rand.Rand) error {
+	if err := c.strong(); err != nil {
+		return err
+	}
+	n := c.oneDisk(r)
+	replicas, who := "queues/quorum/%2F/"+replicatedQueue+"/replicas/", fmt.Sprintf(`{"node": %q}`, n.name)
+	if _, err := n.call("DELETE", replicas+"delete", who); err != nil {
+		return c.unlessDamaged(err)
+	}
+	if err := killOne(c, r); err != nil {
+		return err
+	}
+	err := errors.New("not asked")
+	for late := time.Now().Add(readyTime); err != nil && time.Now().Before(late); time.Sleep(100 * time.Millisecond) {
+		_, err = n.call("POST", replicas+"add", who) // the node that was killed may not be known to be back
+	}
+	return errors.Join(err, c.strong())
+}
+
+// moving starts one job after another that moves the messages of a queue, until the end: consumers wait for them. Some it pauses or cancels.
+func moving(from, to string) func(*course, <-chan struct{}) {
+	return func(c *course, over <-chan struct{}) {
+		random := rand.New(rand.NewPCG(c.seed, 3))
+		for {
+			select {
+			case <-over:
+				return
+			case <-time.After(c.pause + some(random, 500*time.Millisecond)):
+			}
+			n := c.cluster.nodes[random.IntN(len(c.cluster.nodes))]
+			_, _ = n.call("POST", "queues/%2F/"+from+"/moves", `{"to": `+to+`}`) // a node may be away, or the last job not done
+			n.meddleWithJobs(from, random)
+		}
+	}
+}
+
+// meddleWithJobs resumes the job of a queue if it is paused, and sometimes pauses or cancels one that runs.
+func (n *node) meddleWithJobs(queue string, random *rand.Rand) {
+	said, _ := n.call("GET", "jobs", "") // no answer has no jobs
+	var jobs []struct{ ID, Queue, State string }
+	_ = json.Unmarshal([]byte(said), &jobs)
+	for _, j := range jobs {
+		switch choice := random.IntN(6); {
+		case j.Queue != queue:
+		case j.State == "paused":
+			_, _ = n.call("PUT", "jobs/"+j.ID, `{"state": "running"}`)
+		case j.State == "running" && choice == 0:
+			_, _ = n.call("PUT", "jobs/"+j.ID, `{"state": "paused"}`)
+		case j.State == "running" && choice == 1:
+			_, _ = n.call("DELETE", "jobs/"+j.ID, "")
+		}
+	}
+}
+
+// renewKey gives the load's vhost a new key, so that what is stored is sealed anew, and looks into the queue meanwhile.
+var renewKey = scripted(func(c *course, round int) error {
+	time.Sleep(2 * time.Second)
+	n := c.cluster.nodes[round%len(c.cluster.nodes)]
+	if _, err := n.call("POST", "vhosts/"+c.vhost+"/key", ""); err != nil {
+		return err
+	}
+	_, err := n.call("GET", "queues/"+c.vhost+"/"+c.queues[0].name+"/messages?truncate=1", "")
+	return err
+})
+
+// throttle sets limits on the rates of the load's queue, and lifts them.
+var throttle = scripted(func(c *course, round int) error {
+	n, path := c.cluster.nodes[round%len(c.cluster.nodes)], "policies/%2F/h.throttle"
+	policy := fmt.Sprintf(`{"pattern": "^%s$", "apply-to": "queues", "definition": {"max-publish-rate": 150, "max-deliver-rate": 200, "publish-limit-action": %q}}`,
+		c.queues[0].name, []string{"delay", "block", "reject"}[round%3])
+	if _, err := n.call("PUT", path, policy); err != nil {
+		return err
+	}
+	time.Sleep(2 * time.Second)
+	_, err := n.call("DELETE", path, "")
+	time.Sleep(500 * time.Millisecond)
+	return err
+})
