@@ -132,14 +132,19 @@ func (t *transaction) reply(m *message.Message) {
 	})
 }
 
-// lost is the refusal of a commit to a queue that has been deleted meanwhile.
-func (t *transaction) lost(r *reader) *protocol.Error {
+// lost is the refusal of a commit to a queue that has been deleted meanwhile. It ends the connection, or only the channel if the queue has been
+// declared anew.
+func (t *transaction) lost(r *reader) (refusal *protocol.Error) {
 	for id, name := range t.targets {
-		if r.catalog().QueueByID(id) == nil {
+		if r.catalog().QueueByID(id) != nil {
+			continue
+		}
+		if r.queue(name) == nil {
 			return protocol.Errorf(protocol.CodeResourceError, `failed to deliver message: {not_found,{resource,<<"%s">>,queue,<<"%s">>}}`, r.vhost, name)
 		}
+		refusal = partial()
 	}
-	return nil
+	return refusal
 }
 
 func (r *reader) txCommit(c *channel) {

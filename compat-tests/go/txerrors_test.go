@@ -121,6 +121,23 @@ func TestCommitToAQueueThatWasDeleted(t *testing.T) {
 	}
 }
 
+// If the queue has been declared anew, the commit ends the channel and not the connection.
+func TestCommitToAQueueThatWasDeclaredAnew(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	c.since4()
+	q, ch := c.queue(nil), c.channel()
+	ch.must(ch.Tx(), "tx.select")
+	ch.publish("", q, "lost")
+	ch.must(ch.Qos(1, 0, false), "basic.qos, by whose answer it was routed")
+	_, err := c.QueueDelete(q, false, false, false)
+	c.must(err, "queue.delete")
+	_, err = c.QueueDeclare(q, true, false, false, false, nil)
+	c.must(err, "queue.declare")
+	wantRefusal(t, ch.TxCommit(), amqp.PreconditionFailed, "partial tx completion")
+	c.staysEmpty(q)
+}
+
 func TestDirectReplyInATransaction(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()
