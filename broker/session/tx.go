@@ -183,7 +183,8 @@ func (r *reader) txRollback(c *channel) {
 	})
 }
 
-// commit hands in what the transaction holds: for each group in one batch, which takes effect as a whole.
+// commit hands in what the transaction holds: for each group in one batch, which takes effect as a whole. As in RabbitMQ, its messages come
+// before its acknowledgements: what it gives back takes no room from them.
 func (w *writer) commit(ch *channel, t *transaction) {
 	o := w.open(ch)
 	if o == nil {
@@ -206,19 +207,19 @@ func (w *writer) commit(ch *channel, t *transaction) {
 		}
 		w.reply(o.number, &protocol.TxCommitOk{})
 	}
-	w.commitAcks(o, t)
+	w.closeSettling()
 	w.out = append(w.out, t.returns...)
 	for id, batch := range t.batches {
 		if to, err := w.door.Backend(id); err == nil {
 			to.DoAll(batch.Bytes())
 		}
 	}
+	w.commitAcks(o, t)
 	o.tx.answered(1, false)
 }
 
 // commitAcks settles what the transaction has acknowledged. Each group that is told of something answers.
 func (w *writer) commitAcks(o *writerChannel, t *transaction) {
-	w.closeSettling()
 	acks, told := o.tx.acks, map[uint64]bool{}
 	o.tx.acks = nil
 	w.telling = func(to uint64) {

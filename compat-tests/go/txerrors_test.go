@@ -138,6 +138,22 @@ func TestCommitToAQueueThatWasDeclaredAnew(t *testing.T) {
 	c.staysEmpty(q)
 }
 
+// A commit publishes before it settles: what it gives back takes no room from its messages.
+func TestCommitPublishesBeforeItSettles(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	q := c.queue(amqp.Table{"x-max-length": int32(1), "x-overflow": "reject-publish"})
+	c.fill(q, "old")
+	ch := c.channel()
+	ch.must(ch.Tx(), "tx.select")
+	old, _, err := ch.Get(q, false)
+	ch.must(err, "basic.get")
+	ch.must(old.Nack(false, true), "basic.nack")
+	ch.publish("", q, "new")
+	ch.must(ch.TxCommit(), "tx.commit")
+	c.waitReady(q, 2)
+}
+
 func TestDirectReplyInATransaction(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()
