@@ -91,6 +91,11 @@ func (s *Set) IDs() []ID {
 	return slices.DeleteFunc(s.ids(), func(id ID) bool { return s.live(id) == nil })
 }
 
+// Ended gives the queues that were deleted and still have messages in their outboxes, in order.
+func (s *Set) Ended() []ID {
+	return slices.DeleteFunc(s.ids(), func(id ID) bool { return s.live(id) != nil })
+}
+
 // Live visits the spans in the entries from <= index < to that some queue still needs.
 func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
 	some := func(r *runs.Run) { visit(r.Span()) }

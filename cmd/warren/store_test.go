@@ -112,6 +112,32 @@ func TestExportWritesEveryMessage(t *testing.T) {
 	}
 }
 
+// TestExportWritesWhatLeavesADeletedQueue: it is moved to a queue that is full, and a broker would bring it there.
+func TestExportWritesWhatLeavesADeletedQueue(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	p := run(t, filepath.Dir(dir), "--data-dir", dir)
+	ch := p.channel()
+	for _, q := range []string{"from", "full"} {
+		if _, err := ch.QueueDeclare(q, true, false, false, false, amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"}); err != nil {
+			t.Fatal(err)
+		}
+		publish(t, ch, q, "of "+q)
+	}
+	command(t, "ctl", "--data-dir", dir, "move_messages", "from", "full", "--no-wait")
+	eventually(t, "the message is on its way", func() bool {
+		q, err := ch.QueueDeclarePassive("from", true, false, false, false, nil)
+		return err == nil && q.Messages == 0
+	})
+	if _, err := ch.QueueDelete("from", false, false, false); err != nil {
+		t.Fatal(err)
+	}
+	p.stop()
+	lines, said, code := export(t, dir)
+	if code != 0 || len(lines) != 2 || !slices.ContainsFunc(lines, func(l exported) bool { return l.Queue == "from" && string(l.Body) == "of from" }) {
+		t.Errorf("exit code %d, said %q: %+v", code, said, lines)
+	}
+}
+
 // TestDamageIsNamed: by verify, by export, and by a broker that does not start.
 func TestDamageIsNamed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")

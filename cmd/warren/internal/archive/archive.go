@@ -4,7 +4,8 @@
 //  1. Read opens a directory for looking, damaged or not.
 //  2. The machine of each group is made again: from its snapshot, and the entries behind it.
 //     Where the snapshot cannot be read, what is in the log is shown instead.
-//  3. Every message that a queue of the machine holds is read from the log, and handed to whoever asked.
+//  3. Every message that a queue of the machine holds is read from the log, and handed to whoever asked. So is what is still on its way
+//     out of a deleted queue.
 package archive
 
 import (
@@ -86,7 +87,7 @@ func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalo
 		bytes oplog.Bytes
 		err   error
 	}
-	for _, q := range set.IDs() {
+	for _, q := range slices.Concat(set.IDs(), set.Ended()) {
 		r.Queues++
 		origin, _ := set.Origin(q)
 		known := names.QueueByID(uint64(q))
