@@ -16,6 +16,14 @@ import (
 // On disk: the voters, 8 bytes each.
 type Beginning struct{ Voters []uint64 }
 
+// Base is the index behind which the log began. That of several voters begins behind an entry that nobody wrote.
+func (b Beginning) Base() uint64 {
+	if len(b.Voters) > 1 {
+		return 1
+	}
+	return 0
+}
+
 // SetBeginning adds how the group began to a batch.
 func (s *Store) SetBeginning(b *pebble.Batch, how Beginning) {
 	value := []byte{}

@@ -149,6 +149,12 @@ func replay(log *entries.Store, set *queue.Set) error {
 		if err := set.Restore(log.SnapshotReader(head)); err != nil {
 			return fmt.Errorf("%w: %w", errSnapshot, err)
 		}
+	} else {
+		how, _, err := log.Beginning()
+		if err != nil {
+			return fmt.Errorf("%w: %w", errSnapshot, err)
+		}
+		head.Index = how.Base()
 	}
 	last, _, ok, err := log.Last()
 	if err != nil || !ok || last <= head.Index {
