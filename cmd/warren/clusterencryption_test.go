@@ -125,6 +125,7 @@ func TestThreeNodesSayNothingAloud(t *testing.T) {
 	file := filepath.Join(c.dir, "backup")
 	command(t, "backup", "--data-dir", at(2), file)
 	wantSecrets(t, c.nodes[2].in("sealed"), in)
+	secrets(t, c.nodes[0].in("sealed"), 1) // which stay
 	for i, w := range taps {
 		w.mu.Lock()
 		t.Logf("%d bytes were said to node %d", w.bytes, i+1)
@@ -143,6 +144,12 @@ func TestThreeNodesSayNothingAloud(t *testing.T) {
 	}
 	for i := range c.nodes {
 		wantSealed(t, at(i))
+	}
+	if said, code := verify(t, at(0)); code != 0 {
+		t.Errorf("a killed node is whole, and is verified with exit code %d, said %s", code, said)
+	}
+	if _, said, code := export(t, at(0)); code == 0 || !strings.Contains(said, "its keys are not in this directory") {
+		t.Errorf("exported without the keys: exit code %d, said %s", code, said)
 	}
 	copied := filepath.Join(c.dir, "copy")
 	command(t, "restore", file, copied)

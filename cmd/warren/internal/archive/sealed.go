@@ -2,11 +2,15 @@ package archive
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 )
+
+// errNoKeys is returned, wrapped, for a vhost of which the directory has messages and no metadata.
+var errNoKeys = errors.New("its keys are not in this directory: it was deleted, or a cluster keeps them, and a restored backup has them")
 
 // opener reads records, also of encrypted vhosts, as far as there are keys.
 type opener struct {
@@ -32,8 +36,8 @@ func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Mes
 	if closed != nil {
 		return &closedError{vhost, closed}
 	}
-	if p.Opener == nil { // it was made anew since
-		return err
+	if p.Opener == nil {
+		return &closedError{vhost, fmt.Errorf("vhost %q is encrypted, and %w", vhost, errNoKeys)}
 	}
 	return p.Parse(record, queue, m)
 }
