@@ -163,9 +163,6 @@ func (g *groups) follow(change topology.Change) {
 	for _, opened := range *g.open.Load() {
 		opened.Advanced()
 	}
-	if len(change.Queues) == 0 {
-		return
-	}
 	touched := map[uint64]bool{}
 	for _, c := range change.Queues {
 		for _, q := range []*topology.Queue{c.Before, c.After} {
@@ -177,6 +174,11 @@ func (g *groups) follow(change topology.Change) {
 	for id := range touched {
 		if opened := g.at(id); opened != nil {
 			opened.Follow(change.Queues)
+		}
+	}
+	if len(change.VHosts) > 0 {
+		for _, opened := range *g.open.Load() {
+			opened.DropLetters(change.VHosts)
 		}
 	}
 }

@@ -209,3 +209,39 @@ func TestADeadLetterPassesAMemoryOfItsQueuesName(t *testing.T) {
 	c.publish(1, message{key: "orders", body: "m"})
 	eventually(t, "it arrives", func() bool { ready, _ := c.count(1, "late"); return ready == 1 })
 }
+
+// TestDeadLettersGoWithTheirVHost: the next one of that name may be somebody else's.
+func TestDeadLettersGoWithTheirVHost(t *testing.T) {
+	b := start(t)
+	enter := func() *client {
+		t.Helper()
+		_, vhost := b.Editor().PutVHost(t.Context(), "v", nil, nil)
+		_, permission := b.Editor().PutPermission(t.Context(), "v", "guest", ".*", ".*", ".*", nil)
+		if vhost != nil || permission != nil {
+			t.Fatal(vhost, permission)
+		}
+		how := guest
+		how.vhost = "v"
+		c := connectAs(t, b, how)
+		c.channel(1)
+		return c
+	}
+	c := enter()
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.Table{
+		{Key: "x-queue-type", Value: "quorum"}, {Key: "x-overflow", Value: "reject-publish"}, {Key: "x-dead-letter-strategy", Value: "at-least-once"},
+		{Key: "x-dead-letter-exchange", Value: ""}, {Key: "x-dead-letter-routing-key", Value: "dead"},
+	}.Raw()})
+	c.publish(1, message{key: "q"})
+	c.reject(1, "q")
+	eventually(t, "the letter waits for its queue", func() bool { return b.LettersWait(t.Context()) })
+	c.count(1, "q")
+	if _, err := b.Editor().DeleteVHost(t.Context(), "v", nil); err != nil {
+		t.Fatal(err)
+	}
+	c = enter()
+	c.queue(1, protocol.QueueDeclare{Queue: "dead"})
+	eventually(t, "no letter waits", func() bool { return !b.LettersWait(t.Context()) })
+	if ready, _ := c.count(1, "dead"); ready != 0 {
+		t.Errorf("%d messages of the old vhost are in the new one", ready)
+	}
+}
