@@ -73,7 +73,6 @@ func (a *applier) stand(head *entries.Head) {
 func (a *applier) reckon(head *entries.Head) {
 	a.segments.Restore(head.Segments)
 	a.machine.Live(0, ^uint64(0), func(s oplog.Span) { a.segments.Account(s.Index, int64(s.Length)) })
-	a.spared = a.segments.Dead()
 	a.report()
 }
 

@@ -44,12 +44,9 @@ const recentBytes = 1 << 20
 // recentEntries bounds the same in entries: a short one takes several times its length.
 const recentEntries = 2048
 
-// The log of a group that begins with several members begins behind this index and term, which nobody wrote: so a member
-// that joins later never finds its leader's log complete, and always begins with a snapshot, which says who the members are.
-const (
-	firstIndex = 1
-	firstTerm  = 1
-)
+// The log of a group that begins with several members begins behind an entry of this term, which nobody wrote (entries.Beginning.Base): so
+// a member that joins later never finds its leader's log complete, and always begins with a snapshot, which says who the members are.
+const firstTerm = 1
 
 // openLog reads a member's log. A group that nothing is known of begins with members as voters; without any, this node joins
 // one that others have begun.
@@ -102,10 +99,10 @@ func (l *raftLog) begin(members []uint64) error {
 		l.entries.WriteLazily(b) // whatever follows from it is written behind it
 	}
 	l.conf = raftpb.EnsureConfState(&raftpb.ConfState{Voters: how.Voters})
-	if len(how.Voters) > 1 {
-		l.base = firstIndex
-		l.compacted.index, l.compacted.term = firstIndex, firstTerm
-		l.hard.Term, l.hard.Commit = max(l.hard.Term, firstTerm), max(l.hard.Commit, firstIndex)
+	if base := how.Base(); base > 0 {
+		l.base = base
+		l.compacted.index, l.compacted.term = base, firstTerm
+		l.hard.Term, l.hard.Commit = max(l.hard.Term, firstTerm), max(l.hard.Commit, base)
 	}
 	return nil
 }
