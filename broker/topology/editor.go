@@ -164,6 +164,9 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	for {
 		c := e.Catalog()
 		txn, err := plan(c)
+		if err == nil {
+			err = e.checkReleased(txn.Ops)
+		}
 		if err != nil {
 			return err
 		}

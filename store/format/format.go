@@ -23,7 +23,7 @@ const (
 	// hold; unused classic queues that outlive the time without a broker; the counting of what users use; names for direct replies that say
 	// their vhost; jobs that move messages; dead letters that are not taken for others, nor passed on twice; encrypted vhosts; exchanges that are kept
 	// though they are not durable; consumers for which their session acknowledges, from the start or later; acknowledgements that are applied ahead of the disk;
-	// bindings that say their place in a consistent hash.
+	// bindings that say their place in a consistent hash; stored patterns in all of PCRE's syntax.
 	V3 Version = 3
 	// Newest is the highest that this program knows.
 	Newest = V3
@@ -39,7 +39,7 @@ type Description struct {
 // Formats describes the formats in order.
 var Formats = []Description{
 	{V2, "the first release", "what the first release writes"},
-	{V3, "December 2026", "queues remember what they have refused, and say the same when they are asked again; what comes out of order is flagged; what readers of a stream hold outlives its retention; time without a broker does not count for unused classic queues; durable queues whose consumers end with their node stay; what users use can be counted; names for direct replies say their vhost; queues have jobs that move messages; no dead letter is taken for a copy of another, or passed on twice; vhosts can be encrypted; exchanges that are not durable outlive a restart; automatic acknowledgement loses nothing with a leader, or to a rate limit; consumers of a single broker do not wait for its disk"},
+	{V3, "December 2026", "queues remember what they have refused, and say the same when they are asked again; what comes out of order is flagged; what readers of a stream hold outlives its retention; time without a broker does not count for unused classic queues; durable queues whose consumers end with their node stay; what users use can be counted; names for direct replies say their vhost; queues have jobs that move messages; no dead letter is taken for a copy of another, or passed on twice; vhosts can be encrypted; exchanges that are not durable outlive a restart; automatic acknowledgement loses nothing with a leader, or to a rate limit; consumers of a single broker do not wait for its disk; policies and permissions take all of PCRE's syntax"},
 }
 
 // Needs says which release knows a format.

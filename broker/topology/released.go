@@ -1,0 +1,41 @@
+package topology
+
+import (
+	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// checkReleased refuses what the first release cannot load, until the upgrade is finalised. One such pair ends its nodes, and keeps them from starting.
+func (e *Editor) checkReleased(ops []meta.Op) error {
+	if e.finalised() {
+		return nil
+	}
+	for i := range ops {
+		for _, text := range patternsIn(&ops[i]) {
+			if !pattern.Released(text) {
+				return protocol.PreconditionFailed("older versions of Warren cannot read the pattern '%s': "+
+					"finalise the upgrade first (rabbitmqctl enable_feature_flag all)", text)
+			}
+		}
+	}
+	return nil
+}
+
+// patternsIn gives the patterns that are compiled when a pair is loaded.
+func patternsIn(op *meta.Op) []string {
+	if op.Delete {
+		return nil
+	}
+	switch section, names := splitKey(op.Key); section {
+	case sectionPolicy, sectionOperator:
+		return []string{record[PolicyRecord](op.Value).Pattern}
+	case sectionPermission:
+		r := record[permissionRecord](op.Value)
+		return []string{r.Configure, r.Write, r.Read}
+	case sectionTopic:
+		r, p := record[topicRecord](op.Value), TopicPermission{VHost: names[0], User: names[1]}
+		return []string{p.filled(r.Write), p.filled(r.Read)}
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package topology
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/pattern"
+)
+
+// TestNewPatternsWaitForTheUpgrade: by no way is a pattern stored that the first release cannot read, as long as it may have to.
+func TestNewPatternsWaitForTheUpgrade(t *testing.T) {
+	ctx := context.Background()
+	policy := func(text string) PolicyWish {
+		return PolicyWish{Pattern: text, Definition: map[string]any{"max-length": json.Number("1")}}
+	}
+	ways := map[string]func(w *world, text string) (bool, error){
+		"policy":          func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", false, policy(text), nil) },
+		"operator policy": func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", true, policy(text), nil) },
+		"permission":      func(w *world, text string) (bool, error) { return w.PutPermission(ctx, "/", "u", "", ".*", text, nil) },
+		"topic permission": func(w *world, text string) (bool, error) {
+			return w.PutTopicPermission(ctx, "/", "u", "amq.topic", "^{username}", text, nil)
+		},
+		"user of a new vhost": func(w *world, text string) (bool, error) {
+			w.Newcomers = []Newcomer{{Name: "u", VHosts: pattern.Stored(""), Write: text}}
+			return w.PutVHost(ctx, "new", func(*VHostRecord) {}, nil)
+		},
+	}
+	released := map[string]bool{`^\Qa.b\E`: true, `^(?!amq\.)(a)\1`: true, `^a++b`: false, `^(?!amq\.)\Qa.b\E`: false, `^(a(?1)?b)`: false, `a\hb`: false}
+	for name, put := range ways {
+		for text, known := range released {
+			old := true
+			w := newWorld(t, func(o *Options) { o.Old = func() bool { return old } })
+			_, err := w.PutUser(ctx, "u", func(*UserRecord) error { return nil }, nil)
+			w.must(err)
+			if _, err = put(w, text); known != (err == nil) || !known && !strings.Contains(err.Error(), "finalise the upgrade") {
+				t.Errorf("%s with %s, before the upgrade is finalised: %v", name, text, err)
+			}
+			old = false
+			if _, err = put(w, text); err != nil {
+				t.Errorf("%s with %s, afterwards: %v", name, text, err)
+			}
+		}
+	}
+}
