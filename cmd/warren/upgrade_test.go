@@ -203,3 +203,12 @@ func upgradeABroker(t *testing.T, end func(*process)) {
 	}
 	serves(binary, 5)
 }
+
+// TestNoFindingsAreAnEmptyList: scripts go through the doctor's findings without asking whether there are any.
+func TestNoFindingsAreAnEmptyList(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral", "--metrics-listen", "")
+	if _, said := p.ask("/warren/doctor"); !strings.Contains(said, `"findings":[]`) {
+		t.Errorf("the doctor says %s", said)
+	}
+	p.stop()
+}

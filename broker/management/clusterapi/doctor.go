@@ -189,7 +189,7 @@ func (q *request) examine() (*api.Answer, error) {
 		list = append(list, stranded(n, groups)...)
 	}
 	list = append(list, spread(nodes, groups)...)
-	list = slices.Concat(list, s.filled(), s.unfinished())
+	list = append(append(list, s.filled()...), s.unfinished()...) // never nil: scripts go through it
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
 	if len(list) > 0 {
