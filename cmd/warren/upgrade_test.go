@@ -212,3 +212,20 @@ func TestNoFindingsAreAnEmptyList(t *testing.T) {
 	}
 	p.stop()
 }
+
+// TestTheFirstDefaultNameIsStillUnderstood: it means a node that has the default name, and no other.
+func TestTheFirstDefaultNameIsStillUnderstood(t *testing.T) {
+	for name, meant := range map[string]bool{"rabbit@localhost": true, "hare@localhost": false} {
+		dir := t.TempDir()
+		data := filepath.Join(dir, "data")
+		p := run(t, dir, "--data-dir", data, "--node-name", name, "--metrics-listen", "")
+		if status, said := p.ask("/nodes/warren@localhost"); meant != (status == 200) {
+			t.Errorf("%s answers %d: %s", name, status, said)
+		}
+		ping := launch(t, dir, "ctl", "--data-dir", data, "-n", "warren@localhost", "ping")
+		if code := ping.ends(); meant != (code == 0) {
+			t.Errorf("%s: ping ends with %d: %s", name, code, ping.stderr.String())
+		}
+		p.stop()
+	}
+}

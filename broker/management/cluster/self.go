@@ -159,14 +159,18 @@ func (s *Self) Names() func(node uint64) string {
 	}
 }
 
-// Named gives the node of a name, if it belongs to the cluster.
+// Named gives the node of a name, if it belongs to the cluster. A node with the default name also answers to the first release's default,
+// which scripts have in them, unless another node has that.
 func (s *Self) Named(name string) (n Node, is bool) {
 	nodes := s.Nodes.Nodes()
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
-	if i < 0 {
-		return n, false
+	switch {
+	case i >= 0:
+		return nodes[i], true
+	case name == "warren@localhost":
+		return s.Named("rabbit@localhost")
 	}
-	return nodes[i], true
+	return n, false
 }
 
 // NodeOf finds the node of a request's path.

@@ -14,7 +14,7 @@ import (
 )
 
 // aim finds the node that -n names, and calls it by its own name from then on. It tries the local node, the others on this machine,
-// the local node's cluster, and the cookie. A client that has found nobody says so when it is used.
+// the local node's cluster, the cookie, and the local node's other name. A client that has found nobody says so when it is used.
 func (c *call) aim(home *client, timeout time.Duration) *client {
 	wanted := c.options.node
 	here, _ := home.name() // there may be none
@@ -34,6 +34,10 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 		far, err := c.byCookie(member, timeout)
 		if err == nil {
 			return far
+		}
+		if member.Name == "" && here != "" && home.resolve(wanted) == here {
+			c.options.node = here
+			return home
 		}
 		if member.Name == "" {
 			return lostClient(wanted, fmt.Errorf("%s, this user runs no node of that name on this machine, and %w", whoIsHere(here), err))
@@ -64,6 +68,13 @@ func (cl *client) member(wanted string) nodeOf {
 		}
 	}
 	return nodeOf{}
+}
+
+// resolve gives the name of the node that the API takes a name to mean, "" if there is none.
+func (cl *client) resolve(wanted string) string {
+	var n nodeOf
+	_ = cl.get(api("nodes", wanted), &n)
+	return n.Name
 }
 
 // called tells whether a node anywhere is meant by a name: its own, or the part before the @.
