@@ -15,9 +15,9 @@ func form(text string) func() *regexp.Regexp {
 }
 
 var (
-	escapeForm = form(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|0[0-7]{0,2}|(?s:.))`)
+	escapeForm = form(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|0[0-7]{0,2}|(?s:.))`)
 	classForm  = form(`\[\^?\]?`)
-	memberForm = form(`\[:\^?[a-z]+:\]|\\c?(?s:.)|[^\]]`)
+	memberForm = form(`\[:\^?[a-z]+:\]|\\u[[:xdigit:]]{4}|\\c?(?s:.)|[^\]]`)
 )
 
 const (
@@ -64,6 +64,9 @@ func translate(by map[string]string, text string) string {
 	}
 	if letter, control := strings.CutPrefix(text, `\c`); control && len(letter) == 1 {
 		return fmt.Sprintf(`\x%02x`, strings.ToUpper(letter)[0]^0x40)
+	}
+	if number, is := strings.CutPrefix(text, `\u`); is && number != "" { // not PCRE's, but the first release has stored it
+		return `\x{` + number + `}`
 	}
 	return text
 }

@@ -183,3 +183,11 @@ func BenchmarkLookAhead(b *testing.B) {
 		p.Match("orders-service-eu-central-invoices-2000")
 	}
 }
+
+// TestCharactersByNumberAsTheFirstReleaseTookThem: PCRE has no \u, but stored policies and permissions do.
+func TestCharactersByNumberAsTheFirstReleaseTookThem(t *testing.T) {
+	p := Stored(`^\u00e4[\u4e00-\u9fa5]+\\u0061$`)
+	if !p.Match(`ä队列\u0061`) || p.Match(`äu4\u0061`) || p.Match(`ä队列\a`) {
+		t.Errorf("%s does not mean what it did", p)
+	}
+}
