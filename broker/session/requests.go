@@ -57,8 +57,8 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
-	// Where a leader may change, or a limit holds deliveries back, its queue keeps what is on the way to a client that acknowledges nothing.
-	c.forgotten = c.noAck && (w.env.old() || !w.paces(c) && !(w.env.Replicated && wish.queue.Lasting()))
+	// Where a leader may change, a key may be missing, or a limit holds deliveries back, its queue keeps what is on the way to a client that acknowledges nothing.
+	c.forgotten = c.noAck && (w.env.old() || w.keys == nil && !w.paces(c) && !(w.env.Replicated && wish.queue.Lasting()))
 	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
@@ -219,7 +219,8 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		w.gotNothing(o, c, &e)
 	})
 	if b := w.backend(c.group); b != nil {
-		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.noAck})
+		forgotten := c.noAck && w.keys == nil // what is sealed stays in its queue until it has been opened
+		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: forgotten})
 	}
 }
 
