@@ -9,6 +9,7 @@
 package sealing
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -44,7 +45,8 @@ var (
 
 const keySize = 32
 
-// NewKey makes a key for a vhost beside those that it has. Its number is hardly another's.
+// NewKey makes a key for a vhost beside those that it has. Its number is hardly another's. A vhost opens only with all its keys, so one that
+// has some gets another only from a service that unwraps them all.
 func NewKey(ctx context.Context, s Service, vhost string, has []topology.VHostKey) (topology.VHostKey, error) {
 	if s == nil {
 		return topology.VHostKey{}, ErrNone
@@ -52,14 +54,13 @@ func NewKey(ctx context.Context, s Service, vhost string, has []topology.VHostKe
 	random := make([]byte, keySize+4)
 	rand.Read(random)
 	like := ""
-	if len(has) > 0 {
-		like = has[len(has)-1].By
+	for _, k := range has {
+		if _, err := unwrapKey(ctx, s, vhost, k); err != nil {
+			return topology.VHostKey{}, err
+		}
+		like = k.By
 	}
-	wrapped, by, err := s.Wrap(ctx, vhost, like, random[:keySize])
-	if err != nil {
-		return topology.VHostKey{}, fmt.Errorf("a key for vhost %q cannot be wrapped: %w", vhost, err)
-	}
-	return topology.VHostKey{Number: binary.LittleEndian.Uint32(random[keySize:]), Wrapped: wrapped, By: by}, nil
+	return wrapKey(ctx, s, vhost, like, binary.LittleEndian.Uint32(random[keySize:]), random[:keySize])
 }
 
 // Rewrap wraps those keys of a vhost anew that were not wrapped with what is the newest. It gives nil if there are none.
@@ -73,16 +74,44 @@ func Rewrap(ctx context.Context, s Service, vhost string, keys []topology.VHostK
 		if k.By == newest {
 			continue
 		}
-		key, err := s.Unwrap(ctx, vhost, k.Wrapped, k.By)
+		key, err := unwrapKey(ctx, s, vhost, k)
 		if err != nil {
 			return nil, err
 		}
 		if renewed == nil {
 			renewed = append(renewed, keys...)
 		}
-		if renewed[i].Wrapped, renewed[i].By, err = s.Wrap(ctx, vhost, newest, key); err != nil {
+		if renewed[i], err = wrapKey(ctx, s, vhost, newest, k.Number, key); err != nil {
 			return nil, err
 		}
 	}
 	return renewed, nil
+}
+
+// wrapKey wraps a key of a vhost. Unless it is the first, messages depend on the answer, so the service has to show that it gives the key back.
+func wrapKey(ctx context.Context, s Service, vhost, like string, number uint32, key []byte) (k topology.VHostKey, err error) {
+	k.Number = number
+	if k.Wrapped, k.By, err = s.Wrap(ctx, vhost, like, key); err != nil {
+		return k, fmt.Errorf("a key for vhost %q cannot be wrapped: %w", vhost, err)
+	}
+	if like == "" {
+		return k, nil
+	}
+	back, err := unwrapKey(ctx, s, vhost, k)
+	if err == nil && !bytes.Equal(back, key) {
+		err = fmt.Errorf("%s gives back another key than it has wrapped", s.Name())
+	}
+	return k, err
+}
+
+// unwrapKey unwraps a key of a vhost, and refuses an answer that is none.
+func unwrapKey(ctx context.Context, s Service, vhost string, k topology.VHostKey) ([]byte, error) {
+	key, err := s.Unwrap(ctx, vhost, k.Wrapped, k.By)
+	if err == nil && len(key) != keySize {
+		err = fmt.Errorf("%s gives a key of %d octets", s.Name(), len(key))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("its key cannot be unwrapped: %w", err)
+	}
+	return key, nil
 }

@@ -131,12 +131,9 @@ func (v *VHost) unwrapAll(ctx context.Context, s Service, keys []topology.VHostK
 		again := v.closed
 		v.mu.RUnlock()
 		if !known || again || old.VHostKey != k {
-			key, err := s.Unwrap(ctx, v.name, k.Wrapped, k.By)
-			if err == nil && len(key) != keySize {
-				err = fmt.Errorf("%s gives a key of %d octets", s.Name(), len(key))
-			}
+			key, err := unwrapKey(ctx, s, v.name, k)
 			if err != nil {
-				return nil, fmt.Errorf("its key cannot be unwrapped: %w", err)
+				return nil, err
 			}
 			old = dataKey{k, key}
 		}
@@ -157,8 +154,7 @@ func (v *VHost) confirm(ctx context.Context, s Service, keys []topology.VHostKey
 	if lasts == 0 || time.Since(last) < lasts/confirmShare {
 		return nil
 	}
-	newest := keys[len(keys)-1]
-	_, err := s.Unwrap(ctx, v.name, newest.Wrapped, newest.By)
+	_, err := unwrapKey(ctx, s, v.name, keys[len(keys)-1])
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err == nil {
