@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,12 +32,20 @@ type Keys struct {
 	refused atomic.Uint64
 
 	mu     sync.Mutex // guards what follows
-	vhosts map[string]*VHost
+	vhosts map[identity]*VHost
 }
+
+// identity tells an encrypted vhost from others that had its name, or will have it.
+type identity struct {
+	name  string
+	first uint32 // the number of its first key
+}
+
+func identityOf(record *topology.VHost) identity { return identity{record.Name, record.Keys[0].Number} }
 
 // New makes the keys of a node.
 func New(env Env) *Keys {
-	return &Keys{Env: env, vhosts: map[string]*VHost{}, changed: make(chan struct{}, 1)}
+	return &Keys{Env: env, vhosts: map[identity]*VHost{}, changed: make(chan struct{}, 1)}
 }
 
 // VHost gives the keys of a vhost, nil if it is not encrypted, or not there. It may have to ask the service.
@@ -45,7 +54,7 @@ func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
 	if record == nil {
 		return nil, nil
 	}
-	v := k.vhost(name)
+	v := k.vhost(record)
 	if err := v.open(ctx, k.Service, record.Keys); err != nil {
 		return nil, fmt.Errorf("vhost %q is encrypted, and closed: %w", name, err)
 	}
@@ -63,13 +72,13 @@ func (k *Keys) ifEncrypted(name string) *topology.VHost {
 	return nil
 }
 
-func (k *Keys) vhost(name string) *VHost {
+func (k *Keys) vhost(record *topology.VHost) *VHost {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	v := k.vhosts[name]
+	v := k.vhosts[identityOf(record)]
 	if v == nil {
-		v = newVHost(name, k)
-		k.vhosts[name] = v
+		v = newVHost(record.Name, k)
+		k.vhosts[identityOf(record)] = v
 	}
 	return v
 }
@@ -78,9 +87,10 @@ func (k *Keys) vhost(name string) *VHost {
 func (k *Keys) Follow(change topology.Change) {
 	if len(change.VHosts) > 0 {
 		k.mu.Lock()
-		for _, name := range change.VHosts {
-			delete(k.vhosts, name)
-		}
+		maps.DeleteFunc(k.vhosts, func(id identity, _ *VHost) bool {
+			record := change.Catalog.VHost(id.name)
+			return record == nil || !record.Encrypted() || identityOf(record) != id
+		})
 		k.mu.Unlock()
 	}
 	k.Look()
@@ -139,7 +149,7 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 func (k *Keys) encrypted(visit func(*topology.VHost, *VHost)) {
 	for record := range k.Catalog().VHosts {
 		if record.Encrypted() {
-			visit(record, k.vhost(record.Name))
+			visit(record, k.vhost(record))
 		}
 	}
 }

@@ -66,7 +66,17 @@ func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 	if err != nil {
 		return protocol.PreconditionFailed("vhost '%s' gets no new key: %v", name, err)
 	}
-	return e.ReplaceVHostKeys(ctx, name, func(keys []VHostKey) []VHostKey { return append(keys, key) })
+	same := false
+	err = e.ReplaceVHostKeys(ctx, name, func(keys []VHostKey) []VHostKey {
+		if same = len(keys) > 0 && keys[0].Number == v.Keys[0].Number; same {
+			return append(keys, key)
+		}
+		return keys
+	})
+	if err == nil && !same {
+		return protocol.PreconditionFailed("vhost '%s' was deleted and made again a moment ago", name)
+	}
+	return err
 }
 
 // ReplaceVHostKeys puts other keys in place of those that a vhost has.

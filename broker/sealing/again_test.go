@@ -1,0 +1,90 @@
+package sealing
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// slow lets something happen while it unwraps its next key.
+type slow struct {
+	Service
+	meanwhile func(vhost string)
+}
+
+func (s *slow) Unwrap(ctx context.Context, vhost, wrapped, by string) ([]byte, error) {
+	if do := s.meanwhile; do != nil {
+		s.meanwhile = nil
+		do(vhost)
+	}
+	return s.Service.Unwrap(ctx, vhost, wrapped, by)
+}
+
+// encryptedVHosts makes metadata with encrypted vhosts.
+func encryptedVHosts(t *testing.T, s Service, names ...string) *topology.Editor {
+	t.Helper()
+	editor, err := topology.Open(context.Background(), meta.NewMemory(nil, 0), topology.Options{Encryption: topology.Encryption{
+		Always: true,
+		NewKey: func(ctx context.Context, vhost string, has []topology.VHostKey) (topology.VHostKey, error) {
+			return NewKey(ctx, s, vhost, has)
+		},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		makeAnew(t, editor, name, true)
+	}
+	return editor
+}
+
+// makeAnew makes a vhost, in place of one of that name.
+func makeAnew(t *testing.T, editor *topology.Editor, name string, encrypt bool) {
+	t.Helper()
+	_, deleted := editor.DeleteVHost(context.Background(), name, nil)
+	_, made := editor.PutVHost(context.Background(), name, func(r *topology.VHostRecord) { r.Encrypt = &encrypt }, nil)
+	if err := errors.Join(deleted, made); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestAVHostThatIsMadeAgainSealsWithItsOwnKey, though somebody is still at opening the one before.
+func TestAVHostThatIsMadeAgainSealsWithItsOwnKey(t *testing.T) {
+	ctx, s := context.Background(), &slow{Service: masterOf(t, 1)}
+	editor := encryptedVHosts(t, s, "a", "b")
+	k := New(Env{Service: s, Catalog: editor.Catalog})
+	editor.Listen(k.Follow)
+	var again *VHost
+	s.meanwhile = func(vhost string) {
+		other := map[string]string{"a": "b", "b": "a"}[vhost]
+		makeAnew(t, editor, other, true)
+		again, _ = k.VHost(ctx, other)
+	}
+	k.look(ctx, map[string]time.Time{})
+	data := record(sampleMessage(1), again.Sealer(), 7)
+	restarted, err := New(k.Env).VHost(ctx, again.name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := restarted.Opener().Parse(data, 7, &message.Message{}); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestAVHostThatIsMadeAgainGetsNoKeyOfTheOneBefore: a clear one would become encrypted, and take its messages for forged.
+func TestAVHostThatIsMadeAgainGetsNoKeyOfTheOneBefore(t *testing.T) {
+	for encrypt, want := range map[bool]int{false: 0, true: 1} {
+		s := &slow{Service: masterOf(t, 1)}
+		editor := encryptedVHosts(t, s, "v")
+		s.meanwhile = func(vhost string) { makeAnew(t, editor, vhost, encrypt) }
+		err := editor.RenewVHostKey(context.Background(), "v")
+		if keys := editor.Catalog().VHost("v").Keys; err == nil || len(keys) != want {
+			t.Errorf("it has %d keys, want %d: %v", len(keys), want, err)
+		}
+	}
+}
