@@ -91,8 +91,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		return letter{back: true}
 	}
 	p, err := f.pairs.Of(vhost)
-	if err != nil {
-		f.env.Logger.Warn().Err(err).Str("queue", from.Name).Msg("a message that is moved waits")
+	if err != nil { // sealing.Keys.Watch tells the log
 		return letter{refused: true, keep: true}
 	}
 	m.Sealer = p.Sealer

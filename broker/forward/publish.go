@@ -22,12 +22,8 @@ const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDed
 func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	sent := letter{keep: from.Config.AtLeastOnce && !from.Ended}
 	var m message.Message
-	if waits, err := f.open(from, l, &m); err != nil {
-		if from.Ended && f.env.Catalog().VHost(from.VHost) == nil {
-			return letter{} // its keys are gone with the vhost
-		}
-		f.env.Logger.Error().Err(err).Str("vhost", from.VHost).Str("queue", from.Name).Uint64("entry", l.Index).Uint32("offset", l.Offset).Msg("a dead letter cannot be read")
-		return letter{refused: waits, keep: waits || sent.keep}
+	if opened, waits := f.open(from, l, &m); !opened {
+		return letter{refused: waits, keep: waits}
 	}
 	c := f.env.Catalog()
 	if l.To != nil {

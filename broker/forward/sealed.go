@@ -1,21 +1,37 @@
 package forward
 
 import (
-	"errors"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
+	"github.com/warrenmq/warren/broker/topology"
 )
 
 // open reads a letter. In an encrypted vhost it is sealed anew when it is published: its headers change. If the keys cannot be had, it waits in its
 // outbox.
-func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (waits bool, err error) {
-	p, err := f.pairs.Of(from.VHost)
-	if err != nil {
-		return true, err
+func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (opened, waits bool) {
+	if from.Ended && keyIsGone(f.env.Catalog().VHost(from.VHost), l.data) {
+		return false, false
 	}
-	err = p.Parse(l.data, uint64(from.ID), m)
+	p, err := f.pairs.Of(from.VHost)
+	if err != nil { // sealing.Keys.Watch tells the log, once for all letters
+		return false, true
+	}
+	if err := p.Parse(l.data, uint64(from.ID), m); err != nil {
+		f.env.Logger.Error().Err(err).Str("vhost", from.VHost).Str("queue", from.Name).Uint64("entry", l.Index).Uint32("offset", l.Offset).Msg("a dead letter cannot be read")
+		return false, !sealing.Damaged(err)
+	}
 	m.Sealer = p.Sealer
-	return err != nil && !errors.Is(err, sealing.ErrChanged) && !errors.Is(err, message.ErrTruncated), err
+	return true, false
+}
+
+// keyIsGone tells whether a record of a deleted queue was sealed in a vhost that is deleted too. v has its name now, or is nil.
+func keyIsGone(v *topology.VHost, record []byte) bool {
+	var h message.Head
+	if message.ParseHead(record, &h) != nil || h.Flags&message.FlagSealed == 0 {
+		return false
+	}
+	return v == nil || !slices.ContainsFunc(v.Keys, func(k topology.VHostKey) bool { return k.Number == sealing.KeyOf(&h) })
 }

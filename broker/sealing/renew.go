@@ -62,7 +62,7 @@ func (r *Renewer) record(record []byte) bool {
 	if message.ParseHead(record, &m.Head) != nil || m.Flags&message.FlagSealed == 0 {
 		return false
 	}
-	of := r.old[binary.LittleEndian.Uint32(m.Seal)]
+	of := r.old[KeyOf(&m.Head)]
 	if of == nil {
 		return false
 	}

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
@@ -40,7 +39,7 @@ func (w *writer) unreadable(c *consumer, e *group.Event, err error) {
 	w.logger.Error().Err(err).Str("vhost", w.vhost).Str("queue", c.name).Uint64("entry", e.Index).Uint32("offset", e.Offset).
 		Msg("a message cannot be read, and is not delivered")
 	c.seen = e.Number
-	damaged := errors.Is(err, sealing.ErrChanged) || errors.Is(err, message.ErrTruncated)
+	damaged := sealing.Damaged(err)
 	switch {
 	case c.getter && !damaged:
 		w.propose(c.group, &queue.Return{Consumer: c.id, From: e.Number, To: e.Number, Cause: queue.CauseUndelivered})
