@@ -65,10 +65,14 @@ func (b *Broker) rewrapAll() {
 			return true
 		}
 		err := b.rewrap(v)
-		if err != nil {
-			b.config.Logger.Debug().Err(err).Str("vhost", v.Name).Msg("the keys of the vhost stay as they are wrapped")
+		if errors.Is(err, sealing.ErrLost) || errors.Is(err, sealing.ErrChanged) {
+			b.config.Logger.Error().Err(err).Str("vhost", v.Name).Msg("the master key does not fit: the vhost cannot be opened after a restart")
+			return true
 		}
-		return err == nil || errors.Is(err, sealing.ErrLost)
+		if err != nil && b.running.Err() == nil {
+			b.config.Logger.Warn().Err(err).Str("vhost", v.Name).Msg("the keys of vhosts stay as they are wrapped")
+		}
+		return err == nil
 	})
 }
 
@@ -79,13 +83,17 @@ func (b *Broker) rewrap(v *topology.VHost) error {
 	if err != nil || renewed == nil {
 		return err
 	}
+	same := false
 	err = b.editor.ReplaceVHostKeys(ctx, v.Name, func(now []topology.VHostKey) []topology.VHostKey {
-		if slices.Equal(now, v.Keys) { // else somebody has changed them a moment ago, and it is looked at again
+		if same = slices.Equal(now, v.Keys); same { // else somebody has changed them a moment ago, and it is looked at again
 			return renewed
 		}
 		return now
 	})
-	if err == nil {
+	if err != nil || !same {
+		return err
+	}
+	if err = b.editor.Settled(ctx); err == nil { // who reads the line deletes the old master key
 		b.config.Logger.Info().Str("vhost", v.Name).Str("by", renewed[0].By).Msg("the keys of the vhost are wrapped with the newest master key")
 	}
 	return err

@@ -1,13 +1,16 @@
 package broker_test
 
 import (
+	"bytes"
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -67,4 +70,27 @@ func TestALateKeyLosesNothing(t *testing.T) {
 			return strings.Contains(said, `"messages":0,`)
 		})
 	}
+}
+
+// TestAReplacedMasterKeyIsSaid while the vhost is still open, and its messages can be saved.
+func TestAReplacedMasterKeyIsSaid(t *testing.T) {
+	var octet atomic.Int32
+	master, err := sealing.NewMaster(context.Background(), "this test", func(context.Context) ([]byte, error) {
+		return bytes.Repeat([]byte{byte(octet.Add(1))}, 32), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log lines
+	var config broker.Config
+	b := start(t, logsTo(&log), func(c *broker.Config) { c.Encryption = broker.Encryption{Service: master, Always: true}; config = *c })
+	connect(t, b)
+	if err := master.Reload(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Reload(config); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the log says so", func() bool { return strings.Contains(log.String(), sealing.ErrLost.Error()) })
+	connect(t, b)
 }
