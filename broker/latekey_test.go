@@ -41,7 +41,7 @@ func TestALateKeyLosesNothing(t *testing.T) {
 	}
 	c := connect(t, b)
 	c.channel(1)
-	names := []string{"get", "consume"}
+	names := []string{"get", "consume", "export"}
 	for _, name := range names {
 		c.queue(1, protocol.QueueDeclare{Queue: name, Durable: true})
 		c.publish(1, message{key: name, body: "one"})
@@ -54,6 +54,9 @@ func TestALateKeyLosesNothing(t *testing.T) {
 	consumer.channel(1)
 	getter.send(1, &protocol.BasicGet{Queue: "get", NoAck: true})
 	consumer.send(1, &protocol.BasicConsume{Queue: "consume", NoAck: true})
+	if status, said := ask(t, b, "GET", "/queues/%2F/export/messages/export", ""); status < 500 {
+		t.Errorf("an export leaves messages out: %d %s", status, said)
+	}
 	expect[*protocol.BasicConsumeOk](consumer, 1)
 	expect[*protocol.BasicCancel](consumer, 1)
 	expect[*protocol.ChannelClose](getter, 1)

@@ -9,6 +9,7 @@ package browse
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -63,7 +64,7 @@ func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visi
 		}
 		going, late := true, false
 		failed := v.Each(func(at *queue.Stretch, record []byte, timeMs int64) bool {
-			going = s.look(at, record, timeMs, nowMs, visit)
+			going, err = s.look(at, record, timeMs, nowMs, visit)
 			late = time.Now().After(deadline) || ctx.Err() != nil
 			return going && !late
 		})
@@ -71,7 +72,7 @@ func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visi
 			s.End, s.Done = v.End, !v.More
 		}
 		if failed != nil || !going || late {
-			return failed
+			return errors.Join(failed, err)
 		}
 	}
 	return nil
@@ -113,11 +114,11 @@ func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, name
 	return nil
 }
 
-// look visits a message if it matches.
-func (s *Search) look(at *queue.Stretch, record []byte, timeMs, nowMs int64, visit func(*Message) bool) bool {
+// look visits a message if it matches. An error means that its key is missing.
+func (s *Search) look(at *queue.Stretch, record []byte, timeMs, nowMs int64, visit func(*Message) bool) (going bool, err error) {
 	if s.Last != 0 && at.Index > s.Last {
 		s.Done = true
-		return false
+		return false, nil
 	}
 	s.End = at.End()
 	s.Looked++
@@ -128,10 +129,13 @@ func (s *Search) look(at *queue.Stretch, record []byte, timeMs, nowMs int64, vis
 	if s.opener == nil {
 		s.opener = s.Keys.Opener()
 	}
-	if s.opener.Parse(record, uint64(s.Queue), &m.Message) != nil || !s.Match.takes(&m, nowMs) {
-		return true // what is no message is damaged: nobody can be shown it
+	if err = s.opener.Parse(record, uint64(s.Queue), &m.Message); err != nil && !sealing.Damaged(err) {
+		return false, err
 	}
-	return visit(&m)
+	if err != nil || !s.Match.takes(&m, nowMs) {
+		return true, nil // what is no message is damaged: nobody can be shown it
+	}
+	return visit(&m), nil
 }
 
 // Name writes a place for clients, who hand it back.
