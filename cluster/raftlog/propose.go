@@ -43,6 +43,7 @@ func (m *member) propose() {
 		return
 	}
 	batches, more := m.takeWaiting()
+	m.worker.crowd.note(batches)
 	for len(batches) > 0 {
 		n, size := 1, oplog.BatchSize(&batches[0])
 		for n < len(batches) && size+oplog.BatchSize(&batches[n]) <= entryMax {

@@ -26,6 +26,7 @@ type worker struct {
 	started bool // see starting
 
 	deferred deferred
+	crowd    crowd
 }
 
 // step is messages that raft is to hear, from other nodes or as the answers to writes that are done. What stands before the
@@ -113,6 +114,7 @@ type tray struct {
 func (w *worker) run() {
 	var t tray
 	for range w.wake {
+		w.crowd.yield()
 		if _, stopped := w.pass(&t); stopped {
 			return
 		}
