@@ -32,6 +32,11 @@ func (b *Broker) openKeys() {
 		Closed: func(vhost string) {
 			b.registry.CloseVHost(vhost, protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is down", vhost))
 		},
+		Waits: func(v *topology.VHost) { // no client can use its queues, as when the broker is down
+			for q := range v.Queues {
+				b.groups.renewLease(q)
+			}
+		},
 	})
 	b.editor.Listen(b.keys.Follow)
 }
@@ -67,7 +72,11 @@ func (b *Broker) rewrapAll() {
 		err := b.rewrap(v)
 		if errors.Is(err, sealing.ErrLost) || errors.Is(err, sealing.ErrChanged) {
 			b.config.Logger.Error().Err(err).Str("vhost", v.Name).Msg("the master key does not fit: the vhost cannot be opened after a restart")
+			b.keys.NoteFit(v, err)
 			return true
+		}
+		if err == nil {
+			b.keys.NoteFit(v, nil)
 		}
 		if err != nil && b.running.Err() == nil {
 			b.config.Logger.Warn().Err(err).Str("vhost", v.Name).Msg("the keys of vhosts stay as they are wrapped")

@@ -3,9 +3,12 @@ package broker_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -95,5 +98,49 @@ func TestAReplacedMasterKeyIsSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the log says so", func() bool { return strings.Contains(log.String(), sealing.ErrLost.Error()) })
+	doctorSays := func(want bool) func() bool {
+		return func() bool {
+			_, said := ask(t, b, "GET", "/warren/doctor", "")
+			return strings.Contains(said, "cannot be opened after a restart") == want
+		}
+	}
+	eventually(t, "the doctor says so", doctorSays(true))
 	connect(t, b)
+	octet.Store(0)
+	if err := errors.Join(master.Reload(context.Background()), b.Reload(config)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the doctor knows that the key is back", doctorSays(false))
+}
+
+// TestQueuesOfAClosedVHostAreNotUnused: nobody could use them. Those of other vhosts expire meanwhile.
+func TestQueuesOfAClosedVHostAreNotUnused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log lines
+		k := &keeper{}
+		b := start(t, encrypted, logsTo(&log), func(c *broker.Config) {
+			k.Service, c.NoClients = c.Encryption.Service, true
+			c.Encryption = broker.Encryption{Service: k}
+		})
+		k.away.Store(true)
+		if _, err := b.Editor().PutVHost(t.Context(), "v", func(r *topology.VHostRecord) { r.Encrypt = new(true) }, nil); err != nil {
+			t.Fatal(err)
+		}
+		left := func(vhost string) bool { return b.Editor().Catalog().VHost(vhost).Queue("q") != nil }
+		for _, vhost := range []string{"/", "v"} {
+			d := topology.QueueDeclaration{VHost: vhost, Name: "q", Durable: true, Arguments: protocol.AppendField(nil, "x-expires", int64(60_000))}
+			if _, err := b.Editor().DeclareQueue(t.Context(), d, topology.Unlimited("test"), func(error) {}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Minute)
+		if !left("v") || left("/") {
+			t.Fatalf("the queue of the closed vhost is left: %v, the other: %v", left("v"), left("/"))
+		}
+		k.away.Store(false)
+		time.Sleep(2 * time.Minute)
+		if left("v") {
+			t.Error("the queue does not expire when its vhost is open again")
+		}
+	})
 }

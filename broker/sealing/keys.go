@@ -22,6 +22,8 @@ type Env struct {
 	Patience time.Duration
 	// Closed is told of a vhost that was open, and is closed now. Nil: nobody wants to know.
 	Closed func(vhost string)
+	// Waits is told of a vhost that is closed, every few seconds. Nil: the same.
+	Waits  func(*topology.VHost)
 	Logger zerolog.Logger
 }
 
@@ -133,6 +135,9 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 				k.Closed(record.Name)
 			}
 		}
+		if err != nil && k.Waits != nil {
+			k.Waits(record)
+		}
 		last, closed := said[record.Name]
 		switch {
 		case err == nil && closed:
@@ -158,12 +163,21 @@ func (k *Keys) encrypted(visit func(*topology.VHost, *VHost)) {
 type State struct {
 	VHost string
 	Err   error // why it is closed. nil: it is open
+	Unfit error // why it would be closed after a restart: see NoteFit
+}
+
+// NoteFit notes why the master key does not fit a vhost any more, nil if it does.
+func (k *Keys) NoteFit(record *topology.VHost, unfit error) {
+	v := k.vhost(record)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.unfit = unfit
 }
 
 // States tells how all encrypted vhosts are. Nobody is asked for that.
 func (k *Keys) States() (list []State) {
 	if k != nil {
-		k.encrypted(func(record *topology.VHost, v *VHost) { list = append(list, State{record.Name, v.state()}) })
+		k.encrypted(func(_ *topology.VHost, v *VHost) { list = append(list, v.state()) })
 	}
 	return list
 }

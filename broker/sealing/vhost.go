@@ -35,6 +35,7 @@ type VHost struct {
 	asked     time.Time // when it was asked
 	confirmed time.Time // when it last helped
 	closed    bool      // that is too long ago
+	unfit     error     // see Keys.NoteFit
 }
 
 // dataKey is a key of the vhost, unwrapped, and what it was unwrapped from.
@@ -95,13 +96,13 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 }
 
 // state tells why the vhost is closed, nil if it is open, or about to be.
-func (v *VHost) state() error {
+func (v *VHost) state() State {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	if v.period.Load() != nil && !v.closed {
-		return nil
+		return State{VHost: v.name, Unfit: v.unfit}
 	}
-	return v.failed
+	return State{VHost: v.name, Err: v.failed}
 }
 
 // unwrap takes over the keys that the metadata have, and seals with the last of them.

@@ -38,6 +38,7 @@ type condition struct {
 	Expiry   map[string]int64 `json:"expiry"` // when certificates end, in milliseconds, by what they are for
 	Damage   []string         `json:"damage"`
 	Closed   []string         `json:"closed,omitempty"` // encrypted vhosts, and why
+	Unfit    []string         `json:"unfit,omitempty"`  // open ones that the master key no longer fits, and why
 	Forged   uint64           `json:"forged,omitempty"` // messages that were not what was sealed
 	Alarms   []string         `json:"alarms"`
 	Low      []string         `json:"low"` // what is near an alarm
@@ -82,6 +83,8 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	for _, v := range s.Keys.States() {
 		if v.Err != nil {
 			c.Closed = append(c.Closed, v.VHost+": "+cluster.OneLine(v.Err))
+		} else if v.Unfit != nil {
+			c.Unfit = append(c.Unfit, v.VHost+": "+cluster.OneLine(v.Unfit))
 		}
 	}
 	c.Forged = s.Keys.Refused()
@@ -253,6 +256,9 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	}
 	for _, closed := range c.Closed {
 		say(isError, "on node "+n.Name+" an encrypted vhost is closed: "+closed, "give the node the master key: see docs/encryption.md")
+	}
+	for _, unfit := range c.Unfit {
+		say(isError, "on node "+n.Name+" an encrypted vhost cannot be opened after a restart: "+unfit, "put the right master key back and send SIGHUP, or move the messages out")
 	}
 	if c.Forged > 0 {
 		say(isError, fmt.Sprintf("node %s has refused %d messages that were not what was sealed", n.Name, c.Forged), "its log names them: somebody, or a disk, has changed them")
