@@ -18,7 +18,7 @@ func (unfinalised) Format() format.Version { return format.V2 }
 // something else, and what lasts is there.
 func TestANodeThatIsBackBeforeItsLeaseEnds(t *testing.T) {
 	store := meta.NewMemory(nil, 0)
-	same := func(c *broker.Config) { c.Meta, c.Upgrade = store, unfinalised{} }
+	same := func(c *broker.Config) { c.Meta, c.Upgrade, c.Encryption = store, unfinalised{}, broker.Encryption{} }
 	b := start(t, same)
 	c := connect(t, b)
 	c.channel(1)

@@ -150,7 +150,7 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 // handedOver is the counter for messages that go to c.
 func (st *Stats) handedOver(c *consumer) *uint64 {
 	switch {
-	case c.getter && c.noAck:
+	case c.getter && !c.manual():
 		return &st.GotNoAck
 	case c.getter:
 		return &st.Got

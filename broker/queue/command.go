@@ -184,6 +184,8 @@ type Get struct {
 	Request  uint32
 	Channel  uint16
 	NoAck    bool
+
+	Automatic bool // see Attach
 }
 
 // Down says that the sessions First..Last of a node are gone.

@@ -203,7 +203,7 @@ func (g *Get) apply(s *Set) {
 	number := c.next
 	c.next++
 	s.got(c, g, number, one, g.NoAck)
-	c.noAck = g.NoAck
+	c.noAck, c.automatic = g.NoAck, g.Automatic
 	s.handOver(q, c, number, one)
 	s.forget(c)
 	s.arm(q)

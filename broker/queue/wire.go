@@ -210,7 +210,7 @@ func (c *Get) code(w *codec.Codec) {
 	codec.Int64(w, &c.Queue)
 	codec.Int32(w, &c.Consumer, &c.Request)
 	codec.Int16(w, &c.Channel)
-	codec.Bool(w, &c.NoAck)
+	codeAckMode(w, &c.NoAck, &c.Automatic, new(bool))
 }
 
 // How sessions ended, in a Down. The first release takes whatever is not 0 for lost.

@@ -242,7 +242,7 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 		return
 	}
 	c.unacked += int(e.Count)
-	if c.noAck { // queue.Attach.Automatic, or basic.get of what is sealed
+	if c.noAck { // see queue.Attach.Automatic
 		w.settle(c, e.Number, c.seen, &ack{method: protocol.BasicAckID})
 		return
 	}

@@ -219,8 +219,8 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		w.gotNothing(o, c, &e)
 	})
 	if b := w.backend(c.group); b != nil {
-		forgotten := c.noAck && w.keys == nil // what is sealed stays in its queue until it has been opened
-		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: forgotten})
+		kept := c.noAck && w.keys != nil // what is sealed stays in its queue until it has been opened
+		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.noAck && !kept, Automatic: kept})
 	}
 }
 
