@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,34 +16,17 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// beforeOpen looks at a directory that nothing has been changed in yet: does the write-ahead log begin where the manifest ends, and
-// reach as far as it was synced? It gives what was promised.
+// beforeOpen looks at a directory that nothing has been changed in yet: does the write-ahead log begin where the manifest ends, go on
+// without a gap, and reach as far as it was synced? It gives what was promised.
 func beforeOpen(fs vfs.FS, dir string, known live) (promised promise, err error) {
-	if promised, err = readSynced(fs, dir); err != nil {
+	if promised, err = readSynced(fs, dir); err != nil || known.next == 0 {
 		return promised, err
 	}
 	files, err := readWALsFrom(fs, dir, known.log) // older ones are in tables, and wait to be used again
 	if err != nil {
 		return promised, err
 	}
-	if err := checkBegin(fs, dir, known, files); err != nil || promised.end == 0 {
-		return promised, err
-	}
-	if err := checkEnd(fs, dir, known, promised, files); err != nil || len(files) == 0 {
-		return promised, err
-	}
-	last := &files[len(files)-1]
-	switch {
-	case last.Damage != nil:
-		return promised, last.Damage
-	case last.End >= promised.end:
-		return promised, nil
-	// Without a record of its own, the newest file says nothing: older ones may have gone into tables, and are deleted in
-	// any order. Unless the last promise was made for this very file.
-	case last.Records > 0 || last.Number <= promised.file:
-		return promised, missing(last.Path, last.Whole)
-	}
-	return promised, nil
+	return promised, cmp.Or(checkBegin(fs, dir, known, files), checkMiddle(files), checkEnd(fs, dir, known, promised, files))
 }
 
 // checkTables refuses a directory without one of its tables: Pebble does not open it either, and does not say that it is damaged.
@@ -55,24 +39,12 @@ func checkTables(fs vfs.FS, dir string, known live) error {
 	return fmt.Errorf("%w (%d of %d tables are not whole); %s", wrong[first], len(wrong), len(known.tables), wayOut)
 }
 
-// checkEnd refuses a directory without the file of the log in which the last write was that was synced, unless that is in a table by now.
-func checkEnd(fs vfs.FS, dir string, known live, promised promise, files []WALFile) error {
-	if known.next == 0 || promised.file < known.log || slices.ContainsFunc(files, func(f WALFile) bool { return f.Number == promised.file }) {
-		return nil
-	}
-	return fmt.Errorf("%w: the file %s is missing, and with it what was written last; put it back, or remove the file %s beside it to go on without that",
-		ErrDamaged, fs.PathJoin(dir, fmt.Sprintf("%06d.log", promised.file)), keys.SyncedFile)
-}
-
 // checkBegin refuses a directory whose log begins behind what the manifest knows of. The end of the manifest is missing then, and Pebble
 // would remove the tables that it no longer names.
 func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
-	if known.next == 0 {
-		return nil
-	}
 	for i := range files {
 		f := &files[i]
-		if f.Number < known.log || f.Records == 0 {
+		if f.Records == 0 {
 			continue
 		}
 		if f.Begin > known.next {
@@ -81,6 +53,50 @@ func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
 				ErrDamaged, fs.PathJoin(dir, name), known.next, f.Path, f.Begin, wayOut))
 		}
 		return nil
+	}
+	return nil
+}
+
+// checkMiddle refuses a log with a gap. Pebble goes on behind a file that is missing or empty as if nothing had been in it.
+func checkMiddle(files []WALFile) error {
+	var before *WALFile // the last with records
+	for i := range files {
+		f := &files[i]
+		switch {
+		case f.Damage != nil:
+			return f.Damage
+		case f.Torn && i < len(files)-1: // only the newest file may end like that
+			return fmt.Errorf("%w: file %s, offset %d: the records end here, and newer files of the log say that there were more",
+				ErrDamaged, f.Path, f.Whole)
+		case f.Records == 0:
+			continue
+		case before != nil && f.Begin > before.End:
+			return fmt.Errorf("%w: a part of the log is missing between file %s, offset %d, and file %s; %s",
+				ErrDamaged, before.Path, before.Whole, f.Path, wayOut)
+		}
+		before = f
+	}
+	return nil
+}
+
+// checkEnd refuses a directory without the last write that was synced: it is in the log, or in a table by now.
+func checkEnd(fs vfs.FS, dir string, known live, promised promise, files []WALFile) error {
+	end := WALFile{Path: dir, End: known.next}
+	if promised.end > 0 && promised.file >= known.log {
+		at := slices.IndexFunc(files, func(f WALFile) bool { return f.Number == promised.file })
+		if at < 0 {
+			return fmt.Errorf("%w: the file %s is missing, and with it what was written last; put it back, or remove the file %s beside it to go on without that",
+				ErrDamaged, fs.PathJoin(dir, fmt.Sprintf("%06d.log", promised.file)), keys.SyncedFile)
+		}
+		end = files[at]
+	}
+	for i := range files {
+		if files[i].Records > 0 {
+			end = files[i]
+		}
+	}
+	if end.End < promised.end {
+		return missing(end.Path, end.Whole)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
 // lossCount is how many values the directory of these tests has.
@@ -135,6 +136,46 @@ func (s *Store) lost(t *testing.T) (lost int) {
 		}
 	}
 	return lost
+}
+
+// unflushed makes a directory as a kill leaves it while a flush is slow: the values are in three files of the log. With another, a fourth has been
+// begun.
+func unflushed(t *testing.T, another bool) *vfs.MemFS {
+	t.Helper()
+	fs, slow := vfs.NewCrashableMem(), make(chan struct{})
+	s := openAt(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && (path.Ext(op.Path) == ".sst" || path.Ext(op.Path) == blobEnding) {
+			<-slow
+		}
+		return nil
+	})))
+	for i := range lossCount {
+		s.set(t, fmt.Sprintf("x%06d", i), lossValue(i))
+		if done := i + 1; done%(lossCount/3) == 0 && (another || done < lossCount) {
+			_, err := s.DB.AsyncFlush()
+			must(t, err)
+		}
+	}
+	killed := copyOf(fs)
+	close(slow)
+	must(t, s.Close())
+	return killed
+}
+
+// TestNoOlderLogIsLostInSilence, whether or not anything was written to the newest.
+func TestNoOlderLogIsLostInSilence(t *testing.T) {
+	for _, another := range []bool{false, true} {
+		whole := unflushed(t, another)
+		for _, file := range filesOf(t, whole, ".log") {
+			for how, damage := range damages {
+				t.Run(fmt.Sprint(another, "/", path.Base(file), "/", how), func(t *testing.T) {
+					fs := copyOf(whole)
+					damage(t, fs, file)
+					lookAt(t, fs)
+				})
+			}
+		}
+	}
 }
 
 // TestALostMarkerIsMadeAnew as the refusal says: all is there again.

@@ -194,7 +194,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	s.pacer.listen(options.EventListener)
 	options.EventListener.WALCreated = func(info pebble.WALCreateInfo) { s.newest.Store(uint64(info.FileNum)) }
 	if s.DB, err = pebble.Open(dir, options); err != nil {
-		return nil, fmt.Errorf("opening the data directory %s: %w", dir, explainOpen(o.FS, dir, err))
+		return nil, fmt.Errorf("opening the data directory %s: %w", dir, Explain(err))
 	}
 	if o.ReadOnly {
 		err = s.checkVersion(dir, o.Begins)
@@ -208,29 +208,6 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		return nil, errors.Join(err, s.DB.Close())
 	}
 	return s, nil
-}
-
-// explainOpen adds the place to damage in the write-ahead log, which Pebble's error does not tell.
-func explainOpen(fsys vfs.FS, dir string, err error) error {
-	if !pebble.IsCorruptionError(err) {
-		return err
-	}
-	files, walErr := readWALs(fsys, dir)
-	if walErr != nil {
-		return Explain(err)
-	}
-	for i := range files {
-		if f := &files[i]; f.Damage != nil {
-			return f.Damage
-		}
-	}
-	for i := range files[:max(len(files)-1, 0)] {
-		if f := &files[i]; f.Torn { // only the newest file may end like that
-			return fmt.Errorf("%w: file %s, offset %d: the records end here, and newer files of the log say that there were more",
-				ErrDamaged, f.Path, f.Whole)
-		}
-	}
-	return Explain(err)
 }
 
 // Get reads a value, which is the caller's. ok is false if there is no such key.

@@ -28,15 +28,15 @@ type WALFile struct {
 // readWALs reads the write-ahead log of a directory, oldest file first.
 func readWALs(fs vfs.FS, dir string) ([]WALFile, error) { return readWALsFrom(fs, dir, 0) }
 
-// readWALsFrom leaves out the files before the one with that number, but never the newest.
+// readWALsFrom leaves out the files before the one with that number.
 func readWALsFrom(fs vfs.FS, dir string, first uint64) ([]WALFile, error) {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
 		return nil, err
 	}
 	files := make([]WALFile, 0, len(logs))
-	for i, l := range logs {
-		if uint64(l.Num) < first && i < len(logs)-1 {
+	for _, l := range logs {
+		if uint64(l.Num) < first {
 			continue
 		}
 		_, path := l.SegmentLocation(0)
