@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,7 @@ type reclaimer struct {
 	wishes chan struct{} // one place
 	flush  chan struct{} // one place: see flushIfDue
 	needed atomic.Int64  // bytes, as was told last
+	room   uint64        // bytes that copies leave free on the disk
 	asked  *logFile      // the last that a flush was asked for; owner: Store.sync
 	tried  time.Time     // when it last compacted in spite of damage; owner: Store.reclaim
 	ctx    context.Context
@@ -38,8 +40,9 @@ const (
 	stuckPause = time.Minute
 )
 
-func newReclaimer() *reclaimer {
-	r := &reclaimer{wishes: make(chan struct{}, 1), flush: make(chan struct{}, 1)}
+// newReclaimer leaves room for a new log, a flushed memtable, and a blob file that is written anew.
+func newReclaimer(memTableBytes uint64) *reclaimer {
+	r := &reclaimer{wishes: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -51,6 +54,30 @@ func (s *Store) Reclaim(needed int64) {
 	case s.reclaimer.wishes <- struct{}{}:
 	default: // it is at work; there will be another wish
 	}
+}
+
+// MakeRoom tells whether the disk has room for a copy of some megabytes, whose original is freed only by a compaction. Where room gets short, it
+// compacts first, and waits for that.
+func (s *Store) MakeRoom() bool {
+	if free := s.free(); free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free) {
+		s.maintained(s.compact())
+	}
+	return s.free() >= s.reclaimer.room
+}
+
+// free is how many bytes the disk has left; very many if it does not tell.
+func (s *Store) free() uint64 {
+	usage, err := s.disk.GetDiskUsage(s.dir)
+	if err != nil {
+		return math.MaxUint64
+	}
+	return usage.AvailBytes
+}
+
+// mayCompact tells whether a compaction fits into so many bytes: it flushes the memtable, begins a log, and may write all tables anew.
+func (s *Store) mayCompact(free uint64) bool {
+	m := s.DB.Metrics()
+	return free > m.Table.Local.LiveSize+m.WAL.Size+s.reclaimer.room/2
 }
 
 // Pebble doubles each memtable that gets full, so that at any rate two of the largest are in memory after a while. One that is flushed
@@ -87,13 +114,17 @@ func (s *Store) reclaim() {
 		case <-s.reclaimer.wishes:
 			err = s.compactIfDue()
 		}
-		switch {
-		case err == nil, errors.Is(Explain(err), ErrDamaged): // what is damaged was named where it was met
-		case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):
-		default:
-			s.failure.happened(fmt.Errorf("maintaining the data directory failed: %w", err))
-			return
-		}
+		s.maintained(err)
+	}
+}
+
+// maintained ends the process if a flush or a compaction could not write.
+func (s *Store) maintained(err error) {
+	switch {
+	case err == nil, errors.Is(Explain(err), ErrDamaged): // what is damaged was named where it was met
+	case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):
+	default:
+		s.failure.happened(fmt.Errorf("maintaining the data directory failed: %w", err))
 	}
 }
 
@@ -110,6 +141,10 @@ func (s *Store) compactIfDue() error {
 	if int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil
 	}
+	return s.compact()
+}
+
+func (s *Store) compact() error {
 	from, to := keys.Groups()
 	return s.DB.Compact(s.reclaimer.ctx, from, to, false)
 }

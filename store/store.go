@@ -9,6 +9,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,7 +117,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	s.reclaimer = newReclaimer()
+	s.reclaimer = newReclaimer(cmp.Or(o.MemTableBytes, defaultMemTable))
 	if !o.ReadOnly {
 		s.syncing.Go(s.sync)
 		s.reclaimer.done.Go(s.reclaim)

@@ -242,12 +242,12 @@ func (a *applier) compact(index uint64) {
 	a.pack(index, a.entries)
 }
 
-// pack does a round, and comes back for the next behind what else waits.
+// pack does a round, and comes back for the next behind what else waits. It ends early where the disk has no room for the copies.
 func (a *applier) pack(index uint64, in *entries.Store) {
 	if a.entries != in {
 		return
 	}
-	if len(a.sparse) == 0 || a.ending || a.installing {
+	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
 		a.segments.Join(index)
 		a.spared = a.segments.Dead()
 		a.sparse, a.packing = nil, false

@@ -1,0 +1,91 @@
+package raftlog
+
+import (
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// smallDisk has as many bytes free as it is told.
+type smallDisk struct {
+	vfs.FS
+	free atomic.Uint64
+}
+
+func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: d.free.Load()}, nil
+}
+
+// halves is a machine of which every second batch lives.
+type halves struct {
+	passing
+	count int
+	spans []oplog.Span
+}
+
+func (h *halves) Apply(list []oplog.Entry) {
+	for i := range list {
+		for _, b := range list[i].Batches {
+			if h.count++; h.count%2 == 0 {
+				h.spans = append(h.spans, oplog.Span{Index: list[i].Index, Offset: b.At, Length: uint32(len(b.Data))})
+				h.log.Account(list[i].Index, int64(len(b.Data)))
+			}
+			h.applied <- nil
+		}
+	}
+}
+
+func (h *halves) Snapshot(io.Writer) error { return nil }
+
+func (h *halves) Live(from, to uint64, visit func(oplog.Span)) {
+	for _, s := range h.spans {
+		if s.Index >= from && s.Index < to {
+			visit(s)
+		}
+	}
+}
+
+const halvesBytes = 8 << 20
+
+// fillHalves writes halvesBytes, of which half is dead, to a disk with so many bytes free.
+func fillHalves(t *testing.T, free uint64, o Options) (*node, *halves, *smallDisk) {
+	t.Helper()
+	const size = 64 << 10
+	disk := &smallDisk{FS: vfs.NewMem()}
+	disk.free.Store(free)
+	n, h, random := start(t, disk, o), &halves{}, rand.NewChaCha8([32]byte{})
+	h.applied = make(chan []byte, 1)
+	h.log = n.open(1, h)
+	for i := range halvesBytes / size {
+		data := make([]byte, size)
+		_, _ = random.Read(data) // it never fails
+		must(t, h.log.Propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: uint64(i + 1)}, Data: data}))
+		<-h.applied
+	}
+	return n, h, disk
+}
+
+// settled waits until no snapshot is written and nothing is packed.
+func (h *halves) settled(t *testing.T) {
+	t.Helper()
+	for a, busy := h.log.(*member).applier, true; busy; {
+		on(t, h.log, func() { busy = a.writing || a.packing })
+	}
+}
+
+// TestPackingDoesNotFillTheDisk: its copies take room before the originals give theirs back.
+func TestPackingDoesNotFillTheDisk(t *testing.T) {
+	for free, packs := range map[uint64]bool{1 << 30: true, 30 << 20: true, 4 << 20: false} {
+		n, h, _ := fillHalves(t, free, Options{GarbageBytes: 1})
+		h.settled(t)
+		if held := n.host.HeldBytes(); (held < halvesBytes*7/8) != packs {
+			t.Errorf("with %d bytes free, %d of %d are held", free, held, halvesBytes)
+		}
+		n.stop()
+	}
+}
