@@ -191,6 +191,9 @@ func (b *Broker) watch(memory, disk uint64) {
 		},
 		Logger: *c.Logger,
 	}
+	if log, can := c.Log.(interface{ FreeSpace() }); can {
+		monitor.FreeDisk = log.FreeSpace
+	}
 	if disk > 0 {
 		monitor.DiskLimit = max(disk, c.DiskReserve)
 	}

@@ -24,6 +24,8 @@ type reclaimer struct {
 	wishes chan struct{} // one place
 	flush  chan struct{} // one place: see flushIfDue
 	needed atomic.Int64  // bytes, as was told last
+	tidy   atomic.Bool   // nothing was removed since FreeSpace
+	urgent atomic.Bool   // the wish is that of FreeSpace
 	room   uint64        // bytes that copies leave free on the disk
 	asked  *logFile      // the last that a flush was asked for; owner: Store.sync
 	tried  time.Time     // when it last compacted in spite of damage; owner: Store.reclaim
@@ -50,8 +52,21 @@ func newReclaimer(memTableBytes uint64) *reclaimer {
 // Reclaim tells that entries were removed, and the bytes that those of the whole directory still take. It does not wait.
 func (s *Store) Reclaim(needed int64) {
 	s.reclaimer.needed.Store(needed)
+	s.reclaimer.tidy.Store(false)
+	s.reclaimer.wish()
+}
+
+// FreeSpace has the space of all that was removed given back, however little, also of what an earlier process has left. It does not wait.
+func (s *Store) FreeSpace() {
+	if r := s.reclaimer; s.mayCompact(s.free()) && !r.tidy.Swap(true) {
+		r.urgent.Store(true)
+		r.wish()
+	}
+}
+
+func (r *reclaimer) wish() {
 	select {
-	case s.reclaimer.wishes <- struct{}{}:
+	case r.wishes <- struct{}{}:
 	default: // it is at work; there will be another wish
 	}
 }
@@ -138,7 +153,7 @@ func (s *Store) compactIfDue() error {
 	// A compaction begins with a flush, which writes what was about to be removed. So only what it can free counts: not logs that are kept
 	// for reuse, nor files that are on their way out.
 	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
-	if int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
+	if !s.reclaimer.urgent.Swap(false) && int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil
 	}
 	return s.compact()

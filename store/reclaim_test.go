@@ -107,3 +107,17 @@ func TestSpareLogsCauseNoFlush(t *testing.T) {
 		t.Error("a memtable was flushed, with nothing to be freed")
 	}
 }
+
+// TestLittleSpaceIsGivenBackWhenAskedFor, also if it was removed before a restart.
+func TestLittleSpaceIsGivenBackWhenAskedFor(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	s.fill(t, reclaimLeast/4)
+	must(t, s.DB.Flush())
+	s.empty(t)
+	must(t, s.Close())
+	s = openAt(t, fs)
+	defer func() { must(t, s.Close()) }()
+	s.FreeSpace()
+	until(t, "removed values are not kept", func() bool { return s.DB.Metrics().BlobFiles.LiveSize == 0 })
+}

@@ -21,7 +21,9 @@ type Monitor struct {
 	// DiskFree gives the bytes free on the data directory's disk; DiskLimit is how many there must be. 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
-	Logger    zerolog.Logger
+	// FreeDisk has space on the disk given back that nobody needs. It is asked at each check while the alarm is raised. Nil: there is no way.
+	FreeDisk func()
+	Logger   zerolog.Logger
 
 	relieved int    // checks since Relieve
 	free     uint64 // on the disk, when it was last looked at
@@ -83,6 +85,9 @@ func (m *Monitor) Check() {
 		m.judge(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
 	}
 	m.checkDisk()
+	if m.FreeDisk != nil && m.Alarms.Raised(Disk) {
+		m.FreeDisk()
+	}
 }
 
 func (m *Monitor) checkDisk() {

@@ -92,3 +92,18 @@ func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
 		}
 	}
 }
+
+// TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised, and only then.
+func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised(t *testing.T) {
+	free := uint64(85)
+	m := &Monitor{
+		Alarms: &Alarms{}, DiskLimit: 100, Logger: zerolog.Nop(), DiskFree: func() (uint64, error) { return free, nil },
+		FreeDisk: func() { free += 10 },
+	}
+	for range 5 {
+		m.Check()
+	}
+	if m.Alarms.Raised(Disk) || free != 105 {
+		t.Errorf("%d bytes are free, and raised is %v", free, m.Alarms.Raised(Disk))
+	}
+}

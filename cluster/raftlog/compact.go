@@ -3,6 +3,7 @@ package raftlog
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -50,6 +51,9 @@ type compaction struct {
 	writing bool              // a snapshot is on its way to the disk
 	packing bool              // and what it covers is being packed
 	sparse  []entries.Segment // to be packed, in order
+	upTo    uint64            // how far the last compaction was let go
+	short   bool              // the disk is short of space: the next compaction spares little
+	bare    bool              // the last one was such, and came to its end
 	ending  bool
 	// installing: what another member has sent is about to take the place of all this.
 	installing bool
@@ -77,7 +81,39 @@ func (a *applier) cheapDue() bool {
 
 // slack is how many dead bytes the group may hold.
 func (a *applier) slack() int64 {
+	if a.short {
+		return a.segments.Live / liveShare
+	}
 	return a.member.host.garbageShare() + a.segments.Live/liveShare
+}
+
+// FreeSpace has all groups give back the space that they would otherwise leave for later. It is to be called again and again while the disk is
+// short of space, and does not wait.
+func (h *Host) FreeSpace() {
+	h.mu.Lock()
+	members := slices.Collect(maps.Values(h.open))
+	h.mu.Unlock()
+	for _, m := range members {
+		_ = m.Do(m.applier.freeSpace) // unless it is being closed
+	}
+	h.Store.FreeSpace()
+}
+
+// freeSpace compacts, if that frees more than its snapshot takes.
+func (a *applier) freeSpace() {
+	dead := a.segments.Dead()
+	if a.bare {
+		dead -= a.spared
+	}
+	if a.writing || a.packing || a.installing || a.ending || dead < max(cheapBytes, a.state) {
+		return
+	}
+	a.short = true
+	if a.head != nil && a.head.Index == a.index {
+		a.compact(a.upTo)
+		return
+	}
+	a.snapshot(nil)
 }
 
 // snapshot writes the machine's state, and compacts what it covers once it is on the disk.
@@ -238,7 +274,7 @@ func (a *applier) compact(index uint64) {
 		a.member.host.Store.CommitLazily(b)
 	}
 	a.sparse = a.segments.Sparse(index, a.slack()/2)
-	a.packing = true
+	a.upTo, a.packing = index, true
 	a.pack(index, a.entries)
 }
 
@@ -250,7 +286,8 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
 		a.segments.Join(index)
 		a.spared = a.segments.Dead()
-		a.sparse, a.packing = nil, false
+		a.bare = a.short && len(a.sparse) == 0
+		a.sparse, a.packing, a.short = nil, false, false
 		a.reclaim()
 		return
 	}

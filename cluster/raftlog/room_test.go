@@ -89,3 +89,18 @@ func TestPackingDoesNotFillTheDisk(t *testing.T) {
 		n.stop()
 	}
 }
+
+// TestWhatIsDeadIsFreedWhenAskedFor, though it is less than may lie on the disk, and also if there was no room at first.
+func TestWhatIsDeadIsFreedWhenAskedFor(t *testing.T) {
+	n, h, disk := fillHalves(t, 4<<20, Options{})
+	defer n.stop()
+	for _, free := range []uint64{4 << 20, 40 << 20} {
+		disk.free.Store(free)
+		h.settled(t)
+		n.host.FreeSpace()
+		h.settled(t)
+	}
+	if held := n.host.HeldBytes(); held > halvesBytes*5/8 {
+		t.Errorf("%d of %d bytes are held, and half of them live", held, halvesBytes)
+	}
+}
