@@ -35,6 +35,13 @@ func Check(dir string) error {
 	return nil
 }
 
+const (
+	// memTableBytes is small, for the write-ahead log takes the room of several memtables beside what is restored.
+	memTableBytes = 4 << 20
+	// RestoreBytes is how much of the disk a restore takes for a while, beside the size of the backup.
+	RestoreBytes = 8 * memTableBytes
+)
+
 // Restore makes a data directory of a backup: that of a broker that is alone, and that nobody has met. The directory must be empty, or not there. If partly is
 // set, what is damaged is left out, and told in the result; otherwise nothing is left if anything is.
 func Restore(from io.Reader, dir string, partly bool, tell Progress) (r Result, err error) {
@@ -46,7 +53,7 @@ func Restore(from io.Reader, dir string, partly bool, tell Progress) (r Result, 
 	if err != nil {
 		return r, err
 	}
-	s, err := store.Open(dir, store.Options{Begins: r.Format, Fatal: func(err error) {
+	s, err := store.Open(dir, store.Options{Begins: r.Format, MemTableBytes: memTableBytes, Fatal: func(err error) {
 		giveUp(dir, made)
 		fmt.Fprintln(os.Stderr, "warren:", err)
 		os.Exit(1)

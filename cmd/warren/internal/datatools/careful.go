@@ -13,6 +13,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
@@ -104,7 +105,7 @@ const restoreLeaves = 50e6
 // roomToRestore refuses to begin what cannot end. Size is that of the backup, 0 if it is not known.
 func roomToRestore(size int64, dir string) error {
 	free, _, err := limits.DiskSpace(existing(dir))
-	if needs := uint64(size) + restoreLeaves; size > 0 && err == nil && free < needs {
+	if needs := uint64(size) + backup.RestoreBytes + restoreLeaves + lookEvery; size > 0 && err == nil && free < needs {
 		return fmt.Errorf("%w on the disk of %s: %s are free, and it takes %s: nothing was restored", errNoRoom, dir, megabytes(int64(free)), megabytes(int64(needs)))
 	}
 	return nil
