@@ -3,6 +3,7 @@ package raftlog
 import (
 	"io"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -102,5 +103,32 @@ func TestWhatIsDeadIsFreedWhenAskedFor(t *testing.T) {
 	}
 	if held := n.host.HeldBytes(); held > halvesBytes*5/8 {
 		t.Errorf("%d of %d bytes are held, and half of them live", held, halvesBytes)
+	}
+}
+
+// TestWhatASnapshotLeftIsFreedAtTheStart: the process may end between a snapshot and the removal of what it covers.
+func TestWhatASnapshotLeftIsFreedAtTheStart(t *testing.T) {
+	fs := vfs.NewMem()
+	n := start(t, fs, Options{})
+	m := n.notes(1)
+	const count = 5
+	for i := range count {
+		propose(t, m.log, 1, uint64(i+1), strings.Repeat("x", 600_000))
+	}
+	m.wait(count)
+	m.forget(t, count)
+	n.stop()
+	n = start(t, fs, Options{GarbageBytes: 100_000})
+	defer n.stop()
+	m = n.notes(1)
+	propose(t, m.log, 1, count+1, "a-little-more")
+	m.wait(count + 1)
+	var due bool
+	on(t, m.log, func() {
+		a := m.log.(*member).applier
+		due = a.writing || a.packing || a.segments.Dead() < a.slack()
+	})
+	if !due {
+		t.Error("dead entries stay, and nothing is about to free them")
 	}
 }
