@@ -207,7 +207,7 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 		return again, err
 	}
 	if e.Changed != nil {
-		e.Changed(by(ctx), c, func() []Event { return events(c, txn.Ops) })
+		e.Changed(by(ctx), c, func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(txn.Ops) })
 	}
 	if e.Others == nil {
 		return false, nil

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -33,29 +35,35 @@ func by(ctx context.Context) string {
 	return internalUser
 }
 
-// events tells what the ops of a transaction do to the Catalog they were planned on.
-func events(c *Catalog, ops []meta.Op) (list []Event) {
+// transition is a transaction that was committed, as those see it who tell of it.
+type transition struct {
+	before, after *Catalog // what it was planned on, and one that has it
+	queueType     string   // of vhosts that name none
+}
+
+// events tells what the ops of a transaction have done.
+func (t *transition) events(ops []meta.Op) (list []Event) {
 	for _, op := range ops {
 		section, names := splitKey(op.Key)
 		if tell := tellers[section]; tell != nil {
-			list = append(list, tell(c, names, op.Value)...)
+			list = append(list, tell(t, names, op.Value)...)
 		}
 	}
 	return list
 }
 
 // tellers know what an op on a key of their section means. A nil value removes the key.
-var tellers = map[string]func(c *Catalog, names []string, value []byte) []Event{
+var tellers = map[string]func(t *transition, names []string, value []byte) []Event{
 	sectionVHost:      tellVHost,
 	sectionUser:       tellUser,
 	sectionPermission: tellPermission,
 	sectionTopic:      tellTopic,
 	sectionPolicy:     tellPolicy,
-	sectionOperator:   tellPolicy,
-	sectionParameter: func(_ *Catalog, names []string, value []byte) []Event {
+	sectionOperator:   tellOperatorPolicy,
+	sectionParameter: func(_ *transition, names []string, value []byte) []Event {
 		return tellParameter(value, field("component", names[1]), field("name", names[2]), field("vhost", names[0]))
 	},
-	sectionGlobal: func(_ *Catalog, names []string, value []byte) []Event {
+	sectionGlobal: func(_ *transition, names []string, value []byte) []Event {
 		return tellParameter(value, field("component", "global"), field("name", names[0]))
 	},
 	sectionExchange: tellExchange,
@@ -75,18 +83,22 @@ func record[R any](value []byte) (r R) {
 	return r
 }
 
-func tellVHost(c *Catalog, names []string, value []byte) []Event {
+func tellVHost(t *transition, names []string, value []byte) []Event {
 	name := names[0]
 	if value == nil {
 		return one("vhost.deleted", field("name", name))
 	}
-	r, before := record[VHostRecord](value), c.VHost(name)
-	if before == nil {
-		return one("vhost.created", field("name", name), field("description", r.Description), field("default_queue_type", r.DefaultQueueType),
-			field("tags", protocol.ArrayOf(r.Tags)), field("tracing", r.Tracing),
-			field("protected_from_deletion", r.Protected))
+	r, before := record[VHostRecord](value), t.before.VHost(name)
+	shown := protocol.Table{
+		field("name", name), field("description", r.Description), field("default_queue_type", cmp.Or(r.DefaultQueueType, t.queueType, "classic")),
+		field("tags", protocol.ArrayOf(r.Tags)), field("tracing", r.Tracing), field("protected_from_deletion", r.Protected),
 	}
-	if maps.Equal(before.Limits, r.Limits) {
+	switch {
+	case before == nil:
+		return one("vhost.created", shown...)
+	case before.Description != r.Description || before.DefaultQueueType != r.DefaultQueueType || !slices.Equal(before.Tags, r.Tags):
+		return one("vhost.updated", shown...)
+	case maps.Equal(before.Limits, r.Limits):
 		return nil
 	}
 	return []Event{
@@ -95,12 +107,12 @@ func tellVHost(c *Catalog, names []string, value []byte) []Event {
 	}
 }
 
-func tellUser(c *Catalog, names []string, value []byte) []Event {
+func tellUser(t *transition, names []string, value []byte) []Event {
 	name := field("name", names[0])
 	if value == nil {
 		return one("user.deleted", name)
 	}
-	r, before := record[UserRecord](value), c.User(names[0])
+	r, before := record[UserRecord](value), t.before.User(names[0])
 	if before != nil && !maps.Equal(before.Limits, r.Limits) {
 		if len(r.Limits) == 0 {
 			return one("user.limits.cleared", field("name", "limits"), field("username", names[0]))
@@ -117,7 +129,7 @@ func tellUser(c *Catalog, names []string, value []byte) []Event {
 	return []Event{tags}
 }
 
-func tellPermission(_ *Catalog, names []string, value []byte) []Event {
+func tellPermission(_ *transition, names []string, value []byte) []Event {
 	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("permission.deleted", whose...)
@@ -126,7 +138,7 @@ func tellPermission(_ *Catalog, names []string, value []byte) []Event {
 	return one("permission.created", append(whose, field("configure", r.Configure), field("write", r.Write), field("read", r.Read))...)
 }
 
-func tellTopic(_ *Catalog, names []string, value []byte) []Event {
+func tellTopic(_ *transition, names []string, value []byte) []Event {
 	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("topic.permission.deleted", whose...)
@@ -135,14 +147,58 @@ func tellTopic(_ *Catalog, names []string, value []byte) []Event {
 	return one("topic.permission.created", append(whose, field("exchange", names[2]), field("write", r.Write), field("read", r.Read))...)
 }
 
-func tellPolicy(_ *Catalog, names []string, value []byte) []Event {
-	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
-	if value == nil {
-		return one("policy.cleared", which...)
+func tellPolicy(t *transition, names []string, value []byte) []Event {
+	return t.policyEvents(false, "policy.cleared", names, value)
+}
+
+// tellOperatorPolicy also tells of the parameter that an operator policy is in RabbitMQ.
+func tellOperatorPolicy(t *transition, names []string, value []byte) []Event {
+	list := t.policyEvents(true, "operator.policy.cleared", names, value)
+	if list == nil {
+		return nil
 	}
-	r := record[PolicyRecord](value)
-	return one("policy.set", append(which, field("pattern", r.Pattern), field("apply-to", r.ApplyTo),
-		field("priority", r.Priority), field("definition", fieldOf(masked(record[any](r.Definition)))))...)
+	return append(tellParameter(value, field("component", ComponentOperator), field("name", names[1]), field("vhost", names[0])), list...)
+}
+
+// policyEvents tells of a policy, and then of each queue that had it or has it. One that is set as it was is no event.
+func (t *transition) policyEvents(operator bool, cleared string, names []string, value []byte) []Event {
+	before, after := t.before.VHost(names[0]), t.after.VHost(names[0])
+	ofPolicy, ofQueue, says := cleared, "queue.policy.cleared", protocol.Table{}
+	if value != nil {
+		r := record[PolicyRecord](value)
+		if before != nil && before.policy(operator, names[1]).says(&r) {
+			return nil
+		}
+		ofPolicy, ofQueue, says = "policy.set", "queue.policy.updated", protocol.Table{
+			field("pattern", r.Pattern), field("apply-to", r.ApplyTo), field("priority", r.Priority),
+			field("definition", fieldOf(masked(record[any](r.Definition)))),
+		}
+	}
+	list := one(ofPolicy, append(protocol.Table{field("name", names[1]), field("vhost", names[0])}, says...)...)
+	if before == nil || after == nil {
+		return list
+	}
+	for q := range after.Queues {
+		if was := before.Queue(q.Name); was != nil && (was.follows(operator, names[1]) || q.follows(operator, names[1])) {
+			which := protocol.Table{field("name", q.Name), field("vhost", q.VHost), field("type", check.QueueTypes[q.Type])}
+			list = append(list, Event{ofQueue, append(which, says...)})
+		}
+	}
+	return list
+}
+
+// says tells whether the policy is there, and is as the record has it.
+func (p *Policy) says(r *PolicyRecord) bool {
+	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.Priority == r.Priority && bytes.Equal(p.Definition, r.Definition)
+}
+
+// follows tells whether the policy, or the operator policy, of that name is in force for the queue.
+func (q *Queue) follows(operator bool, name string) bool {
+	p := q.Policy
+	if operator {
+		p = q.Operator
+	}
+	return p != nil && p.Name == name
 }
 
 func tellParameter(value []byte, which ...protocol.Field) []Event {
@@ -154,24 +210,29 @@ func tellParameter(value []byte, which ...protocol.Field) []Event {
 	return one("parameter.set", append(which, field("value", fieldOf(shown)))...)
 }
 
-func tellExchange(c *Catalog, names []string, value []byte) []Event {
+func tellExchange(t *transition, names []string, value []byte) []Event {
 	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("exchange.deleted", which...)
 	}
-	if v := c.VHost(names[0]); v != nil && v.Exchange(names[1]) != nil {
+	if v := t.before.VHost(names[0]); v != nil && v.Exchange(names[1]) != nil {
 		return nil
 	}
-	r := record[ExchangeRecord](value)
+	r, policy := record[ExchangeRecord](value), ""
+	if v := t.after.VHost(names[0]); v != nil {
+		if x := v.Exchange(names[1]); x != nil && x.Policy != nil {
+			policy = x.Policy.Name
+		}
+	}
 	return one("exchange.created", append(which, field("type", r.Type), field("durable", r.Durable),
 		field("auto_delete", r.AutoDelete), field("internal", r.Internal),
-		field("arguments", Terms(r.Arguments.Decode())), field("policy", ""))...)
+		field("arguments", Terms(r.Arguments.Decode())), field("policy", policy))...)
 }
 
-func tellQueue(c *Catalog, names []string, value []byte) []Event {
+func tellQueue(t *transition, names []string, value []byte) []Event {
 	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	var before *Queue
-	if v := c.VHost(names[0]); v != nil {
+	if v := t.before.VHost(names[0]); v != nil {
 		before = v.Queue(names[1])
 	}
 	if value == nil {
@@ -189,7 +250,7 @@ func tellQueue(c *Catalog, names []string, value []byte) []Event {
 		field("arguments", Terms(r.Arguments.Decode())), field("owner_pid", ""))...)
 }
 
-func tellBinding(_ *Catalog, names []string, value []byte) []Event {
+func tellBinding(_ *transition, names []string, value []byte) []Event {
 	kind := "queue"
 	if names[2] == "x" {
 		kind = "exchange"

@@ -2,7 +2,9 @@ package compat
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +62,56 @@ func TestEventsOfTopology(t *testing.T) {
 	equal(t, "routing key", d.Headers["routing_key"], any("k.#"))
 	c.event(events, "binding.deleted", "destination_name", q.Name)
 	c.event(events, "queue.deleted", "name", q.Name)
+}
+
+func TestEventsOfPolicies(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	c := connect(t)
+	c.since4()
+	events := c.listen("amq.rabbitmq.event", "#")
+	vhost, inPath := m.vhost()
+	// want compares the next events of policies in the vhost, each as its key and name, in any order.
+	want := func(wanted ...string) {
+		t.Helper()
+		var told []string
+		for len(told) < len(wanted) {
+			d := c.next(events)
+			if d.Headers["vhost"] == vhost && (strings.Contains(d.RoutingKey, "policy.") || strings.HasPrefix(d.RoutingKey, "parameter.")) {
+				told = append(told, fmt.Sprint(d.RoutingKey, " ", d.Headers["name"]))
+			}
+		}
+		slices.Sort(told)
+		equal(t, "events", strings.Join(told, ", "), strings.Join(wanted, ", "))
+	}
+	m.must(created, put, "/queues/"+inPath+"/q", object{"durable": true})
+	m.must(created, put, "/queues/"+inPath+"/other", object{"durable": true})
+	path, operator := "/policies/"+inPath+"/p", "/operator-policies/"+inPath+"/o"
+	limit := object{"pattern": "^[qx]$", "definition": object{"max-length": 3}}
+
+	m.must(created, put, path, limit)
+	want("policy.set p", "queue.policy.updated q")
+	m.must(created, put, "/exchanges/"+inPath+"/x", object{"type": "direct"})
+	equal(t, "policy of the exchange", c.event(events, "exchange.created", "vhost", vhost).Headers["policy"], any("p"))
+	m.must(http.StatusNoContent, put, path, limit) // as it is: no event
+	m.must(created, put, operator, limit)
+	want("parameter.set o", "policy.set o", "queue.policy.updated q")
+	m.must(http.StatusNoContent, remove, operator, nil)
+	want("operator.policy.cleared o", "parameter.cleared o", "queue.policy.cleared q")
+	m.must(http.StatusNoContent, remove, path, nil)
+	want("policy.cleared p", "queue.policy.cleared q")
+}
+
+func TestEventsOfVHosts(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	c := connect(t)
+	c.since4()
+	events := c.listen("amq.rabbitmq.event", "vhost.*")
+	vhost, inPath := m.vhost()
+	equal(t, "queue type", c.event(events, "vhost.created", "name", vhost).Headers["default_queue_type"], any("classic"))
+	m.must(http.StatusNoContent, put, "/vhosts/"+inPath, object{"description": "new"})
+	equal(t, "description", c.event(events, "vhost.updated", "name", vhost).Headers["description"], any("new"))
 }
 
 // user is who the tests log in as.
