@@ -351,3 +351,14 @@ func TestNumbersMayBeText(t *testing.T) {
 	r := m.must(http.StatusBadRequest, http.MethodPost, path, map[string]any{"count": "x", "ackmode": "ack_requeue_false", "encoding": "auto"})
 	equal(t, "reason", follow(r.body, "reason", 0), any("not_integer"))
 }
+
+func TestQueueWithoutStatisticsShowsTotalsIfAsked(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	path := "/queues/" + inPath + "/q"
+	m.must(created, put, path, object{"durable": true})
+	m.enter(vhost).fill("q", "m")
+	m.shows(1.0, path+"?disable_stats=true&enable_queue_totals=true", "messages")
+	equal(t, "without totals", follow(m.get(path+"?disable_stats=true"), "messages"), nil)
+}

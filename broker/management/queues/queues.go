@@ -288,6 +288,9 @@ func addOwner(o api.Object, q *topology.Queue, sessions map[uint64]session.Info)
 func (q *request) getQueue(one *topology.Queue) (*api.Answer, error) {
 	o := q.queueBasics(one, q.places())
 	if q.Asked("disable_stats") {
+		if q.Asked("enable_queue_totals") {
+			q.describeAll([]api.Object{o}, []*topology.Queue{one}, onlyCounts, nil)
+		}
 		return api.OK(o)
 	}
 	q.describeAll([]api.Object{o}, []*topology.Queue{one}, inFull, q.owners([]*topology.Queue{one}))
