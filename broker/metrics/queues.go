@@ -20,9 +20,9 @@ func (q *queueRow) lasting(n float64) float64 {
 	return n
 }
 
-func (q *queueRow) messages() float64 { return float64(q.info.Ready + q.info.Unacked) }
+func (q *queueRow) messages() float64 { return float64(q.info.Messages()) }
 
-func (q *queueRow) bytes() float64 { return float64(q.info.ReadyBytes + q.info.UnackedBytes) }
+func (q *queueRow) bytes() float64 { return float64(q.info.MessageBytes()) }
 
 // capacity is the share of the consumers that have room now, and the whole if no message waits.
 func (q *queueRow) capacity() float64 {
@@ -51,7 +51,7 @@ var queueFamilies = []family[queueRow]{
 	{"queue_coarse_metrics", []metric[queueRow]{
 		{"queue_messages_ready", gauge, "Messages ready to be delivered to consumers", func(q *queueRow) float64 { return float64(q.info.Ready) }, nil},
 		{"queue_messages_unacked", gauge, "Messages delivered to consumers but not yet acknowledged", func(q *queueRow) float64 { return float64(q.info.Unacked) }, nil},
-		{"queue_messages", gauge, "Ready and unacknowledged messages", (*queueRow).messages, nil},
+		{"queue_messages", gauge, "Ready and unacknowledged messages, and dead letters kept for at-least-once", (*queueRow).messages, nil},
 	}},
 	{"queue_consumer_count", []metric[queueRow]{
 		{"queue_consumers", gauge, "Consumers of a queue", func(q *queueRow) float64 { return float64(q.info.Consumers) }, nil},
@@ -66,7 +66,7 @@ var queueFamilies = []family[queueRow]{
 		{"queue_messages_unacked_ram", gauge, "Unacknowledged messages that memory knows of", func(q *queueRow) float64 { return q.unlessStream(float64(q.info.Unacked)) }, nil},
 		{"queue_messages_persistent", gauge, "Messages in a durable queue", func(q *queueRow) float64 { return q.lasting(q.messages()) }, nil},
 		{"queue_messages_persistent_bytes", gauge, "Size of the messages in a durable queue", func(q *queueRow) float64 { return q.lasting(q.bytes()) }, nil},
-		{"queue_messages_bytes", gauge, "Size of ready and unacknowledged messages", (*queueRow).bytes, nil},
+		{"queue_messages_bytes", gauge, "Size of all messages of a queue", (*queueRow).bytes, nil},
 		{"queue_messages_ready_bytes", gauge, "Size of ready messages", func(q *queueRow) float64 { return float64(q.info.ReadyBytes) }, nil},
 		{"queue_messages_unacked_bytes", gauge, "Size of unacknowledged messages", func(q *queueRow) float64 { return float64(q.info.UnackedBytes) }, nil},
 		{"queue_head_message_timestamp", gauge, "Timestamp of the first message in the queue, if any", func(q *queueRow) float64 { return q.head }, nil},

@@ -13,6 +13,14 @@ type Info struct {
 	Open                     int    // consumers that have room for a message now
 }
 
+// MessageBytes is the size of what Messages counts.
+func (i *Info) MessageBytes() int64 {
+	if i.Kept > 0 {
+		return i.ReadyBytes + i.UnackedBytes + i.DeadBytes
+	}
+	return i.ReadyBytes + i.UnackedBytes
+}
+
 // MemoryBytes is about what a queue takes of the memory: bodies are not there but in the log and its cache.
 func (i *Info) MemoryBytes() uint64 {
 	const empty, consumer, unacked = 1 << 10, 512, 16
@@ -35,9 +43,13 @@ func (s *Set) Info(id ID) (i Info, ok bool) {
 }
 
 func (q *queue) counts() Counts {
-	return Counts{
+	c := Counts{
 		Ready: uint64(q.ready + q.waiting.Count + q.stream.Count()), Unacked: uint64(q.unacked), Consumers: uint32(len(q.consumers)),
 	}
+	if q.config.AtLeastOnce {
+		c.Kept = uint64(q.outbox.Len())
+	}
+	return c
 }
 
 func (q *queue) info() Info {

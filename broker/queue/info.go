@@ -8,12 +8,16 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Counts is what declare-ok tells.
+// Counts is how many messages and consumers a queue has.
 type Counts struct {
 	Ready     uint64
 	Unacked   uint64
+	Kept      uint64 // dead letters that a queue with at-least-once holds until their targets have them
 	Consumers uint32
 }
+
+// Messages is the queue's total, as RabbitMQ counts it.
+func (c Counts) Messages() uint64 { return c.Ready + c.Unacked + c.Kept }
 
 // Counts gives the counts of a queue; ok is false if it is not here.
 func (s *Set) Counts(id ID) (c Counts, ok bool) {

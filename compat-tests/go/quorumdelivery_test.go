@@ -90,6 +90,26 @@ func TestDeadLettersAtLeastOnce(t *testing.T) {
 	c.eventually("a refusal: dead letters take room", func() bool { return !ch.confirm("", q, amqp.Publishing{}) })
 }
 
+func TestDeadLettersThatWaitCountAsMessages(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	vhost, inPath := m.vhost()
+	c := m.enter(vhost)
+	c.since4()
+	m.must(created, put, "/queues/"+inPath+"/q", object{"durable": true, "arguments": object{
+		"x-queue-type": "quorum", "x-dead-letter-exchange": "missing", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
+	}})
+	c.fill("q", "dead", "live")
+	c.must(c.get("q").Nack(false, false), "basic.nack")
+	path := "/queues/" + inPath + "/q"
+	m.shows(1.0, path, "messages_dlx")
+	m.shows(1.0, path, "messages_ready")
+	m.shows(2.0, path, "messages")
+	shown := m.get(path)
+	equal(t, "bytes", follow(shown, "message_bytes"), any(2*follow(shown, "message_bytes_dlx").(float64)))
+	m.shows(2.0, "/vhosts/"+inPath, "messages")
+}
+
 func TestDelayedRetry(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()

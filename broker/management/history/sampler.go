@@ -208,7 +208,7 @@ func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
 		}
 		n := queueNumber{of: q}
 		n.values[lengthReady], n.values[lengthUnacked] = int64(c.Ready), int64(c.Unacked)
-		n.values[lengthAll] = int64(c.Ready + c.Unacked)
+		n.values[lengthAll] = int64(c.Messages())
 		counts := QueueCounts(&st)
 		for kind, count := range counts[:queueWidth-lengths] {
 			n.values[lengths+kind] = int64(count)

@@ -78,9 +78,9 @@ func (s *API) Delayed(ctx context.Context, queues []*topology.Queue) map[uint64]
 	return held
 }
 
-func allMessages(_ *topology.Queue, i *queue.Info) any { return i.Ready + i.Unacked }
+func allMessages(_ *topology.Queue, i *queue.Info) any { return i.Messages() }
 
-func allBytes(_ *topology.Queue, i *queue.Info) any { return i.ReadyBytes + i.UnackedBytes }
+func allBytes(_ *topology.Queue, i *queue.Info) any { return i.MessageBytes() }
 
 // capacity is what share of the consumers has room for a message.
 func capacity(_ *topology.Queue, i *queue.Info) any {
