@@ -164,16 +164,16 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 		if err := w.parse(c, data, &m); err != nil {
 			return i, err
 		}
-		d.Tag, d.Exchange, d.RoutingKey, d.Properties, d.Body = o.next+uint64(i), m.Exchange, m.RoutingKey, m.Props, m.Body
 		if m.Flags&message.FlagRedelivered != 0 && !e.Stream {
 			d.Redelivered = true
 		}
 		switch {
 		case e.Stream:
-			d.Properties = streamed(m.Props, e.Ready+uint64(i), m.Flags&message.FlagCounts != 0)
+			m.Props = streamed(m.Props, e.Ready+uint64(i), m.Flags&message.FlagCounts != 0)
 		case e.Acquired > 0 || e.Deliveries > 0:
-			d.Properties = withCounts(m.Props, e)
+			m.Props = withCounts(m.Props, e)
 		}
+		d.Tag, d.Exchange, d.RoutingKey, d.Properties, d.Body = o.next+uint64(i), m.Exchange, m.RoutingKey, m.Props, m.Body
 		if traced {
 			w.env.Events.Delivered(w.passing(o.number, &m), c.name, d.Redelivered)
 		}
@@ -273,9 +273,8 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 		w.refuseMethod(o, w.unavailable(c.name), protocol.BasicGetID)
 		return
 	}
-	props := m.Props
 	if e.Acquired > 0 || e.Deliveries > 0 {
-		props = withCounts(props, e)
+		m.Props = withCounts(m.Props, e)
 	}
 	redelivered := e.Redelivered || m.Flags&message.FlagRedelivered != 0
 	if w.traced() {
@@ -285,7 +284,7 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 		DeliveryTag: o.next, Redelivered: redelivered,
 		Exchange: m.Exchange, RoutingKey: m.RoutingKey, MessageCount: uint32(e.Ready),
 	})
-	frames = protocol.AppendContent(frames, o.number, props, m.Body, w.frameMax)
+	frames = protocol.AppendContent(frames, o.number, m.Props, m.Body, w.frameMax)
 	w.answer(o, frames)
 	w.hand(c, e)
 	w.rates.take(nil, topology.DeliverBytesRate, len(m.Props)+len(m.Body), time.Now()) // the reader counts the message

@@ -204,3 +204,30 @@ func TestFirehose(t *testing.T) {
 		equal(t, "a large body", bytes.Equal(c.next(ds).Body, large), true)
 	}
 }
+
+func TestFirehoseShowsTheHeadersThatADeliveryGets(t *testing.T) {
+	api := manage(t)
+	vhost, inPath := api.vhost()
+	api.must(http.StatusNoContent, put, "/vhosts/"+inPath, object{"tracing": true})
+	api.must(created, put, "/queues/"+inPath+"/q", object{"durable": true, "arguments": object{"x-queue-type": "quorum"}})
+	api.must(created, put, "/queues/"+inPath+"/s", object{"durable": true, "arguments": object{"x-queue-type": "stream"}})
+	c := api.enter(vhost)
+	c.since4()
+	traces := c.listen("amq.rabbitmq.trace", "deliver.*")
+	traced := func(name string) any {
+		properties, _ := c.next(traces).Headers["properties"].(amqp.Table)
+		headers, _ := properties["headers"].(amqp.Table)
+		return headers[name]
+	}
+	c.fill("q", "m")
+	c.must(c.get("q").Reject(true), "basic.reject")
+	equal(t, "count at first", traced("x-delivery-count"), nil)
+	c.must(c.get("q").Reject(true), "basic.reject")
+	equal(t, "count of basic.get", traced("x-delivery-count"), any(int64(1)))
+	c.next(c.consumeWith("q", "", true, nil))
+	equal(t, "count of a consumer", traced("x-delivery-count"), any(int64(2)))
+	c.fill("s", "m")
+	c.must(c.Qos(1, 0, false), "basic.qos")
+	c.next(c.consumeWith("s", "", false, amqp.Table{"x-stream-offset": "first"}))
+	equal(t, "offset", traced("x-stream-offset"), any(int64(0)))
+}
