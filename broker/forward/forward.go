@@ -77,6 +77,7 @@ type outbox struct {
 	refused  uint64            // one that was, and has not arrived since. 0: there is none
 	waiting  bool              // a retry is due, or under way
 	tried    uint64            // number of the last letter that was tried again in this round
+	pace     pace              // of these rounds
 	done     []span            // confirmed, not told to the machine yet
 	back     []span            // moved by somebody, and their new queues are gone
 }
@@ -368,6 +369,7 @@ func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 		f.later(id, o, number)
 		return
 	}
+	o.pace.placed++
 	if number == o.refused {
 		f.noteRefused(id, o, 0)
 	}

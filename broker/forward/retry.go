@@ -7,8 +7,30 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// retryPause is how long refused letters wait.
-const retryPause = time.Second
+// Refused letters wait retryPause. A target that is full takes only as much as it holds in each round of tries, however fast its
+// consumers are. So the pause halves, retryHalvings times at most, while a round places retryGain letters; it doubles while tries are wasted.
+const (
+	retryPause    = time.Second
+	retryHalvings = 6
+	retryGain     = flightMax / 4
+)
+
+// pace is how often the letters of an outbox are tried again.
+type pace struct {
+	placed   int // letters since the last pause
+	halvings int
+}
+
+// next gives the pause before the next round.
+func (p *pace) next() time.Duration {
+	if p.placed >= retryGain {
+		p.halvings = min(p.halvings+1, retryHalvings)
+	} else {
+		p.halvings = max(p.halvings-1, 0)
+	}
+	p.placed = 0
+	return retryPause >> p.halvings
+}
 
 // later puts a refused letter aside for a while.
 func (f *Forwarder) later(id queue.ID, o *outbox, number uint64) {
@@ -46,7 +68,7 @@ func (f *Forwarder) Refused(id queue.ID) (number uint64) {
 // pause begins a round of tries, in a while.
 func (f *Forwarder) pause(id queue.ID, o *outbox) {
 	o.waiting, o.tried = true, 0
-	time.AfterFunc(retryPause, func() { f.tell(func() { f.retries = append(f.retries, id) }) })
+	time.AfterFunc(o.pace.next(), func() { f.tell(func() { f.retries = append(f.retries, id) }) })
 }
 
 // fetchStuck fetches some of the letters that were put aside, in the order of their numbers.
