@@ -5,11 +5,23 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/meta"
 )
 
 // TestADirectoryKeepsItsIdentity, and one whose identity is damaged is not given another.
 func TestADirectoryKeepsItsIdentity(t *testing.T) {
+	empty, err := store.Open("data", store.Options{FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer empty.Close()
+	identity := func(dir string) (string, error) {
+		return newNode(Options{Dir: dir, Local: meta.NewMemory(nil, 0), Logs: raftlog.Options{Store: empty}}).identify(t.Context())
+	}
 	dir := filepath.Join(t.TempDir(), "new", "data")
 	first, err := identity(dir)
 	if err != nil {
