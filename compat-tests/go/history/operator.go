@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"strings"
 	"time"
 )
 
@@ -82,11 +83,15 @@ func replicaRemoved(c *cluster, r *rand.Rand) error {
 	if err := killOne(c, r); err != nil {
 		return err
 	}
-	err := errors.New("not asked")
-	for late := time.Now().Add(readyTime); err != nil && time.Now().Before(late); time.Sleep(100 * time.Millisecond) {
-		_, err = n.call("POST", replicas+"add", who) // the node that was killed may not be known to be back
+	for late := time.Now().Add(readyTime); ; time.Sleep(100 * time.Millisecond) {
+		said, err := n.call("POST", replicas+"add", who)
+		if err == nil || strings.Contains(said, "already_a_member") { // a node that has begun anew because of damage is given replicas unasked
+			return c.strong()
+		}
+		if time.Now().After(late) { // until then the node that was killed may not be known to be back
+			return err
+		}
 	}
-	return errors.Join(err, c.strong())
 }
 
 // moving starts one job after another that moves the messages of a queue, until the end: consumers wait for them. Some it pauses or cancels.
