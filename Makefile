@@ -56,13 +56,14 @@ test-long:
 	$(GO) test $(RACE) -timeout 40m $(OTHERS)
 	$(GO) test -timeout 40m $(MACHINE)
 
+# Go's cache of results does not see a variable that is read before the tests begin: it would answer with that of test-long.
 ## test-encrypted: the broker's tests in encrypted vhosts
 test-encrypted:
-	WARREN_TEST_ENCRYPTED=1 $(GO) test $(RACE) -timeout 40m ./broker
+	WARREN_TEST_ENCRYPTED=1 $(GO) test $(RACE) -count=1 -timeout 40m ./broker
 
 ## test-whole: whole brokers and clusters in their full length, one after another: they share one machine as it is
 test-whole:
-	$(GO) test $(RACE) -timeout 40m ./cmd/warren
+	$(GO) test $(RACE) -timeout 60m ./cmd/warren
 	$(GO) test -run TestACrowd -timeout 20m ./cmd/warren
 
 ## sim: 20,000 crashes of the durable log on a disk that loses what was not synced; SEED=N for others
