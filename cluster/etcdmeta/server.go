@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"expvar"
 	"fmt"
 	"net/url"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -69,10 +71,10 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 }
 
 // hurryEvery is how soon a member that is alone is asked again to lead.
-const hurryEvery = 5 * time.Millisecond
+var hurryEvery = 5 * time.Millisecond
 
 // hurry has a member lead at once that nobody else can outvote: by itself it waits for up to a second, in which its clients
-// could do nothing. It is asked again until it does, since it refuses while it still applies who its members are.
+// could do nothing. It is asked again until it does, since it may not know yet who its members are.
 func (e *Embedded) hurry(ctx context.Context) {
 	s := e.server.Server
 	ticker := time.NewTicker(hurryEvery)
@@ -85,11 +87,18 @@ func (e *Embedded) hurry(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if e.decides() {
+		if e.replayed() && e.decides() {
 			self := uint64(s.MemberID())
 			_ = s.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // the next may be taken
 		}
 	}
+}
+
+// replayed tells whether raft knows that the whole log is applied. Until then it would read the log before it campaigns, and panic
+// if the member has compacted it meanwhile. etcd shows the status of raft only as a variable, for the member that started last.
+func (e *Embedded) replayed() bool {
+	status, _ := expvar.Get("raft.status").(expvar.Func)().(raft.Status)
+	return status.ID == uint64(e.server.Server.MemberID()) && status.Applied >= status.GetCommit()
 }
 
 // decides tells whether nobody but this member has a vote.
