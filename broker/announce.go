@@ -9,6 +9,7 @@ import (
 	"github.com/warrenmq/warren/broker/events"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -39,6 +40,7 @@ func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announ
 	a := events.New(events.Env{
 		Node: c.Node, Session: session, Name: c.NodeName, VHost: c.Defaults.VHost, Catalog: b.editor.Catalog, Groups: &b.groups,
 		Inboxes: inboxes, Clock: c.Clock, Keys: b.keys, Logger: b.ownLogger,
+		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are made later
 	})
 	b.announcer.announcer.Store(a)
 	b.editor.Changed = a.Done

@@ -16,7 +16,6 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/queue"
-	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
@@ -191,7 +190,7 @@ func ownerOf(id uint64) uint64 {
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
 		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf, Leader: ownerOf,
-		Ended: b.sessionEnded, Revision: func() int64 { return b.editor.Catalog().Revision }, Newest: func() int64 { return b.editor.Catalog().Newest },
+		Revision: func() int64 { return b.editor.Catalog().Revision }, Newest: func() int64 { return b.editor.Catalog().Newest },
 		Upgrade: b.config.Upgrade, Describe: b.describe, Owner: ownerOf, Leads: b.groups.led, Logger: b.config.area("queue"),
 	}
 	if c := b.config.Cluster; c != nil {
@@ -313,19 +312,6 @@ func (b *Broker) Arrange(groups map[uint64]Placement) error { return b.groups.co
 
 // replied takes a direct reply from another node.
 func (b *Broker) replied(name, props, body []byte) { b.env.Load().Replies.Take(name, props, body) }
-
-// sessionEnded ends a connection that the groups no longer know: this node was taken for gone. What the broker says about itself goes on.
-func (b *Broker) sessionEnded(key queue.SessionKey) {
-	if b.announcer.announcer.Load().Is(key) {
-		b.groups.links.Renew(key)
-		return
-	}
-	b.registry.Each(func(s *session.Session) {
-		if s.Owns(key) {
-			s.Abort()
-		}
-	})
-}
 
 // others gives the other nodes that live.
 func (g *groups) others() (list []uint64) {

@@ -45,7 +45,9 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 		targets[i], groups[i], list[i].Sealer = queue.ID(q.ID), q.Group, p.Sealer
 	}
 	key := queue.SessionKey{Node: env.Node, Session: env.Numbers.Add(2)}
-	d := &depositor{door: dispatch.NewDoor(key, env.Groups), open: map[uint64]bool{}, answered: make(chan struct{})}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	d := &depositor{door: dispatch.NewDoor(key, env.Groups), fail: fail, open: map[uint64]bool{}, answered: make(chan struct{})}
 	for i := range list {
 		d.open[uint64(i+1)] = true
 	}
@@ -83,7 +85,8 @@ func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 // depositor waits for the confirms of what is deposited, as a group.Inbox.
 type depositor struct {
 	door     *dispatch.Door
-	answered chan struct{} // closed when nothing is open
+	fail     context.CancelCauseFunc // ends the waiting
+	answered chan struct{}           // closed when nothing is open
 
 	mu      sync.Mutex // guards what follows
 	open    map[uint64]bool
@@ -98,6 +101,8 @@ func (d *depositor) Post(events []group.Event) {
 			d.door.Answered(e.Group, e.Number)
 		case queue.DontWait:
 			d.door.LetGo(e.Group)
+		case queue.Forgotten:
+			d.fail(errors.New("this node was taken for gone meanwhile"))
 		case queue.Confirm, queue.Refuse:
 			d.settle(&e.Effect)
 		}
@@ -132,7 +137,7 @@ func (d *depositor) wait(ctx context.Context, count int) (refused []int, err err
 	select {
 	case <-d.answered:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("not all messages were confirmed: %w", ctx.Err())
+		return nil, fmt.Errorf("not all messages were confirmed: %w", context.Cause(ctx))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -38,7 +38,6 @@ const (
 	Search                  // call Client.Search, with the facts as they are then
 	Watch                   // call Client.HasRoom once Session has room
 	Tell                    // give Events to Session, which is of this node
-	End                     // end Session: the group does not know it any more
 	Wait                    // call TimeOut with Number once After has passed, and stop the Timer that ran before
 	Stop                    // stop Timer
 	Report                  // say News in the log

@@ -209,11 +209,8 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 		}
 	}
 	for _, s := range gone {
-		ends := slices.ContainsFunc(s.pending, func(p pending) bool { return p.down != nil }) // then the group does what it was asked to
-		if c.tell(s, c.forgotten(s)); !ends {
-			c.do(Action{Kind: End, Session: s.key})
-		}
-		if s.ended {
+		s.leaving = s.leaving && !ended // else its end, and what is in one batch with it, may have come too late
+		if c.tell(s, c.forgotten(s)); s.ended {
 			c.drop(s)
 		}
 	}

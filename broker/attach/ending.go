@@ -101,7 +101,11 @@ func (c *Client) handInFrom(s *session, from int) {
 			c.held = append(c.held, s)
 			return
 		}
-		c.handIn(p)
+		if c.handIn(p); p.down != nil {
+			for ending := range c.ends(p.down) {
+				ending.leaving = true
+			}
+		}
 	}
 }
 

@@ -242,6 +242,8 @@ func describe(e *group.Event) string {
 		return fmt.Sprintf("cancelled %d", e.Consumer)
 	case queue.DontWait:
 		return "nobody waits"
+	case queue.Forgotten:
+		return "forgotten"
 	}
 	return "an error: the batch is not taken"
 }
@@ -273,8 +275,6 @@ func (s *script) describe(a *Action) string {
 			words = append(words, describe(&a.Events[i]))
 		}
 		return fmt.Sprintf("tell %d: %s", a.Session.Session, strings.Join(words, ", "))
-	case End:
-		return fmt.Sprint("end ", a.Session.Session)
 	case Wait:
 		return s.wait(a)
 	case Stop:

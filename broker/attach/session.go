@@ -22,6 +22,7 @@ type session struct {
 	owed      int          // bytes that the leader was not told of yet, as taken
 	asking    bool         // the session is watched: it says when it has room
 	ended     bool         // the session has ended: it goes once nothing of it is pending
+	leaving   bool         // a leader was given its end: that the group forgets it is what it has asked for
 	unknown   bool         // the group has forgotten the session, which is told to end: nothing of it is handed in any more
 	held      uint64       // number of the batch that waits for others, see ending.go; 0: none does
 	down      *queue.Down  // it was applied just now, and was this session's
@@ -299,7 +300,7 @@ func (s *session) drop() {
 }
 
 // forgotten answers everything for a session that the group no longer knows, from now on. Its end is all that is done: nobody may take a queue
-// for empty, or an acknowledgement for taken, because nobody was asked.
+// for empty, or an acknowledgement for taken, because nobody was asked. Unless it has asked to be forgotten, it hears that it was.
 func (s *session) forgotten(id uint64) (events []group.Event) {
 	events = s.answerEnds(id)
 	for i := range s.pending {
@@ -310,6 +311,9 @@ func (s *session) forgotten(id uint64) (events []group.Event) {
 		if !p.applied {
 			events = append(events, group.Event{Effect: queue.Effect{Kind: queue.Applied, To: s.key, Number: p.batch.From.Seq + s.base}, Group: id})
 		}
+	}
+	if !s.leaving {
+		events = append(events, group.Event{Effect: queue.Effect{Kind: queue.Forgotten, To: s.key}, Group: id})
 	}
 	s.drop()
 	s.unknown, s.held = true, 0

@@ -46,8 +46,9 @@ type Env struct {
 	Catalog func() *topology.Catalog
 	Groups  dispatch.Groups
 	Inboxes *group.Inboxes
-	Clock   func() int64  // milliseconds since the epoch
-	Keys    *sealing.Keys // of encrypted vhosts; nil: there are none
+	Renew   func(queue.SessionKey) // lets a session that groups have forgotten begin anew there
+	Clock   func() int64           // milliseconds since the epoch
+	Keys    *sealing.Keys          // of encrypted vhosts; nil: there are none
 	Logger  zerolog.Logger
 }
 
@@ -98,9 +99,6 @@ func New(env Env) *Announcer {
 	return a
 }
 
-// Is tells whether a session is the Announcer's.
-func (a *Announcer) Is(key queue.SessionKey) bool { return a != nil && key == a.door.Key() }
-
 // Close ends the Announcer; what was not published yet is lost.
 func (a *Announcer) Close() {
 	if a == nil {
@@ -121,6 +119,8 @@ func (a *Announcer) Post(events []group.Event) {
 			a.door.Answered(events[i].Group, events[i].Number)
 		case queue.DontWait:
 			a.door.LetGo(events[i].Group)
+		case queue.Forgotten:
+			a.Renew(a.door.Key())
 		}
 	}
 }

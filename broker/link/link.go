@@ -54,8 +54,6 @@ type Env struct {
 	Describe func(id queue.ID) string
 	// Upgrade says which format is in force. Nil: the newest.
 	Upgrade format.Upgrade
-	// Ended tells that the groups no longer know a session of this node.
-	Ended func(key queue.SessionKey)
 	// Leads tells, on its goroutine, that a group begins or ceases to be led here.
 	Leads  func(g *group.Group, leading bool)
 	Logger zerolog.Logger

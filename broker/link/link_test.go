@@ -127,7 +127,6 @@ func newWorld(t *testing.T, change ...func(*Env)) *world {
 			Revision: func() int64 { return w.catalog(node).Revision },
 			Newest:   func() int64 { return w.catalog(node).Newest },
 			Leads:    func(*group.Group, bool) {},
-			Ended:    func(key queue.SessionKey) { w.ended(key) },
 			After:    w.clocks.after,
 			Logger:   zerolog.New(&w.logged),
 		}
@@ -201,6 +200,7 @@ type session struct {
 	refused   int
 	turned    map[uint64]bool // the numbers of what was refused
 	adrift    int             // how often it was told not to wait
+	forgotten bool            // it was told that the group does not know it
 }
 
 // window is how many bytes may be on their way to a consumer of the tests: some ten messages.
@@ -246,6 +246,11 @@ func (s *session) event(e *group.Event) {
 		}
 	case queue.DontWait:
 		s.adrift++
+	case queue.Forgotten:
+		if !s.forgotten {
+			s.forgotten = true
+			go s.w.ended(s.key)
+		}
 	case queue.Deliver, queue.Got:
 		if e.Kind == queue.Deliver {
 			s.drained += int64(e.Count) * (int64(e.Stride) + queue.DeliveryOverhead)

@@ -119,9 +119,6 @@ func (r *route) carry(a *attach.Action) bool {
 		}
 	case attach.Tell:
 		r.links.Inboxes.Post(a.Session, a.Events)
-	case attach.End:
-		key := a.Session
-		go r.links.Ended(key)
 	case attach.Wait, attach.Stop:
 		r.clock(a)
 	case attach.Report:

@@ -52,6 +52,9 @@ const (
 	DontWait
 	// Work: Queue has a job that can go on, to be asked for with Set.NextJob.
 	Work
+	// Forgotten: the group took the session's node for gone, and drops what the session hands in. It comes from the route, behind the
+	// answers that the route gives in the group's place: no client may hear of these.
+	Forgotten
 )
 
 // Outcome is how a request ended.

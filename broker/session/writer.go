@@ -1,6 +1,7 @@
 package session
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/dispatch"
@@ -13,10 +14,11 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// writer is the half that writes the socket. owner: writer.run, but for box
+// writer is the half that writes the socket. owner: writer.run, but for box and forgotten
 type writer struct {
 	*Session
 	box        mailbox
+	forgotten  atomic.Bool // by a group: see cutOff
 	out        []byte
 	channels   map[uint16]*writerChannel
 	lastOut    *writerChannel
@@ -73,6 +75,10 @@ func (w *writer) init(s *Session) {
 // reads nothing must not hold back what it publishes.
 func (w *writer) Post(events []group.Event) {
 	n := len(events)
+	if n > 0 && events[n-1].Kind == queue.Forgotten {
+		w.cutOff()
+		n--
+	}
 	for n > 0 && (events[n-1].Kind == queue.Applied || events[n-1].Kind == queue.DontWait) {
 		n--
 		e := &events[n]
@@ -88,6 +94,15 @@ func (w *writer) Post(events []group.Event) {
 	}
 	if n > 0 {
 		w.box.postEvents(events[:n])
+	}
+}
+
+// cutOff ends a connection that a group has forgotten. From this moment on nothing is written: an answer would tell the client that what it
+// sent before has taken effect.
+func (w *writer) cutOff() {
+	if !w.forgotten.Swap(true) {
+		w.logger.Warn().Msg("connection is cut: this node was taken for gone, and what the connection held is back in its queues")
+		go w.Abort() // which may wait for a client with TLS
 	}
 }
 
@@ -216,7 +231,7 @@ func (w *writer) write() {
 
 // transmit empties the output by calling write, unless nothing is said any more.
 func (w *writer) transmit(write func() error) {
-	if !w.broken && !w.mute {
+	if !w.broken && !w.mute && !w.forgotten.Load() {
 		if err := write(); err != nil {
 			w.broken = true
 			w.Abort() // ends the reader, which ends the session

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"fmt"
+	"sync"
+	"syscall"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// TestNoAnswerBehindAnAcknowledgementThatCameTooLate: a node is frozen until the others have taken back what its consumers held. When
+// it thaws, it reads their acknowledgements, which count for nothing, and a question behind each. A client would take an answer to mean
+// that its acknowledgement was kept, so the connection ends without one.
+func TestNoAnswerBehindAnAcknowledgementThatCameTooLate(t *testing.T) {
+	const each = 20
+	questions := map[string]func(*amqp.Connection, *amqp.Channel) error{
+		"passive queue.declare": func(_ *amqp.Connection, ch *amqp.Channel) error {
+			_, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+			return err
+		},
+		"queue.declare": func(_ *amqp.Connection, ch *amqp.Channel) error {
+			_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+			return err
+		},
+		"basic.cancel":     func(_ *amqp.Connection, ch *amqp.Channel) error { return ch.Cancel("c", false) },
+		"channel.close":    func(_ *amqp.Connection, ch *amqp.Channel) error { return ch.Close() },
+		"connection.close": func(conn *amqp.Connection, _ *amqp.Channel) error { return conn.Close() },
+		"tx.commit":        func(_ *amqp.Connection, ch *amqp.Channel) error { return ch.TxCommit() },
+	}
+	c := startTrio(t)
+	frozen, other := c.nodes[2], c.nodes[0].channel()
+	_, err := other.QueueDeclare("q", true, false, false, false, nil)
+	must(t, err)
+	var all sync.WaitGroup
+	var late []func()
+	for name, ask := range questions {
+		for range each {
+			must(t, other.Publish("", "q", false, false, amqp.Publishing{}))
+			conn := frozen.dial()
+			ch, d := takeOne(t, conn, name == "tx.commit")
+			late = append(late, func() {
+				must(t, d.Ack(false))
+				all.Go(func() {
+					if ask(conn, ch) == nil {
+						t.Errorf("%s was answered", name)
+					}
+				})
+			})
+		}
+	}
+	must(t, frozen.cmd.Process.Signal(syscall.SIGSTOP))
+	within(t, clusterPatience, fmt.Sprint(each*len(questions), " messages are back"), func() bool {
+		q, err := other.QueueDeclarePassive("q", true, false, false, false, nil)
+		must(t, err)
+		return q.Messages == each*len(questions)
+	})
+	for _, acknowledge := range late {
+		acknowledge()
+	}
+	must(t, frozen.cmd.Process.Signal(syscall.SIGCONT))
+	all.Wait()
+}
+
+// takeOne gives a channel with a consumer that has a message, and is given no other.
+func takeOne(t *testing.T, conn *amqp.Connection, transactional bool) (*amqp.Channel, amqp.Delivery) {
+	t.Helper()
+	ch, err := conn.Channel()
+	must(t, err)
+	if transactional {
+		must(t, ch.Tx())
+	}
+	must(t, ch.Qos(1, 0, false))
+	deliveries, err := ch.Consume("q", "c", false, false, false, false, nil)
+	must(t, err)
+	return ch, <-deliveries
+}
