@@ -12,6 +12,7 @@ package rights
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,9 +75,13 @@ type round struct {
 type change struct {
 	revision int64
 	has      map[uint64]bool          // the nodes that have it
-	noted    map[uint64]time.Duration // of each voter, how long somebody may still route by an older picture
+	noted    map[uint64]bool          // the nodes that say yes to no older picture any more
+	granted  map[uint64]time.Duration // until when their yes lets a node, or anybody, route by an older picture
 	news     chan struct{}            // one place
 }
+
+// anybody stands for a node where a voter has forgotten to whom it said yes.
+const anybody = 0
 
 // New makes Rights. The node has none yet.
 func New(env Env) *Rights {
@@ -89,7 +94,7 @@ const (
 	kindYes    = 'y' // number of the round
 	kindNewer  = 'n' // revision that is known of
 	kindChange = 'c' // revision that was committed
-	kindNoted  = 'o' // revision, how long somebody may still route by an older picture in nanoseconds
+	kindNoted  = 'o' // revision; then pairs: a node, and for how many nanoseconds it may still route by an older picture
 	kindHas    = 'h' // revision that is here
 )
 
@@ -201,13 +206,16 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 	if len(data) < 9 || len(data)%8 != 1 {
 		return ErrMessage
 	}
-	first, second := binary.LittleEndian.Uint64(data[1:]), uint64(0)
-	if len(data) > 9 {
-		second = binary.LittleEndian.Uint64(data[9:])
+	first, rest := binary.LittleEndian.Uint64(data[1:]), []uint64(nil)
+	for number := range slices.Chunk(data[9:], 8) {
+		rest = append(rest, binary.LittleEndian.Uint64(number))
+	}
+	if data[0] == kindAsk && len(rest) != 1 || data[0] == kindNoted && len(rest)%2 != 0 {
+		return ErrMessage
 	}
 	switch data[0] {
 	case kindAsk:
-		r.Send(from, r.vote(from, int64(first), second))
+		r.Send(from, r.vote(from, int64(first), rest[0]))
 	case kindYes:
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -218,7 +226,7 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 	case kindChange:
 		r.told(from, int64(first))
 	case kindNoted, kindHas:
-		r.answered(from, data[0], int64(first), time.Duration(second))
+		r.answered(from, data[0], int64(first), rest)
 	default:
 		return ErrMessage
 	}
@@ -238,24 +246,27 @@ func (r *Rights) vote(node uint64, revision int64, number uint64) []byte {
 }
 
 // note notes that there is a revision. The node's own yes counts for no older picture from now on; once it has the revision, it asks.
-func (r *Rights) note(revision int64) (older time.Duration) {
+// It gives who may still route by an older one with this node's yes, as in kindNoted.
+func (r *Rights) note(revision int64) (older []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.newest = max(r.newest, revision)
 	now := r.Now()
-	older = r.began + Lasts - now // what was granted in the life before is forgotten
+	if left := r.began + Lasts - now; left > 0 { // what was granted in the life before is forgotten
+		older = append(older, anybody, uint64(left))
+	}
 	for node, g := range r.granted {
 		if g.until <= now {
 			delete(r.granted, node)
 		} else if g.revision < revision {
-			older = max(older, g.until-now)
+			older = append(older, node, uint64(g.until-now))
 		}
 	}
-	return max(older, 0)
+	return older
 }
 
 // told takes a change from the node that has made it.
 func (r *Rights) told(from uint64, revision int64) {
-	r.Send(from, encode(kindNoted, uint64(revision), uint64(r.note(revision))))
+	r.Send(from, encode(kindNoted, slices.Insert(r.note(revision), 0, uint64(revision))...))
 	r.Reached(revision, func() { r.Send(from, encode(kindHas, uint64(revision))) })
 }

@@ -210,34 +210,13 @@ func TestNobodyRoutesByAnOldPicture(t *testing.T) {
 // TestWithoutEtcd: etcd is away for everybody, and nodes give each other the right to go on; the smaller side of a split has none.
 func TestWithoutEtcd(t *testing.T) {
 	w := newTown(t, 1, 3, 0)
-	exchange := func(nodes ...uint64) {
-		for range 20 {
-			w.now += 50 * time.Millisecond
-			for _, id := range nodes {
-				w.nodes[id].Ask()
-			}
-			for len(w.letters) > 0 {
-				letters := w.letters
-				w.letters = nil
-				for _, l := range letters {
-					for _, id := range nodes {
-						if id == l.to {
-							if err := w.nodes[id].Receive(l.from, l.data); err != nil {
-								t.Fatal(err)
-							}
-						}
-					}
-				}
-			}
-		}
-	}
-	exchange(1, 2, 3)
+	w.exchange(1, 2, 3)
 	for id, n := range w.nodes {
 		if !n.Holds() {
 			t.Errorf("node %d may not route while nobody reaches etcd", id)
 		}
 	}
-	exchange(1, 2)
+	w.exchange(1, 2)
 	if !w.nodes[1].Holds() || !w.nodes[2].Holds() || w.nodes[3].Holds() {
 		t.Errorf("the larger side may route: %v, %v; the smaller: %v", w.nodes[1].Holds(), w.nodes[2].Holds(), w.nodes[3].Holds())
 	}
@@ -265,5 +244,54 @@ func TestPatienceBeginsWhenANodeGoesOn(t *testing.T) {
 	n.Confirmed(w.now)
 	if !<-may {
 		t.Error("a node that has the right again may not route")
+	}
+}
+
+// TestANodeThatIsGoneDelaysNoChange: once its lease and its last right are over, a change is answered as soon as the others have it,
+// though these hold rights by older pictures.
+func TestANodeThatIsGoneDelaysNoChange(t *testing.T) {
+	w := newTown(t, 1, 3, 0)
+	w.exchange(1, 2, 3)
+	w.nodes[3].gone = w.now
+	w.exchange(1, 2)
+	w.exchange(1, 2)
+	n := w.nodes[1]
+	n.learn(2)
+	c := n.begin(2)
+	for !c.noted[2] {
+		n.tell(c, n.Nodes())
+		w.deliver(1, 2)
+	}
+	if _, done := n.left(c, n.Nodes(), w.now); done {
+		t.Fatal("the change is answered while node 2 may route without it")
+	}
+	w.nodes[2].learn(2)
+	w.deliver(1, 2)
+	if wait, done := n.left(c, n.Nodes(), w.now); !done {
+		t.Errorf("the change waits for another %v", wait)
+	}
+}
+
+// exchange lets some nodes ask each other for a second.
+func (w *town) exchange(nodes ...uint64) {
+	for range 20 {
+		w.now += 50 * time.Millisecond
+		for _, id := range nodes {
+			w.nodes[id].Ask()
+		}
+		w.deliver(nodes...)
+	}
+}
+
+// deliver gives some nodes what is on its way to them, at once. The rest is lost.
+func (w *town) deliver(nodes ...uint64) {
+	for len(w.letters) > 0 {
+		l := w.letters[0]
+		if w.letters = w.letters[1:]; !slices.Contains(nodes, l.to) {
+			continue
+		}
+		if err := w.nodes[l.to].Receive(l.from, l.data); err != nil {
+			w.t.Fatal(err)
+		}
 	}
 }

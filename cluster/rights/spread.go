@@ -32,21 +32,31 @@ func (r *Rights) Spread(ctx context.Context, revision int64) error {
 
 // begin tells all nodes of a change.
 func (r *Rights) begin(revision int64) *change {
-	c := &change{revision: revision, has: map[uint64]bool{}, noted: map[uint64]time.Duration{}, news: make(chan struct{}, 1)}
+	c := &change{
+		revision: revision, has: map[uint64]bool{r.Node: true}, noted: map[uint64]bool{}, granted: map[uint64]time.Duration{}, news: make(chan struct{}, 1),
+	}
 	older := r.note(revision)
 	r.mu.Lock()
-	c.noted[r.Node] = r.Now() + older
+	c.note(r.Node, older, r.Now())
 	r.changes[c] = true
 	r.mu.Unlock()
 	r.tell(c, r.Nodes())
 	return c
 }
 
+// note takes what a node has said in kindNoted.
+func (c *change) note(node uint64, older []uint64, now time.Duration) {
+	c.noted[node] = true
+	for pair := range slices.Chunk(older, 2) {
+		c.granted[pair[0]] = max(c.granted[pair[0]], now+time.Duration(pair[1]))
+	}
+}
+
 // tell tells those nodes of a change that have not noted it.
 func (r *Rights) tell(c *change, nodes []uint64) {
 	for _, node := range nodes {
 		r.mu.Lock()
-		_, noted := c.noted[node]
+		noted := c.noted[node]
 		r.mu.Unlock()
 		if !noted {
 			r.Send(node, encode(kindChange, uint64(c.revision)))
@@ -74,14 +84,17 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 	now, until, silent := r.Now(), began, 0
 	voters := r.Voters()
 	for _, voter := range voters {
-		if at, noted := c.noted[voter]; noted {
-			until = max(until, at)
-		} else {
+		if !c.noted[voter] {
 			silent++
 		}
 	}
 	if silent > len(voters)/2 { // they could say yes to each other
 		return tellAgain, false
+	}
+	for node, at := range c.granted {
+		if !c.has[node] {
+			until = max(until, at)
+		}
 	}
 	alive := r.Alive()
 	if slices.ContainsFunc(behind, func(node uint64) bool { return slices.Contains(alive, node) }) {
@@ -91,7 +104,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 }
 
 // answered takes what a node says of a change, for which several may wait.
-func (r *Rights) answered(from uint64, kind byte, revision int64, older time.Duration) {
+func (r *Rights) answered(from uint64, kind byte, revision int64, older []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for c := range r.changes {
@@ -101,7 +114,7 @@ func (r *Rights) answered(from uint64, kind byte, revision int64, older time.Dur
 		if kind == kindHas {
 			c.has[from] = true
 		} else {
-			c.noted[from] = r.Now() + older
+			c.note(from, older, r.Now())
 		}
 		select {
 		case c.news <- struct{}{}:

@@ -27,9 +27,10 @@ type current struct {
 	unanswered atomic.Bool   // etcd has not answered the last probe
 	told       atomic.Bool   // the log says that messages are refused
 
-	mu   sync.Mutex // guards what follows
-	seen map[uint64]time.Duration
-	own  time.Duration // when this node began to count as alive
+	mu    sync.Mutex               // guards what follows
+	alive map[uint64]bool          // in the last view
+	seen  map[uint64]time.Duration // when each node was last known to live
+	own   time.Duration            // when this node began to count as alive
 
 	behind  chan struct{} // one place: somebody waits
 	waiting []func()      // for all metadata there are; guarded by mu
@@ -90,9 +91,12 @@ func (c *current) view(v *membership.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := sinceBoot()
-	for id := range v.Alive {
-		c.seen[id] = now
+	for _, alive := range []map[uint64]bool{c.alive, v.Alive} { // who is gone now has lived until now
+		for id := range alive {
+			c.seen[id] = now
+		}
 	}
+	c.alive = v.Alive
 	switch {
 	case !v.Alive[c.node.Self.ID]:
 		c.own = 0
