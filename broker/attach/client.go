@@ -192,7 +192,8 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 	c.nodeDowns, c.known = last[0], true
 	stale := false
 	var gone []*session
-	for _, s := range c.inOrder() {
+	// Of a connection's two sessions the one that publishes has the higher number. What the other asks must find its messages.
+	for _, s := range slices.Backward(c.inOrder()) {
 		s.owed = 0
 		if s.unknown {
 			continue
