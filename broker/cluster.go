@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
@@ -261,7 +262,10 @@ func (b *Broker) Lost(node uint64) { b.groups.links.Lost(node) }
 // Alive tells which nodes live, and the lowest number of a session of each one's life. What older sessions hold in the
 // groups that are led here goes back.
 func (b *Broker) Alive(nodes map[uint64]uint64) {
-	b.groups.alive.Store(&nodes)
+	here := func(nodes map[uint64]uint64) bool { _, lives := nodes[b.config.Node]; return lives }
+	if before := b.groups.alive.Swap(&nodes); before != nil && here(*before) && !here(nodes) {
+		b.registry.Each((*session.Session).LoseExclusive)
+	}
 	b.groups.links.Lives(nodes)
 	b.registry.Alive(nodes)
 	b.alarms.Keep(func(node uint64) bool { _, lives := nodes[node]; return lives })

@@ -275,6 +275,15 @@ func (s *Session) Close(refusal *protocol.Error) {
 	s.writer.box.order(func(w *writer) { w.refuse(refusal) })
 }
 
+// LoseExclusive closes the connection if it has exclusive queues: they have ended with the node's lease, and another may have their names.
+func (s *Session) LoseExclusive() {
+	s.writer.box.order(func(w *writer) {
+		if len(w.exclusive) > 0 {
+			w.refuse(protocol.Errorf(protocol.CodeConnectionForced, "the connection's exclusive queues are deleted: its node was taken for gone"))
+		}
+	})
+}
+
 // Ended is closed once the session is over.
 func (s *Session) Ended() <-chan struct{} { return s.ended }
 

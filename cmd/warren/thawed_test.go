@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -74,4 +76,35 @@ func takeOne(t *testing.T, conn *amqp.Connection, transactional bool) (*amqp.Cha
 	deliveries, err := ch.Consume("q", "c", false, false, false, false, nil)
 	must(t, err)
 	return ch, <-deliveries
+}
+
+// TestALockHasOneHolder: an exclusive queue ends with its node's lease, and another client takes the name. The first, which only holds it,
+// hears of that when its node thaws. A connection that has lost nothing goes on.
+func TestALockHasOneHolder(t *testing.T) {
+	c := startTrio(t)
+	frozen, other := c.nodes[2], c.nodes[0].dial()
+	lock := func(conn *amqp.Connection) error {
+		ch, err := conn.Channel()
+		must(t, err)
+		_, err = ch.QueueDeclare("lock", false, false, true, false, nil)
+		return err
+	}
+	holder, bystander := frozen.dial(), frozen.dial()
+	must(t, lock(holder))
+	closed := holder.NotifyClose(make(chan *amqp.Error, 1))
+	must(t, frozen.cmd.Process.Signal(syscall.SIGSTOP))
+	within(t, clusterPatience, "the lock is free", func() bool { return lock(other) == nil })
+	must(t, frozen.cmd.Process.Signal(syscall.SIGCONT))
+	select {
+	case why := <-closed:
+		if why.Code != amqp.ConnectionForced {
+			t.Errorf("the first holder hears %v", why)
+		}
+	case <-time.After(patience):
+		t.Fatal("the lock has two holders")
+	}
+	var refusal *amqp.Error
+	if err := lock(bystander); !errors.As(err, &refusal) || refusal.Code != amqp.ResourceLocked {
+		t.Errorf("a third client hears %v", err)
+	}
 }
