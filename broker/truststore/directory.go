@@ -3,6 +3,7 @@ package truststore
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,7 +18,9 @@ func (d Directory) String() string { return string(d) }
 // List implements Source.
 func (d Directory) List(_ context.Context, _ map[string]*x509.Certificate, failed func(error)) (map[string]*x509.Certificate, error) {
 	entries, err := os.ReadDir(string(d))
-	if err != nil {
+	if errors.Is(err, os.ErrNotExist) { // its certificates are removed with it
+		failed(err)
+	} else if err != nil {
 		return nil, err
 	}
 	list := map[string]*x509.Certificate{}

@@ -79,11 +79,16 @@ func TestADirectory(t *testing.T) {
 	if len(said) != 2 || !strings.Contains(said[0], "notes") || !strings.Contains(said[1], "one.pem") {
 		t.Errorf("it is said: %q", said)
 	}
+	if files(map[string]string{"one.pem": text}); !s.Trusts(one) {
+		t.Error("it is back, and not trusted")
+	}
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	files(nil)
-	if s.Trusts(one); len(said) != 3 {
+	if s.Trusts(one) {
+		t.Error("it is gone with its directory, and trusted")
+	}
+	if len(said) != 3 {
 		t.Errorf("nobody says that the directory is gone: %q", said)
 	}
 }
