@@ -58,6 +58,7 @@ type Certificates struct {
 	looked time.Time
 	warned time.Time // that a certificate ends
 	seen   map[string]stamp
+	broken bool // what was seen could not be used
 }
 
 // stamp tells whether a file has changed.
@@ -113,20 +114,6 @@ func (c *Certificates) Reload() error {
 	return nil
 }
 
-// Config is for servers: each handshake takes the newest.
-func (c *Certificates) Config() *tls.Config {
-	return &tls.Config{
-		MinVersion: c.identity.Least,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			c.look()
-			return c.current.Load(), nil
-		},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return &c.current.Load().Certificates[0], nil
-		},
-	}
-}
-
 // Expiry is when the first of the certificates ends.
 func (c *Certificates) Expiry() (first time.Time) {
 	for _, pair := range c.current.Load().Certificates {
@@ -137,7 +124,7 @@ func (c *Certificates) Expiry() (first time.Time) {
 	return first
 }
 
-// look reads the files anew if they have changed.
+// look reads the files anew if they have changed, or could not be used: permissions or file descriptors may have been lacking.
 func (c *Certificates) look() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,11 +134,13 @@ func (c *Certificates) look() {
 	c.looked = time.Now()
 	defer c.warn(c.looked)
 	seen := c.stamps()
-	if maps.EqualFunc(seen, c.seen, stamp.equal) {
+	changed := !maps.EqualFunc(seen, c.seen, stamp.equal)
+	if !changed && !c.broken {
 		return
 	}
-	c.seen = seen
-	if err := c.Reload(); err != nil && c.failed != nil {
+	err := c.Reload()
+	c.seen, c.broken = seen, err != nil
+	if c.broken && changed && c.failed != nil {
 		c.failed(fmt.Errorf("the certificates have changed and cannot be used, so that the old ones stay: %w", err))
 	}
 }

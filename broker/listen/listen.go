@@ -57,7 +57,7 @@ func Open(ctx context.Context, s Spec) (*Listener, error) {
 	s.PrepareTimeout = cmp.Or(s.PrepareTimeout, defaultPrepareTimeout)
 	l := &Listener{spec: s}
 	if s.TLS != nil {
-		l.tls, l.unused = s.TLS.Config(), newUnused()
+		l.tls, l.unused = &tls.Config{GetConfigForClient: l.configFor}, newUnused()
 	}
 	var lc net.ListenConfig
 	var err error

@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -48,6 +49,23 @@ func (w *waiting) Close() error {
 		w.unused.count(w.RemoteAddr())
 	}
 	return w.Conn.Close()
+}
+
+// configFor gives a handshake the newest certificates. While it waits for a trust store or a list of revoked certificates it has no place, and that
+// time is not the client's.
+func (l *Listener) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	l.spec.TLS.look()
+	config := l.spec.TLS.current.Load()
+	if verify := config.VerifyConnection; verify != nil {
+		config = config.Clone()
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			<-places
+			defer func() { places <- struct{}{} }()
+			refusal := verify(state)
+			return cmp.Or(refusal, hello.Conn.SetDeadline(time.Now().Add(l.spec.PrepareTimeout)))
+		}
+	}
+	return config, nil
 }
 
 // shake does the server's part of a handshake as soon as there is a place.

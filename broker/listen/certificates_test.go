@@ -1,0 +1,66 @@
+package listen
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// TestCertificatesThatCouldNotBeReadAreTriedAgain: the reason may go away without a new time or size of the files, as a lack of permissions or of
+// file descriptors does. It is told once.
+func TestCertificatesThatCouldNotBeReadAreTriedAgain(t *testing.T) {
+	a := newAuthority(t)
+	said := 0
+	c, err := LoadCertificates(Identity{Pair: a.pair("server", "server.test", 2)}, func(error) { said++ })
+	a.must(err)
+	pair := a.pair("server", "server.test", 7)
+	key, err := os.ReadFile(pair.Key)
+	a.must(err)
+	for _, text := range [][]byte{make([]byte, len(key)), make([]byte, len(key)), key} {
+		a.must(os.WriteFile(pair.Key, text, 0o600))
+		a.must(os.Chtimes(pair.Key, time.Time{}, time.Unix(1, 0)))
+		c.looked = time.Time{}
+		c.look()
+	}
+	if serial := c.current.Load().Certificates[0].Leaf.SerialNumber.Int64(); serial != 7 || said != 1 {
+		t.Errorf("certificate %d; said %d times", serial, said)
+	}
+}
+
+// TestASlowListOfRevocations keeps nobody else from a handshake, and does not count as slowness of the client.
+func TestASlowListOfRevocations(t *testing.T) {
+	a := newAuthority(t)
+	server := a.pair("server", "server.test", 2)
+	mine, err := a.pair("client", "client.test", 3).Load("")
+	a.must(err)
+	const timeout = time.Second
+	asked, answered := make(chan struct{}, cap(places)), make(chan struct{})
+	l := echo(t, Spec{PrepareTimeout: timeout, TLS: certificates(t, Identity{
+		Pair: server, Authorities: a.file("ca.pem"), Verify: true,
+		Revoked: func([]*x509.Certificate) error {
+			asked <- struct{}{}
+			<-answered
+			return nil
+		},
+	})})
+	var clients sync.WaitGroup
+	for range cap(places) {
+		clients.Go(func() {
+			config := a.client("server.test")
+			config.Certificates, config.MaxVersion = []tls.Certificate{mine}, tls.VersionTLS12 // in which the server has the last word
+			if answer, _ := ask(t, l, "", config); !strings.HasSuffix(answer, "ping") {
+				t.Errorf("who had to wait is answered %q", answer)
+			}
+		})
+		<-asked
+	}
+	if answer, _ := ask(t, l, "", a.client("server.test")); !strings.HasSuffix(answer, "ping") {
+		t.Errorf("meanwhile another is answered %q", answer)
+	}
+	time.AfterFunc(timeout, func() { close(answered) })
+	clients.Wait()
+}
