@@ -1,8 +1,8 @@
-// Package revocation owns whether a certificate was revoked: lists of revoked certificates (RFC 5280, 5) from a directory, or
+// Package revocation owns whether a certificate was revoked: lists of revoked certificates (RFC 5280, 5) from directories, or
 // from where the certificates say that theirs are.
 //
 //  1. Checker.Check is given a chain that was verified, a client's certificate first.
-//  2. It finds the list of each certificate's issuer, and reads it anew when it is no longer current.
+//  2. It finds the list of each certificate's issuer, and reads it anew when it is no longer current. While that fails, the last one stays.
 //  3. A certificate that is on a list is refused, and so is one whose list cannot be had, unless BestEffort says otherwise.
 //
 // It never decides whether a chain is trusted.
@@ -13,10 +13,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -28,8 +31,8 @@ import (
 
 // Checker knows lists of revoked certificates. It is safe for concurrent use.
 type Checker struct {
-	// Directory holds lists as PEM or DER, one or more in each file; "" is none.
-	Directory string
+	// Directories hold lists as PEM or DER, one or more in each file.
+	Directories []string
 	// Fetch has lists fetched from where a certificate says its list is. Timeout bounds it.
 	Fetch   bool
 	Timeout time.Duration
@@ -40,19 +43,26 @@ type Checker struct {
 	Failed     func(error)
 
 	mu    sync.Mutex
-	lists map[string]known
+	lists map[string]*known // by directory or URL
 }
 
-// known is what was found for a certificate's issuer or address, and when.
+// known is what was found in a directory or at a URL, and when.
 type known struct {
-	lists []*x509.RevocationList
+	read  func() // returns when the rest is filled in, which Checker.mu guards until then
+	files files
 	at    time.Time
 	err   error
 }
 
+// files are lists by the file or URL that they are from.
+type files map[string][]*x509.RevocationList
+
+func (f files) all() []*x509.RevocationList { return slices.Concat(slices.Collect(maps.Values(f))...) }
+
 const (
-	freshTime  = time.Minute      // for which lists of a directory are not read again
-	failedTime = 10 * time.Second // for which a server that failed is left alone
+	freshTime  = time.Minute      // for which lists are not read again
+	fetchTime  = time.Hour        // for which lists of a server are not, while they are current
+	failedTime = 10 * time.Second // for which what failed is left alone
 	sizeMax    = 32 << 20         // bytes of a list
 	listsMax   = 256              // lists that are kept; then all are forgotten
 )
@@ -81,24 +91,31 @@ func (c *Checker) Check(chain []*x509.Certificate) error {
 	return nil
 }
 
+// isRevoked goes by the lists that are current. Without one, what is on an older list is still revoked.
 func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error) {
 	lists, err := c.find(certificate)
-	found := false
+	found, formerly := false, false
 	for _, list := range lists {
-		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) || list.CheckSignatureFrom(issuer) != nil || !isCurrent(list) {
+		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) || list.CheckSignatureFrom(issuer) != nil {
 			continue
 		}
-		found = true
-		for _, entry := range list.RevokedCertificateEntries {
-			if entry.SerialNumber.Cmp(certificate.SerialNumber) == 0 {
-				return true, nil
-			}
+		listed := slices.ContainsFunc(list.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {
+			return entry.SerialNumber.Cmp(certificate.SerialNumber) == 0
+		})
+		if listed && isCurrent(list) {
+			return true, nil
 		}
+		found, formerly = found || isCurrent(list) && !isDelta(list), formerly || listed
 	}
 	if found {
 		return false, nil
 	}
-	return false, cmp.Or(err, errNoList)
+	return formerly, errors.Join(errNoList, err)
+}
+
+// isDelta tells whether a list has only what has changed since another (RFC 5280, 5.2.4).
+func isDelta(list *x509.RevocationList) bool {
+	return slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(asn1.ObjectIdentifier{2, 5, 29, 27}) })
 }
 
 func isCurrent(list *x509.RevocationList) bool {
@@ -107,88 +124,121 @@ func isCurrent(list *x509.RevocationList) bool {
 
 // find gives the lists that may be about a certificate.
 func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationList, err error) {
-	if c.Directory != "" {
-		lists, err = c.remembered("", func() ([]*x509.RevocationList, error) { return readDirectory(c.Directory) })
-	}
-	if !c.Fetch {
-		return lists, err
+	add := func(k *known) { lists, err = append(lists, k.files.all()...), errors.Join(err, k.err) }
+	for _, dir := range c.Directories {
+		add(c.remembered(dir, freshTime, readDirectory))
 	}
 	for _, url := range certificate.CRLDistributionPoints {
-		if !strings.HasPrefix(url, "http://") && !strings.HasPrefix(url, "https://") {
-			continue
+		if c.Fetch && (strings.HasPrefix(url, "http://") || strings.HasPrefix(url, "https://")) {
+			add(c.remembered(url, fetchTime, c.readServer))
 		}
-		more, failed := c.remembered(url, func() ([]*x509.RevocationList, error) { return c.fetch(url) })
-		lists, err = append(lists, more...), errors.Join(err, failed)
 	}
 	return lists, err
 }
 
-// remembered gives what is known by a name, or has it read. Nobody waits for another's reading under the lock.
-func (c *Checker) remembered(name string, read func() ([]*x509.RevocationList, error)) ([]*x509.RevocationList, error) {
+// remembered gives what is known by a name, for so long at most, or has it read: once for all who ask meanwhile, and not under the lock.
+func (c *Checker) remembered(name string, longest time.Duration, read func(name string, before files) (files, error)) *known {
 	c.mu.Lock()
-	k, ok := c.lists[name]
+	k := c.lists[name]
+	if k == nil || !k.holds(longest) {
+		before := cmp.Or(k, &known{}).files
+		k = &known{}
+		k.read = sync.OnceFunc(func() {
+			found, err := read(name, before)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			k.files, k.err, k.at = found, err, time.Now()
+		})
+		if c.lists == nil || len(c.lists) >= listsMax {
+			c.lists = map[string]*known{}
+		}
+		c.lists[name] = k
+	}
 	c.mu.Unlock()
-	if ok && k.holds(name) {
-		return k.lists, k.err
-	}
-	k = known{at: time.Now()}
-	k.lists, k.err = read()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lists == nil || len(c.lists) >= listsMax {
-		c.lists = map[string]known{}
-	}
-	c.lists[name] = k
-	return k.lists, k.err
+	k.read()
+	return k
 }
 
-func (k *known) holds(name string) bool {
-	age := time.Since(k.at)
-	switch {
+func (k *known) holds(longest time.Duration) bool {
+	switch age := time.Since(k.at); {
+	case k.at.IsZero(): // it is being read
+		return true
 	case k.err != nil:
 		return age < failedTime
-	case age < freshTime:
-		return true
-	case name == "" || age > time.Hour:
-		return false
+	case slices.ContainsFunc(k.files.all(), func(list *x509.RevocationList) bool { return !isCurrent(list) }):
+		return age < freshTime
+	default:
+		return age < longest
 	}
-	return !slices.ContainsFunc(k.lists, func(list *x509.RevocationList) bool { return !isCurrent(list) })
 }
 
-func readDirectory(dir string) (lists []*x509.RevocationList, err error) {
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
+// readDirectory keeps what a file had that cannot be read now: it may be half written.
+func readDirectory(dir string, before files) (files, error) {
+	entries, failed := os.ReadDir(dir)
+	if failed != nil {
+		return before, failed
 	}
-	for _, file := range files {
-		text, err := os.ReadFile(filepath.Join(dir, file.Name()))
+	found := files{}
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err == nil {
+			found[path], err = parse(text)
+		}
 		if err != nil {
-			continue // a directory, or gone at this moment
-		}
-		if more, err := parse(text); err == nil { // others may lie there too
-			lists = append(lists, more...)
+			found[path], failed = before[path], fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	return lists, nil
+	return found, failed
 }
 
 func parse(text []byte) (lists []*x509.RevocationList, err error) {
 	block, rest := pem.Decode(text)
 	if block == nil {
-		list, err := x509.ParseRevocationList(text)
-		return []*x509.RevocationList{list}, err
+		block, rest = &pem.Block{Type: "X509 CRL", Bytes: text}, nil
 	}
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "X509 CRL" {
 			continue
 		}
-		list, err := x509.ParseRevocationList(block.Bytes)
+		list, err := parseDER(block.Bytes)
 		if err != nil {
 			return nil, err
 		}
 		lists = append(lists, list)
 	}
+	if bytes.Contains(rest, []byte("-----BEGIN")) {
+		return nil, errors.New("the text is cut short")
+	}
 	return lists, nil
+}
+
+// parseDER also reads a list of version 1, which x509 does not: it is one of version 2 that lacks the version in front.
+func parseDER(der []byte) (*x509.RevocationList, error) {
+	var parts struct{ Signed, Algorithm, Signature asn1.RawValue }
+	if _, err := asn1.Unmarshal(der, &parts); err != nil || bytes.HasPrefix(parts.Signed.Bytes, []byte{asn1.TagInteger}) {
+		return x509.ParseRevocationList(der)
+	}
+	signed := parts.Signed.FullBytes
+	parts.Signed.FullBytes, parts.Signed.Bytes = nil, append([]byte{asn1.TagInteger, 1, 1}, parts.Signed.Bytes...)
+	der, _ = asn1.Marshal(parts) // raw values do not fail
+	list, err := x509.ParseRevocationList(der)
+	if err == nil {
+		list.RawTBSRevocationList = signed
+	}
+	return list, err
+}
+
+// readServer keeps what a server had that fails now.
+func (c *Checker) readServer(url string, before files) (files, error) {
+	lists, err := c.fetch(url)
+	if err != nil {
+		return before, err
+	}
+	return files{url: lists}, nil
 }
 
 func (c *Checker) fetch(url string) ([]*x509.RevocationList, error) {

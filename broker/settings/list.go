@@ -22,7 +22,7 @@ func web(kind, what string) []Setting {
 		{Name: kind + ".tcp.ip", Text: "address for " + what + "; without it, where there is a port, all interfaces"},
 		{Name: kind + ".ssl.port", Kind: Number, Most: 65535, Text: "port for " + what + " over TLS"},
 		{Name: kind + ".ssl.ip", Text: "address for " + what + " over TLS"},
-		{Name: kind + ".ssl.cacertfile", Text: "as ssl_options.cacertfile, for " + what + "; without any of these ssl_options hold"},
+		{Name: kind + ".ssl.cacertfile", Text: "as ssl_options.cacertfile, for " + what + "; without a certfile here, ssl_options hold for all that is not said here"},
 		{Name: kind + ".ssl.certfile", Text: "as ssl_options.certfile"},
 		{Name: kind + ".ssl.keyfile", Text: "as ssl_options.keyfile"},
 		{Name: kind + ".ssl.password", Secret: true, Text: "as ssl_options.password"},

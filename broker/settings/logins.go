@@ -164,7 +164,7 @@ var loginSettings = slices.Concat([]Setting{
 	audience("auth_oauth2"), audience("auth_oauth2.resource_servers.$name"), issuer("auth_oauth2"), issuer("auth_oauth2.oauth_providers.$provider"),
 	client("auth_http.ssl_options", "the HTTP service"), client("auth_ldap.ssl_options", "the LDAP servers"),
 	trustStore, client("trust_store.ssl_options", "the server of trust_store.url"),
-	strictness("ssl_options"), strictness("management.ssl"),
+	strictness("ssl_options"), strictness("management.ssl"), strictness("prometheus.ssl"),
 )
 
 // trustStore are the settings of certificates that are trusted for their own sake.

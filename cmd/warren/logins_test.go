@@ -398,6 +398,8 @@ func TestRevokedCertificates(t *testing.T) {
 	}{
 		{"ssl_options.crl_check = true", false},
 		{"ssl_options.crl_check = peer\nssl_options.crl_sources.1 = dir\nssl_options.crl_sources.1.path = " + dir, true},
+		{"ssl_options.crl_check = best_effort\nssl_options.crl_sources.1 = dir\nssl_options.crl_sources.1.path = " + dir +
+			"\nssl_options.crl_sources.2 = dir\nssl_options.crl_sources.2.path = " + t.TempDir(), true},
 		{"ssl_options.crl_check = best_effort\nssl_options.crl_sources.1 = http\nssl_options.crl_sources.1.timeout = 2000", true},
 	} {
 		e := enter(t, s.secure()+"auth_mechanisms.1 = EXTERNAL\nssl_cert_login_from = common_name\n"+c.lines)

@@ -10,9 +10,16 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strings"
+	"sync"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/listen"
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // below is an authority whose certificate another one has signed.
@@ -108,5 +115,77 @@ func TestTheNameOfACertificateIsShown(t *testing.T) {
 	}
 	if _, err := e.show(s.trusting(shown)); err != nil {
 		t.Errorf("%s: %v", name, err)
+	}
+}
+
+// TestTheTLSOfWebListeners is as their own settings say, whether they have a certificate of their own or not.
+func TestTheTLSOfWebListeners(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	one := s.below("one")
+	near, far := s.sign("app", &x509.Certificate{}), one.sign("app", &x509.Certificate{})
+	far.Certificate = append(far.Certificate, one.certificate.Raw)
+	old := s.trusting(near)
+	old.MaxVersion = tls.VersionTLS12
+	clients := map[string]*tls.Config{"good": s.trusting(near), "too deep": s.trusting(far), "without a certificate": s.trusting(), "old": old}
+	for _, owner := range []string{"KIND.ssl", "ssl_options"} {
+		for kind, pick := range map[string]func(broker.Config) []listen.Spec{
+			"management": func(c broker.Config) []listen.Spec { return c.Management },
+			"prometheus": func(c broker.Config) []listen.Spec { return c.Metrics },
+		} {
+			lines := strings.NewReplacer("KIND", kind, "DIR", s.dir).Replace(owner + ".certfile = DIR/server.pem\n" + owner + `.keyfile = DIR/server.key
+KIND.ssl.ip = 127.0.0.1
+KIND.ssl.port = 0
+KIND.ssl.cacertfile = DIR/ca.pem
+KIND.ssl.verify = verify_peer
+KIND.ssl.fail_if_no_peer_cert = true
+KIND.ssl.depth = 0
+KIND.ssl.versions.1 = tlsv1.3`)
+			l, err := listen.Open(t.Context(), pick(configured(t, settings.Sources{}, lines))[0])
+			s.must(err)
+			for who, config := range clients {
+				if err := shakeHands(s, l, config); (err == nil) != (who == "good") {
+					t.Errorf("%s with the certificate of %s, a client that is %s: %v", kind, owner, who, err)
+				}
+			}
+			s.must(l.Close())
+		}
+	}
+}
+
+// shakeHands gives what a listener makes of a client.
+func shakeHands(s *signer, l *listen.Listener, config *tls.Config) error {
+	var client sync.WaitGroup
+	defer client.Wait()
+	client.Go(func() {
+		if conn, err := (&tls.Dialer{Config: config}).DialContext(s.t.Context(), "tcp", l.Addr().String()); err == nil {
+			_, _ = io.Copy(io.Discard, conn) // until the listener has decided
+			_ = conn.Close()
+		}
+	})
+	conn, err := l.Accept()
+	s.must(err)
+	defer conn.Close()
+	_, err = l.Prepare(s.t.Context(), conn)
+	return err
+}
+
+// TestChecksOfCertificatesThatCannotHold prevent the start.
+func TestChecksOfCertificatesThatCannotHold(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	unchecked := strings.Replace(s.secure(), "verify_peer", "verify_none", 1)
+	for lines, why := range map[string]string{
+		unchecked + "ssl_options.fail_if_no_peer_cert = true":                             "ssl_options.verify = verify_peer",
+		unchecked + "ssl_options.crl_check = peer":                                        "ssl_options.verify = verify_peer",
+		unchecked + "management.ssl.fail_if_no_peer_cert = true":                          "management.ssl.verify = verify_peer",
+		s.secure() + "ssl_options.crl_check = true\nssl_options.crl_sources.1 = dir":      "go together",
+		s.secure() + "ssl_options.crl_check = true\nssl_options.crl_sources.1.path = crl": "go together",
+	} {
+		v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf", lines)}})
+		s.must(err)
+		if _, err = configure.Broker(v, nil); err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("%s: %v", lines[len(unchecked):], err)
+		}
 	}
 }

@@ -7,7 +7,6 @@ package configure
 
 import (
 	"cmp"
-	"crypto/x509"
 	"fmt"
 	"math"
 	"net"
@@ -20,7 +19,6 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/metrics"
-	"github.com/warrenmq/warren/broker/revocation"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/broker/topology"
@@ -265,11 +263,7 @@ func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list [
 	if len(secure) == 0 {
 		return list, nil
 	}
-	own := "ssl_options"
-	if v.Said(keys.kind + ".ssl.certfile") {
-		own = keys.kind + ".ssl"
-	}
-	certificates, err := certificates(v, own, nil, failed)
+	certificates, err := certificates(v, keys.kind+".ssl", nil, failed)
 	for _, address := range secure {
 		list = append(list, listen.Spec{Address: address, TLS: certificates, PrepareTimeout: timeout})
 	}
@@ -324,59 +318,4 @@ func addresses(v *settings.Values, ours, theirs string, plain bool) (list []stri
 		return nil
 	}
 	return v.Addresses(ours)
-}
-
-// revocations gives who says whether a client's certificate was revoked, nil if nobody is to.
-func revocations(v *settings.Values, from string, failed func(error)) func([]*x509.Certificate) error {
-	check := v.Text(from + ".crl_check")
-	if check == "false" {
-		return nil
-	}
-	c := &revocation.Checker{PeerOnly: check == "peer", BestEffort: check == "best_effort", Failed: failed}
-	names, kinds := v.Each(from + ".crl_sources.$n")
-	for _, name := range names {
-		if kinds[name].Text == "dir" {
-			c.Directory = v.Text(from + ".crl_sources." + name + ".path")
-		} else {
-			c.Fetch, c.Timeout = true, milliseconds(v.Number(from+".crl_sources."+name+".timeout"))
-		}
-	}
-	c.Fetch = c.Fetch || len(names) == 0
-	return c.Check
-}
-
-// certificates are those of ssl_options, of management.ssl, or of prometheus.ssl.
-func certificates(v *settings.Values, from string, trusted *truststore.Store, failed func(error)) (*listen.Certificates, error) {
-	identity := listen.Identity{
-		Pair:        listen.Pair{Cert: v.Text(from + ".certfile"), Key: v.Text(from + ".keyfile")},
-		Authorities: v.Text(from + ".cacertfile"), Verify: v.Text(from+".verify") == "verify_peer",
-		Require: v.Boolean(from + ".fail_if_no_peer_cert"), Password: v.Text(from + ".password"),
-	}
-	if trusted != nil {
-		identity.Trusts, identity.Require = trusted.Trusts, identity.Require || !v.Said(from+".fail_if_no_peer_cert")
-	}
-	if identity.Cert == "" {
-		return nil, fmt.Errorf("a TLS listener wants %s.certfile and %s.keyfile", from, from)
-	}
-	spoken, err := spokenTLS(v, from, "ssl_options")
-	if err != nil {
-		return nil, err
-	}
-	identity.Least, identity.Most, identity.Ciphers = spoken.least, spoken.most, spoken.ciphers
-	if from != "prometheus.ssl" {
-		identity.Revoked, identity.Whole = revocations(v, from, failed), !v.Boolean(from+".reuse_sessions")
-	}
-	if depth := int(v.Number(from + ".depth")); v.Said(from + ".depth") {
-		identity.Depth = &depth
-	}
-	others, certs := v.Each("ssl_options.sni.$name.certfile")
-	_, keys := v.Each("ssl_options.sni.$name.keyfile")
-	for _, name := range others {
-		identity.Others = append(identity.Others, listen.Pair{Cert: certs[name].Text, Key: keys[name].Text})
-	}
-	loaded, err := listen.LoadCertificates(identity, failed)
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %s", strings.TrimPrefix(err.Error(), "tls: "))
-	}
-	return loaded, nil
 }

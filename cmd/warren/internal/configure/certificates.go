@@ -1,0 +1,91 @@
+package configure
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/warrenmq/warren/broker/listen"
+	"github.com/warrenmq/warren/broker/revocation"
+	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/broker/truststore"
+)
+
+// certificates are those of ssl_options, of management.ssl, or of prometheus.ssl. A listener without a certificate of its own takes from ssl_options
+// whatever is not said for it.
+func certificates(v *settings.Values, own string, trusted *truststore.Store, failed func(error)) (*listen.Certificates, error) {
+	base := "ssl_options"
+	if v.Said(own + ".certfile") {
+		base = own
+	}
+	key := func(name string) string {
+		if v.Said(own + name) {
+			return own + name
+		}
+		return base + name
+	}
+	identity := listen.Identity{
+		Pair:        listen.Pair{Cert: v.Text(base + ".certfile"), Key: v.Text(base + ".keyfile")},
+		Authorities: v.Text(key(".cacertfile")), Verify: v.Text(key(".verify")) == "verify_peer",
+		Require: v.Boolean(key(".fail_if_no_peer_cert")), Password: v.Text(base + ".password"), Whole: !v.Boolean(key(".reuse_sessions")),
+	}
+	switch {
+	case identity.Cert == "":
+		return nil, fmt.Errorf("a TLS listener wants %s.certfile and %s.keyfile", base, base)
+	case trusted != nil:
+		identity.Trusts, identity.Require = trusted.Trusts, identity.Require || !v.Said(own+".fail_if_no_peer_cert")
+	case !identity.Verify && (v.Boolean(own+".fail_if_no_peer_cert") || v.Text(own+".crl_check") != "false"):
+		return nil, fmt.Errorf("%[1]s.fail_if_no_peer_cert and %[1]s.crl_check want %[1]s.verify = verify_peer: without it no client is asked for a certificate", own)
+	}
+	spoken, err := spokenTLS(v, own, "ssl_options")
+	if err != nil {
+		return nil, err
+	}
+	identity.Least, identity.Most, identity.Ciphers = spoken.least, spoken.most, spoken.ciphers
+	if identity.Revoked, err = revocations(v, v.Text(key(".crl_check")), failed, own, base); err != nil {
+		return nil, err
+	}
+	if depth := int(v.Number(key(".depth"))); v.Said(key(".depth")) {
+		identity.Depth = &depth
+	}
+	others, certs := v.Each("ssl_options.sni.$name.certfile")
+	_, keys := v.Each("ssl_options.sni.$name.keyfile")
+	for _, name := range others {
+		identity.Others = append(identity.Others, listen.Pair{Cert: certs[name].Text, Key: keys[name].Text})
+	}
+	loaded, err := listen.LoadCertificates(identity, failed)
+	if err != nil {
+		return nil, fmt.Errorf("TLS: %s", strings.TrimPrefix(err.Error(), "tls: "))
+	}
+	return loaded, nil
+}
+
+// revocations gives who says whether a client's certificate was revoked, nil if nobody is to. The sources are those of the first prefix that has any.
+func revocations(v *settings.Values, check string, failed func(error), prefixes ...string) (func([]*x509.Certificate) error, error) {
+	if check == "false" {
+		return nil, nil
+	}
+	c := &revocation.Checker{PeerOnly: check == "peer", BestEffort: check == "best_effort", Failed: failed}
+	for _, prefix := range prefixes {
+		names, kinds := v.Each(prefix + ".crl_sources.$n")
+		withPath, paths := v.Each(prefix + ".crl_sources.$n.path")
+		for _, name := range slices.Concat(names, withPath) {
+			if (kinds[name].Text == "dir") != (paths[name].Text != "") {
+				return nil, fmt.Errorf("%[1]s.crl_sources.%[2]s = dir and %[1]s.crl_sources.%[2]s.path go together", prefix, name)
+			}
+		}
+		for _, name := range names {
+			if kinds[name].Text == "dir" {
+				c.Directories = append(c.Directories, paths[name].Text)
+			} else {
+				c.Fetch, c.Timeout = true, milliseconds(v.Number(prefix+".crl_sources."+name+".timeout"))
+			}
+		}
+		if len(names) > 0 {
+			return c.Check, nil
+		}
+	}
+	c.Fetch = true
+	return c.Check, nil
+}
