@@ -2,6 +2,7 @@ package brokertest
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -87,7 +88,7 @@ func (b *Broker) queuePath(queue string) string {
 // call asks the broker for something that it has, and fails the test if it has not.
 func (b *Broker) call(method, path string, body []byte, into any) {
 	b.t.Helper()
-	status, said, err := b.broker.CallAPI(b.t.Context(), method, path, body)
+	status, said, err := b.broker.CallAPI(context.Background(), method, path, body) // that of the test has ended in a cleanup
 	if err != nil || status/100 != 2 {
 		b.t.Fatalf("%s %s: %d %s %v", method, path, status, said, err)
 	}

@@ -76,3 +76,19 @@ func TestDeadLettersThatCannotGoHome(t *testing.T) {
 		t.Errorf("it says %q", own.why)
 	}
 }
+
+// TestMessagesInACleanup, where the context of a test has ended.
+func TestMessagesInACleanup(t *testing.T) {
+	b := brokertest.Start(t)
+	conn := dial(t, b)
+	defer conn.Close()
+	ch := channel(t, conn, "orders", nil)
+	for range 1500 { // more than a page
+		publish(t, ch, "orders", "a")
+	}
+	t.Cleanup(func() {
+		if left := b.Messages("orders"); len(left) != 1500 {
+			t.Errorf("%d messages", len(left))
+		}
+	})
+}
