@@ -1,9 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // TestSendAndReceive goes through what somebody types who has no client.
@@ -56,4 +61,60 @@ func TestReceiveTouchesNoMoreThanItPrints(t *testing.T) {
 			t.Errorf("%s: printed %q, %v", step[0], printed, err)
 		}
 	}
+}
+
+// TestSendSaysWhatIsInTheQueue when the broker does not take a message: those behind it may be on their way already.
+func TestSendSaysWhatIsInTheQueue(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral", "--max-message-size", "100")
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, map[string]any{"x-max-length-bytes": 20, "x-overflow": "reject-publish"}); err != nil {
+		t.Fatal(err)
+	}
+	for size, why := range map[int]string{50: "the queue is full", 200: "406"} {
+		c := exec.Command(binary, "send", "q", "--url", "amqp://"+p.addr)
+		c.Stdin = strings.NewReader(strings.Repeat("x", size) + "\na\nb\nc\n")
+		told, failure := c.CombinedOutput()
+		there, err := ch.QueuePurge("q", false)
+		if err != nil || failure == nil || !strings.HasPrefix(string(told), fmt.Sprintf("warren: %d ", there)) || !strings.Contains(string(told), why) {
+			t.Errorf("%d bytes: %d messages are there, %v; %v: %s", size, there, err, failure, told)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	c := exec.CommandContext(ctx, binary, "send", "q", "--url", "amqp://"+p.addr)
+	in, err := c.StdinPipe()
+	if err := cmp.Or(err, c.Start()); err != nil {
+		t.Fatal(err)
+	}
+	for slowly := time.Tick(50 * time.Millisecond); err == nil; <-slowly {
+		_, err = fmt.Fprintln(in, strings.Repeat("x", 50))
+	}
+	if err := c.Wait(); ctx.Err() != nil {
+		t.Errorf("lines that come slowly are refused, and it goes on: %v", err)
+	}
+}
+
+// TestReceiveEndsThoughNobodyReadsIt, and leaves the message in its queue.
+func TestReceiveEndsThoughNobodyReadsIt(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral")
+	send := exec.Command(binary, "send", "q", "--url", "amqp://"+p.addr)
+	send.Stdin = strings.NewReader(strings.Repeat("x", 2<<20)) // more than a pipe holds
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	c := exec.CommandContext(ctx, binary, "receive", "q", "--follow", "--url", "amqp://"+p.addr)
+	out, err := c.StdoutPipe()
+	if err := cmp.Or(err, send.Run(), c.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		t.Error(err)
+	}
+	if err := cmp.Or(c.Process.Signal(syscall.SIGTERM), c.Wait()); c.ProcessState.ExitCode() != 1 {
+		t.Errorf("it ends with %v", err)
+	}
+	ch := p.channel()
+	eventually(t, "the message is back", func() bool {
+		q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+		return err == nil && q.Messages == 1
+	})
 }

@@ -2,12 +2,14 @@ package talk
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 	"unicode"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -41,7 +43,7 @@ func Receive(args []string) error {
 	}
 	out := newPrinter(os.Stdout)
 	if *follow {
-		return s.follow(rest[0], *count, out)
+		return untilInterrupted(func(ctx context.Context) error { return s.follow(ctx, rest[0], *count, out) })
 	}
 	return s.take(rest[0], *count, out)
 }
@@ -66,25 +68,43 @@ func (s *session) take(queue string, count int, out *printer) error {
 	return nil
 }
 
+// patience is how long a message may take to be printed after an interruption.
+const patience = time.Second
+
+// untilInterrupted runs something that ends with its context, unless it hangs in a write.
+func untilInterrupted(run func(context.Context) error) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- run(ctx)
+		stop()
+	}()
+	<-ctx.Done()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(patience):
+		return errors.New("interrupted before a message was written out: it stays in its queue")
+	}
+}
+
 // consumerTag names the one consumer.
 const consumerTag = "warren receive"
 
 // follow prints what comes, up to count messages if that is not 0. It is sent one at a time, and none behind the last: what it gave back would
 // count as delivered, and be dropped by a queue that limits deliveries.
-func (s *session) follow(queue string, count int, out *printer) error {
+func (s *session) follow(ctx context.Context, queue string, count int, out *printer) error {
 	if err := s.channel.Qos(1, 0, false); err != nil {
 		return err
 	}
-	interrupted := make(chan os.Signal, 1)
-	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
-	defer signal.Stop(interrupted)
 	messages, err := s.channel.Consume(queue, consumerTag, false, false, false, false, nil)
 	if err != nil {
 		return err
 	}
 	for n := 1; ; n++ {
 		select {
-		case <-interrupted:
+		case <-ctx.Done():
 			return nil
 		case m, more := <-messages:
 			if !more {

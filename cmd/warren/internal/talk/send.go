@@ -42,8 +42,8 @@ func Send(args []string) error {
 	} else {
 		err = p.lines(os.Stdin)
 	}
-	if err := cmp.Or(err, p.wait(0)); err != nil {
-		return fmt.Errorf("%s in queue %q, then: %w", plural(p.confirmed), rest[0], err)
+	if err := cmp.Or(p.wait(0), err); err != nil {
+		return fmt.Errorf("%d of %s confirmed for queue %q: %w", p.confirmed, plural(p.answered), rest[0], err)
 	}
 	fmt.Printf("%s in queue %q\n", plural(p.confirmed), rest[0])
 	return nil
@@ -55,7 +55,9 @@ type publisher struct {
 	queue     string
 	returned  chan amqp.Return
 	open      []*amqp.DeferredConfirmation // in the order in which they were sent
-	confirmed int
+	answered  int
+	confirmed int   // and not given back
+	failure   error // the first
 }
 
 func (s *session) publisher(queue string) (*publisher, error) {
@@ -94,20 +96,28 @@ func (p *publisher) send(body []byte) error {
 	return nil
 }
 
-// wait returns when no more than so many messages are on their way.
+// wait counts the answers that are there, and returns when no more than so many messages are on their way. The first failure is its error from then on.
 func (p *publisher) wait(most int) error {
-	for len(p.open) > most {
-		acked := p.open[0].Wait()
-		select {
-		case r := <-p.returned:
-			return fmt.Errorf("the broker gave a message back: %d %s", r.ReplyCode, r.ReplyText)
-		default:
+	for ; len(p.open) > most || len(p.open) > 0 && isAnswered(p.open[0]); p.open = p.open[1:] {
+		if p.answered++; p.open[0].Wait() {
+			p.confirmed++
+		} else if p.failure == nil {
+			p.failure = fmt.Errorf("message %d: %w", p.answered, p.lost(errors.New("the broker refused it: the queue is full, or its nodes do not answer")))
 		}
-		if !acked {
-			return p.lost(errors.New("the broker refused a message: the queue is full, or its nodes do not answer"))
-		}
-		p.open = p.open[1:]
-		p.confirmed++
 	}
-	return nil
+	for len(p.returned) > 0 { // each comes before its confirm
+		r := <-p.returned
+		p.confirmed--
+		p.failure = cmp.Or(p.failure, fmt.Errorf("the broker gave a message back: %d %s", r.ReplyCode, r.ReplyText))
+	}
+	return p.failure
+}
+
+func isAnswered(c *amqp.DeferredConfirmation) bool {
+	select {
+	case <-c.Done():
+		return true
+	default:
+		return false
+	}
 }

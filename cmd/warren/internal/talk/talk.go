@@ -50,7 +50,7 @@ func (o *options) parse(args []string, least, most int) ([]string, error) {
 type session struct {
 	*amqp.Connection
 	channel *amqp.Channel
-	closed  chan *amqp.Error // why the broker ended the connection
+	closed  chan *amqp.Error // why the channel has ended
 }
 
 func (o *options) dial() (*session, error) {
@@ -61,11 +61,18 @@ func (o *options) dial() (*session, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.where(), err)
 	}
-	s := &session{Connection: conn, closed: conn.NotifyClose(make(chan *amqp.Error, 1))}
-	if s.channel, err = conn.Channel(); err != nil {
+	s := &session{Connection: conn}
+	if err := s.openChannel(); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return s, nil
+}
+
+func (s *session) openChannel() (err error) {
+	if s.channel, err = s.Channel(); err == nil {
+		s.closed = s.channel.NotifyClose(make(chan *amqp.Error, 1))
+	}
+	return err
 }
 
 // where is the URL without the password.
@@ -87,7 +94,7 @@ func (s *session) open(queue string, make bool) error {
 	if !make {
 		return fmt.Errorf("there is no queue %q", queue)
 	}
-	if s.channel, err = s.Channel(); err != nil { // the refusal has closed the other
+	if err := s.openChannel(); err != nil { // the refusal has closed the other
 		return err
 	}
 	if _, err = s.channel.QueueDeclare(queue, true, false, false, false, nil); err == nil {
@@ -96,7 +103,7 @@ func (s *session) open(queue string, make bool) error {
 	return err
 }
 
-// lost says why a connection has ended: err, unless the broker has given a reason.
+// lost says why the channel has ended: err, unless the broker has given a reason.
 func (s *session) lost(err error) error {
 	select {
 	case reason := <-s.closed:
