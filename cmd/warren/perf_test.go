@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestPerf: loads as PerfTest's users type them, against a real broker; what is counted agrees, and reports say how it went.
@@ -80,5 +82,59 @@ func TestPerf(t *testing.T) {
 	}
 	if rows, err := os.ReadFile(table); err != nil || strings.Count(string(rows), "\n") < 3 {
 		t.Errorf("%v: %s", err, rows)
+	}
+}
+
+// TestPerfsFigures are those of the load that was asked for, and it ends when that is over.
+func TestPerfsFigures(t *testing.T) {
+	p := run(t, t.TempDir(), "--ephemeral")
+	type result struct {
+		Seconds   float64
+		Counts    struct{ Sent, Returned, Received int }
+		Intervals []struct{}
+	}
+	html := filepath.Join(t.TempDir(), "r.html")
+	for _, c := range []struct {
+		args  string
+		told  string
+		right func(r result) bool
+	}{
+		{args: "-D 100 -r 1000", right: func(r result) bool { return r.Counts.Received == 100 }},
+		{args: "-u kept -y 0 -C 1000 -c 100", right: func(r result) bool { return r.Counts.Sent == 1000 }},
+		{args: "-u kept -p -x 0 -D 15 -A 10", right: func(r result) bool { return r.Counts.Received == 15 }},
+		{args: "-r 5000 -R 20 -z 0.5", right: func(r result) bool { return r.Counts.Received <= 12 }},
+		{args: "-C 150 -L 15000", right: func(r result) bool { return r.Counts.Received == 150 && r.Seconds > 2 }},
+		{args: "-sq -u stream -y 3 -C 100 -L 5000", right: func(r result) bool { return r.Counts.Received == 300 }},
+		{args: "-p -e amq.direct -k nowhere -y 0 -f mandatory -C 3000", right: func(r result) bool { return r.Counts.Returned == 3000 }},
+		{args: "-C 10 -qa x-max-length=0 -q 1", right: func(r result) bool { return r.Seconds < 1 }},
+		{args: "-r 10 --warmup 1 -z 0.5 --html " + html, right: func(r result) bool { return len(r.Intervals) == 2 }},
+		{args: "-p -e none -y 0 -r 100", told: "no exchange 'none'"},
+		{args: "-pi 5 -u kept -C 1", told: "-pi"},
+		{args: "-vr 1:1e-12", told: "VALUE:SECONDS"},
+		{args: "-vs 1e15:1", told: "--variable-size"},
+		{args: "-d left -y 0 -mp priority=high", told: "a number up to 255"},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		command := exec.CommandContext(ctx, binary, append([]string{"perf", "-h", "amqp://" + p.addr, "--json", "-"}, strings.Fields(c.args)...)...)
+		var told strings.Builder
+		command.Stderr = &told
+		printed, err := command.Output()
+		cancel()
+		var r result
+		if c.told != "" && (command.ProcessState.ExitCode() != 1 || !strings.Contains(told.String(), c.told)) ||
+			c.told == "" && (err != nil || json.Unmarshal(printed, &r) != nil || !c.right(r)) {
+			t.Errorf("%s: %v, %+v, %.100s", c.args, err, r, told.String())
+		}
+	}
+	ch := p.channel()
+	eventually(t, "no more was taken than -D says", func() bool {
+		q, err := ch.QueueDeclarePassive("kept", false, false, false, false, nil)
+		return err == nil && q.Messages == 985
+	})
+	if _, err := ch.QueueDeclarePassive("perf-left", false, false, false, false, nil); err == nil {
+		t.Error("a load that could not begin has left its queue")
+	}
+	if report, err := os.ReadFile(html); err != nil || !strings.Contains(string(report), " 720.0,") {
+		t.Errorf("the lines do not end with their chart: %v: %s", err, report)
 	}
 }

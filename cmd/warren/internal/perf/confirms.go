@@ -33,6 +33,8 @@ func (p *producer) hear(f protocol.Frame) error {
 		}
 	case protocol.BasicReturnID:
 		p.meter.returned.Add(1)
+	case protocol.ConnectionCloseOkID:
+		return errOver
 	case protocol.ChannelCloseID, protocol.ConnectionCloseID:
 		return ended(f.Payload)
 	}

@@ -134,11 +134,26 @@ func (c *conn) frames(take func(f protocol.Frame) error) error {
 	}
 }
 
+// flush writes what waits to be written.
+func (c *conn) flush(out *[]byte) error {
+	if len(*out) == 0 {
+		return nil
+	}
+	_, err := c.Write(*out)
+	*out = (*out)[:0]
+	return err
+}
+
 // hangUp ends the connection. What it holds goes back to its queue.
 func (c *conn) hangUp() {
+	c.sayClose()
+	_ = c.Close()
+}
+
+// sayClose asks the broker to end the connection, and gives it a second.
+func (c *conn) sayClose() {
 	_ = c.SetDeadline(time.Now().Add(time.Second))
 	_, _ = c.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionClose{ReplyCode: protocol.CodeReplySuccess})) // the end says the same
-	_ = c.Close()
 }
 
 // ended says why the broker has closed the channel or the connection, if a method does that.

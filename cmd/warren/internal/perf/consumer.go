@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -20,6 +21,7 @@ type consumer struct {
 	sent  int64  // when it was due, in nanoseconds since 1970; 0: nobody says
 	first bool   // nothing of its body has come yet
 	count uint64 // messages
+	free  int64  // when its work on the last one is done, in nanoseconds since 1970
 }
 
 func (t *test) newConsumer(i int, queue string) (*consumer, error) {
@@ -89,22 +91,29 @@ func (c *consumer) await() error {
 func (c *consumer) run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Now()) })
 	defer stop()
-	for {
+	take := func(f protocol.Frame) error {
 		before := c.count
+		if err := c.hear(f); err != nil || c.count == before {
+			return err
+		}
+		if c.latency > 0 || c.consumerRate > 0 {
+			if err := c.work(ctx); err != nil {
+				return err
+			}
+		}
+		if c.count == c.cmessages {
+			return errOver
+		}
+		return nil
+	}
+	for {
 		c.meter.mu.Lock()
-		err := c.frames(c.hear)
+		err := c.frames(take)
 		c.meter.mu.Unlock()
-		c.work(ctx, c.count-before)
-		if err == nil && len(c.out) > 0 {
-			_, err = c.Write(c.out)
-			c.out = c.out[:0]
-		}
-		if err == nil && (c.cmessages == 0 || c.count < c.cmessages) {
+		if err = cmp.Or(err, c.flush(&c.out)); err == nil {
 			err = c.conn.receive()
-		} else if err == nil {
-			return nil
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || errors.Is(err, errOver) {
 			return nil
 		}
 		if err != nil {
@@ -113,15 +122,18 @@ func (c *consumer) run(ctx context.Context) error {
 	}
 }
 
-// work takes the time that a consumer needs for so many messages.
-func (c *consumer) work(ctx context.Context, messages uint64) {
-	wait := time.Duration(messages) * c.latency
+// work takes the time that a consumer needs for a message, and then acknowledges. The meter's lock is held, but not meanwhile.
+func (c *consumer) work(ctx context.Context) error {
+	c.meter.mu.Unlock()
+	defer c.meter.mu.Lock()
+	c.free = max(c.free, c.came) + c.latency.Nanoseconds()
 	if c.consumerRate > 0 {
-		wait = max(wait, time.Duration(float64(c.count)/c.consumerRate*float64(time.Second))-time.Since(c.began))
+		c.free = max(c.free, c.began.Add(duration(float64(c.count)/c.consumerRate)).UnixNano())
 	}
-	if wait > 0 {
+	if wait := time.Until(time.Unix(0, c.free)); wait > 0 {
 		rest(ctx, wait)
 	}
+	return cmp.Or(c.flush(&c.out), ctx.Err())
 }
 
 func (c *consumer) hear(f protocol.Frame) error {
@@ -166,10 +178,10 @@ const dayOld = int64(24 * time.Hour)
 func (c *consumer) received() {
 	c.count++
 	c.meter.received.Add(1)
-	if took := c.came - c.sent; took > -time.Second.Nanoseconds() && took < dayOld { // else it is not of a load
-		record(c.meter.delivery, c.came-c.sent)
+	if took := max(c.came, c.free) - c.sent; took > -time.Second.Nanoseconds() && took < dayOld { // else it is not of a load
+		record(c.meter.delivery, took)
 	}
-	if c.autoAck && !c.stream || c.count%uint64(c.ackEvery) != 0 {
+	if c.autoAck && !c.stream || c.count%uint64(c.ackEvery) != 0 && c.count != c.cmessages {
 		return
 	}
 	c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.BasicAck{DeliveryTag: c.tag, Multiple: c.ackEvery > 1})

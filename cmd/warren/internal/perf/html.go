@@ -105,7 +105,7 @@ func (r *result) tables(p *page) {
 
 // draw draws lines over the time of the load. Where a value is missing its line has a gap that is drawn over.
 func (r *result) draw(p *page, title, unit string, list []series) {
-	top := 0.0
+	top, end := 0.0, r.Intervals[len(r.Intervals)-1].Seconds // with the warm-up
 	for _, s := range list {
 		for _, v := range s.Values {
 			if !math.IsNaN(v) {
@@ -121,12 +121,12 @@ func (r *result) draw(p *page, title, unit string, list []series) {
 <svg viewBox="0 -16 720 236" role="img" aria-label="%s">
 <rect class="frame" width="720" height="200"/>
 <text y="-4">%s %s</text><text x="720" y="216" text-anchor="end">%.0f s</text>
-`, title, round(top), unit, r.Seconds)
+`, title, round(top), unit, end)
 	for n, s := range list {
 		points := []string{}
 		for i, v := range s.Values {
-			if !math.IsNaN(v) && top > 0 && r.Seconds > 0 {
-				points = append(points, fmt.Sprintf("%.1f,%.1f", width*r.Intervals[i].Seconds/r.Seconds, height*(1-v/top)))
+			if !math.IsNaN(v) && top > 0 {
+				points = append(points, fmt.Sprintf("%.1f,%.1f", width*r.Intervals[i].Seconds/end, height*(1-v/top)))
 			}
 		}
 		p.write(`<polyline class="l%d" points="%s"/>`+"\n", n, strings.Join(points, " "))

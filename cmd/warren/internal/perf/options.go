@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,6 +48,9 @@ var longer = map[string]string{
 	"-qpf": "--queue-pattern-from", "-qpt": "--queue-pattern-to", "-qq": "--quorum-queue", "-sq": "--stream-queue", "-vr": "--variable-rate",
 	"-vs": "--variable-size", "-prsd": "--producer-random-start-delay", "-?": "--help",
 }
+
+// severalLetters matches all such forms.
+var severalLetters = regexp.MustCompile(`^-[a-zA-Z]{2,}$`)
 
 // parse reads the arguments.
 func parse(args []string) (*options, error) {
@@ -121,7 +126,8 @@ func parse(args []string) (*options, error) {
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
-// spelled gives the arguments with PerfTest's short forms spelled out.
+// spelled gives the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes a long flag that nobody knows: it
+// is not -p and -i.
 func spelled(args []string) []string {
 	list := make([]string, 0, len(args))
 	for _, a := range args {
@@ -130,6 +136,8 @@ func spelled(args []string) []string {
 			if a = long; has {
 				a += "=" + value
 			}
+		} else if severalLetters.MatchString(name) {
+			a = "-" + a
 		}
 		if n := len(list); (a == "true" || a == "false") && n > 0 && list[n-1] == "--auto-delete" { // PerfTest's takes a value
 			list[n-1] += "=" + a
@@ -178,6 +186,9 @@ func (o *options) check() (err error) {
 		return err
 	}
 	o.sizes, err = newCycle("--variable-size", o.variableSize)
+	if slices.ContainsFunc(o.sizes.steps, func(s step) bool { return s.value > sizeMost }) {
+		return fmt.Errorf("--variable-size: a body has 0 to %d bytes", sizeMost)
+	}
 	return err
 }
 
@@ -200,7 +211,7 @@ func newCycle(flag string, list []string) (c cycle, err error) {
 		value, lasts, _ := strings.Cut(text, ":")
 		v, bad := strconv.ParseFloat(value, 64)
 		seconds, worse := strconv.ParseFloat(lasts, 64)
-		if bad != nil || worse != nil || v < 0 || seconds <= 0 {
+		if bad != nil || worse != nil || v < 0 || duration(seconds) <= 0 {
 			return c, fmt.Errorf("%s %q: it is VALUE:SECONDS, such as 100:10", flag, text)
 		}
 		s := step{v, duration(seconds)}

@@ -37,6 +37,7 @@ type test struct {
 	consumers []*consumer
 	meters    []*meter
 	began     time.Time
+	quiet     time.Duration // for so long nothing came before the load was ended
 	result    result
 }
 
@@ -50,7 +51,7 @@ func (o *options) run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	if err := t.connect(); err != nil {
-		return err
+		return errors.Join(err, t.clean())
 	}
 	err = errors.Join(t.load(ctx, out), t.clean())
 	t.summarise(out)
@@ -116,6 +117,10 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		if len(t.consumers) > 0 && t.cmessages > 0 && t.pmessages == 0 { // producers have no end of their own
+			receiving.Wait()
+			stop(errOver)
+		}
 		sending.Wait()
 		if t.enough() {
 			t.drain(ctx)
@@ -139,19 +144,25 @@ func (t *test) enough() bool { return len(t.producers) > 0 && t.cmessages == 0 }
 // drainPause is how long consumers go on that are given nothing any more.
 const drainPause = time.Second
 
-// drain waits until consumers have received everything, or nothing more comes.
+// drain waits until consumers have received everything, or nothing more comes. If a message may reach several of them, only the second tells.
 func (t *test) drain(ctx context.Context) {
-	look := time.NewTicker(drainPause / 10)
+	look := time.NewTicker(time.Millisecond)
 	defer look.Stop()
+	copies := t.stream && len(t.consumers) > 1 || t.exchange != "" && len(t.plan.queues) > 1
+	pause := drainPause + t.latency
+	if t.consumerRate > 0 {
+		pause += duration(1 / t.consumerRate)
+	}
 	last, since := uint64(0), time.Now()
 	for {
 		sent, received := t.totals()
-		if received >= sent || len(t.consumers) == 0 {
+		if received >= sent && !copies || len(t.consumers) == 0 {
 			return
 		}
 		if received != last {
 			last, since = received, time.Now()
-		} else if time.Since(since) > drainPause {
+		} else if time.Since(since) > pause {
+			t.quiet = time.Since(since)
 			return
 		}
 		select {

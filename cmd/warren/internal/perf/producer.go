@@ -72,9 +72,11 @@ const burst = 64 << 10
 
 // run publishes until it has sent what it is to send, or ctx ends, and then waits for what is not confirmed.
 func (p *producer) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
 	listening := make(chan struct{})
 	go func() {
 		defer close(listening)
+		defer cancel() // a broker drops what comes on a channel that it has closed
 		p.listen()
 	}()
 	stop := context.AfterFunc(ctx, func() {
@@ -86,11 +88,11 @@ func (p *producer) run(ctx context.Context) error {
 	if err == nil {
 		p.settle()
 	}
-	_ = p.SetReadDeadline(time.Now()) // it listens no more
+	p.sayClose() // messages that come back do so before the answer
 	<-listening
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if why := p.ended; why != nil && !isTimeout(why) { // what the broker says comes first
+	if why := p.ended; !errors.Is(why, errOver) && !isTimeout(why) { // what the broker says comes first
 		return why
 	}
 	if isTimeout(err) {
@@ -167,15 +169,6 @@ func rest(ctx context.Context, wait time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-func (p *producer) flush(out *[]byte) error {
-	if len(*out) == 0 {
-		return nil
-	}
-	_, err := p.Write(*out)
-	*out = (*out)[:0]
-	return err
 }
 
 // reserve waits until one message more may be unconfirmed. One that has no schedule is due when the wait is over. It gives false if the connection or the

@@ -56,22 +56,19 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 		t.result.Intervals = append(t.result.Intervals, i)
 		fmt.Fprintln(out, t.line(&i))
 	}
-	every := time.NewTicker(t.interval)
-	defer every.Stop()
-	var warm <-chan time.Time
-	if t.warmup > 0 {
-		warm = time.After(t.warmup)
-	}
 	leftOut, from := counts{}, time.Duration(0) // of the warm-up
 	for running := true; running; {
+		next, warming := last.Truncate(t.interval)+t.interval, last < t.warmup
+		if warming {
+			next = min(next, t.warmup)
+		}
 		select {
-		case <-warm:
-			note()
-			leftOut, from = before, last
-			delivery.Reset()
-			confirm.Reset()
-		case <-every.C:
-			note()
+		case <-time.After(next - time.Since(t.began)):
+			if note(); warming && last >= t.warmup {
+				leftOut, from = before, last
+				delivery.Reset()
+				confirm.Reset()
+			}
 		case <-done:
 			running = false
 		}
@@ -84,6 +81,9 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 		m.take(delivery, confirm)
 	}
 	until := time.Since(t.began)
+	if until-t.quiet > from {
+		until -= t.quiet
+	}
 	if over := t.warmup + t.lasts; t.lasts > 0 && over > from { // the wait for the last confirms is no part of a rate
 		until = min(until, over)
 	}
