@@ -2,7 +2,6 @@ package listen
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -62,18 +61,13 @@ type Certificates struct {
 }
 
 // stamp tells whether a file has changed.
-type stamp struct {
-	modified time.Time
-	size     int64
-	err      string
-}
+type stamp struct{ modifiedNs, size int64 }
 
 // lookEvery is how often the files are looked at, at most: with a handshake, when this time is over.
 const lookEvery = time.Second
 
 // LoadCertificates reads the files. failed is told when they have changed and cannot be used.
 func LoadCertificates(identity Identity, failed func(error)) (*Certificates, error) {
-	identity.Least = cmp.Or(identity.Least, tls.VersionTLS12)
 	c := &Certificates{identity: identity, failed: failed}
 	c.seen, c.looked = c.stamps(), time.Now()
 	err := c.Reload()
@@ -134,7 +128,7 @@ func (c *Certificates) look() {
 	c.looked = time.Now()
 	defer c.warn(c.looked)
 	seen := c.stamps()
-	changed := !maps.EqualFunc(seen, c.seen, stamp.equal)
+	changed := !maps.Equal(seen, c.seen)
 	if !changed && !c.broken {
 		return
 	}
@@ -145,26 +139,17 @@ func (c *Certificates) look() {
 	}
 }
 
-func (s stamp) equal(other stamp) bool {
-	return s.modified.Equal(other.modified) && s.size == other.size && s.err == other.err
-}
-
+// stamps are those of the files that are there.
 func (c *Certificates) stamps() map[string]stamp {
 	m := map[string]stamp{}
 	files := []string{c.identity.Cert, c.identity.Key, c.identity.Authorities}
 	for _, p := range c.identity.Others {
 		files = append(files, p.Cert, p.Key)
 	}
-	for _, file := range slices.Compact(files) {
-		if file == "" {
-			continue
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil {
+			m[file] = stamp{info.ModTime().UnixNano(), info.Size()}
 		}
-		info, err := os.Stat(file)
-		if err != nil {
-			m[file] = stamp{err: err.Error()}
-			continue
-		}
-		m[file] = stamp{modified: info.ModTime(), size: info.Size()}
 	}
 	return m
 }
