@@ -54,12 +54,13 @@ type session struct {
 }
 
 func (o *options) dial() (*session, error) {
-	if _, err := url.Parse(o.url); err != nil { // which quotes the password
+	at, err := url.Parse(o.url)
+	if err != nil { // which quotes the password
 		return nil, errors.New("--url: this is no URL; characters such as %, / and # in a password have to be percent-encoded")
 	}
 	conn, err := amqp.DialConfig(o.url, amqp.Config{Properties: amqp.Table{"connection_name": "warren " + o.Name()}})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", o.where(), err)
+		return nil, fmt.Errorf("%s: %w", at.Redacted(), err)
 	}
 	s := &session{Connection: conn}
 	if err := s.openChannel(); err != nil {
@@ -73,15 +74,6 @@ func (s *session) openChannel() (err error) {
 		s.closed = s.channel.NotifyClose(make(chan *amqp.Error, 1))
 	}
 	return err
-}
-
-// where is the URL without the password.
-func (o *options) where() string {
-	u, err := url.Parse(o.url)
-	if err != nil {
-		return "the URL"
-	}
-	return u.Redacted()
 }
 
 // open makes sure that there is the queue. make tells to declare one that lasts if there is none.
