@@ -3,7 +3,10 @@ package forward
 import (
 	"bytes"
 	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -76,4 +79,55 @@ func TestLettersEndWithTheKeysOfTheirVHost(t *testing.T) {
 			t.Errorf("it is tried for ever; the new vhost is encrypted: %v", encrypt)
 		}
 	}
+}
+
+// lacking is a key service that can be away.
+type lacking struct {
+	sealing.Service
+	away bool
+}
+
+func (l *lacking) Unwrap(ctx context.Context, vhost, wrapped, by string) ([]byte, error) {
+	if l.away {
+		return nil, errors.New("nobody answers")
+	}
+	return l.Service.Unwrap(ctx, vhost, wrapped, by)
+}
+
+// TestLettersWithANewKeyHoldUpNoOthers: another node has renewed the key, which this one cannot unwrap. The forwarder serves all vhosts of its group.
+func TestLettersWithANewKeyHoldUpNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const patience = 5 * time.Second
+		editor, master, _ := sealedLetter(t)
+		service := &lacking{Service: master}
+		keys := sealing.New(sealing.Env{Service: service, Catalog: editor.Catalog, Patience: patience})
+		f := &Forwarder{env: &Env{Catalog: editor.Catalog}, pairs: keys.Pairs()}
+		if _, err := f.pairs.Of("v"); err != nil {
+			t.Fatal(err)
+		}
+		service.away = true
+		if err := editor.RenewVHostKey(t.Context(), "v"); err != nil {
+			t.Fatal(err)
+		}
+		other, err := sealing.New(sealing.Env{Service: master, Catalog: editor.Catalog}).VHost(t.Context(), "v")
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := message.Message{Body: []byte("dead"), Sealer: other.Sealer()}
+		message.Bind(&m, []queue.ID{7})
+		from, l, began := &queue.Origin{ID: 7, VHost: "v"}, &fetched{data: message.AppendRecord(nil, &m)}, time.Now()
+		for range 100 {
+			if sent := f.publish(from, l); !sent.refused || !sent.keep {
+				t.Fatalf("%+v", sent)
+			}
+		}
+		if took := time.Since(began); took > patience {
+			t.Errorf("100 letters hold up the others for %v", took)
+		}
+		service.away = false
+		time.Sleep(2 * retryPause)
+		if opened, _ := f.open(from, l, &m); !opened {
+			t.Error("the letter is not opened when the service is back")
+		}
+	})
 }
