@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
@@ -32,9 +33,11 @@ func (b *Broker) openKeys() {
 		Closed: func(vhost string) {
 			b.registry.CloseVHost(vhost, protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is down", vhost))
 		},
-		Waits: func(v *topology.VHost) { // no client can use its queues, as when the broker is down
+		Waits: func(v *topology.VHost, again time.Duration) { // no client can use its queues. Encrypted vhosts are as new as the command
 			for q := range v.Queues {
-				b.groups.renewLease(q)
+				if q.Config.ExpiresMs != queue.None {
+					b.groups.sayUsed(q, &queue.Extend{Queue: queue.ID(q.ID), Ms: uint32(again.Milliseconds())})
+				}
 			}
 		},
 	})

@@ -144,10 +144,13 @@ func (g *groups) Counts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 
 // renewLease tells a queue that may not be unused for ever that it is used. It does not wait.
 func (g *groups) renewLease(q *topology.Queue) {
-	c := group.Lease(q)
-	if c == nil {
-		return
+	if c := group.Lease(q); c != nil {
+		g.sayUsed(q, c)
 	}
+}
+
+// sayUsed proposes the command by which a queue counts as used. It does not wait.
+func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
 	to, err := g.links.Handle(q.Group)
 	if err == nil {
 		err = to.Propose(oplog.Batch{Data: queue.Encode(c)})

@@ -47,6 +47,7 @@ const (
 	OpBegan
 	OpSettleEarly
 	OpKeep
+	OpExtend
 )
 
 // commandVersion is the form in which commands are written. Older forms stay readable.
@@ -246,6 +247,12 @@ type Forwarded struct {
 // Began is the first that a group's new leader says, in front of everything else in its entry: nobody could use the queues before. A broker that
 // starts or stops says it with each Tick. From format.V3 on.
 type Began struct{}
+
+// Extend lets a queue of any type count as used for the next Ms milliseconds, in which nobody can use it. From format.V3 on.
+type Extend struct {
+	Queue ID
+	Ms    uint32
+}
 
 // Everything is the highest delivery number, for ranges.
 const Everything = math.MaxUint64

@@ -113,7 +113,7 @@ func (s *Set) detach(c *consumer) {
 		q.single = nil
 	}
 	q.leave(c)
-	q.lastUsed = s.now
+	q.use(s.now)
 	q.detached = append(q.detached, c)
 	s.forget(c)
 }
@@ -188,7 +188,7 @@ func (g *Get) apply(s *Set) {
 		s.answer(g.Request, InUse, 0)
 		return
 	}
-	q.lastUsed = s.now
+	q.use(s.now)
 	s.expire(q)
 	r, from := q.front()
 	if r == nil {

@@ -16,7 +16,7 @@ func (d *Declare) apply(s *Set) {
 	case q == nil, q.deleted && s.format >= format.V3:
 		s.begin(d, q)
 	case q.config.Type != Quorum:
-		q.lastUsed = s.now
+		q.use(s.now)
 	}
 	s.answer(d.Request, Done, 0)
 }
@@ -29,7 +29,7 @@ const lettersAtOnce = 1 << 24
 // letters have numbers that those of the old one never had. Else their targets take them for copies.
 func (s *Set) begin(d *Declare, before *queue) {
 	q := s.newQueue(d.Queue, d.VHost, d.Name, d.Config)
-	q.lastUsed = s.now
+	q.use(s.now)
 	if s.format >= format.V3 {
 		q.outboxNext = s.index * lettersAtOnce
 	}
@@ -56,7 +56,7 @@ func (c *Configure) apply(s *Set) {
 		return
 	}
 	if c.Config.ExpiresMs != q.config.ExpiresMs && q.config.Type != Quorum {
-		q.lastUsed = s.now // a classic queue gets the whole of a new time
+		q.use(s.now) // a classic queue gets the whole of a new time
 	}
 	slower := q.config.ConsumerTimeoutMs
 	s.configure(q, c.Config)

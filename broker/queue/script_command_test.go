@@ -31,6 +31,7 @@ import (
 //	get        q=1 c=100 r=1 ch=1 no-ack
 //	delete     q=1 r=1 if-unused if-empty
 //	purge      q=1 r=1
+//	extend     q=1 for=MILLISECONDS
 //	adjust     c=1 prefetch=
 //	leave      ch=1 r=0 seen=CONSUMER:NUMBER,..
 //	down       s=FROM-TO node=1 r=0 lost
@@ -227,6 +228,8 @@ func (s *script) add(b *Batch, name string, a args, input string) {
 		b.Add(&Delete{Queue: q, Request: r, IfUnused: a.has("if-unused"), IfEmpty: a.has("if-empty")})
 	case "purge":
 		b.Add(&Purge{Queue: q, Request: uint32(a.number("r", 1))})
+	case "extend":
+		b.Add(&Extend{Queue: q, Ms: uint32(a.number("for", 0))})
 	case "tick":
 		b.Add(&Tick{})
 	case "unsent":

@@ -39,10 +39,19 @@ func begins(e *oplog.Entry) bool {
 func (s *Set) renewLeases() {
 	for _, q := range s.queues {
 		if q.config.Type != Quorum {
-			q.lastUsed = s.now
+			q.use(s.now)
 		}
 	}
 }
+
+func (e *Extend) apply(s *Set) {
+	if q := s.live(e.Queue); q != nil {
+		q.use(s.now + int64(e.Ms))
+	}
+}
+
+// use notes that the queue is used until a moment, unless an Extend has said a later one.
+func (q *queue) use(until int64) { q.lastUsed = max(q.lastUsed, until) }
 
 // quorumPatience is how much longer an unused quorum queue lives: RabbitMQ looks at those only every five seconds.
 const quorumPatience = 5000

@@ -32,6 +32,7 @@ var commands = [...]func(*Set) Command{
 	OpForwarded:   func(*Set) Command { return new(Forwarded) },
 	OpLeave:       func(*Set) Command { return new(Leave) },
 	OpAdjust:      func(*Set) Command { return new(Adjust) },
+	OpExtend:      func(*Set) Command { return new(Extend) },
 	OpKeep:        func(*Set) Command { return new(Keep) },
 	OpKnows:       func(*Set) Command { return new(Knows) },
 	OpRaise:       func(*Set) Command { return new(Raise) },
@@ -119,6 +120,7 @@ func (*TakeBack) op() Op    { return OpTakeBack }
 func (*Began) op() Op       { return OpBegan }
 func (*SettleEarly) op() Op { return OpSettleEarly }
 func (*Keep) op() Op        { return OpKeep }
+func (*Extend) op() Op      { return OpExtend }
 
 // The fields of the commands, as they lie in logs and go between nodes: their order never changes.
 
@@ -136,6 +138,11 @@ func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
 func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
 func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
 func (*Began) code(*codec.Codec)        {}
+
+func (c *Extend) code(w *codec.Codec) {
+	codec.Int64(w, &c.Queue)
+	codec.Int32(w, &c.Ms)
+}
 
 func (c *Declare) code(w *codec.Codec) {
 	codec.Int64(w, &c.Queue)

@@ -22,8 +22,8 @@ type Env struct {
 	Patience time.Duration
 	// Closed is told of a vhost that was open, and is closed now. Nil: nobody wants to know.
 	Closed func(vhost string)
-	// Waits is told of a vhost that is closed, every few seconds. Nil: the same.
-	Waits  func(*topology.VHost)
+	// Waits is told of a vhost that is closed or slow to open, and again within the time that it is told. Nil: the same.
+	Waits  func(v *topology.VHost, again time.Duration)
 	Logger zerolog.Logger
 }
 
@@ -110,6 +110,9 @@ const (
 	lookPause = 5 * time.Second  // between two looks at all vhosts when nothing changes
 	lookTime  = 15 * time.Second // for one: a service that is silent is asked no more in it
 	sayPause  = time.Minute      // between two lines of the log that say the same
+
+	slowTime  = 200 * time.Millisecond // of a look, after which vhosts that are not open yet count as closed
+	waitsTime = 2*lookPause + lookTime // between two words to Env.Waits, at most, and some to spare
 )
 
 // Watch opens the encrypted vhosts, takes over new keys, and tells the log what is closed and why, until the context ends.
@@ -128,15 +131,17 @@ func (k *Keys) Watch(ctx context.Context) {
 func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
+	slow := time.AfterFunc(slowTime, func() { k.encrypted(k.tellWaits) })
+	defer slow.Stop()
 	k.encrypted(func(record *topology.VHost, v *VHost) {
 		err := v.open(ctx, k.Service, record.Keys)
-		if err == nil {
-			if err = v.confirm(ctx, k.Service, record.Keys); err != nil && k.Closed != nil {
-				k.Closed(record.Name)
-			}
+		wasOpen := err == nil
+		if wasOpen {
+			err = v.confirm(ctx, k.Service, record.Keys)
 		}
-		if err != nil && k.Waits != nil {
-			k.Waits(record)
+		k.tellWaits(record, v) // before its consumers go
+		if wasOpen && err != nil && k.Closed != nil {
+			k.Closed(record.Name)
 		}
 		last, closed := said[record.Name]
 		switch {
@@ -148,6 +153,12 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 			k.Logger.Error().Err(err).Str("vhost", record.Name).Msg("the encrypted vhost is closed")
 		}
 	})
+}
+
+func (k *Keys) tellWaits(record *topology.VHost, v *VHost) {
+	if k.Waits != nil && !v.isOpen() {
+		k.Waits(record, waitsTime)
+	}
 }
 
 // encrypted visits all encrypted vhosts.

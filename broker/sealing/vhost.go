@@ -96,6 +96,13 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	return failed
 }
 
+// isOpen tells whether the vhost has been opened, and not closed since.
+func (v *VHost) isOpen() bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.period.Load() != nil && !v.closed
+}
+
 // state tells why the vhost is closed, nil if it is open, or about to be.
 func (v *VHost) state() State {
 	v.mu.RLock()

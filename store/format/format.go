@@ -21,7 +21,7 @@ const (
 	V2 Version = 2
 	// V3 came with queues that remember what they have refused, and flag whatever comes out of order; streams that keep what their readers
 	// hold; unused classic queues that outlive the time without a broker; the counting of what users use; names for direct replies that say
-	// their vhost; jobs that move messages; dead letters that are not taken for others, nor passed on twice; encrypted vhosts; exchanges that are kept
+	// their vhost; jobs that move messages; dead letters that are not taken for others, nor passed on twice; encrypted vhosts, whose queues do not expire while they are closed; exchanges that are kept
 	// though they are not durable; consumers for which their session acknowledges, from the start or later; acknowledgements that are applied ahead of the disk;
 	// bindings that say their place in a consistent hash; stored patterns in all of PCRE's syntax.
 	V3 Version = 3
