@@ -80,6 +80,9 @@ func (s *Store) MakeRoom() bool {
 	return s.free() >= s.reclaimer.room
 }
 
+// Spare is how many bytes the disk has left beyond what the store needs to go on. It does not wait.
+func (s *Store) Spare() uint64 { return max(s.free(), s.reclaimer.room) - s.reclaimer.room }
+
 // free is how many bytes the disk has left; very many if it does not tell.
 func (s *Store) free() uint64 {
 	usage, err := s.disk.GetDiskUsage(s.dir)

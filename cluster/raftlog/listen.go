@@ -46,6 +46,8 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		if isMember(m.log.conf, from) {
 			m.meetCandidate(message)
 		}
+	case raftpb.MsgApp:
+		return m.hasRoomFor(message)
 	case raftpb.MsgHeartbeatResp:
 		if started := !message.GetReject(); started != m.serves[from] {
 			m.serves[from], m.changed = started, true

@@ -54,6 +54,7 @@ type member struct {
 	awaiting  uint64            // the tick at which a change of members is proposed anew; 0: none is under way
 	dismissed bool              // others say that this node is no member any more
 	forgetful bool              // it does not have what it has promised
+	fullUntil uint64            // tick until which entries are left out for lack of room; 0: none were
 	heard     map[uint64]uint64 // at which tick other members were last heard
 	serves    map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
 	nextBeat  map[uint64]uint64 // from which tick on their next answer to a heartbeat counts

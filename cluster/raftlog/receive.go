@@ -45,11 +45,14 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 	in := &incoming{message: message, done: make(chan error, 1)}
 	wipe(into) // of what was torn
 	if in.head, err = into.Take(r, m.proceed); err != nil {
-		wipe(into)
+		h.discard(into)
+		if errors.Is(err, errNoRoom) {
+			m.lacksRoom()
+		}
 		return err
 	}
 	if s := message.GetSnapshot().GetMetadata(); s.GetIndex() != in.head.Index || s.GetTerm() != in.head.Term {
-		wipe(into)
+		h.discard(into)
 		return fmt.Errorf("group %d: what came is of entry %d, announced was %d", m.group, in.head.Index, s.GetIndex())
 	}
 	m.applier.do(func() { // from now on nothing is written to where the group lies now, but entries
@@ -57,7 +60,7 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 		m.worker.answered([]step{{member: m, arrived: in}})
 	})
 	if err = m.await(in.done); errors.Is(err, errNotNeeded) {
-		wipe(into)
+		h.discard(into)
 	}
 	return err
 }
@@ -66,6 +69,12 @@ func wipe(s *entries.Store) {
 	b := s.NewBatch()
 	s.ClearTo(b)
 	s.WriteLazily(b)
+}
+
+// discard removes a space, and has the store give back what it took.
+func (h *Host) discard(s *entries.Store) {
+	wipe(s)
+	h.Store.Reclaim(h.HeldBytes())
 }
 
 // readStreamHead reads what stands in front of a state.
@@ -119,7 +128,7 @@ func (h *Host) endReceiving(group uint64) {
 	h.running.Done()
 }
 
-// proceed tells whether it is still worth the while to write what comes.
+// proceed tells whether it is still worth the while to write what comes, and whether there is room for it.
 func (m *member) proceed() error {
 	select {
 	case <-m.host.closed:
@@ -127,8 +136,11 @@ func (m *member) proceed() error {
 	case <-m.gone:
 		return oplog.ErrClosed
 	default:
-		return nil
 	}
+	if !m.host.Store.MakeRoom() {
+		return errNoRoom
+	}
+	return nil
 }
 
 // await waits for the worker or the applier to say something, for as long as they are there.
@@ -215,6 +227,6 @@ func (a *applier) install(in *incoming) {
 	a.reckon(head)
 	a.state, a.sparse, a.marks = 0, nil, nil
 	a.writing, a.packing, a.installing = false, false, false
-	wipe(old)
+	a.member.host.discard(old)
 	in.done <- nil
 }

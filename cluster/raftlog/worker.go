@@ -20,7 +20,8 @@ type worker struct {
 	steps   []step
 	stopped bool
 
-	ticks   uint64      // so many have passed
+	ticks   uint64 // so many have passed
+	intake  intake
 	ticking atomic.Bool // one waits in the inbox
 	disk    diskWatch
 	started bool // see starting
