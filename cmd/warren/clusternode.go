@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ const joinTime = 2 * time.Minute
 // openCluster makes the broker a node of a cluster.
 func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, logs raftlog.Options, config *broker.Config) error {
 	config.NoClients = s.values.Text("role") == "backend"
-	if err := tryListeners(config); err != nil {
+	if err := cmp.Or(s.tryListeners(config), tryReadyFile(s.values.Text("ready_file"))); err != nil {
 		return err
 	}
 	cookie, err := goodCookie(s.values)
@@ -76,7 +77,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 
 // tryListeners finds an address that the broker could not listen at, before the cluster counts on the node: its member of etcd would be
 // missed in the majority, and the groups that it is given would be away.
-func tryListeners(c *broker.Config) error {
+func (s *server) tryListeners(c *broker.Config) error {
 	specs := c.Management
 	if !c.NoClients {
 		specs = slices.Concat(c.Listeners, specs)
@@ -84,14 +85,34 @@ func tryListeners(c *broker.Config) error {
 	if !c.MetricsIfFree {
 		specs = slices.Concat(specs, c.Metrics)
 	}
+	addresses := []string{s.values.Address("cluster_listen")}
+	if s.values.Boolean("etcd_embed") {
+		addresses = append(addresses, s.values.Address("etcd_listen"), s.values.Address("etcd_peer_listen"))
+	}
+	for _, address := range addresses { // so that none of these is given twice. Who listens there later says if one is not free
+		if l, err := net.Listen("tcp", address); err == nil {
+			defer func() { _ = l.Close() }()
+		}
+	}
 	for _, spec := range specs {
 		l, err := net.Listen("tcp", spec.Address)
 		if err != nil {
 			return err
 		}
-		_ = l.Close() // the broker will say if the address is not free
+		defer func() { _ = l.Close() }() // the broker will say if the address is not free
 	}
 	return nil
+}
+
+// tryReadyFile finds, for the same reason, that the ready file could not be written.
+func tryReadyFile(file string) error {
+	if file == "" {
+		return nil
+	}
+	if err := writeWhole(file+".try", ""); err != nil {
+		return err
+	}
+	return os.Remove(file + ".try")
 }
 
 // discoveredJoinTime is joinTime for nodes with peer discovery, whose operators are used to RabbitMQ's.

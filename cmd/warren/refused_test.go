@@ -3,6 +3,7 @@ package main
 import (
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -57,4 +58,34 @@ func TestAFirstStartThatFailsTakesNoVote(t *testing.T) {
 	}
 	c.begin(1)
 	c.healthy(0, 2)
+}
+
+// TestWrongSettingsOfANewNodeTakeNoVote: these would be met only when the broker starts.
+func TestWrongSettingsOfANewNodeTakeNoVote(t *testing.T) {
+	for name, wrong := range map[string]func(c *trio) []string{
+		"one address twice": func(c *trio) []string {
+			at := freePorts(c.t, 1)[0]
+			return []string{"--listen", at, "--management-listen", at}
+		},
+		"the address for nodes": func(c *trio) []string { return []string{"--listen", c.ports[portsOfNode+1]} },
+		"the address of etcd":   func(c *trio) []string { return []string{"--listen", c.ports[portsOfNode+2]} },
+		"a ready file":          func(c *trio) []string { return []string{"--ready-file", filepath.Join(c.dir, "none", "ready")} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2)}
+			c.hold(2)
+			c.join(0)
+			c.begin(0)
+			c.nodes[0].ready()
+			c.join(1)
+			right := []string{"--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", ""}
+			p := launch(t, c.dir, slices.Concat(c.args(1), right, wrong(c))...)
+			if code := p.ends(); code != 1 {
+				t.Errorf("exit code %d: %s", code, p.stderr.String())
+			}
+			c.must(0, "add_vhost more")
+			c.begin(1)
+			c.healthy(0, 2)
+		})
+	}
 }
