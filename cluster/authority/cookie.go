@@ -166,6 +166,11 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 	if r.Proof, err = s.checkProof(conn, q.Proof); err != nil {
 		return r, names, err
 	}
+	if s.Takes != nil {
+		if err := s.Takes(); err != nil {
+			return r, names, err
+		}
+	}
 	r.Node = s.Node
 	a, err := s.Dir.Authority()
 	if errors.Is(err, ErrNone) {

@@ -27,6 +27,7 @@ type Options struct {
 	Shares   bool             // who has the cookie may have the authority's key
 	Node     string           // this node's name
 	Others   func() []string  // where the other nodes listen, of which some may sign
+	Takes    func() error     // why no node gets a token by the cookie now; nil: there is never a reason
 	Logger   zerolog.Logger
 }
 

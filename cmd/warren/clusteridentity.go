@@ -110,6 +110,7 @@ func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	o := authority.Options{
 		Dir: s.dir, Identity: s.identity, Life: s.values.Duration("cluster_tls.lifetime"), Tell: s.tell, Logger: s.journal.Area("default"),
 		Cookie: s.cookie, Shares: discovers(s.values) || there(chosenFile(s.values)), Node: n.Name, Others: n.Addresses,
+		Takes: func() error { return s.takesNodes(n.Name) },
 	}
 	a := authority.NewServer(o)
 	doors := map[string]transport.Door{

@@ -102,16 +102,27 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	case noCookie != nil:
 		return "", noCookie
 	}
+	p.joining.Store(true) // before the other node is asked: of two that join each other, one at least is refused
+	defer p.joining.Store(false)
 	enter, err := p.admission(ctx, cookie, address, order{Node: name, From: p.values.Text("node_name"), Far: far})
 	if err != nil {
 		return "", err
 	}
 	ran := p.running != nil || p.search != nil
 	said, err := p.changeCluster(ctx, enter)
+	p.joining.Store(false)
 	if ran {
 		err = errors.Join(err, p.startApp(ctx))
 	}
 	return said, err
+}
+
+// takesNodes refuses those who would join while this node is about to leave its cluster for another. Any goroutine may call it.
+func (p *program) takesNodes(name string) error {
+	if p.joining.Load() {
+		return fmt.Errorf("%s is joining a node itself: let one node join at a time", name)
+	}
+	return nil
 }
 
 var errItself = errors.New("a node cannot join itself, or another of the same name")
@@ -156,8 +167,6 @@ func (p *program) admission(ctx context.Context, cookie authority.Cookie, addres
 	_, signer, err := cookie.Token(ctx, address, o.Node)
 	op, _ := errors.AsType[*net.OpError](err)
 	if op != nil && op.Op == "remote error" { // TLS says that only operators are let in there
-		p.asking.Store(true)
-		defer p.asking.Store(false)
 		if err = askToBeFirst(ctx, cookie, address, o); err == nil {
 			_, signer, err = cookie.Token(ctx, address, o.Node)
 		}

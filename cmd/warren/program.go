@@ -40,7 +40,7 @@ type program struct {
 	remote  *remote
 	opened  func() error   // calls open the first time
 	booting atomic.Bool    // a broker is being started; any goroutine may look
-	asking  atomic.Bool    // it waits for another node to become the first of a cluster; any goroutine may look
+	joining atomic.Bool    // it is on its way into the cluster of another node; any goroutine may look
 	address string         // where other nodes reach this one; "": nowhere
 	unlist  func()         // takes the node out of the list of this machine; nil: it is not in it
 	running *server        // nil: the broker is stopped
@@ -164,6 +164,7 @@ func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
 		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
+		takesNodes: p.takesNodes,
 	}
 	s.waits = func() error { // probes have to be answered, or the others may never be started
 		err := p.opened()

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 // TestABrokerWithDataCannotJoin: the cluster keeps its majority of etcd, and the broker goes on alone.
@@ -88,4 +91,44 @@ func TestWrongSettingsOfANewNodeTakeNoVote(t *testing.T) {
 			c.healthy(0, 2)
 		})
 	}
+}
+
+// TestTwoClustersOfOneJoinEachOtherAtOnce: each would leave the cluster that the other is about to enter. A node that is refused keeps its messages.
+func TestTwoClustersOfOneJoinEachOtherAtOnce(t *testing.T) {
+	t.Setenv("WARREN_DISTRIBUTED_COOKIE", runbookCookie)
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 2)}
+	c.hold(2)
+	for i := range c.nodes {
+		c.begin(i)
+		c.nodes[i].ready()
+		c.keep(i, fmt.Sprint("own", i))
+	}
+	var codes [2]int
+	var both sync.WaitGroup
+	meet, ended := make(chan struct{}), make(chan struct{})
+	end := sync.OnceFunc(func() { close(ended) })
+	for i := range c.nodes {
+		at := heldUp(t, c.ports[portsOfNode*(1-i)+1], func() { // they ask in step
+			select {
+			case meet <- struct{}{}:
+			case <-meet:
+			case <-ended:
+			case <-time.After(5 * time.Second):
+			}
+		})
+		both.Go(func() {
+			defer end()
+			var said string
+			said, codes[i] = c.ctl(i, "join_cluster", at)
+			t.Log(said)
+		})
+	}
+	both.Wait()
+	for i, code := range codes {
+		if code != 0 {
+			c.has(i, fmt.Sprint("own", i))
+		}
+	}
+	c.must(1, "join_cluster "+c.ports[1])
+	c.healthy(0, 2)
 }

@@ -53,6 +53,7 @@ type server struct {
 	trusted     *truststore.Store           // nil: only authorities are trusted
 	awaitReload func(context.Context) error // does what SIGHUP does, and waits for it
 	waits       func() error                // is told that the node holds its data directory, and may wait long for the others
+	takesNodes  func(name string) error     // tells why no node can join this one now
 	typed       map[string]string           // the flags at the start
 
 	mu     sync.Mutex // guards what follows

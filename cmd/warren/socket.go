@@ -151,8 +151,8 @@ func (p *program) ordered(c *controlSocket, do func(context.Context, order) (str
 		}
 		if o.From == c.node { // it would wait for its own order to end
 			err = errItself
-		} else if o.From != "" && p.asking.Load() { // the two might wait for each other
-			err = fmt.Errorf("%s is joining a node itself: let one node join at a time", c.node)
+		} else if o.From != "" && err == nil { // the two might wait for each other
+			err = p.takesNodes(c.node)
 		}
 		if err != nil {
 			answer(w, err)
