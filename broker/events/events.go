@@ -4,12 +4,13 @@
 //  1. Whoever knows of something calls Tell, Log or Trace. Nothing is made of it while nobody has bound a queue.
 //  2. One goroutine publishes what was said, in order, as the broker itself.
 //
-// Tell and Log never wait: what comes too fast is dropped, and counted in the log. Trace waits, as the firehose must not
-// leave anything out.
+// Tell, Done and Log never wait: what comes too fast is dropped, and counted in the log. The events of one change wait as one,
+// however many they are. Trace waits, as the firehose must not leave anything out.
 package events
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,21 +69,35 @@ type Announcer struct {
 	once       sync.Once
 }
 
-// announcement is one message.
+// announcement is one message, or a change.
 type announcement struct {
 	vhost, exchange, key string
 	props                protocol.Properties
 	body                 []byte
+	change               *change
+}
+
+// change is what one change of the metadata has brought about. Its messages are made when their turn comes.
+type change struct {
+	by     string
+	atMs   int64
+	events []topology.Event
 }
 
 // Announcements wait until they are published: so many, and so many bytes of them.
 const (
 	waitingMax = 4096
 	octetsMax  = 8 << 20
+	// A change takes eventOctets of the room for each event, and changeOctetsMax at most: the largest leave room for others.
+	eventOctets     = 256
+	changeOctetsMax = octetsMax / 8
 )
 
 // size is how many bytes of the room an announcement takes: a larger one than all of it waits alone.
 func (a *announcement) size() int64 {
+	if a.change != nil {
+		return int64(min(len(a.change.events)*eventOctets, changeOctetsMax))
+	}
 	return int64(min(len(a.key)+len(a.props)+len(a.body), octetsMax))
 }
 
@@ -143,17 +158,24 @@ func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
 	if a == nil || !a.heard(a.VHost, eventExchange) {
 		return
 	}
-	now := a.Clock()
-	headers := fields()
-	if user != "" {
-		headers = append(headers, protocol.Field{Key: "user_who_performed_action", Value: user})
+	a.offer(a.event(name, user, a.Clock(), fields()))
+}
+
+// event makes the message of an event.
+func (a *Announcer) event(name, user string, now int64, headers protocol.Table) announcement {
+	if user != "" && !has(headers, topology.ActorField) {
+		headers = append(headers, protocol.Field{Key: topology.ActorField, Value: user})
 	}
 	headers = append(headers, protocol.Field{Key: "timestamp_in_ms", Value: now})
 	list := protocol.PropertyList{
 		Present: protocol.FlagHeaders | protocol.FlagDeliveryMode | protocol.FlagTimestamp, Headers: headers.Raw(), DeliveryMode: 2,
 		Timestamp: uint64(now / 1000),
 	}
-	a.offer(announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)})
+	return announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)}
+}
+
+func has(t protocol.Table, key string) bool {
+	return slices.ContainsFunc(t, func(f protocol.Field) bool { return f.Key == key })
 }
 
 // Done says what a change of the metadata has brought about.
@@ -161,14 +183,8 @@ func (a *Announcer) Done(by string, before *topology.Catalog, done func() []topo
 	if a == nil || !a.heard(a.VHost, eventExchange) {
 		return
 	}
-	for _, d := range done() {
-		a.Tell(d.Name, by, func() protocol.Table {
-			if d.Name == "queue.created" {
-				members := protocol.Array{a.Name}
-				return append(d.Fields, protocol.Field{Key: "leader", Value: a.Name}, protocol.Field{Key: "members", Value: members})
-			}
-			return d.Fields
-		})
+	if events := done(); len(events) > 0 {
+		a.offer(announcement{change: &change{by, a.Clock(), events}})
 	}
 }
 
@@ -219,13 +235,10 @@ func (a *Announcer) run() {
 				taken += one.size()
 				a.publish(&one)
 			}
-			if err := a.door.Flush(); err != nil {
-				a.Logger.Error().Err(err).Msg("an announcement was not taken")
-			}
+			a.flush()
 			if n := a.dropped.Swap(0); n > 0 {
 				a.Logger.Warn().Int64("announcements", n).Msg("more happened than could be told")
 			}
-			a.door.Wait()
 			a.room.Release(taken)
 		case <-a.ctx.Done():
 			return
@@ -233,7 +246,36 @@ func (a *Announcer) run() {
 	}
 }
 
+// flush hands in what was published, and waits for the groups.
+func (a *Announcer) flush() {
+	if err := a.door.Flush(); err != nil {
+		a.Logger.Error().Err(err).Msg("an announcement was not taken")
+	}
+	a.door.Wait()
+}
+
+// publishChange publishes the events of a change, waitingMax of them at a time.
+func (a *Announcer) publishChange(c *change) {
+	for i, e := range c.events {
+		if a.ctx.Err() != nil {
+			return
+		}
+		if e.Name == "queue.created" && has(e.Fields, "owner_pid") { // a classic queue
+			e.Fields = append(e.Fields, protocol.Field{Key: "leader", Value: a.Name}, protocol.Field{Key: "members", Value: protocol.Array{a.Name}})
+		}
+		one := a.event(e.Name, c.by, c.atMs, e.Fields)
+		a.publish(&one)
+		if (i+1)%waitingMax == 0 {
+			a.flush()
+		}
+	}
+}
+
 func (a *Announcer) publish(one *announcement) {
+	if one.change != nil {
+		a.publishChange(one.change)
+		return
+	}
 	p := a.publishers[one.vhost]
 	if p == nil {
 		p = dispatch.NewPublisher(a.door, auth.System, one.vhost, a.Catalog)

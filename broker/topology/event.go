@@ -20,6 +20,9 @@ type Event struct {
 	Fields protocol.Table
 }
 
+// ActorField names who has brought an event about. An Event has it only if that is not who asked for the change.
+const ActorField = "user_who_performed_action"
+
 type actorKey struct{}
 
 // By gives a context for changes that user makes.
@@ -125,6 +128,8 @@ func tellUser(t *transition, names []string, value []byte) []Event {
 		return []Event{{"user.created", protocol.Table{name}}, tags}
 	case before.PasswordHash != r.PasswordHash:
 		return []Event{{"user.password.changed", protocol.Table{name}}, tags}
+	case slices.Equal(before.Tags, r.Tags):
+		return nil
 	}
 	return []Event{tags}
 }
@@ -245,12 +250,18 @@ func tellQueue(t *transition, names []string, value []byte) []Event {
 		return nil
 	}
 	r := record[QueueRecord](value)
-	return one("queue.created", append(which, field("type", check.QueueTypes[r.Type]), field("durable", r.Durable),
-		field("auto_delete", r.AutoDelete), field("exclusive", r.Exclusive),
-		field("arguments", Terms(r.Arguments.Decode())), field("owner_pid", ""))...)
+	which = append(which, field("type", check.QueueTypes[r.Type]), field("durable", r.Durable),
+		field("auto_delete", r.AutoDelete), field("arguments", Terms(r.Arguments.Decode())))
+	switch r.Type {
+	case "classic":
+		which = append(which, field("exclusive", r.Exclusive), field("owner_pid", ""))
+	case "quorum":
+		which = append(which, field("exclusive", r.Exclusive))
+	}
+	return one("queue.created", which...)
 }
 
-func tellBinding(_ *transition, names []string, value []byte) []Event {
+func tellBinding(t *transition, names []string, value []byte) []Event {
 	kind := "queue"
 	if names[2] == "x" {
 		kind = "exchange"
@@ -259,9 +270,23 @@ func tellBinding(_ *transition, names []string, value []byte) []Event {
 	if value == nil {
 		event = "binding.deleted"
 	}
-	return one(event, field("vhost", names[0]), field("source_name", names[1]), field("source_kind", "exchange"),
+	list := one(event, field("vhost", names[0]), field("source_name", names[1]), field("source_kind", "exchange"),
 		field("destination_name", names[3]), field("destination_kind", kind), field("routing_key", names[4]),
 		field("arguments", Terms(protocol.RawTable(names[5]).Decode())))
+	if value == nil && kind == "queue" && t.unbindsItself(names[0], names[3]) {
+		list[0].Fields = append(list[0].Fields, field(ActorField, internalUser))
+	}
+	return list
+}
+
+// unbindsItself tells whether a classic queue or a stream was deleted: RabbitMQ removes their bindings in its own name.
+func (t *transition) unbindsItself(vhost, name string) bool {
+	v := t.before.VHost(vhost)
+	if v == nil {
+		return false
+	}
+	q := v.Queue(name)
+	return q != nil && q.Type != "quorum" && t.after.QueueByID(q.ID) == nil
 }
 
 // Terms are the fields of a table as RabbitMQ writes them in an event.

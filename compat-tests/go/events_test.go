@@ -3,6 +3,7 @@ package compat
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -112,6 +113,63 @@ func TestEventsOfVHosts(t *testing.T) {
 	equal(t, "queue type", c.event(events, "vhost.created", "name", vhost).Headers["default_queue_type"], any("classic"))
 	m.must(http.StatusNoContent, put, "/vhosts/"+inPath, object{"description": "new"})
 	equal(t, "description", c.event(events, "vhost.updated", "name", vhost).Headers["description"], any("new"))
+}
+
+func TestEventsOfQueuesByType(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	c := connect(t)
+	c.since4()
+	events := c.listen("amq.rabbitmq.event", "#")
+	const all = "arguments auto_delete durable name timestamp_in_ms type user_who_performed_action vhost"
+	for _, want := range []struct{ kind, more, unbinder string }{
+		{"classic", "exclusive leader members owner_pid", "rmq-internal"},
+		{"quorum", "exclusive", c.user()},
+		{"stream", "", "rmq-internal"},
+	} {
+		vhost, inPath := m.vhost()
+		declare := func(name string) {
+			m.must(created, put, "/queues/"+inPath+"/"+name, object{"durable": true, "arguments": object{"x-queue-type": want.kind}})
+			m.must(created, post, "/bindings/"+inPath+"/e/amq.direct/q/"+name, object{"routing_key": "k"})
+		}
+		declare("q")
+		headers := slices.Sorted(maps.Keys(c.event(events, "queue.created", "vhost", vhost).Headers))
+		wanted := slices.Sorted(strings.FieldsSeq(all + " " + want.more))
+		equal(t, "headers for "+want.kind, strings.Join(headers, " "), strings.Join(wanted, " "))
+		unbinds := func(path, who string) {
+			t.Helper()
+			m.must(http.StatusNoContent, remove, path, nil)
+			equal(t, "who unbinds for "+want.kind+" "+path, c.event(events, "binding.deleted", "vhost", vhost).Headers["user_who_performed_action"], any(who))
+		}
+		unbinds("/queues/"+inPath+"/q", want.unbinder)
+		declare("unbound")
+		unbinds("/bindings/"+inPath+"/e/amq.direct/q/unbound/k", c.user())
+		declare("last")
+		unbinds("/vhosts/"+inPath, want.unbinder)
+	}
+}
+
+func TestAUserThatIsImportedAgainIsNoEvent(t *testing.T) {
+	t.Parallel()
+	m := manage(t)
+	c := connect(t)
+	c.since4()
+	events := c.listen("amq.rabbitmq.event", "user.#")
+	name := unique("user")
+	user := object{
+		"name": name, "tags": []string{"management"}, "hashing_algorithm": "rabbit_password_hashing_sha256", "password_hash": strings.Repeat("A", 48),
+	}
+	for range 2 {
+		m.must(http.StatusNoContent, post, "/definitions", object{"users": []object{user}})
+	}
+	m.must(http.StatusNoContent, remove, "/users/"+name, nil)
+	var told []string
+	for !slices.Contains(told, "user.deleted") {
+		if d := c.next(events); d.Headers["name"] == name {
+			told = append(told, d.RoutingKey)
+		}
+	}
+	equal(t, "events", strings.Join(told, " "), "user.created user.tags.set user.deleted")
 }
 
 // user is who the tests log in as.
