@@ -284,7 +284,7 @@ func (b *Broker) startGroups() error {
 	return b.groups.begin(opening{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
 		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
 		DeadLetters: b.groups.deadLetters, Work: b.groups.workers.Wake, Delivered: delivered, Upgrade: c.Upgrade, Metered: c.Usage.On,
-		Serving: func() bool { return b.started.Load() && !b.closing.Load() },
+		Serving: func() bool { return b.started.Load() && !b.closing.Load() }, Deaths: &b.registry.Board.Flow.Deaths,
 	}})
 }
 

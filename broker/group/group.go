@@ -20,6 +20,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
@@ -48,6 +49,8 @@ type Hooks struct {
 	Upgrade format.Upgrade
 	// Metered says whether what users do is counted, once the format in force has that.
 	Metered bool
+	// Deaths counts the messages that die while the group leads. Nil: nobody counts.
+	Deaths *stats.Deaths
 	// Fatal ends the process: the group's state can no longer be relied on.
 	Fatal func(error)
 }
@@ -97,6 +100,9 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.Flight.Resize(flightBytes)
 	g.held = map[queue.SessionKey][]Event{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, debt{index, bytes}) })
+	if hooks.Deaths != nil {
+		g.set.Died = g.died
+	}
 	ready := make(chan struct{})
 	log, err := host.Open(id, members, &machine{Group: g, ready: ready})
 	if err != nil {
@@ -192,6 +198,23 @@ func (g *Group) apply(entries []oplog.Entry) {
 		g.log.Account(d.index, d.bytes)
 	}
 	g.debts = g.debts[:0]
+}
+
+// died counts on the leader alone: other members, and a member that reads its log again, see the same messages die.
+func (g *Group) died(c *queue.Config, reason queue.Reason, count uint32, arrived bool) {
+	strategy := stats.Discard
+	switch {
+	case !g.leading || c.Type > queue.Quorum:
+		return
+	case arrived:
+		g.hooks.Deaths.Arrived.Add(uint64(count))
+		return
+	case c.AtLeastOnce:
+		strategy = stats.AtLeastOnce
+	case c.DeadLetter:
+		strategy = stats.AtMostOnce
+	}
+	g.hooks.Deaths.Died[c.Type][strategy][reason-1].Add(uint64(count))
 }
 
 // debt is a change in the live bytes of an entry.

@@ -146,6 +146,7 @@ func global(p *page, all *picture) {
 			p.series("rabbitmq_global_"+m.name, amqp+`,queue_type="`+erlangTypes[t]+`"`, float64(sum))
 		}
 	}
+	deaths(p, &all.board.Flow.Deaths)
 	sizes(p, all.board.Flow.Sizes.Load())
 	confirms(p, &all.board.Confirms)
 }

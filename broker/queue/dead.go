@@ -43,6 +43,9 @@ func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 	if reason == ExpiredTTL {
 		q.stats.Expired += uint64(r.Count)
 	}
+	if s.Died != nil && reason <= DeliveryLimit {
+		s.Died(q.config, reason, r.Count, false)
+	}
 	q.depart(&r)
 	if !q.config.DeadLetter {
 		q.stats.Dropped += uint64(r.Count)
@@ -96,7 +99,9 @@ func (c *Forwarded) apply(s *Set) {
 	if q == nil {
 		return
 	}
-	s.dropOutbox(q, c.From, c.To)
+	if letters := s.dropOutbox(q, c.From, c.To); s.Died != nil && q.config.AtLeastOnce {
+		s.Died(q.config, 0, letters, true)
+	}
 	s.afterOutbox(q)
 }
 
@@ -112,16 +117,20 @@ func (s *Set) afterOutbox(q *queue) {
 	s.settle(q)
 }
 
-// dropOutbox lets go of dead letters.
-func (s *Set) dropOutbox(q *queue, from, to uint64) {
+// dropOutbox lets go of what is in the outbox, and tells how many dead letters were among it.
+func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 	q.ownExtras()
 	q.outbox.Take(from, to, func(chunk *ledger.Chunk[dead], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
 			s.releaseBytes(&r)
 		})
+		if chunk.Item.move == nil {
+			letters += uint32(bits.OnesCount64(taken))
+		}
 		s.leaveOutbox(q.id, chunk, taken, true)
 	})
+	return letters
 }
 
 // dropLetters lets go of all dead letters of a queue, and gives their number. What is moved out of the queue is none of them.

@@ -26,6 +26,10 @@ import (
 
 // Set is the queues of one group. owner: the group's log
 type Set struct {
+	// Died is told, while an entry is applied, of messages that die, and of at-least-once letters that have arrived. It is no part of the
+	// state, and must not touch it. Nil: nobody counts.
+	Died func(c *Config, reason Reason, count uint32, arrived bool)
+
 	queues   map[ID]*queue
 	sessions map[SessionKey]*session
 	recent   *session

@@ -32,6 +32,24 @@ type Flow struct {
 	WantConfirm atomic.Uint64 // messages whose publisher waits for a confirm
 	ByType      [QueueTypes]Shared
 	Sizes       SharedSizes // of published messages
+	Deaths      Deaths
+}
+
+// Strategy is what a queue does with messages that die.
+type Strategy uint8
+
+// Strategies.
+const (
+	Discard Strategy = iota
+	AtMostOnce
+	AtLeastOnce
+	Strategies // how many there are
+)
+
+// Deaths counts the messages that have died in queues while these were led here.
+type Deaths struct {
+	Died    [QueueTypes][Strategies][4]atomic.Uint64 // the last index is queue.Reason, less one
+	Arrived atomic.Uint64                            // at-least-once letters that their targets have confirmed
 }
 
 // SizeLimits are the largest bodies that the buckets of Sizes hold, in bytes. What is larger is in one more bucket.
