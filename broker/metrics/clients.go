@@ -22,6 +22,7 @@ var channelFamilies = []family[channelRow]{
 		{"channel_consumers", gauge, "Consumers on a channel", func(c *channelRow) float64 { return float64(c.Consumers) }, nil},
 		{"channel_messages_unacked", gauge, "Delivered but not yet acknowledged messages", func(c *channelRow) float64 { return float64(c.Unacked) }, nil},
 		{"channel_messages_unconfirmed", gauge, "Published but not yet confirmed messages", func(c *channelRow) float64 { return float64(c.Unconfirmed) }, nil},
+		{"channel_messages_uncommitted", gauge, "Messages that wait for the commit of a transaction", func(c *channelRow) float64 { return float64(c.Uncommitted) }, nil},
 		{"channel_acks_uncommitted", gauge, "Acknowledgements in a transaction not yet committed", func(c *channelRow) float64 { return float64(c.UncommittedAcks) }, nil},
 		{"consumer_prefetch", gauge, "Limit of unacknowledged messages for each consumer", func(c *channelRow) float64 { return float64(c.Prefetch) }, nil},
 		{"channel_prefetch", gauge, "Limit of unacknowledged messages for all consumers of a channel", func(c *channelRow) float64 { return float64(c.Global) }, nil},
@@ -47,21 +48,32 @@ var channelFamilies = []family[channelRow]{
 var connectionFamilies = []family[connectionRow]{
 	{"connection_coarse_metrics", []metric[connectionRow]{
 		{"connection_incoming_bytes_total", counter, "Bytes received on a connection", func(c *connectionRow) float64 { return float64(c.OctetsIn) },
-			func(all *picture) float64 { return float64(all.total[stats.OctetsIn]) }},
+			func(all *picture) float64 { return float64(all.volume.OctetsIn) }},
 		{"connection_outgoing_bytes_total", counter, "Bytes sent on a connection", func(c *connectionRow) float64 { return float64(c.OctetsOut) },
-			func(all *picture) float64 { return float64(all.total[stats.OctetsOut]) }},
+			func(all *picture) float64 { return float64(all.volume.OctetsOut) }},
 	}},
 	{"connection_metrics", []metric[connectionRow]{
-		{"connection_incoming_packets_total", counter, "Reads from a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsIn) }, nil},
-		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsOut) }, nil},
+		{"connection_incoming_packets_total", counter, "Reads from a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsIn) },
+			func(all *picture) float64 { return float64(all.volume.PacketsIn) }},
+		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsOut) },
+			func(all *picture) float64 { return float64(all.volume.PacketsOut) }},
 		{"connection_channels", gauge, "Channels on a connection", func(c *connectionRow) float64 { return float64(c.Channels) }, nil},
 	}},
+}
+
+// ofExchange is a count of an exchange, and the one of the node that stands for all exchanges.
+func ofExchange(name, help string, own, whole stats.Kind) metric[exchangeRow] {
+	return metric[exchangeRow]{
+		name, counter, help, func(x *exchangeRow) float64 { return float64(x.counts[own]) },
+		func(all *picture) float64 { return float64(all.total[whole]) },
+	}
 }
 
 // exchangeFamilies are the numbers of exchanges.
 var exchangeFamilies = []family[exchangeRow]{
 	{"exchange_metrics", []metric[exchangeRow]{
-		{"exchange_messages_published_total", counter, "Messages published into an exchange", func(x *exchangeRow) float64 { return float64(x.counts[stats.PublishIn]) },
-			func(all *picture) float64 { return float64(all.total[stats.Publish]) }},
+		ofExchange("exchange_messages_published_total", "Messages published into an exchange", stats.PublishIn, stats.Publish),
+		ofExchange("exchange_messages_unroutable_returned_total", "Mandatory messages for which an exchange had no queue", stats.ReturnUnroutable, stats.ReturnUnroutable),
+		ofExchange("exchange_messages_unroutable_dropped_total", "Other messages for which an exchange had no queue", stats.DropUnroutable, stats.DropUnroutable),
 	}},
 }

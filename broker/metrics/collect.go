@@ -17,6 +17,7 @@ type picture struct {
 	board       *stats.Board
 	total       stats.Counts // of all messages
 	types       [stats.QueueTypes]stats.Counts
+	volume      session.Volume
 	connections []connectionRow
 	channels    []channelRow
 	consumers   int64
@@ -47,7 +48,7 @@ type exchangeRow struct {
 
 // look takes the picture.
 func (s *Server) look() *picture {
-	all := &picture{catalog: s.Catalog(), board: s.Registry.Board}
+	all := &picture{catalog: s.Catalog(), board: s.Registry.Board, volume: s.Registry.Volume()}
 	all.total = all.board.Total()
 	for t := range all.types {
 		all.types[t] = all.board.Flow.ByType[t].Load()
@@ -55,8 +56,6 @@ func (s *Server) look() *picture {
 	s.Registry.Each(func(c *session.Session) {
 		info := c.Info()
 		all.connections = append(all.connections, connectionRow{info})
-		all.total[stats.OctetsIn] += info.OctetsIn
-		all.total[stats.OctetsOut] += info.OctetsOut
 		for _, ch := range c.Channels() {
 			all.channels = append(all.channels, channelRow{ch, session.ChannelName(info.Name, ch.Number)})
 			all.consumers += ch.Consumers
@@ -76,6 +75,9 @@ func eachQueue(c *topology.Catalog, set *queue.Set, visit func(*queueRow)) {
 			return
 		}
 		if info, ok := set.Info(id); ok {
+			if q.Type == "stream" { // what its readers hold is among its ready messages still
+				info.Unacked, info.UnackedBytes = 0, 0
+			}
 			visit(&queueRow{q, info, math.NaN()})
 		}
 	})

@@ -152,7 +152,7 @@ func global(p *page, all *picture) {
 }
 
 // logins is how often clients have tried to log in, by protocol.
-func (s *Server) logins(p *page) {
+func (s *Server) logins(p *page, prefix string) {
 	each(p, prefix, []metric[auth.Attempts]{
 		{"auth_attempts_total", counter, "Total number of authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
 		{"auth_attempts_succeeded_total", counter, "Total number of successful authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded) }, nil},

@@ -3,6 +3,7 @@ package metrics
 import (
 	"slices"
 
+	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -32,7 +33,7 @@ func (s *Server) overall(p *page, objects bool) {
 		s.addedUp(p, all)
 	}
 	global(p, all)
-	s.logins(p)
+	s.logins(p, prefix)
 	s.alarms(p)
 	s.own(p)
 }
@@ -46,6 +47,8 @@ func (s *Server) addedUp(p *page, all *picture) {
 	total(p, all, channelFamilies, all.channels)
 	total(p, all, connectionFamilies, all.connections)
 	total(p, all, exchangeFamilies, nil)
+	p.one(prefix+"exchange_messages_confirmed_total", counter, "Messages that were confirmed, of all exchanges", float64(all.total[stats.Confirm]))
+	s.slowestCommit(p)
 }
 
 func total[T any](p *page, all *picture, families []family[T], objects []T) {
@@ -98,6 +101,9 @@ func (s *Server) detailed(p *page, f filter) {
 		if names[name] {
 			p.numbers(prefix, numbers())
 		}
+	}
+	if names["auth_attempt_metrics"] {
+		s.logins(p, prefix)
 	}
 	if names["ra_metrics"] {
 		s.raft(p, prefix)

@@ -81,10 +81,16 @@ var queueFamilies = []family[queueRow]{
 		{"queue_messages_acked_total", counter, "Messages of a queue that consumers acknowledged", func(q *queueRow) float64 { return float64(q.info.Stats.Acked) }, overTypes(stats.Ack)},
 		{"queue_get_empty_total", counter, "Calls of basic.get that found the queue empty", func(q *queueRow) float64 { return float64(q.info.Stats.GotEmpty) }, overTypes(stats.GetEmpty)},
 	}},
-	{"channel_queue_exchange_metrics", []metric[queueRow]{
-		{"queue_messages_published_total", counter, "Messages that came into a queue", func(q *queueRow) float64 { return float64(q.info.Stats.Published) },
-			func(all *picture) float64 { return float64(all.board.Flow.Routed.Load()) }},
-	}},
+	{"channel_queue_exchange_metrics", published("queue_messages_published_total")},
+	{"queue_exchange_metrics", published("queue_exchange_messages_published_total")},
+}
+
+// published is what came into a queue. RabbitMQ has it under two names, by channel and exchange and by exchange alone.
+func published(name string) []metric[queueRow] {
+	return []metric[queueRow]{{
+		name, counter, "Messages that came into a queue", func(q *queueRow) float64 { return float64(q.info.Stats.Published) },
+		func(all *picture) float64 { return float64(all.board.Flow.Routed.Load()) },
+	}}
 }
 
 // queueInfo tells the types of queues.

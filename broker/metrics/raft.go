@@ -40,3 +40,17 @@ func (s *Server) raft(p *page, prefix string) {
 	}
 	each(p, prefix, raftMetrics, s.Storage().Groups, func(g *GroupProgress) string { return groupLabels(g) + `,ra_system="quorum_queues"` })
 }
+
+// slowestCommit writes the highest commit latency of all groups.
+func (s *Server) slowestCommit(p *page) {
+	if s.Storage == nil {
+		return
+	}
+	const name = prefix + "raft_max_commit_latency_seconds"
+	most := 0.0
+	for _, g := range s.Storage().Groups {
+		most = max(most, g.Latency.Seconds())
+	}
+	p.head(name, gauge, "The longest time to a commit that one of the groups has measured last")
+	p.series(name, `ra_system="quorum_queues"`, most)
+}

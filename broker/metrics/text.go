@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // page is the text that Prometheus gets, on its way out.
@@ -83,7 +84,21 @@ func label(pairs ...string) string {
 			text = append(text, ',')
 		}
 		text = append(append(text, pairs[i]...), '=', '"')
-		text = append(append(text, escapes.Replace(strings.ToValidUTF8(pairs[i+1], "\uFFFD"))...), '"')
+		text = append(append(text, escapes.Replace(valid(pairs[i+1]))...), '"')
+	}
+	return string(text)
+}
+
+// valid writes each byte that is not UTF-8 as U+FFFD and its number, so that names which differ only there stay two series.
+func valid(name string) string {
+	if utf8.ValidString(name) {
+		return name
+	}
+	var text []byte
+	for at, r := range name {
+		if text = utf8.AppendRune(text, r); r == utf8.RuneError && !strings.HasPrefix(name[at:], "\uFFFD") {
+			text = fmt.Appendf(text, "%02X", name[at])
+		}
 	}
 	return string(text)
 }

@@ -53,6 +53,7 @@ func (w *writer) acknowledge(a *ack) {
 	}
 	if o.tx != nil {
 		o.tx.add(from, min(to, o.next-1), a)
+		w.mark(o)
 		return
 	}
 	w.take(o, from, to, a)

@@ -249,6 +249,7 @@ func (r *reader) publish(c *channel) {
 		return
 	}
 	if r.directReply(c, m) && route.Empty() {
+		r.count(c, replied)
 		r.countUnrouted(m)
 		if c.confirm {
 			r.confirmUnrouted(c.number, c.next)

@@ -29,7 +29,8 @@ type reader struct {
 	partial   []*channel
 	counted   []*channel  // published in this burst
 	sizes     stats.Sizes // of what was published in this burst
-	kept      int         // bytes kept for parked channels
+	lost      lost
+	kept      int // bytes kept for parked channels
 	bodies    bodies
 	published published
 	backlog   backlog

@@ -28,6 +28,7 @@ type Registry struct {
 	leaving  map[*Session]struct{} // they hold nothing but their sockets
 	here     counts
 	channels int             // of all connections
+	passed   Volume          // by connections that are forgotten
 	closed   *protocol.Error // why nobody is admitted any more
 	sharing
 }
@@ -135,9 +136,38 @@ func (g *Registry) forget(s *Session) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.leaving, s)
+	g.passed.add(s)
 	if g.from[s.source]--; g.from[s.source] <= 0 {
 		delete(g.from, s.source)
 	}
+}
+
+// Volume is what has passed the sockets of clients.
+type Volume struct{ OctetsIn, OctetsOut, PacketsIn, PacketsOut uint64 }
+
+// add adds a connection that is open, or was. The caller holds the registry's lock.
+func (v *Volume) add(s *Session) {
+	if s.entered == "" || s.local {
+		return
+	}
+	v.OctetsIn += s.conn.in.Load()
+	v.OctetsOut += s.conn.out.Load()
+	v.PacketsIn += s.conn.reads.Load()
+	v.PacketsOut += s.conn.writes.Load()
+}
+
+// Volume adds up all connections that were ever open. It never falls: under the lock each is open, leaving or forgotten.
+func (g *Registry) Volume() Volume {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.passed
+	for s := range g.open {
+		v.add(s)
+	}
+	for s := range g.leaving {
+		v.add(s)
+	}
+	return v
 }
 
 // isClosed tells whether nobody is admitted any more.

@@ -59,6 +59,7 @@ type tally struct {
 	numbered, answered     atomic.Uint64 // messages to be confirmed, and those that were
 	unacked, consumers     atomic.Int64
 	uncommitted            atomic.Int64 // acknowledgements
+	pending                atomic.Int64 // messages that wait for a commit
 }
 
 // openTally lets a new channel be seen.
@@ -95,7 +96,7 @@ func (s *Session) closeTallies() {
 	}
 }
 
-// count notes a message that a channel published.
+// count notes a message that a channel published. A direct reply has the route replied.
 func (r *reader) count(c *channel, route *routing.Route) {
 	if !c.counted {
 		c.counted = true
@@ -104,13 +105,43 @@ func (r *reader) count(c *channel, route *routing.Route) {
 	c.counts[stats.Publish]++
 	r.sizes.Note(len(c.content.body))
 	if route.Unroutable {
+		kind := stats.DropUnroutable
 		if c.content.Mandatory {
-			c.counts[stats.ReturnUnroutable]++
-		} else {
-			c.counts[stats.DropUnroutable]++
+			kind = stats.ReturnUnroutable
 		}
+		c.counts[kind]++
+		r.countLost(c.content.Exchange, kind)
 	}
 	r.publisher.Count(route)
+}
+
+// replied is how a direct reply is counted: it has arrived, though in no queue.
+var replied = &routing.Route{}
+
+// lost is the unroutable messages that one exchange has had in a row, within a burst.
+type lost struct {
+	exchange          string
+	returned, dropped uint64
+}
+
+// countLost notes a message for which an exchange had no queue.
+func (r *reader) countLost(exchange []byte, kind stats.Kind) {
+	if r.lost.exchange != string(exchange) {
+		r.flushLost()
+		r.lost.exchange = string(exchange)
+	}
+	if kind == stats.ReturnUnroutable {
+		r.lost.returned++
+	} else {
+		r.lost.dropped++
+	}
+}
+
+func (r *reader) flushLost() {
+	if l := &r.lost; l.returned+l.dropped > 0 {
+		r.env.Registry.Board.Exchange(r.vhost, l.exchange).Add(&stats.Counts{stats.ReturnUnroutable: l.returned, stats.DropUnroutable: l.dropped})
+		l.returned, l.dropped = 0, 0
+	}
 }
 
 // flushCounts shows what this burst counted.
@@ -123,10 +154,14 @@ func (r *reader) flushCounts() {
 			r.env.Registry.Board.Flow.WantConfirm.Add(c.counts[stats.Publish])
 			c.tally.numbered.Store(c.next - c.base - 1)
 		}
+		if c.tx != nil {
+			c.tally.pending.Store(c.tx.messages)
+		}
 		c.counts = stats.Counts{}
 	}
 	if len(r.counted) > 0 {
 		r.publisher.FlushCounts()
+		r.flushLost()
 		r.env.Registry.Board.Flow.Sizes.Take(&r.sizes)
 	}
 	clear(r.counted)
@@ -268,6 +303,7 @@ type ChannelInfo struct {
 	Unconfirmed, Unacked   int64
 	Consumers              int64
 	UncommittedAcks        int64
+	Uncommitted            int64 // messages
 	Counts                 stats.Counts
 }
 
@@ -282,7 +318,7 @@ func (s *Session) Channels() []ChannelInfo {
 		list = append(list, ChannelInfo{
 			Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
 			Global: t.global.Load(), Unconfirmed: max(int64(t.numbered.Load()-answered), 0), Unacked: t.unacked.Load(),
-			Consumers: t.consumers.Load(), UncommittedAcks: t.uncommitted.Load(), Counts: t.Load(),
+			Consumers: t.consumers.Load(), UncommittedAcks: t.uncommitted.Load(), Uncommitted: t.pending.Load(), Counts: t.Load(),
 		})
 	}
 	slices.SortFunc(list, func(a, b ChannelInfo) int { return cmp.Compare(a.Number, b.Number) })

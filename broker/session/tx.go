@@ -16,13 +16,14 @@ import (
 
 // transaction is what a channel published since the last commit: routed already, encoded already. owner: reader
 type transaction struct {
-	batches map[uint64]*queue.Batch // by group
-	answers map[txAnswer]bool       // that come for its messages
-	returns []byte                  // frames
-	replies []message.Message       // direct replies
-	targets map[uint64]string       // the names of the queues that it goes to
-	refused bool                    // a message could not be routed
-	claimed int                     // of the budget for transactions
+	batches  map[uint64]*queue.Batch // by group
+	answers  map[txAnswer]bool       // that come for its messages
+	returns  []byte                  // frames
+	replies  []message.Message       // direct replies
+	targets  map[uint64]string       // the names of the queues that it goes to
+	refused  bool                    // a message could not be routed
+	messages int64                   // that were published, but for direct replies
+	claimed  int                     // of the budget for transactions
 }
 
 // txAnswer is what a group says of a message: once, or again after a change of leader.
@@ -84,11 +85,13 @@ func (r *reader) forgetTransaction(c *channel) {
 	if c.tx != nil {
 		r.env.Budgets.Transactions.Add(-c.tx.claimed)
 		c.tx = newTransaction()
+		c.tally.pending.Store(0)
 	}
 }
 
 // publish notes a message for the commit.
 func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *message.Message) {
+	t.messages++
 	if route.Unroutable && c.content.Mandatory {
 		t.returns = r.appendReturn(t.returns, c, m)
 	}
@@ -178,6 +181,7 @@ func (r *reader) txRollback(c *channel) {
 	r.order(func(w *writer) {
 		if o := w.channel(c.number); o != nil && o.tx != nil {
 			o.tx.acks = nil
+			w.mark(o)
 		}
 		w.reply(c.number, &protocol.TxRollbackOk{})
 	})
@@ -222,6 +226,7 @@ func (w *writer) commit(ch *channel, t *transaction) {
 func (w *writer) commitAcks(o *writerChannel, t *transaction) {
 	acks, told := o.tx.acks, map[uint64]bool{}
 	o.tx.acks = nil
+	w.mark(o)
 	w.telling = func(to uint64) {
 		if !told[to] && t.batches[to] == nil { // else the confirms of its messages say it: it is all one batch
 			told[to] = true

@@ -183,7 +183,7 @@ func (s *API) channelObject(of session.Info, ch *session.ChannelInfo, a history.
 		"connection_details": api.Object{"name": of.Name, "peer_host": host, "peer_port": port},
 		"consumer_count":     ch.Consumers, "prefetch_count": ch.Prefetch, "confirm": ch.Confirm,
 		"transactional": ch.Transactional, "messages_unacknowledged": ch.Unacked,
-		"messages_unconfirmed": ch.Unconfirmed, "messages_uncommitted": 0, "acks_uncommitted": ch.UncommittedAcks,
+		"messages_unconfirmed": ch.Unconfirmed, "messages_uncommitted": ch.Uncommitted, "acks_uncommitted": ch.UncommittedAcks,
 		"pending_raft_commands": 0, "cached_segments": 0, "state": "running", "reductions": 0,
 		"reductions_details": api.Object{"rate": api.Float(0)}, "garbage_collection": Garbage(),
 	}
