@@ -19,12 +19,12 @@ func counted(name, help string, k stats.Kind) metric[channelRow] {
 // channelFamilies are the numbers of channels. Their counters, added up, are those of channels that are closed too.
 var channelFamilies = []family[channelRow]{
 	{"channel_metrics", []metric[channelRow]{
-		{"channel_consumers", gauge, "Consumers on a channel", func(c *channelRow) float64 { return float64(c.Consumers) }, nil},
-		{"channel_messages_unacked", gauge, "Delivered but not yet acknowledged messages", func(c *channelRow) float64 { return float64(c.Unacked) }, nil},
-		{"channel_messages_unconfirmed", gauge, "Published but not yet confirmed messages", func(c *channelRow) float64 { return float64(c.Unconfirmed) }, nil},
+		{"channel_consumers", gauge, "How many consumers a channel has", func(c *channelRow) float64 { return float64(c.Consumers) }, nil},
+		{"channel_messages_unacked", gauge, "Deliveries that a channel has not settled", func(c *channelRow) float64 { return float64(c.Unacked) }, nil},
+		{"channel_messages_unconfirmed", gauge, "Messages whose confirm a channel waits for", func(c *channelRow) float64 { return float64(c.Unconfirmed) }, nil},
 		{"channel_messages_uncommitted", gauge, "Messages that wait for the commit of a transaction", func(c *channelRow) float64 { return float64(c.Uncommitted) }, nil},
 		{"channel_acks_uncommitted", gauge, "Acknowledgements in a transaction not yet committed", func(c *channelRow) float64 { return float64(c.UncommittedAcks) }, nil},
-		{"consumer_prefetch", gauge, "Limit of unacknowledged messages for each consumer", func(c *channelRow) float64 { return float64(c.Prefetch) }, nil},
+		{"consumer_prefetch", gauge, "The prefetch count that a channel gives to new consumers", func(c *channelRow) float64 { return float64(c.Prefetch) }, nil},
 		{"channel_prefetch", gauge, "Limit of unacknowledged messages for all consumers of a channel", func(c *channelRow) float64 { return float64(c.Global) }, nil},
 	}},
 	{"channel_exchange_metrics", []metric[channelRow]{
@@ -57,7 +57,7 @@ var connectionFamilies = []family[connectionRow]{
 			func(all *picture) float64 { return float64(all.volume.PacketsIn) }},
 		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsOut) },
 			func(all *picture) float64 { return float64(all.volume.PacketsOut) }},
-		{"connection_channels", gauge, "Channels on a connection", func(c *connectionRow) float64 { return float64(c.Channels) }, nil},
+		{"connection_channels", gauge, "How many channels a connection has", func(c *connectionRow) float64 { return float64(c.Channels) }, nil},
 	}},
 }
 

@@ -46,7 +46,7 @@ func (s *Server) coarse() []number {
 	memory, _ := limits.ResidentMemory()
 	free, _, _ := limits.DiskSpace(s.DataDir)
 	return []number{
-		{"process_open_fds", gauge, "Open file descriptors", float64(files)},
+		{"process_open_fds", gauge, "Files and sockets that the process has open", float64(files)},
 		{"process_resident_memory_bytes", gauge, "Memory the process holds", float64(memory)},
 		{"disk_space_available_bytes", gauge, "Free disk space", float64(free)},
 	}
@@ -62,7 +62,7 @@ func (s *Server) bounds() []number {
 		{"process_max_fds", gauge, "Limit of open file descriptors", float64(limits.OpenFilesMax())},
 		{"resident_memory_limit_bytes", gauge, "Memory from which on publishers are blocked", float64(memory)},
 		{"disk_space_available_limit_bytes", gauge, "Free disk space below which publishers are blocked", float64(disk)},
-		{"erlang_uptime_seconds", gauge, "Node uptime", time.Since(s.Started).Seconds()},
+		{"erlang_uptime_seconds", gauge, "Time since the node started", time.Since(s.Started).Seconds()},
 	}
 }
 
@@ -98,10 +98,10 @@ func (s *Server) queueCount(c *topology.Catalog) (count int) {
 // totals is how many there are.
 func (s *Server) totals(p *page, all *picture) {
 	p.numbers("rabbitmq_", []number{
-		{"connections", gauge, "Connections currently open", float64(len(all.connections))},
-		{"channels", gauge, "Channels currently open", float64(len(all.channels))},
-		{"consumers", gauge, "Consumers currently connected", float64(all.consumers)},
-		{"queues", gauge, "Queues available", float64(s.queueCount(all.catalog))},
+		{"connections", gauge, "Clients that are connected to the node", float64(len(all.connections))},
+		{"channels", gauge, "Channels of the node's clients", float64(len(all.channels))},
+		{"consumers", gauge, "Consumers of the node's clients", float64(all.consumers)},
+		{"queues", gauge, "Queues that are led here", float64(s.queueCount(all.catalog))},
 		{"unreachable_cluster_peers_count", gauge, "Other nodes of the cluster that this one cannot reach", float64(s.Unreachable())},
 	})
 }
@@ -154,9 +154,9 @@ func global(p *page, all *picture) {
 // logins is how often clients have tried to log in, by protocol.
 func (s *Server) logins(p *page, prefix string) {
 	each(p, prefix, []metric[auth.Attempts]{
-		{"auth_attempts_total", counter, "Total number of authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
-		{"auth_attempts_succeeded_total", counter, "Total number of successful authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Succeeded) }, nil},
-		{"auth_attempts_failed_total", counter, "Total number of failed authentication attempts", func(t *auth.Attempts) float64 { return float64(t.Failed) }, nil},
+		{"auth_attempts_total", counter, "Logins that were tried", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
+		{"auth_attempts_succeeded_total", counter, "Logins that were accepted", func(t *auth.Attempts) float64 { return float64(t.Succeeded) }, nil},
+		{"auth_attempts_failed_total", counter, "Logins that were refused", func(t *auth.Attempts) float64 { return float64(t.Failed) }, nil},
 	}, s.Authority.Attempts(), func(t *auth.Attempts) string { return label("protocol", t.Protocol) })
 }
 
@@ -165,7 +165,7 @@ var sizeLabels = [...]string{"100.0", "1000.0", "10000.0", "100000.0", "1e+06", 
 
 func sizes(p *page, c stats.Sizes) {
 	const name = "rabbitmq_message_size_bytes"
-	p.head(name, histogram, "Size of messages received from publishers")
+	p.head(name, histogram, "How large the bodies of published messages were")
 	sum := uint64(0)
 	for i, n := range c.Buckets {
 		sum += n
@@ -196,8 +196,8 @@ func confirms(p *page, l *stats.Latencies) {
 func (s *Server) alarms(p *page) {
 	is := map[bool]float64{true: 1}
 	p.numbers("rabbitmq_alarms_", []number{
-		{"free_disk_space_watermark", untyped, "is 1 if free disk space watermark alarm is in effect", is[s.Alarms.Raised(limits.Disk)]},
-		{"memory_used_watermark", untyped, "is 1 if VM memory watermark alarm is in effect", is[s.Alarms.Raised(limits.Memory)]},
+		{"free_disk_space_watermark", untyped, "1 while publishers are blocked for want of disk space", is[s.Alarms.Raised(limits.Disk)]},
+		{"memory_used_watermark", untyped, "1 while publishers are blocked for want of memory", is[s.Alarms.Raised(limits.Memory)]},
 	})
 }
 
@@ -210,7 +210,7 @@ func (s *Server) identity(p *page, c *topology.Catalog, endpoint string) {
 	if g := c.Global(topology.ClusterID); g != nil {
 		_ = json.Unmarshal(g.Value, &permanent) // another value is no id
 	}
-	p.head("rabbitmq_identity_info", untyped, "RabbitMQ node & cluster identity info")
+	p.head("rabbitmq_identity_info", untyped, "Always 1; the labels name the node, its cluster and this page")
 	p.series("rabbitmq_identity_info", label("rabbitmq_node", s.Node, "rabbitmq_cluster", c.ClusterName(s.Cluster),
 		"rabbitmq_cluster_permanent_id", permanent, "rabbitmq_endpoint", endpoint), 1)
 }
@@ -219,7 +219,7 @@ func (s *Server) identity(p *page, c *topology.Catalog, endpoint string) {
 func (s *Server) own(p *page) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	p.one("process_start_time_seconds", gauge, "Start time of the process since unix epoch in seconds", float64(s.Started.UnixMilli())/1000)
+	p.one("process_start_time_seconds", gauge, "When the node started, in Unix time", float64(s.Started.UnixMilli())/1000)
 	p.numbers("warren_", []number{
 		{"goroutines", gauge, "Goroutines", float64(runtime.NumGoroutine())},
 		{"heap_bytes", gauge, "Memory that is in use on the heap", float64(m.HeapInuse)},

@@ -126,7 +126,7 @@ func (s *Server) detailed(p *page, f filter) {
 func cluster(p *page, c *topology.Catalog, f *filter) {
 	const prefix = "rabbitmq_cluster_"
 	if f.families["vhost_status"] {
-		p.head(prefix+"vhost_status", gauge, "Whether a given vhost is running")
+		p.head(prefix+"vhost_status", gauge, "1 for each vhost")
 		c.VHosts(func(v *topology.VHost) bool {
 			if f.wants(v.Name) {
 				p.series(prefix+"vhost_status", label("vhost", v.Name), 1)
@@ -147,12 +147,12 @@ func cluster(p *page, c *topology.Catalog, f *filter) {
 		})
 	}
 	if f.families["exchange_bindings"] {
-		exchanges("exchange_bindings", "Number of bindings for an exchange", func(x *topology.Exchange) (n float64) {
+		exchanges("exchange_bindings", "Bindings whose source an exchange is", func(x *topology.Exchange) (n float64) {
 			x.Outgoing(func(*topology.Edge) bool { n++; return true })
 			return n
 		})
 	}
 	if f.families["exchange_names"] {
-		exchanges("exchange_name", "Enumerates exchanges without any additional info", func(*topology.Exchange) float64 { return 1 })
+		exchanges("exchange_name", "1 for each exchange", func(*topology.Exchange) float64 { return 1 })
 	}
 }

@@ -49,8 +49,8 @@ func overTypes(k stats.Kind) func(*picture) float64 {
 // queueFamilies are the numbers of queues.
 var queueFamilies = []family[queueRow]{
 	{"queue_coarse_metrics", []metric[queueRow]{
-		{"queue_messages_ready", gauge, "Messages ready to be delivered to consumers", func(q *queueRow) float64 { return float64(q.info.Ready) }, nil},
-		{"queue_messages_unacked", gauge, "Messages delivered to consumers but not yet acknowledged", func(q *queueRow) float64 { return float64(q.info.Unacked) }, nil},
+		{"queue_messages_ready", gauge, "Messages that wait in a queue", func(q *queueRow) float64 { return float64(q.info.Ready) }, nil},
+		{"queue_messages_unacked", gauge, "Messages of a queue that clients hold", func(q *queueRow) float64 { return float64(q.info.Unacked) }, nil},
 		{"queue_messages", gauge, "Ready and unacknowledged messages, and dead letters kept for at-least-once", (*queueRow).messages, nil},
 	}},
 	{"queue_consumer_count", []metric[queueRow]{
@@ -58,7 +58,7 @@ var queueFamilies = []family[queueRow]{
 	}},
 	{"queue_metrics", []metric[queueRow]{
 		{"queue_consumer_capacity", gauge, "Share of the consumers that have room for a message", (*queueRow).capacity, nil},
-		{"queue_consumer_utilisation", gauge, "Same as consumer capacity", (*queueRow).capacity, nil},
+		{"queue_consumer_utilisation", gauge, "The older name of the consumer capacity", (*queueRow).capacity, nil},
 		{"queue_process_memory_bytes", gauge, "Memory that a queue takes, without bodies", func(q *queueRow) float64 { return float64(q.info.MemoryBytes()) }, nil},
 		{"queue_messages_ram", gauge, "Ready and unacknowledged messages that memory knows of", func(q *queueRow) float64 { return q.unlessStream(q.messages()) }, nil},
 		{"queue_messages_ram_bytes", gauge, "Size of these messages", func(q *queueRow) float64 { return q.unlessStream(q.bytes()) }, nil},
@@ -69,7 +69,7 @@ var queueFamilies = []family[queueRow]{
 		{"queue_messages_bytes", gauge, "Size of all messages of a queue", (*queueRow).bytes, nil},
 		{"queue_messages_ready_bytes", gauge, "Size of ready messages", func(q *queueRow) float64 { return float64(q.info.ReadyBytes) }, nil},
 		{"queue_messages_unacked_bytes", gauge, "Size of unacknowledged messages", func(q *queueRow) float64 { return float64(q.info.UnackedBytes) }, nil},
-		{"queue_head_message_timestamp", gauge, "Timestamp of the first message in the queue, if any", func(q *queueRow) float64 { return q.head }, nil},
+		{"queue_head_message_timestamp", gauge, "The property timestamp of the message at a queue's head", func(q *queueRow) float64 { return q.head }, nil},
 		{"stream_segments", counter, "Stretches of the log that a stream has", func(q *queueRow) float64 { return float64(q.info.Segments) }, nil},
 	}},
 	{"queue_delivery_metrics", []metric[queueRow]{
@@ -95,7 +95,7 @@ func published(name string) []metric[queueRow] {
 
 // queueInfo tells the types of queues.
 func queueInfo(p *page, prefix string, rows []queueRow) {
-	p.head(prefix+"queue_info", gauge, "A metric with a constant '1' value and labels that provide some queue details")
+	p.head(prefix+"queue_info", gauge, "Always 1; the labels tell the type of a queue")
 	for i := range rows {
 		q := &rows[i]
 		p.series(prefix+"queue_info", label("vhost", q.VHost, "queue", q.Name, "queue_type", erlangTypes[stats.QueueTypeOf(q.Type)], "membership", "leader"), 1)
