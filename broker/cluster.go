@@ -49,6 +49,8 @@ type Cluster struct {
 	FirstSession uint64
 	// Leader gives the node that is said to lead a group, 0 if nobody knows.
 	Leader func(group uint64) uint64
+	// Reachable tells whether this node has a connection to another. Nil: to all that live.
+	Reachable func(node uint64) bool
 	// Aside carries questions and answers beside Peers, so that nothing waits behind them; they go to Broker.Receive too.
 	Aside peers.Carrier
 	// Size gives the size of the groups for queues that are to lie on so many nodes; 0: it was not said on how many.

@@ -14,7 +14,6 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/metrics"
 	"github.com/warrenmq/warren/broker/session"
-	"github.com/warrenmq/warren/broker/topology"
 )
 
 // makeHTTP makes the HTTP API. Nobody reaches it from outside yet.
@@ -87,10 +86,11 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 	return nil
 }
 
-// unreachable is how many other nodes of the cluster cannot be reached.
+// unreachable is how many other nodes of the cluster cannot be reached. The metadata alone cannot say: without a majority they stand still.
 func (b *Broker) unreachable() (count int) {
+	c := b.config.Cluster
 	for _, n := range b.nodes().Nodes() {
-		if !n.Alive {
+		if n.ID != b.config.Node && (!n.Alive || c.Reachable != nil && !c.Reachable(n.ID)) {
 			count++
 		}
 	}
@@ -136,18 +136,10 @@ func (b *Broker) prepare(l *readyListener, conn net.Conn) {
 	}
 }
 
-// countQueues counts the queues that come and go, where they are led: the other nodes hear of them too.
-func (b *Broker) countQueues(change topology.Change) {
-	churn := &b.registry.Board.Churn
-	here := func(q *topology.Queue) bool { return !q.Hidden() && b.groups.links.Leading(q.Group) }
-	for _, c := range change.Queues {
-		switch {
-		case c.Before == nil && here(c.After):
-			churn.QueuesCreated.Add(1)
-		case c.After == nil && here(c.Before):
-			churn.QueuesDeleted.Add(1)
-		}
-	}
+// countQueues counts the queues that this node has made and removed. Others hear of them too, and a queue may have no leader just then.
+func (b *Broker) countQueues(created, deleted uint64) {
+	b.registry.Board.Churn.QueuesCreated.Add(created)
+	b.registry.Board.Churn.QueuesDeleted.Add(deleted)
 }
 
 // list gives the groups that are open on this node.

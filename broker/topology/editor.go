@@ -58,6 +58,8 @@ type Options struct {
 	// Changed is told of every change that this Editor has made: who asked, the Catalog it was planned on, and what to ask for
 	// what it has brought about. It must not wait; nil if nobody wants to know.
 	Changed func(by string, before *Catalog, done func() []Event)
+	// Churned is told how many queues a change of this Editor has made and removed. It must not wait; nil if nobody counts.
+	Churned func(created, deleted uint64)
 	// Newcomers are the users that new vhosts bring with them.
 	Newcomers []Newcomer
 	// VHostLimits and VHostPolicies are what else new vhosts begin with.
@@ -205,6 +207,9 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	if err != nil || again {
 		e.commits.end(ticket, nil) // nothing was changed
 		return again, err
+	}
+	if e.Churned != nil {
+		e.Churned(churn(c, txn.Ops))
 	}
 	if e.Changed != nil {
 		e.Changed(by(ctx), c, func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(txn.Ops) })

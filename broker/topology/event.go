@@ -55,6 +55,24 @@ func (t *transition) events(ops []meta.Op) (list []Event) {
 	return list
 }
 
+// churn counts the queues that the ops of a transaction make and remove.
+func churn(before *Catalog, ops []meta.Op) (created, deleted uint64) {
+	for _, op := range ops {
+		section, names := splitKey(op.Key)
+		if section != sectionQueue {
+			continue
+		}
+		v := before.VHost(names[0])
+		switch was := v != nil && v.Queue(names[1]) != nil; {
+		case was && op.Value == nil:
+			deleted++
+		case !was && op.Value != nil:
+			created++
+		}
+	}
+	return created, deleted
+}
+
 // tellers know what an op on a key of their section means. A nil value removes the key.
 var tellers = map[string]func(t *transition, names []string, value []byte) []Event{
 	sectionVHost:      tellVHost,

@@ -315,7 +315,7 @@ func (n *Node) Configure(c *broker.Config) {
 	c.Cluster = &broker.Cluster{
 		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.shown(), Groups: layout(n.registry.View()), FirstSession: n.Self.Life,
 		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.caughtUp, Member: member{n.host, n}, Release: n.host.Release,
-		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader },
+		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader }, Reachable: n.living.reachable,
 	}
 }
 
