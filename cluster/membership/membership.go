@@ -7,7 +7,8 @@
 // Keys in the metadata store: known/UUID and name/NUMBER for nodes that belong to the cluster, alive/NUMBER for those that
 // live, mark/NUMBER for how far nodes have come (marks.go), drained/NUMBER for those that are to be spared until somebody says
 // otherwise, vacated/NUMBER for those that are to give their members away,
-// leaving/NUMBER for those that are about to end, group/NUMBER for groups, size/NUMBER for sizes of groups that queues
+// leaving/NUMBER for those that are about to end, asking/NUMBER for those that rely on etcd alone for their right to route,
+// group/NUMBER for groups, size/NUMBER for sizes of groups that queues
 // have asked for, controller for the node that decides, format for the format that is in force; without it that is format.V2.
 package membership
 
@@ -72,6 +73,7 @@ type View struct {
 	Drained    map[uint64]bool   // that are to lead nothing and to have no clients, whether they live or not
 	Vacated    map[uint64]bool   // that hold only what no other node can take
 	Leaving    map[uint64]bool   // that live, and are about to end
+	Asking     map[uint64]bool   // that live, and may take their right to route from etcd. Since format.V3
 	Groups     map[uint64]Group
 	Sizes      map[int]bool // that queues have asked for
 	Controller uint64       // the node that decides; 0: none
@@ -100,6 +102,7 @@ const (
 	drainedPrefix = "drained/"
 	vacatedPrefix = "vacated/"
 	leavingPrefix = "leaving/"
+	askingPrefix  = "asking/"
 	groupPrefix   = "group/"
 	sizePrefix    = "size/"
 	controllerKey = "controller"
@@ -171,7 +174,7 @@ func (r *Registry) changed(e meta.Event) {
 func (r *Registry) read() (*View, error) {
 	v := &View{
 		Nodes: map[uint64]Node{}, Alive: map[uint64]bool{}, Lives: map[uint64]uint64{}, Drained: map[uint64]bool{}, Vacated: map[uint64]bool{}, Leaving: map[uint64]bool{},
-		Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, revisions: map[string]int64{},
+		Asking: map[uint64]bool{}, Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, revisions: map[string]int64{},
 	}
 	for key, kv := range r.pairs {
 		v.revisions[key] = kv.Revision
@@ -212,12 +215,12 @@ func (v *View) take(key string, value []byte) error {
 		}
 		v.Marks[id], err = strconv.ParseUint(string(value), 10, 64)
 		return err
-	case drainedPrefix, vacatedPrefix, leavingPrefix:
+	case drainedPrefix, vacatedPrefix, leavingPrefix, askingPrefix:
 		id, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil {
 			return err
 		}
-		map[string]map[uint64]bool{drainedPrefix: v.Drained, vacatedPrefix: v.Vacated, leavingPrefix: v.Leaving}[prefix+"/"][id] = true
+		map[string]map[uint64]bool{drainedPrefix: v.Drained, vacatedPrefix: v.Vacated, leavingPrefix: v.Leaving, askingPrefix: v.Asking}[prefix+"/"][id] = true
 	case groupPrefix:
 		id, err := strconv.ParseUint(rest, 10, 64)
 		if err != nil {

@@ -76,6 +76,21 @@ func (r *Registry) Leave(ctx context.Context, id uint64) error {
 	return r.commit(ctx, nil, meta.Op{Key: numbered(leavingPrefix, id), Value: []byte("1"), Ephemeral: true})
 }
 
+// AskingKey is the key that is there while a node counts as View.Asking.
+func AskingKey(id uint64) string { return numbered(askingPrefix, id) }
+
+// SetAsking notes that a node which lives may take its right to route from etcd, or that it no longer does. It goes with the node's lease.
+func (r *Registry) SetAsking(ctx context.Context, id uint64, on bool) error {
+	if !on {
+		return r.commit(ctx, nil, meta.Op{Key: AskingKey(id), Delete: true})
+	}
+	alive := r.View().guard(numbered(alivePrefix, id))
+	if alive.Revision == 0 {
+		return fmt.Errorf("node %d does not count as alive", id)
+	}
+	return r.commit(ctx, []meta.Guard{alive}, meta.Op{Key: AskingKey(id), Value: []byte("1"), Ephemeral: true})
+}
+
 // Prefer makes a member the one that should lead a group.
 func (r *Registry) Prefer(ctx context.Context, group, node uint64) error {
 	v := r.View()

@@ -31,8 +31,8 @@ type Env struct {
 	Now func() time.Duration
 	// Nodes gives the other nodes of the cluster, alive or not, and Voters those that hold groups, this one too if it does.
 	Nodes, Voters func() []uint64
-	// Alive gives the other nodes that live, as far as etcd says so.
-	Alive func() []uint64
+	// Asks tells whether, going by this node's picture, another one may have asked etcd for the right within Lasts.
+	Asks func(node uint64) bool
 	// Revision is up to which revision this node's picture has everything, and Changed that of the newest change in it. Reached calls
 	// do once the picture has everything up to a revision.
 	Revision, Changed func() int64
@@ -143,7 +143,8 @@ func (r *Rights) yes(node, number uint64) {
 	}
 }
 
-// Confirmed gives the right for what etcd's leader has said: at a moment that is not before asked, the picture was the newest.
+// Confirmed gives the right for what etcd's leader has said: at a moment that is not before asked, the picture was the newest, and showed
+// that this node asks.
 func (r *Rights) Confirmed(asked time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

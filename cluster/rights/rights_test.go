@@ -3,6 +3,7 @@ package rights
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,13 +12,21 @@ import (
 
 // town is some nodes with a clock, a network and an etcd that a test drives by hand.
 type town struct {
-	t       *testing.T
-	random  *rand.Rand
-	now     time.Duration
-	newest  int64 // revision in etcd
-	nodes   map[uint64]*resident
-	letters []letter
-	done    int64 // the newest revision of which somebody was told that it is done
+	t        *testing.T
+	random   *rand.Rand
+	now      time.Duration
+	newest   int64 // revision in etcd
+	nodes    map[uint64]*resident
+	letters  []letter
+	marks    []*mark
+	done     int64 // the newest revision of which somebody was told that it is done
+	answered int64 // changes
+}
+
+// mark says in etcd, between two revisions, that a node asks there for the right. until is 0 while it is there.
+type mark struct {
+	node        uint64
+	from, until int64
 }
 
 // resident is a node.
@@ -27,9 +36,11 @@ type resident struct {
 	revision int64
 	waiting  map[int64][]func()
 	frozen   bool
-	cut      bool          // from etcd
-	gone     time.Duration // when etcd takes it for gone; 0: it does not
-	asked    time.Duration // of etcd: it was newest at revision
+	cut      bool // from etcd
+	town     *town
+	mark     *mark                    // its own; nil: there is none
+	askers   map[uint64]time.Duration // until when others count as such
+	asked    time.Duration            // of etcd: it was newest at revision
 	awaits   int64
 	change   *change // that it makes
 	others   []uint64
@@ -48,20 +59,20 @@ func newTown(t *testing.T, seed uint64, backends, frontends int) *town {
 	for id := uint64(1); id <= uint64(backends); id++ {
 		voters = append(voters, id)
 	}
-	all := func(but uint64, lives bool) (list []uint64) {
+	all := func(but uint64) (list []uint64) {
 		for id := uint64(1); id <= uint64(len(w.nodes)); id++ {
-			if n := w.nodes[id]; id != but && (!lives || n.gone == 0 || w.now-n.gone < Lasts) {
+			if id != but {
 				list = append(list, id)
 			}
 		}
 		return list
 	}
 	for id := uint64(1); id <= uint64(backends+frontends); id++ {
-		n := &resident{id: id, revision: 1, waiting: map[int64][]func(){}}
+		n := &resident{town: w, askers: map[uint64]time.Duration{}, id: id, revision: 1, waiting: map[int64][]func(){}}
 		w.nodes[id] = n
 		n.Rights = New(Env{
-			Node: id, Now: func() time.Duration { return w.now }, Nodes: func() []uint64 { return all(id, false) }, Voters: func() []uint64 { return voters },
-			Alive:    func() []uint64 { return all(id, true) },
+			Node: id, Now: func() time.Duration { return w.now }, Nodes: func() []uint64 { return all(id) }, Voters: func() []uint64 { return voters },
+			Asks:     func(node uint64) bool { return w.now < n.askers[node] },
 			Revision: func() int64 { return n.revision }, Changed: func() int64 { return n.revision }, Again: func() {},
 			Reached: func(revision int64, do func()) {
 				if n.revision >= revision {
@@ -82,6 +93,15 @@ func newTown(t *testing.T, seed uint64, backends, frontends int) *town {
 
 // learn takes in what etcd's watch says.
 func (n *resident) learn(revision int64) {
+	for _, m := range n.town.marks {
+		switch {
+		case m.from > revision || m.until != 0 && m.until <= n.revision:
+		case m.until == 0 || m.until > revision:
+			n.askers[m.node] = math.MaxInt64
+		default:
+			n.askers[m.node] = n.town.now + Lasts
+		}
+	}
 	n.revision = revision
 	for _, r := range slices.Sorted(maps.Keys(n.waiting)) {
 		if r <= revision {
@@ -129,9 +149,10 @@ func (w *town) live(n *resident) {
 	}
 	if w.random.IntN(200) == 0 {
 		n.cut = !n.cut
-		if n.gone = 0; n.cut {
-			n.gone = w.now + 3*time.Second // its lease
-		}
+	}
+	if n.mark != nil && w.random.IntN(40) == 0 { // it needs it no more, or its lease has ended
+		w.newest++
+		n.mark.until, n.mark = w.newest, nil
 	}
 	if !n.cut && w.random.IntN(400) == 0 { // it starts anew: it has forgotten what it said, and has read everything from etcd
 		n.Rights, n.waiting, n.change, n.awaits, n.frozen = New(n.Env), map[int64][]func(){}, nil, 0, false
@@ -147,6 +168,11 @@ func (w *town) live(n *resident) {
 		n.Ask()
 	}
 	if !n.cut && w.random.IntN(20) == 0 {
+		if n.mark == nil {
+			w.newest++
+			n.mark = &mark{node: n.id, from: w.newest}
+			w.marks = append(w.marks, n.mark)
+		}
 		n.asked, n.awaits = w.now, w.newest
 	}
 	if n.awaits > 0 && n.revision >= n.awaits {
@@ -171,6 +197,7 @@ func (w *town) changes(n *resident) {
 	}
 	if _, done := n.left(n.change, n.others, n.began); done {
 		w.done = max(w.done, n.change.revision)
+		w.answered++
 		n.end(n.change)
 		n.change = nil
 	} else if w.random.IntN(300) == 0 { // whoever waits has given up
@@ -199,7 +226,7 @@ func TestNobodyRoutesByAnOldPicture(t *testing.T) {
 					}
 				}
 			}
-			changes, all = changes+w.done, all+steps*len(w.nodes)
+			changes, all = changes+w.answered, all+steps*len(w.nodes)
 		})
 	}
 	if changes < 10*seeds || held < all/3 {
@@ -247,12 +274,11 @@ func TestPatienceBeginsWhenANodeGoesOn(t *testing.T) {
 	}
 }
 
-// TestANodeThatIsGoneDelaysNoChange: once its lease and its last right are over, a change is answered as soon as the others have it,
+// TestANodeThatIsGoneDelaysNoChange: once its last right is over, a change is answered as soon as the others have it,
 // though these hold rights by older pictures.
 func TestANodeThatIsGoneDelaysNoChange(t *testing.T) {
 	w := newTown(t, 1, 3, 0)
 	w.exchange(1, 2, 3)
-	w.nodes[3].gone = w.now
 	w.exchange(1, 2)
 	w.exchange(1, 2)
 	n := w.nodes[1]

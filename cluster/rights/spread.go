@@ -96,8 +96,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 			until = max(until, at)
 		}
 	}
-	alive := r.Alive()
-	if slices.ContainsFunc(behind, func(node uint64) bool { return slices.Contains(alive, node) }) {
+	if r.Revision() < c.revision || slices.ContainsFunc(behind, r.Asks) { // in this order: the picture has to show who asked before the change
 		until = max(until, began+Lasts) // it may have asked etcd just before
 	}
 	return max(until-now, 0), until <= now

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,10 +26,9 @@ type current struct {
 	unanswered atomic.Bool   // etcd has not answered the last probe
 	told       atomic.Bool   // the log says that messages are refused
 
-	mu    sync.Mutex               // guards what follows
-	alive map[uint64]bool          // in the last view
-	seen  map[uint64]time.Duration // when each node was last known to live
-	own   time.Duration            // when this node began to count as alive
+	mu     sync.Mutex               // guards what follows
+	askers map[uint64]bool          // in the last view
+	seen   map[uint64]time.Duration // when each node was last known to be one
 
 	behind  chan struct{} // one place: somebody waits
 	waiting []func()      // for all metadata there are; guarded by mu
@@ -39,8 +37,8 @@ type current struct {
 const (
 	// askEvery is how often the voters are asked.
 	askEvery = rights.Lasts / 4
-	// knownAfter is how long a node has to count as alive until it may rely on etcd alone: others have to know that it lives.
-	knownAfter = 2 * rights.Lasts
+	// askingTime is how long a node says that it asks etcd for the right, after it has done so.
+	askingTime = 3 * rights.Lasts
 	// answerTime is how long etcd has to answer what takes it no time, until another way to it is looked for.
 	answerTime = rights.Lasts / 2
 	// catchUpTime is how long etcd has to tell everything to a node that asks, before it is asked again.
@@ -52,7 +50,7 @@ const (
 func newCurrent(n *Node) *current {
 	c := &current{node: n, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
 	c.rights = rights.New(rights.Env{
-		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Alive: c.lately,
+		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked,
 		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, Again: c.soon,
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // it is asked again
 	})
@@ -86,41 +84,22 @@ func (c *current) voters() (list []uint64) {
 	return list
 }
 
-// view notes who lives.
+// view notes who may take the right from etcd.
 func (c *current) view(v *membership.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := sinceBoot()
-	for _, alive := range []map[uint64]bool{c.alive, v.Alive} { // who is gone now has lived until now
-		for id := range alive {
-			c.seen[id] = now
-		}
+	for id := range c.askers { // who is none any more was one until now
+		c.seen[id] = sinceBoot()
 	}
-	c.alive = v.Alive
-	switch {
-	case !v.Alive[c.node.Self.ID]:
-		c.own = 0
-	case c.own == 0:
-		c.own = now
-	}
+	c.askers = v.Asking
 }
 
-// lately gives the other nodes that have lived within the time that a right lasts.
-func (c *current) lately() (list []uint64) {
-	alive := c.node.registry.View().Alive
+// asked tells whether a node may have taken the right from etcd within the time that a right lasts.
+func (c *current) asked(node uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := sinceBoot()
-	for id, at := range c.seen {
-		switch {
-		case id == c.node.Self.ID:
-		case alive[id] || now-at < rights.Lasts:
-			list = append(list, id)
-		default:
-			delete(c.seen, id)
-		}
-	}
-	return list
+	at, was := c.seen[node]
+	return c.askers[node] || was && sinceBoot()-at < rights.Lasts
 }
 
 func (c *current) soon() {
@@ -134,7 +113,7 @@ func (c *current) soon() {
 func (c *current) run(ctx context.Context) {
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
-	probed := sinceBoot()
+	probed, unsure := sinceBoot(), sinceBoot()
 	c.node.runs.Go(func() { c.catchUp(ctx) })
 	for {
 		c.rights.Ask()
@@ -148,7 +127,11 @@ func (c *current) run(ctx context.Context) {
 		if sure {
 			c.told.Store(false)
 		} else {
+			unsure = sinceBoot()
 			c.node.runs.Go(func() { c.askEtcd(ctx) })
+		}
+		if sinceBoot()-unsure > askingTime && c.node.registry.View().Asking[c.node.Self.ID] {
+			c.node.runs.Go(func() { c.stopAsking(ctx) })
 		}
 		if !sure && c.unanswered.Load() && c.on() {
 			c.askNodes()
@@ -160,24 +143,33 @@ func (c *current) run(ctx context.Context) {
 	}
 }
 
-// askEtcd gets the right from etcd's leader, if the voters do not give it.
+// askEtcd gets the right from etcd's leader, if the voters do not give it. The node says so in etcd first: then changes wait for it.
 func (c *current) askEtcd(ctx context.Context) {
+	if !c.on() || !c.asking.TryLock() {
+		return
+	}
+	defer c.asking.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, rights.Lasts)
+	defer cancel()
+	n := c.node
+	if !n.registry.View().Asking[n.Self.ID] && n.registry.SetAsking(ctx, n.Self.ID, true) != nil {
+		return
+	}
+	asked := sinceBoot()
+	if newest, err := n.metadata.IsNewest(ctx, n.Prefix+membersPart+membership.AskingKey(n.Self.ID)); err == nil && newest {
+		c.rights.Confirmed(asked)
+	}
+}
+
+// stopAsking says that the voters are enough for this node again: should it die, changes need not wait for its lease.
+func (c *current) stopAsking(ctx context.Context) {
 	if !c.asking.TryLock() {
 		return
 	}
 	defer c.asking.Unlock()
-	asked := sinceBoot()
-	c.mu.Lock()
-	known := c.own != 0 && asked-c.own > knownAfter
-	c.mu.Unlock()
-	if !known {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, rights.Lasts)
 	defer cancel()
-	if newest, err := c.node.metadata.IsNewest(ctx, c.node.Prefix+membersPart+"alive/"+strconv.FormatUint(c.node.Self.ID, 10)); err == nil && newest {
-		c.rights.Confirmed(asked)
-	}
+	_ = c.node.registry.SetAsking(ctx, c.node.Self.ID, false) // it is tried again
 }
 
 // caughtUp calls done as soon as this node has all metadata there are now.
