@@ -189,6 +189,11 @@ func ownerOf(id uint64) uint64 {
 	return 0
 }
 
+// reaches tells whether there is a connection to another node.
+func (c *Cluster) reaches(node uint64) bool {
+	return c == nil || c.Reachable == nil || c.Reachable(node)
+}
+
 // connect makes the way to all groups, and to the other brokers if there are any.
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{

@@ -88,9 +88,8 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 
 // unreachable is how many other nodes of the cluster cannot be reached. The metadata alone cannot say: without a majority they stand still.
 func (b *Broker) unreachable() (count int) {
-	c := b.config.Cluster
 	for _, n := range b.nodes().Nodes() {
-		if n.ID != b.config.Node && (!n.Alive || c.Reachable != nil && !c.Reachable(n.ID)) {
+		if n.ID != b.config.Node && (!n.Alive || !b.config.Cluster.reaches(n.ID)) {
 			count++
 		}
 	}

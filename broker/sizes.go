@@ -32,14 +32,14 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 	return max((copies-1)|1, usualSize) // odd, and no more than there are
 }
 
-// most tells whether most of a group's members live, as far as is known.
+// most tells whether most of a group's members live and can be reached, as far as is known. A lease outlasts its node by seconds.
 func (g *groups) most(id uint64) bool {
 	alive, members, lives := g.alive.Load(), g.copies.Layout().Of(id).Members, 0
 	if alive == nil {
 		return true
 	}
 	for _, node := range members {
-		if _, ok := (*alive)[node]; ok || node == g.node {
+		if _, ok := (*alive)[node]; ok && g.cluster.reaches(node) || node == g.node {
 			lives++
 		}
 	}

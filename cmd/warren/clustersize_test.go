@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -118,5 +119,34 @@ func placeBySize(t *testing.T, c *trio) {
 	})
 	if after := fmt.Sprint(c.lone()); after != before {
 		t.Errorf("before a restart %s, after it %s", before, after)
+	}
+}
+
+// TestANewQueueIsNotPutOnANodeThatHasJustDied, and still has its lease: one with a single copy would wait there for the node's return.
+func TestANewQueueIsNotPutOnANodeThatHasJustDied(t *testing.T) {
+	c := startTrio(t)
+	ch := c.nodes[0].channel()
+	must(t, ch.Confirm(false))
+	declare := func(name string) {
+		_, err := ch.QueueDeclare(name, true, false, false, false, amqp.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
+		must(t, err)
+	}
+	declare("first")
+	within(t, clusterPatience, "each node has a group of its own", func() bool { return len(c.loneGroups()) == len(c.nodes) })
+	lost := func() int { return strings.Count(c.nodes[0].stdout.String(), "there is no connection to a node") }
+	before := lost()
+	c.nodes[2].kill()
+	within(t, clusterPatience, "the connection breaks", func() bool { return lost() > before })
+	for i := range 9 {
+		declare(fmt.Sprint("q", i))
+	}
+	on := map[string]bool{}
+	for _, row := range c.rows(0, "list_queues", "name", "members") {
+		if row["name"] != "first" {
+			on[fmt.Sprint(row["members"])] = true
+		}
+	}
+	if len(on) != 2 || !on["[n1]"] || !on["[n2]"] {
+		t.Errorf("the new queues lie on %v", on)
 	}
 }
