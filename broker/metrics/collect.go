@@ -75,9 +75,6 @@ func eachQueue(c *topology.Catalog, set *queue.Set, visit func(*queueRow)) {
 			return
 		}
 		if info, ok := set.Info(id); ok {
-			if q.Type == "stream" { // what its readers hold is among its ready messages still
-				info.Unacked, info.UnackedBytes = 0, 0
-			}
 			visit(&queueRow{q, info, math.NaN()})
 		}
 	})

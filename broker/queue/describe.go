@@ -52,10 +52,21 @@ func (q *queue) counts() Counts {
 	return c
 }
 
+// shown gives the counts as operators see them, and the bytes of the unacknowledged: what the readers of a stream hold is among its
+// ready messages still.
+func (q *queue) shown() (c Counts, unackedBytes int64) {
+	if c = q.counts(); q.config.Type == Stream {
+		c.Unacked = 0
+		return c, 0
+	}
+	return c, q.held
+}
+
 func (q *queue) info() Info {
+	counts, unackedBytes := q.shown()
 	i := Info{
-		Counts: q.counts(), Returned: q.returned.Count, Delayed: q.waiting.Count, Dead: int64(q.outbox.Len()),
-		ReadyBytes: q.bytes + q.waiting.Bytes + q.stream.Bytes, UnackedBytes: q.held, DeadBytes: q.outboxBytes,
+		Counts: counts, Returned: q.returned.Count, Delayed: q.waiting.Count, Dead: int64(q.outbox.Len()),
+		ReadyBytes: q.bytes + q.waiting.Bytes + q.stream.Bytes, UnackedBytes: unackedBytes, DeadBytes: q.outboxBytes,
 		Segments: uint64(q.stream.Segments()), Stats: q.stats,
 	}
 	for _, c := range q.consumers {
@@ -121,7 +132,8 @@ func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 	if q == nil {
 		return c, st, false
 	}
-	return q.counts(), q.stats, true
+	c, _ = q.shown()
+	return c, q.stats, true
 }
 
 // EachStored visits the queues with how many messages they keep, and the bytes of these.
