@@ -298,6 +298,12 @@ func segment(name string) string {
 	return url.PathEscape(name)
 }
 
+// answering is for commands that need the node that is meant to answer.
+func answering(c *call) error {
+	_, err := c.node()
+	return err
+}
+
 // node gives the name of the node that answers, and checks that it is the one that is meant.
 func (c *call) node() (string, error) {
 	if c.client.nodeName == "" {

@@ -21,9 +21,9 @@ var clusterCommands = []*command{
 		run:    drain},
 	{name: "revive", group: operationsGroup, help: "Ends maintenance mode", tools: "!" + upgrade,
 		banner: says("Will put node {node} back into regular operating mode. The node will again serve client traffic."),
-		run:    func(c *call) (output, error) { return output{}, c.atNode("revive") }},
+		needs:  answering, run: request(http.MethodPost, "warren/nodes/{node}/revive", exitData)},
 	{name: "await_online_quorum_plus_one", group: operationsGroup, help: "Waits until the node can be stopped and every group goes on", tools: "!" + upgrade,
-		banner: says("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node {node} ..."), run: awaitQuorum},
+		banner: says("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node {node} ..."), needs: answering, run: awaitQuorum},
 	{name: "rebalance", group: operationsGroup, args: "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]", least: 1, most: 1,
 		help: "Spreads the leaders of the groups that hold such queues", tools: "!" + queues, run: rebalance,
 		banner: func(c *call) string {
@@ -46,22 +46,16 @@ var clusterCommands = []*command{
 	{name: "doctor", group: healthGroup, help: "Says what is wrong, and what to do; exits with 1 if anything is", tools: diagnostics, run: doctor},
 }
 
-// atNode asks for what a node is to do: the one that is asked.
-func (c *call) atNode(what string) error {
-	name, err := c.node()
-	if err != nil {
-		return err
-	}
-	return asData(c.client.do(http.MethodPost, api("warren", "nodes", name, what), nil, nil))
-}
-
 // drain ends when the node leads nothing and has no clients.
 func drain(c *call) (output, error) {
 	name, err := c.node()
 	if err != nil {
 		return output{}, err
 	}
-	return output{}, c.progress().during(func() error { return c.atNode("drain") }, func() string {
+	ask := func() error {
+		return asData(c.client.do(http.MethodPost, api("warren", "nodes", name, "drain"), nil, nil))
+	}
+	return output{}, c.progress().during(ask, func() string {
 		groups, err := c.groups()
 		if err != nil {
 			return "it does not say how far it is"
@@ -81,9 +75,6 @@ const awaitEvery = 500 * time.Millisecond
 
 // awaitQuorum waits until the node is not critical for any group.
 func awaitQuorum(c *call) (output, error) {
-	if _, err := c.node(); err != nil {
-		return output{}, err
-	}
 	again, over := time.Tick(awaitEvery), time.After(duration(c.seconds()))
 	for {
 		err := c.client.get(api("health", "checks", "node-is-quorum-critical"), nil)

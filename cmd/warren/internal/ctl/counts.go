@@ -1,35 +1,28 @@
 package ctl
 
-import "fmt"
+import (
+	"fmt"
+	"net/http"
+)
 
 // Commands that show, or forget, what a node has counted.
 var countCommands = []*command{
 	{name: "list_node_auth_attempt_stats", group: listsGroup, args: "[--by-source]", help: "Lists how often clients have tried to log in to the node", tools: diagnostics,
-		banner: says("Listing authentication attempts for node \"{node}\" ..."), run: loginAttempts},
+		banner: says("Listing authentication attempts for node \"{node}\" ..."), needs: answering, run: loginAttempts},
 	{name: "reset_node_auth_attempt_metrics", group: configGroup, help: "Counts anew how often clients try to log in", tools: "!" + diagnostics,
 		banner: says("Reset auth attempt metrics on node {node} ..."),
-		run: func(c *call) (output, error) {
-			name, err := c.node()
-			if err == nil {
-				err = c.client.remove(api("auth", "attempts", name))
-			}
-			return output{}, err
-		}},
+		needs:  answering, run: request(http.MethodDelete, "auth/attempts/{node}", exitSoftware)},
 	{name: "message_size_stats", group: listsGroup, help: "Displays how large the messages are that were published on the node", tools: "!" + diagnostics,
 		banner: says("Gathering message size statistics using node {node} ..."), run: messageSizes},
 }
 
 func loginAttempts(c *call) (output, error) {
-	name, err := c.node()
-	if err != nil {
-		return output{}, err
-	}
-	path, columns := api("auth", "attempts", name), []string{"protocol", "auth_attempts", "auth_attempts_failed", "auth_attempts_succeeded"}
+	path, columns := c.path("auth/attempts/{node}"), []string{"protocol", "auth_attempts", "auth_attempts_failed", "auth_attempts_succeeded"}
 	if c.has("by-source") {
 		path, columns = path+"/source", append([]string{"remote_address", "username"}, columns...)
 	}
 	var rows []object
-	err = c.client.get(path, &rows)
+	err := c.client.get(path, &rows)
 	return tabulate(rows, columns...), err
 }
 

@@ -43,9 +43,9 @@ var furtherCommands = slices.Concat([]*command{
 		banner: says("Refreshing trust store certificates on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("trust-store", nil) }},
 	{name: "clear_auth_backend_cache", group: accessGroup, help: "Has back ends of logins asked anew, on all nodes",
-		banner: says("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), run: forgetLogins},
+		banner: says("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), needs: answering, run: forgetLogins},
 	{name: "list_trust_store_certificates", group: listsGroup, help: "Lists the certificates of the trust store", tools: diagnostics,
-		banner: says("Listing trust store certificates on node {node}..."), run: trustedCertificates},
+		banner: says("Listing trust store certificates on node {node}..."), needs: answering, run: trustedCertificates},
 	{name: "log_tail", group: healthGroup, args: "[--number|-N <number>]", help: "Prints the last N lines of the log on the node", tools: "!" + diagnostics, run: logTail},
 	{name: "restart_vhost", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Does nothing: a vhost runs as long as the node does",
 		banner: says("Trying to restart vhost '{vhost}' on node '{node}' ..."),
@@ -177,9 +177,6 @@ func logTail(c *call) (output, error) {
 
 // forgetLogins tells every node that runs to ask anew who somebody is, and what they may do.
 func forgetLogins(c *call) (output, error) {
-	if _, err := c.node(); err != nil { // one that is named has to be there
-		return output{}, err
-	}
 	c.client.relayTo, c.client.nodeName, c.options.node = "", "", ""
 	own, err := c.node()
 	if err != nil {
@@ -205,9 +202,6 @@ func forgetLogins(c *call) (output, error) {
 
 // trustedCertificates are those that are trusted for their own sake.
 func trustedCertificates(c *call) (output, error) {
-	if _, err := c.node(); err != nil {
-		return output{}, err
-	}
 	var list []object
 	err := c.client.get("/control/trust-store", &list)
 	return tabulate(list, "name", "serial", "subject", "issuer", "validity"), asData(err)

@@ -37,10 +37,7 @@ var healthCommands = []*command{
 			return say("RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
 		}},
 	{name: "node_health_check", group: healthGroup, help: "DEPRECATED. This command is a no-op.", tools: diagnostics,
-		run: func(c *call) (output, error) {
-			_, err := c.node()
-			return say("This command is DEPRECATED and is a no-op."), err
-		}},
+		needs: answering, run: func(*call) (output, error) { return say("This command is DEPRECATED and is a no-op."), nil }},
 	{name: "check_local_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics, run: checkAlarms("Node %s reported no local alarms", false),
 		banner: says("Asking node {node} to report any local resource alarms ...")},
 	{name: "check_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics,

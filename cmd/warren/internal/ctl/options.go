@@ -14,7 +14,7 @@ type options struct {
 	timeout                     float64 // seconds; 0: none was given
 	quiet, silent, help         bool
 	noHeaders                   bool
-	more                        map[string]string // options of single commands
+	more                        map[string]string // all that were given, by their long names
 }
 
 // switches are options without a value, values those with one, by all their names.
@@ -60,7 +60,7 @@ func parse(args []string) (o options, rest []string, err error) {
 		name, value, assigned := strings.Cut(strings.TrimLeft(text, "-"), "=")
 		switch {
 		case switches[name] != "" && !assigned:
-			o.take(switches[name], "true")
+			o.more[switches[name]] = "true"
 		case values[name] == "":
 			invalid = append(invalid, text)
 		case !assigned && len(args) == 0:
@@ -72,41 +72,19 @@ func parse(args []string) (o options, rest []string, err error) {
 			if value == "" && values[name] == "vhost" { // a variable of a script that is not set: / is not meant
 				return o, rest, fmt.Errorf("option %s must not be empty", text)
 			}
-			o.take(values[name], value)
+			o.more[values[name]] = value
 		}
 	}
 	if len(invalid) > 0 {
 		return o, rest, fmt.Errorf("Invalid options for this command:\n%s", strings.Join(invalid, ", ")) //nolint:staticcheck // RabbitMQ's words
 	}
-	return o, rest, o.check()
+	err = o.interpret()
+	return o, rest, err
 }
 
 func isNumber(text string) bool {
 	_, err := strconv.ParseFloat(text, 64)
 	return err == nil
-}
-
-func (o *options) take(name, value string) {
-	switch name {
-	case "node":
-		o.node = value
-	case "vhost":
-		o.vhost = value
-	case "formatter":
-		o.formatter = value
-	case "url":
-		o.url = value
-	case "quiet":
-		o.quiet = true
-	case "silent":
-		o.quiet, o.silent = true, true
-	case "help":
-		o.help = true
-	case "no-table-headers":
-		o.noHeaders = true
-	default:
-		o.more[name] = value
-	}
 }
 
 // formatters are the names that --formatter takes.
@@ -124,7 +102,11 @@ func readTimeout(text string) (float64, error) {
 	return seconds, nil
 }
 
-func (o *options) check() (err error) {
+// interpret fills the fields from what was given, and refuses values that cannot be.
+func (o *options) interpret() (err error) {
+	o.node, o.vhost, o.formatter, o.url = o.more["node"], o.more["vhost"], o.more["formatter"], o.more["url"]
+	o.silent, o.help, o.noHeaders = o.has("silent"), o.has("help"), o.has("no-table-headers")
+	o.quiet = o.silent || o.has("quiet")
 	if text, given := o.more["timeout"]; given && text != "infinity" {
 		if o.timeout, err = readTimeout(text); err != nil {
 			return err
