@@ -47,8 +47,12 @@ func decoded(text string) (any, error) {
 	return value, nil
 }
 
-// place is the path of a kind, with the values in it.
-func (a *admin) place(k kind) (string, []string, error) {
+// place is the path of what a noun means, with the values in it, and the keys of these.
+func (a *admin) place(noun string) (string, []string, error) {
+	k, known := kinds[noun]
+	if !known {
+		return "", nil, usage("Type %s not recognised", noun)
+	}
 	var words, used []string
 	for _, w := range k.path {
 		key, isKey := strings.CutPrefix(w, "{")
@@ -74,14 +78,11 @@ func (a *admin) declare(noun string) error {
 	if noun == "binding" {
 		return a.bind()
 	}
-	k, known := kinds[noun]
-	if !known {
-		return usage("Type %s not recognised", noun)
-	}
-	path, used, err := a.place(k)
+	path, used, err := a.place(noun)
 	if err != nil {
 		return err
 	}
+	k := kinds[noun]
 	if err := a.only(slices.Concat(sorted(k.body), used, []string{"queue_type"})...); err != nil {
 		return err
 	}
@@ -186,11 +187,7 @@ func (a *admin) toRemove(noun string) (string, error) {
 	if noun == "binding" {
 		return a.boundAt()
 	}
-	k, known := kinds[noun]
-	if !known {
-		return "", usage("Type %s not recognised", noun)
-	}
-	path, used, err := a.place(k)
+	path, used, err := a.place(noun)
 	if err != nil {
 		return "", err
 	}
@@ -315,13 +312,11 @@ func (a *admin) long(columns []string, rows [][]string) error {
 				parts = append(parts, fmt.Sprintf("%*s: %s", width, name, row[i]))
 			}
 		}
-		separator := "\n"
-		if a.format == "kvp" {
-			separator = " "
-		} else {
-			fmt.Fprintln(a.Stdout, strings.Repeat("-", 80))
+		shown := strings.Join(parts, " ")
+		if a.format != "kvp" {
+			shown = strings.Repeat("-", 80) + "\n" + strings.Join(parts, "\n")
 		}
-		if _, err := fmt.Fprintln(a.Stdout, strings.Join(parts, separator)); err != nil {
+		if _, err := fmt.Fprintln(a.Stdout, shown); err != nil {
 			return err
 		}
 	}

@@ -129,13 +129,8 @@ func (c *call) replace(file, text string) error {
 		return fail(exitData, "%v", err)
 	}
 	defer os.Remove(part.Name())
-	if _, err = io.WriteString(part, text); err == nil {
-		err = part.Chmod(0o644)
-	}
-	if closed := part.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
+	_, err = io.WriteString(part, text)
+	if err = cmp.Or(err, part.Chmod(0o644), part.Close()); err == nil {
 		err = os.Rename(part.Name(), file)
 	}
 	if err != nil {

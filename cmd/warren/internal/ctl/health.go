@@ -48,14 +48,15 @@ var healthCommands = []*command{
 			if err != nil {
 				return output{}, err
 			}
-			own, all := append([]string{}, n.alarms()...), []string{}
-			if all, err = c.everyAlarm(all); err != nil {
+			all, err := c.everyAlarm([]string{})
+			if err != nil {
 				return output{}, err
 			}
+			value := object{"result": "ok", "local": append([]string{}, n.alarms()...), "global": all}
 			if len(all) == 0 {
-				return output{text: fmt.Sprintf("Node %s reported no alarms, local or clusterwide", o.Node), value: object{"result": "ok", "local": own, "global": all}}, nil
+				return output{text: fmt.Sprintf("Node %s reported no alarms, local or clusterwide", o.Node), value: value}, nil
 			}
-			return output{text: fmt.Sprintf("Node %s reported alarms:\n\n%s", o.Node, strings.Join(all, "\n")), value: object{"result": "ok", "local": own, "global": all}}, nil
+			return output{text: fmt.Sprintf("Node %s reported alarms:\n\n%s", o.Node, strings.Join(all, "\n")), value: value}, nil
 		}},
 	{name: "check_port_connectivity", group: healthGroup, args: "[--address <address>]", help: "Connects to all listeners", tools: "!" + diagnostics, run: checkConnectivity,
 		banner: says("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
@@ -195,13 +196,10 @@ func checkPort(c *call) (output, error) {
 	if err != nil {
 		return output{}, err
 	}
-	var ports []string
-	for _, l := range list {
-		if l.Port == port {
-			return output{text: fmt.Sprintf("A listener for port %d is running on node %s.", port, name), value: object{"result": "ok", "port": port}}, nil
-		}
-		ports = append(ports, strconv.Itoa(l.Port))
+	if slices.ContainsFunc(list, func(l listener) bool { return l.Port == port }) {
+		return output{text: fmt.Sprintf("A listener for port %d is running on node %s.", port, name), value: object{"result": "ok", "port": port}}, nil
 	}
+	ports := each(list, func(l listener) string { return strconv.Itoa(l.Port) })
 	slices.Sort(ports)
 	return output{}, failPlain(exitUnavailable, "No listener for port %d is active on node %s. Found listeners that use the following ports: %s", port, name, strings.Join(ports, ", "))
 }
@@ -218,12 +216,9 @@ func checkProtocol(c *call) (output, error) {
 	if err != nil {
 		return output{}, err
 	}
-	var found []string
-	for _, l := range list {
-		if l.Protocol == wanted {
-			return output{text: fmt.Sprintf("A listener for protocol %s is running on node %s.", c.args[0], name), value: object{"result": "ok", "protocol": c.args[0]}}, nil
-		}
-		found = append(found, l.Protocol)
+	found := each(list, func(l listener) string { return l.Protocol })
+	if slices.Contains(found, wanted) {
+		return output{text: fmt.Sprintf("A listener for protocol %s is running on node %s.", c.args[0], name), value: object{"result": "ok", "protocol": c.args[0]}}, nil
 	}
 	slices.Sort(found)
 	return output{}, fail(exitUnavailable, "No listener for protocol %s is active on node %s. Found listeners for the following protocols: %s", c.args[0], name, strings.Join(slices.Compact(found), ", "))

@@ -55,12 +55,9 @@ type jobOf struct {
 	VHost  string          `json:"vhost"`
 	Queue  string          `json:"queue"`
 	State  string          `json:"state"`
-	User   string          `json:"user"`
-	Match  string          `json:"match"`
 	To     json.RawMessage `json:"to"`
 	Total  int64           `json:"total"`
 	Looked int64           `json:"looked_at"`
-	Moving int64           `json:"moving"`
 	Moved  int64           `json:"moved"`
 	Stayed int64           `json:"stayed"`
 	Rate   float64         `json:"rate"`

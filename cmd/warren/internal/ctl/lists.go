@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	httpapi "github.com/warrenmq/warren/broker/management/api"
 )
 
 // listing is a list command: where its rows come from, and what they have.
 type listing struct {
 	name, args, help, group string
-	tools                   string
 	banner                  func(c *call) string
 	// path is where the rows are, as call.path takes it.
 	path string
@@ -163,7 +164,7 @@ func duration(seconds float64) time.Duration { return time.Duration(seconds * fl
 func listCommands() (list []*command) {
 	for i := range listings {
 		l := &listings[i]
-		cmd := &command{name: l.name, group: l.group, args: l.args, help: l.help, tools: strings.TrimSpace(l.tools + " " + diagnostics), most: -1, banner: l.banner, run: l.run}
+		cmd := &command{name: l.name, group: l.group, args: l.args, help: l.help, tools: diagnostics, most: -1, banner: l.banner, run: l.run}
 		if l.fixed {
 			wanted := strings.Count(l.args, " <username>")
 			cmd.least, cmd.most = wanted, wanted
@@ -191,18 +192,12 @@ func columnsOf(text string) (list []column) {
 	return list
 }
 
-// all gives every column there is.
-func (l *listing) all() []column {
-	list := columnsOf(l.base)
-	for _, c := range columnsOf(l.more) {
-		if !slices.ContainsFunc(list, func(have column) bool { return have.name == c.name }) {
-			list = append(list, c)
-		}
-	}
-	return list
-}
+// all gives every column there is. Of two with one name the first counts.
+func (l *listing) all() []column { return columnsOf(l.base + " " + l.more) }
 
-func (l *listing) names() []string { return slices.Sorted(slices.Values(each(l.all(), column.title))) }
+func (l *listing) names() []string {
+	return slices.Compact(slices.Sorted(slices.Values(each(l.all(), column.title))))
+}
 
 // wanted gives the names of columns in arguments, between blanks or commas.
 func wanted(args []string) []string {
@@ -211,12 +206,7 @@ func wanted(args []string) []string {
 
 func (l *listing) check(args []string) string {
 	known := l.names()
-	var strange []string
-	for _, name := range wanted(args) {
-		if !slices.Contains(known, name) {
-			strange = append(strange, name)
-		}
-	}
+	strange := slices.DeleteFunc(wanted(args), func(name string) bool { return slices.Contains(known, name) })
 	if len(strange) > 0 {
 		return fmt.Sprintf("Info key(s) %s are not supported", strings.Join(strange, ", "))
 	}
@@ -272,16 +262,8 @@ func (col column) of(row object) any {
 		return table(arguments)
 	}
 	if name, ok := strings.CutSuffix(col.field, "$"); ok {
-		text, err := marshal(row[name])
-		if err != nil {
-			return ""
-		}
+		text, _ := marshal(row[name]) // it was JSON
 		return json.RawMessage(text)
 	}
-	var value any = row
-	for name := range strings.SplitSeq(col.field, ".") {
-		o, _ := value.(object)
-		value = o[name]
-	}
-	return value
+	return httpapi.Dig(row, strings.Split(col.field, "."))
 }

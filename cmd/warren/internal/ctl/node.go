@@ -88,12 +88,12 @@ const diskLimit = "disk_free_limit.absolute"
 
 // overviewOf is what a node says of the whole.
 type overviewOf struct {
-	Node      string                                                            `json:"node"`
-	Cluster   string                                                            `json:"cluster_name"`
-	Version   string                                                            `json:"rabbitmq_version"`
-	Product   string                                                            `json:"product_version"`
-	Totals    struct{ Connections, Channels, Exchanges, Queues, Consumers int } `json:"object_totals"`
-	Listeners []listener                                                        `json:"listeners"`
+	Node      string                            `json:"node"`
+	Cluster   string                            `json:"cluster_name"`
+	Version   string                            `json:"rabbitmq_version"`
+	Product   string                            `json:"product_version"`
+	Totals    struct{ Connections, Queues int } `json:"object_totals"`
+	Listeners []listener                        `json:"listeners"`
 }
 
 type listener struct {
@@ -158,7 +158,6 @@ type nodeOf struct {
 	DiskFree     int64       `json:"disk_free"`
 	DiskLimit    int64       `json:"disk_free_limit"`
 	DiskAlarm    bool        `json:"disk_free_alarm"`
-	ProcUsed     int64       `json:"proc_used"`
 	Running      bool        `json:"running"`
 	Zone         string      `json:"zone"`
 	Address      string      `json:"cluster_address"`

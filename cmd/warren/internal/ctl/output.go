@@ -105,31 +105,23 @@ func (o output) writeRows(c *call) error {
 
 // writeObjects writes an object a line: in an array as RabbitMQ's tools lay it out, or each on its own.
 func (o output) writeObjects(w io.Writer, array bool) error {
-	var b strings.Builder
-	if array {
-		b.WriteString("[\n")
-	}
-	for i, row := range o.rows {
-		if array && i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteByte('{')
-		for j, column := range o.columns {
-			if j > 0 {
-				b.WriteByte(',')
-			}
-			text, err := marshal(asJSON(row[j]))
+	var lines []string
+	for _, row := range o.rows {
+		var fields []string
+		for i, column := range o.columns {
+			text, err := marshal(asJSON(row[i]))
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(&b, "%q:%s", column, text)
+			fields = append(fields, fmt.Sprintf("%q:%s", column, text))
 		}
-		b.WriteString("}\n")
+		lines = append(lines, "{"+strings.Join(fields, ",")+"}\n")
 	}
+	all := strings.Join(lines, "")
 	if array {
-		b.WriteString("]\n")
+		all = "[\n" + strings.Join(lines, ",") + "]\n"
 	}
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, all)
 	return err
 }
 
@@ -162,10 +154,7 @@ func text(value any) string {
 	case json.RawMessage:
 		return string(v)
 	case object:
-		out, err := marshal(v)
-		if err != nil {
-			return ""
-		}
+		out, _ := marshal(v) // it was JSON
 		return out
 	}
 	return fmt.Sprint(value)

@@ -66,10 +66,7 @@ func (c *call) inVHost(err error) error {
 	if err == nil {
 		return nil
 	}
-	if missing := c.noSuchVHost(); missing != nil {
-		return missing
-	}
-	return err
+	return cmp.Or(c.noSuchVHost(), err)
 }
 
 // invalid gives a refusal as RabbitMQ's tools give what does not pass its checks.

@@ -100,13 +100,9 @@ func cipherSuites(c *call) (output, error) {
 	if c.has("all") {
 		suites = append(suites, tls.InsecureCipherSuites()...)
 	}
-	var names []string
-	for _, suite := range suites {
-		name := suite.Name
-		if c.more["format"] != "go" {
-			name = OpenSSLName(name)
-		}
-		names = append(names, name)
+	names := each(suites, func(suite *tls.CipherSuite) string { return suite.Name })
+	if c.more["format"] != "go" {
+		names = each(names, OpenSSLName)
 	}
 	return output{text: strings.Join(names, "\n"), value: object{"cipher_suites": names}}, nil
 }

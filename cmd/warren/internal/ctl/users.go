@@ -162,11 +162,8 @@ func addUser(c *call) (output, error) {
 	if c.has("pre-hashed-password") {
 		user = object{"tags": "", "password_hash": password}
 	}
-	if err := c.client.put(api("users", c.args[0]), user); err != nil {
+	if err := c.client.put(api("users", c.args[0]), user); err != nil || c.machine() || c.quiet {
 		return output{}, err
-	}
-	if c.machine() || c.quiet {
-		return output{}, nil
 	}
 	return say("Done. Don't forget to grant the user permissions to some virtual hosts! See '%s help set_permissions' to learn more.", c.Tool), nil
 }
@@ -206,11 +203,10 @@ func authenticate(c *call) (output, error) {
 // permit sets permissions.
 func (c *call) permit(path string, wish object) error {
 	err := c.client.put(path, wish)
-	var r *refusal
-	if !errors.As(err, &r) {
-		return err
-	}
+	r, refused := errors.AsType[*refusal](err)
 	switch {
+	case !refused:
+		return err
 	case c.client.get(api("users", c.args[0]), nil) != nil:
 		return fail(exitNoUser, "User %s does not exist", c.args[0])
 	case c.client.get(api("vhosts", c.host()), nil) != nil:
@@ -248,10 +244,7 @@ func (c *call) listLimits(kind, of, name string) (output, error) {
 	}
 	all := output{columns: []string{of, "limits"}}
 	for _, row := range rows {
-		text, err := marshal(row["value"])
-		if err != nil {
-			return output{}, err
-		}
+		text, _ := marshal(row["value"]) // it was JSON
 		if name == "" {
 			all.rows = append(all.rows, []any{row[of], json.RawMessage(text)})
 		} else if row[of] == name {
