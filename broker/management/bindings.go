@@ -56,7 +56,7 @@ func (e *edge) properties() string {
 
 func bindingList(edges []edge) *api.List {
 	return api.NewList(edges, func(edge) string { return "" }, func(part []edge) []api.Object {
-		return api.Objects(part, func(e edge) api.Object { return e.object() })
+		return api.Each(part, func(e edge) api.Object { return e.object() })
 	})
 }
 

@@ -40,9 +40,8 @@ func (q *request) exchangeObjects(list []*topology.Exchange) []api.Object {
 		}
 	}
 	held := q.queues.Delayed(q.Context(), behind)
-	out := make([]api.Object, len(list))
+	out := api.Each(list, exchangeObject)
 	for i, x := range list {
-		out[i] = exchangeObject(x)
 		if x.Type == delayedType && x.Memory != nil {
 			out[i][queues.DelayedField] = int64(held[x.Memory.ID])
 		}

@@ -40,8 +40,7 @@ func (q *request) nodeObjects(nodes []cluster.Node) []api.Object {
 		}
 	}
 	said := s.askNode.Each(q.Context(), questions)
-	list := make([]api.Object, len(nodes))
-	for i, n := range nodes {
+	return api.Each(nodes, func(n cluster.Node) api.Object {
 		o := said[n.ID]
 		if o == nil {
 			o = api.Object{"name": n.Name, "type": "disc", "running": false, "partitions": []any{}}
@@ -50,9 +49,8 @@ func (q *request) nodeObjects(nodes []cluster.Node) []api.Object {
 		if !s.Nodes.Single() {
 			o["zone"], o["cluster_address"], o["alive"] = n.Zone, n.Address, n.Alive
 		}
-		list[i] = o
-	}
-	return list
+		return o
+	})
 }
 
 func (q *request) listNodes() (*api.Answer, error) {
@@ -127,7 +125,7 @@ func (s *Server) platform() api.Object {
 }
 
 func exchangeTypes() []api.Object {
-	return api.Objects(matching.Kinds(), func(k matching.Kind) api.Object {
+	return api.Each(matching.Kinds(), func(k matching.Kind) api.Object {
 		return api.Object{"name": k.Name, "description": k.Description, "enabled": true}
 	})
 }

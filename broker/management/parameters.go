@@ -134,7 +134,7 @@ func globalObject(p *topology.Parameter) api.Object {
 }
 
 func (q *request) listGlobals() (*api.Answer, error) {
-	return api.OK(api.ListOf(api.Objects(slices.Collect(q.Catalog.Globals), globalObject)))
+	return api.OK(api.ListOf(api.Each(slices.Collect(q.Catalog.Globals), globalObject)))
 }
 
 func (q *request) getGlobal() (*api.Answer, error) {

@@ -46,7 +46,7 @@ func listPolicies(operator bool) func(*request) (*api.Answer, error) {
 	return api.InVHosts(api.VHostUser, func(_ *request, vhosts []*topology.VHost) (*api.Answer, error) {
 		all := []api.Object{}
 		for _, v := range vhosts {
-			all = append(all, api.Objects(policiesOf(v, operator), policyObject)...)
+			all = append(all, api.Each(policiesOf(v, operator), policyObject)...)
 		}
 		return api.OK(api.ListOf(all))
 	})

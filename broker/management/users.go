@@ -31,7 +31,7 @@ func userObject(u *topology.User) api.Object {
 }
 
 func (q *request) listUsers() (*api.Answer, error) {
-	return api.OK(api.ListOf(api.Objects(slices.Collect(q.Catalog.Users), userObject)).Pages())
+	return api.OK(api.ListOf(api.Each(slices.Collect(q.Catalog.Users), userObject)).Pages())
 }
 
 func (q *request) listIdleUsers() (*api.Answer, error) {

@@ -90,13 +90,11 @@ func (q *request) logIn() (*api.Answer, error) {
 }
 
 func (q *request) listAttempts(cluster.Node) (*api.Answer, error) {
-	list := []api.Object{}
-	for _, t := range q.Authority.Attempts() {
-		list = append(list, api.Object{
+	return api.OK(api.Each(q.Authority.Attempts(), func(t auth.Attempts) api.Object {
+		return api.Object{
 			"protocol": t.Protocol, "auth_attempts": t.Succeeded + t.Failed, "auth_attempts_failed": t.Failed, "auth_attempts_succeeded": t.Succeeded,
-		})
-	}
-	return api.OK(list)
+		}
+	}))
 }
 
 // listAttemptsBySource: as in RabbitMQ without auth_attempt_source_tracking. log.audit has them.

@@ -44,7 +44,7 @@ func (q *request) getVHost(v *topology.VHost) (*api.Answer, error) {
 
 // vhostObjects shows vhosts, with what the nodes have counted of them.
 func (q *request) vhostObjects(vhosts []*topology.VHost) []api.Object {
-	out := api.Objects(vhosts, q.vhostObject)
+	out := api.Each(vhosts, q.vhostObject)
 	q.history.AddVHosts(q.Request, out, vhosts)
 	return out
 }

@@ -32,27 +32,19 @@ const chunk = 500
 
 // NewList is a list of anything that has a name, and of which show makes objects.
 func NewList[T any](all []T, name func(T) string, show func(part []T) []Object) *List {
-	l := &List{Names: make([]string, len(all)), Show: func(indexes []int) []Object { return show(Pick(all, indexes)) }}
-	for i, one := range all {
-		l.Names[i] = name(one)
-	}
-	return l
+	return &List{Names: Each(all, name), Show: func(indexes []int) []Object { return show(Pick(all, indexes)) }}
 }
 
 // Pick gives those that stand at some places.
 func Pick[T any](all []T, indexes []int) []T {
-	part := make([]T, len(indexes))
-	for i, at := range indexes {
-		part[i] = all[at]
-	}
-	return part
+	return Each(indexes, func(at int) T { return all[at] })
 }
 
-// Objects makes an object of each.
-func Objects[T any](all []T, object func(T) Object) []Object {
-	out := make([]Object, len(all))
+// Each gives what f makes of every element of a list. It is never nil, which JSON would show as null.
+func Each[T, U any](all []T, f func(T) U) []U {
+	out := make([]U, len(all))
 	for i, one := range all {
-		out[i] = object(one)
+		out[i] = f(one)
 	}
 	return out
 }
@@ -211,18 +203,12 @@ func trimField(value any, paths [][]string) any {
 			return trim(v, paths)
 		}
 	case []any: // as other nodes say it
-		out := make([]any, len(v))
-		for i, element := range v {
+		return Each(v, func(element any) any {
 			o, _ := element.(Object)
-			out[i] = trim(o, paths)
-		}
-		return out
+			return trim(o, paths)
+		})
 	case []Object:
-		out := make([]any, len(v))
-		for i, element := range v {
-			out[i] = trim(element, paths)
-		}
-		return out
+		return Each(v, func(o Object) any { return trim(o, paths) })
 	}
 	return value
 }

@@ -18,11 +18,7 @@ type Column struct {
 
 // ColumnOf makes a column of a value of each.
 func ColumnOf[T any](all []T, value func(T) any) Column {
-	keys := make([]SortKey, len(all))
-	for i, one := range all {
-		keys[i] = KeyOf(value(one))
-	}
-	return Column{Keys: keys}
+	return Column{Keys: Each(all, func(one T) SortKey { return KeyOf(value(one)) })}
 }
 
 func (c *Column) len() int { return max(len(c.Numbers), len(c.Keys)) }

@@ -108,7 +108,7 @@ func (s *API) objectsHere(_ context.Context, asked objectsAsked) ([]api.Object, 
 	open := map[uint64]*session.Session{}
 	s.Registry.Each(func(c *session.Session) { open[c.Info().ID] = c })
 	ages := history.AgesOf(asked.Query)
-	return api.Objects(asked.Places, func(p objectRef) api.Object { return s.objectOf(&p, open[p.Session], ages) }), nil
+	return api.Each(asked.Places, func(p objectRef) api.Object { return s.objectOf(&p, open[p.Session], ages) }), nil
 }
 
 func (s *API) objectOf(p *objectRef, c *session.Session, a history.Ages) api.Object {

@@ -100,10 +100,7 @@ func (s *API) ConsumersOf(ctx context.Context, q *topology.Queue) []api.Object {
 
 // consumersIn describes the consumers of the queues of vhosts.
 func (s *API) consumersIn(ctx context.Context, vhosts []*topology.VHost) []api.Object {
-	asked := consumersAsked{}
-	for _, v := range vhosts {
-		asked.VHosts = append(asked.VHosts, v.Name)
-	}
+	asked := consumersAsked{VHosts: api.Each(vhosts, func(v *topology.VHost) string { return v.Name })}
 	return s.consumers(ctx, cluster.QueuesIn(vhosts), asked)
 }
 
@@ -117,7 +114,7 @@ func (s *API) consumers(ctx context.Context, queues []*topology.Queue, asked con
 	}
 	slices.SortStableFunc(all, func(a, b Consumer) int { return cmp.Compare(order[a.Queue], order[b.Queue]) })
 	s.AddChannels(ctx, all)
-	return api.Objects(all, func(c Consumer) api.Object { return c.Object })
+	return api.Each(all, func(c Consumer) api.Object { return c.Object })
 }
 
 // AddChannels names the channels of consumers: the nodes of their connections know.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -87,10 +88,7 @@ func (s *Self) QueueList(vhosts []*topology.VHost) (queues []*topology.Queue, na
 		return queues, names
 	}
 	queues = QueuesIn(vhosts)
-	names = make([]string, len(queues))
-	for i, q := range queues {
-		names[i] = q.Name
-	}
+	names = api.Each(queues, func(q *topology.Queue) string { return q.Name })
 	l.mu.Lock()
 	l.vhosts, l.queues, l.names, l.used = vhosts, queues, names, true
 	l.mu.Unlock()

@@ -59,10 +59,8 @@ const (
 
 // conditionHere is how this node is.
 func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) {
-	c := condition{Version: s.Own, Expiry: map[string]int64{}, Damage: s.Damages(), Alarms: []string{}, Low: s.low(), Full: s.Registry.Full()}
-	for _, k := range s.Alarms.Here() {
-		c.Alarms = append(c.Alarms, k.String())
-	}
+	c := condition{Version: s.Own, Expiry: map[string]int64{}, Damage: s.Damages(), Low: s.low(), Full: s.Registry.Full()}
+	c.Alarms = api.Each(s.Alarms.Here(), limits.Kind.String)
 	for _, l := range s.Listeners() {
 		if !l.Expiry.IsZero() {
 			c.Expiry[l.Protocol+" on "+l.Addr.String()] = l.Expiry.UnixMilli()
@@ -306,7 +304,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 // complaints says what is wrong with a group.
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
 	of := fmt.Sprintf("group %d (%d queues)", g.id, queues)
-	refused := strings.Join(g.named(names, g.refused), ", ")
+	refused := strings.Join(named(names, g.refused), ", ")
 	hopeless, lost := g.hopeless(of, refused, names)
 	switch {
 	case lost:
@@ -351,16 +349,14 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 func (g *groupView) wayToLeader(names func(uint64) string) string {
 	away := slices.DeleteFunc(slices.Clone(g.wanted.Members), func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
 	if len(away) == 0 {
-		return "all its members run: wait for the election, then look at the network between " + strings.Join(g.named(names, g.wanted.Members), ", ")
+		return "all its members run: wait for the election, then look at the network between " + strings.Join(named(names, g.wanted.Members), ", ")
 	}
-	return "start the nodes that hold it: " + strings.Join(g.named(names, away), ", ")
+	return "start the nodes that hold it: " + strings.Join(named(names, away), ", ")
 }
 
-func (g *groupView) named(names func(uint64) string, nodes []uint64) []string {
-	list := []string{}
-	for _, node := range nodes {
-		list = append(list, names(node))
-	}
+// named gives the names of nodes, in order.
+func named(names func(uint64) string, nodes []uint64) []string {
+	list := api.Each(nodes, names)
 	slices.Sort(list)
 	return list
 }

@@ -226,7 +226,7 @@ func (q *request) listGroups() (*api.Answer, error) {
 		list = append(list, api.Object{
 			"group": g.id, "leader": names(g.leader), "size": g.wanted.Size, "term": g.term, "queues": queues[g.id], "status": g.status(), "members": members,
 			"moving":     g.moving(),
-			"refused_on": g.named(names, g.refused),
+			"refused_on": named(names, g.refused),
 		})
 	}
 	return api.OK(list)

@@ -46,10 +46,7 @@ func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms(nil)
 
 // alarms fails if any is raised here, or if there are others: those of other nodes.
 func (q *request) alarms(others []api.Object) (*api.Answer, error) {
-	raised := []api.Object{}
-	for _, k := range q.Alarms.Here() {
-		raised = append(raised, api.Object{"node": q.Node, "resource": k.String()})
-	}
+	raised := api.Each(q.Alarms.Here(), func(k limits.Kind) api.Object { return api.Object{"node": q.Node, "resource": k.String()} })
 	raised = append(raised, others...)
 	return q.check(len(raised) == 0, "There are alarms in effect in the cluster", api.Object{"alarms": raised})
 }

@@ -125,13 +125,10 @@ var features = []string{
 const allFeatures = "all"
 
 func (q *request) listFeatures() (*api.Answer, error) {
-	list := []api.Object{}
-	for _, name := range features {
-		list = append(list, feature(name, "", "enabled", "required", "rabbit"))
-	}
+	list := api.Each(features, func(name string) api.Object { return feature(name, "", "required", "rabbit") })
 	now := q.Upgrade.Format()
 	for _, f := range format.Formats[1:] {
-		flag := feature(f.Version.Flag(), f.What, "enabled", "stable", "warren")
+		flag := feature(f.Version.Flag(), f.What, "stable", "warren")
 		if f.Version > now {
 			flag["state"], flag["held_back_by"] = "disabled", append([]string{}, q.Upgrade.Held()...)
 		}
@@ -140,9 +137,9 @@ func (q *request) listFeatures() (*api.Answer, error) {
 	return api.OK(api.ListOf(list))
 }
 
-func feature(name, desc, state, stability, by string) api.Object {
+func feature(name, desc, stability, by string) api.Object {
 	return api.Object{
-		"name": name, "desc": desc, "doc_url": "", "state": state, "stability": stability, "require_level": "hard",
+		"name": name, "desc": desc, "doc_url": "", "state": "enabled", "stability": stability, "require_level": "hard",
 		"experiment_level": "supported", "callbacks": []any{}, "provided_by": by,
 	}
 }

@@ -24,7 +24,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 	}
 	if len(g.mute) > 0 {
 		return l, fmt.Errorf("of group %d, these do not answer, and are not known to be dead: %s. What they have is not known: wait some seconds, or stop them",
-			g.id, strings.Join(g.named(names, g.mute), ", "))
+			g.id, strings.Join(named(names, g.mute), ", "))
 	}
 	if len(g.members) == 0 {
 		return l, fmt.Errorf("nobody is known to hold group %d", g.id)
@@ -46,7 +46,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 			l.best, l.last = node, m.Last
 		}
 	}
-	l.words = strings.Join(g.named(names, l.gone), ", ")
+	l.words = strings.Join(named(names, l.gone), ", ")
 	if 2*living > voters && voters > 0 {
 		return l, fmt.Errorf("most members of group %d live: it has a leader as soon as they find each other", g.id)
 	}
@@ -124,7 +124,7 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 	if err := q.Nodes.Renew(q.Context(), g.id, l.best, l.gone); err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
-	return api.OK(api.Object{"group": g.id, "kept": kept, "last": l.last, "lost": g.named(names, l.gone), "already": false})
+	return api.OK(api.Object{"group": g.id, "kept": kept, "last": l.last, "lost": named(names, l.gone), "already": false})
 }
 
 // giveUpGroup lets a group of which nothing is left begin anew with nothing.
@@ -145,5 +145,5 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 	if err := q.Nodes.Renew(q.Context(), g.id, 0, l.gone); err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
-	return api.OK(api.Object{"group": g.id, "lost": g.named(names, l.gone)})
+	return api.OK(api.Object{"group": g.id, "lost": named(names, l.gone)})
 }

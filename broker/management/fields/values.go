@@ -37,11 +37,7 @@ func Value(value any) any {
 	case protocol.Table:
 		return Object(v)
 	case protocol.Array:
-		out := make([]any, len(v))
-		for i, element := range v {
-			out[i] = Value(element)
-		}
-		return out
+		return api.Each(v, Value)
 	case protocol.Decimal: // RabbitMQ prints the two numbers one behind the other
 		return json.Number(strconv.Itoa(int(v.Scale)) + "." + strconv.FormatUint(uint64(v.Value), 10))
 	case protocol.Timestamp:

@@ -106,18 +106,18 @@ func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 // vhostsHere gives the numbers of vhosts.
 func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	octets, ages := octetsByVHost(s.traffic()), AgesOf(asked.Query)
-	return api.Objects(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
+	return api.Each(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
 }
 
 // exchangesHere gives the numbers of exchanges.
 func (s *Sampler) exchangesHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	ages := AgesOf(asked.Query)
-	return api.Objects(asked.Names, func(name [2]string) api.Object { return s.exchange(name, ages) }), nil
+	return api.Each(asked.Names, func(name [2]string) api.Object { return s.exchange(name, ages) }), nil
 }
 
 // addUp adds to objects what the nodes have counted of them.
-func addUp(ctx context.Context, ask *cluster.Question[namesAsked, []api.Object], objects []api.Object, asked namesAsked) {
-	said, _ := ask.Everywhere(ctx, asked) // this node always answers
+func addUp(q *api.Request, ask *cluster.Question[namesAsked, []api.Object], objects []api.Object, names [][2]string) {
+	said, _ := ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery}) // this node always answers
 	for i, o := range objects {
 		var more []api.Object
 		for _, one := range said[1:] {
@@ -131,20 +131,12 @@ func addUp(ctx context.Context, ask *cluster.Question[namesAsked, []api.Object],
 
 // AddVHosts adds to vhosts what the nodes have counted of them.
 func (s *Sampler) AddVHosts(q *api.Request, objects []api.Object, vhosts []*topology.VHost) {
-	asked := namesAsked{Query: q.HTTP.URL.RawQuery}
-	for _, v := range vhosts {
-		asked.Names = append(asked.Names, [2]string{v.Name})
-	}
-	addUp(q.Context(), s.askVHosts, objects, asked)
+	addUp(q, s.askVHosts, objects, api.Each(vhosts, func(v *topology.VHost) [2]string { return [2]string{v.Name} }))
 }
 
 // AddExchanges adds to exchanges what the nodes have counted of them.
 func (s *Sampler) AddExchanges(q *api.Request, objects []api.Object, list []*topology.Exchange) {
-	asked := namesAsked{Query: q.HTTP.URL.RawQuery}
-	for _, x := range list {
-		asked.Names = append(asked.Names, [2]string{x.VHost, x.Name})
-	}
-	addUp(q.Context(), s.askExchanges, objects, asked)
+	addUp(q, s.askExchanges, objects, api.Each(list, func(x *topology.Exchange) [2]string { return [2]string{x.VHost, x.Name} }))
 }
 
 // vhost gives what this node has counted of a vhost.
@@ -176,7 +168,7 @@ func (s *Sampler) exchange(name [2]string, a Ages) api.Object {
 }
 
 func (s *Sampler) listeners() []api.Object {
-	return api.Objects(s.self.Listeners(), func(l cluster.Listener) api.Object {
+	return api.Each(s.self.Listeners(), func(l cluster.Listener) api.Object {
 		host, port := cluster.HostPort(l.Addr)
 		return api.Object{
 			"node": s.self.Node, "protocol": l.Protocol, "ip_address": host, "port": port, "socket_opts": api.Object{},

@@ -142,7 +142,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 	if err != nil {
 		return nil, mayNotRead(err)
 	}
-	return api.OK(api.ListOf(api.Objects(all, func(f found) api.Object { return f.object(encoding, truncate) })))
+	return api.OK(api.ListOf(api.Each(all, func(f found) api.Object { return f.object(encoding, truncate) })))
 }
 
 // mayNotRead tells a missing permission apart from what else may go wrong on a channel.

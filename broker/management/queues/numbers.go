@@ -157,9 +157,7 @@ func (s *API) count(ctx context.Context, queues []*topology.Queue, name string, 
 	}
 	asked := countAsked{Name: name, All: all}
 	if !all {
-		for _, q := range queues {
-			asked.IDs = append(asked.IDs, q.ID)
-		}
+		asked.IDs = api.Each(queues, func(q *topology.Queue) uint64 { return q.ID })
 	}
 	said := s.askCount.Others(ctx, asked)
 	for _, some := range said {
