@@ -84,8 +84,8 @@ func New(o Options) *Server {
 		answers = o.Page(answers)
 	}
 	s.web = &http.Server{
-		Handler: http.StripPrefix(o.PathPrefix, knowTLS(answers)), ReadHeaderTimeout: headerTime, ReadTimeout: api.ReadTime, WriteTimeout: api.WriteTime, IdleTimeout: idleTime,
-		MaxHeaderBytes: headerMax, ErrorLog: log.New(o.Logger, "", 0), ConnContext: noteTLS,
+		Handler: http.StripPrefix(o.PathPrefix, answers), ReadHeaderTimeout: headerTime, ReadTimeout: api.ReadTime, WriteTimeout: api.WriteTime, IdleTimeout: idleTime,
+		MaxHeaderBytes: headerMax, ErrorLog: log.New(o.Logger, "", 0),
 	}
 	return s
 }

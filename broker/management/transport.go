@@ -1,10 +1,8 @@
 package management
 
 import (
-	"context"
 	"crypto/tls"
 	"net"
-	"net/http"
 	"sync"
 )
 
@@ -22,31 +20,11 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		<-l.places
 		return nil, err
 	}
-	return &placed{Conn: conn, leave: sync.OnceFunc(func() { <-l.places })}, nil
-}
-
-// tlsKey is where the context of a connection has its state of TLS: a server that is given a placed does not see it.
-type tlsKey struct{}
-
-func noteTLS(ctx context.Context, conn net.Conn) context.Context {
-	if p, is := conn.(*placed); is {
-		conn = p.Conn
-	}
+	p := &placed{Conn: conn, leave: sync.OnceFunc(func() { <-l.places })}
 	if secure, is := conn.(*tls.Conn); is {
-		state := secure.ConnectionState()
-		return context.WithValue(ctx, tlsKey{}, &state)
+		return &placedTLS{p, secure}, nil
 	}
-	return ctx
-}
-
-// knowTLS lets requests know what noteTLS has noted.
-func knowTLS(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if state, secure := r.Context().Value(tlsKey{}).(*tls.ConnectionState); secure {
-			r.TLS = state
-		}
-		next.ServeHTTP(w, r)
-	})
+	return p, nil
 }
 
 // placed gives its place back when it is closed.
@@ -60,3 +38,12 @@ func (p *placed) Close() error {
 	defer p.leave()
 	return p.Conn.Close()
 }
+
+// placedTLS is a placed whose handshake is done.
+type placedTLS struct {
+	*placed
+	secure *tls.Conn
+}
+
+// ConnectionState is where net/http takes Request.TLS from.
+func (p *placedTLS) ConnectionState() tls.ConnectionState { return p.secure.ConnectionState() }
