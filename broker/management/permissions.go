@@ -148,7 +148,7 @@ func (q *request) putTopicPermission(body api.Object) (*api.Answer, error) {
 		return nil, api.BadRequest([]any{topology.ErrNoExchange.Text, p[0]})
 	case errors.As(err, &pattern):
 		reason, at := pattern.Describe()
-		return nil, api.BadRequest([]any{"invalid_regexp", pattern.Pattern, []any{api.Characters(reason), at}})
+		return nil, api.BadRequest([]any{"invalid_regexp", pattern.Pattern, []any{[]rune(reason), at}})
 	}
 	return api.Created(!had, nobodyThere(err))
 }

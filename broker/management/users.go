@@ -90,8 +90,8 @@ func (q *request) setUser(name string, body api.Object) (created bool, err error
 // readFirstPermissions reads the permissions that a user gets if it is new: configure, write and read, by vhosts. They are checked here, for a
 // second try would find the user there and set none.
 func (q *request) readFirstPermissions(value any) (map[string][]string, error) {
-	byVHost, isObject := value.(api.Object)
-	if none, isList := value.([]any); value != nil && !isObject && (!isList || len(none) > 0) {
+	byVHost, isObject := api.OrNone(value)
+	if !isObject {
 		return nil, api.BadRequest("permissions should be an object")
 	}
 	first := map[string][]string{}
@@ -116,11 +116,8 @@ func (q *request) readFirstPermissions(value any) (map[string][]string, error) {
 
 // setUserLimits sets the limits that come with a user.
 func (q *request) setUserLimits(user string, value any) error {
-	limits, isObject := value.(api.Object)
-	if value != nil && !isObject {
-		if l, isList := value.([]any); isList && len(l) == 0 {
-			return nil
-		}
+	limits, isObject := api.OrNone(value)
+	if !isObject {
 		return api.BadRequest("limits should be an object")
 	}
 	for name, limit := range limits {

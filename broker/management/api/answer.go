@@ -131,7 +131,8 @@ func AsFailure(err error) *Failure {
 		return f
 	case errors.As(err, &pattern):
 		reason, at := pattern.Describe()
-		return BadRequest([]any{"invalid_regexp", Characters(pattern.Pattern), []any{Characters(reason), at}})
+		// RabbitMQ shows texts that Erlang keeps as lists number by number.
+		return BadRequest([]any{"invalid_regexp", []rune(pattern.Pattern), []any{[]rune(reason), at}})
 	case errors.Is(err, topology.ErrNoVHost):
 		return ErrNoVHost
 	case errors.As(err, &refusal):
@@ -149,15 +150,6 @@ func Refused(refusal *protocol.Error) *Failure {
 		return Missing(refusal.Text)
 	}
 	return BadRequest(refusal.Text)
-}
-
-// Characters is a text as RabbitMQ shows those that Erlang keeps as lists: number by number.
-func Characters(text string) []int {
-	list := make([]int, 0, len(text))
-	for _, r := range text {
-		list = append(list, int(r))
-	}
-	return list
 }
 
 // Send sends a failure. Whoever is not let in is told how to try.

@@ -154,6 +154,15 @@ func Text(body Object, key, otherwise string) (string, error) {
 	return "", BadRequest([]any{"not_string", key})
 }
 
+// OrNone reads an object. Null stands for none, and so does an empty list, which is how Erlang writes an empty object.
+func OrNone(value any) (o Object, ok bool) {
+	if list, isList := value.([]any); isList {
+		return nil, len(list) == 0
+	}
+	o, ok = value.(Object)
+	return o, ok || value == nil
+}
+
 // Asked tells whether a question in the query is answered with true.
 func (q *Request) Asked(name string) bool { return q.HTTP.URL.Query().Get(name) == "true" }
 

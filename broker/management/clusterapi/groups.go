@@ -162,16 +162,17 @@ func (m *memberView) serves() bool {
 
 // status is what is to be said of a group: ok, no leader, below strength, lagging.
 func (g *groupView) status() string {
+	if g.leader == 0 {
+		return "no leader"
+	}
 	lagging := false
 	for _, m := range g.members {
 		if m.voter && m.state != "leader" && m.state != "follower" || m.state == "learner" || m.state == "absent" {
-			return map[bool]string{true: "no leader", false: "below strength"}[g.leader == 0]
+			return "below strength"
 		}
 		lagging = lagging || m.lag > lagMax
 	}
 	switch {
-	case g.leader == 0:
-		return "no leader"
 	case g.wanted.Short(len(g.wanted.Members)):
 		return "below strength"
 	case lagging:

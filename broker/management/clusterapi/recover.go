@@ -97,10 +97,8 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && len(m.Voters) < 2) {
 		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // it has been done, or is about to be
 	}
-	if l, err = g.loss(names); err != nil {
-		return g, l, nil, api.BadRequest(err.Error())
-	}
-	return g, l, nil, nil
+	l, err = g.loss(names)
+	return g, l, nil, api.Wrong(err)
 }
 
 // recoverGroup lets a group that has lost most of its members for good go on with what is left of it.

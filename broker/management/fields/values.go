@@ -126,18 +126,15 @@ func readField(value any, depth int) (any, error) {
 
 // Arguments reads the arguments in a body; an empty list is as good as an empty object.
 func Arguments(body api.Object) (protocol.RawTable, error) {
-	switch v := body["arguments"].(type) {
-	case nil:
-		return nil, nil
-	case api.Object:
-		t, err := readTable(v)
-		return t.Raw(), err
-	case []any:
-		if len(v) == 0 {
-			return nil, nil
-		}
+	o, isObject := api.OrNone(body["arguments"])
+	if !isObject {
+		return nil, api.BadRequest("arguments should be an object")
 	}
-	return nil, api.BadRequest("arguments should be an object")
+	if o == nil {
+		return nil, nil
+	}
+	t, err := readTable(o)
+	return t.Raw(), err
 }
 
 // ReadProperties encodes the properties of a message from JSON.

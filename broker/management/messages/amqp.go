@@ -39,8 +39,8 @@ func (q *request) publish() (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	wish, isObject := body["properties"].(api.Object)
-	if none, isList := body["properties"].([]any); !isObject && (!isList || len(none) > 0) {
+	wish, isObject := api.OrNone(body["properties"])
+	if !isObject || body["properties"] == nil {
 		return nil, api.BadRequest([]any{"not_object", "properties"})
 	}
 	props, err := fields.ReadProperties(wish)

@@ -117,10 +117,8 @@ func readBrowsed(one *topology.Queue, query url.Values) (asked browsed, err erro
 	if e := asked.Encoding; e != "" && e != "auto" && e != "base64" {
 		return asked, api.BadRequest("Unsupported encoding. Please use auto or base64.")
 	}
-	if _, err := browse.Parse(asked.Match); err != nil {
-		return asked, api.BadRequest(err.Error())
-	}
-	return asked, nil
+	_, err = browse.Parse(asked.Match)
+	return asked, api.Wrong(err)
 }
 
 // browseHere looks into a queue of which a copy is here.
