@@ -36,17 +36,11 @@ var keySizes = map[string]int{"aes_128_cbc": 16, "aes_192_cbc": 24, "aes_256_cbc
 
 var keyHashes = map[string]func() hash.Hash{"sha": sha1.New, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New}
 
-// manner is how a value was encrypted.
-type manner struct {
-	cipher, hash string
-	iterations   int
-}
-
 // manners are RabbitMQ's defaults, those of today and those of its first versions.
-var manners = []manner{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
+var manners = []Encryption{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
 
-func (m manner) block(passphrase string, salt []byte) (cipher.Block, error) {
-	key, err := pbkdf2.Key(keyHashes[m.hash], passphrase, salt, m.iterations, keySizes[m.cipher])
+func (e Encryption) block(passphrase string, salt []byte) (cipher.Block, error) {
+	key, err := pbkdf2.Key(keyHashes[e.Hash], passphrase, salt, e.Iterations, keySizes[e.Cipher])
 	if err != nil {
 		return nil, err
 	}
@@ -130,9 +124,9 @@ func (l *loading) said(key string) string {
 var errNotOpened = errors.New("the passphrase does not open it")
 
 // open decrypts salt, initialization vector and blocks, whose last byte says how many of them fill the last block.
-func (m manner) open(data []byte, passphrase string) ([]byte, bool) {
+func (e Encryption) open(data []byte, passphrase string) ([]byte, bool) {
 	salt, vector, text := data[:aes.BlockSize], data[aes.BlockSize:2*aes.BlockSize], slices.Clone(data[2*aes.BlockSize:])
-	block, err := m.block(passphrase, salt)
+	block, err := e.block(passphrase, salt)
 	if err != nil {
 		return nil, false
 	}

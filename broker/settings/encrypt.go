@@ -28,15 +28,15 @@ func Ciphers() []string { return slices.Sorted(maps.Keys(keySizes)) }
 func Hashes() []string { return slices.Sorted(maps.Keys(keyHashes)) }
 
 // over gives a manner with what is said in place of its own.
-func (e Encryption) over(m manner) (manner, error) {
-	m = manner{cmp.Or(e.Cipher, m.cipher), cmp.Or(e.Hash, m.hash), cmp.Or(e.Iterations, m.iterations)}
+func (e Encryption) over(m Encryption) (Encryption, error) {
+	m = Encryption{cmp.Or(e.Cipher, m.Cipher), cmp.Or(e.Hash, m.Hash), cmp.Or(e.Iterations, m.Iterations)}
 	switch {
-	case keySizes[m.cipher] == 0:
-		return m, fmt.Errorf("there is no cipher %q; there are %s", m.cipher, strings.Join(Ciphers(), ", "))
-	case keyHashes[m.hash] == nil:
-		return m, fmt.Errorf("there is no hash %q; there are %s", m.hash, strings.Join(Hashes(), ", "))
-	case m.iterations < 1:
-		return m, fmt.Errorf("%d iterations are too few", m.iterations)
+	case keySizes[m.Cipher] == 0:
+		return m, fmt.Errorf("there is no cipher %q; there are %s", m.Cipher, strings.Join(Ciphers(), ", "))
+	case keyHashes[m.Hash] == nil:
+		return m, fmt.Errorf("there is no hash %q; there are %s", m.Hash, strings.Join(Hashes(), ", "))
+	case m.Iterations < 1:
+		return m, fmt.Errorf("%d iterations are too few", m.Iterations)
 	}
 	return m, nil
 }

@@ -105,26 +105,18 @@ func assignment(line string, lookup func(string) (string, bool)) (name, value st
 
 // shellWord takes a value from the begin of a text.
 func shellWord(text string, lookup func(string) (string, bool)) (value, rest string, err error) {
-	switch {
-	case strings.HasPrefix(text, "'"):
-		value, rest, found := strings.Cut(text[1:], "'")
-		if !found {
+	value = text
+	if strings.HasPrefix(text, "'") || strings.HasPrefix(text, `"`) {
+		closed := false
+		if value, rest, closed = strings.Cut(text[1:], text[:1]); !closed {
 			return "", "", errors.New("a quotation mark is not closed")
 		}
-		return value, rest, nil
-	case strings.HasPrefix(text, `"`):
-		found := false
-		if value, rest, found = strings.Cut(text[1:], `"`); !found {
-			return "", "", errors.New("a quotation mark is not closed")
-		}
-	default:
-		if end := strings.IndexAny(text, " \t"); end >= 0 {
-			value, rest = text[:end], text[end:]
-		} else {
-			value = text
-		}
+	} else if end := strings.IndexAny(text, " \t"); end >= 0 {
+		value, rest = text[:end], text[end:]
 	}
-	value, err = expand(value, lookup)
+	if !strings.HasPrefix(text, "'") {
+		value, err = expand(value, lookup)
+	}
 	return value, rest, err
 }
 

@@ -92,15 +92,15 @@ func unquoteLong(rest string) (text, problem string) {
 // unquote takes quotes or a comment off a value.
 func unquote(value string) (text, problem string) {
 	if value != "" && (value[0] == '\'' || value[0] == '"') {
-		end := strings.IndexByte(value[1:], value[0])
-		if end < 0 {
+		text, rest, ended := strings.Cut(value[1:], value[:1])
+		if !ended {
 			return "", "the quote does not end"
 		}
-		rest := strings.TrimSpace(value[end+2:])
+		rest = strings.TrimSpace(rest)
 		if rest != "" && rest[0] != '#' {
 			return "", fmt.Sprintf("there is %q behind the quote", rest)
 		}
-		return value[1 : end+1], ""
+		return text, ""
 	}
 	text, _, _ = strings.Cut(value, "#")
 	return strings.TrimSpace(text), ""

@@ -85,8 +85,15 @@ func (s *Setting) check(value string) error {
 		if levels[value] == "" {
 			return errors.New("is no log level; there are debug, info, warning, error and none")
 		}
-	case Address, Addresses, Networks:
-		return s.checkAddresses(value)
+	case Address:
+		_, err := address(value)
+		return err
+	case Addresses:
+		_, err := each(value, address)
+		return err
+	case Networks:
+		_, err := each(value, network)
+		return err
 	case Pattern:
 		if _, err := pattern.Compile(value); err != nil {
 			return fmt.Errorf("is no regular expression: %w", err)
@@ -139,25 +146,6 @@ func (s *Setting) checkBounds(n int64) error {
 	return nil
 }
 
-func (s *Setting) checkAddresses(value string) error {
-	if s.Kind == Address {
-		_, err := address(value)
-		return err
-	}
-	for _, one := range split(value) {
-		var err error
-		if s.Kind == Networks {
-			_, err = network(one)
-		} else {
-			_, err = address(one)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func boolean(value string) (bool, error) {
 	switch strings.ToLower(value) {
 	case "true", "on", "yes", "1":
@@ -189,12 +177,9 @@ var units = map[string]uint64{
 }
 
 func sizeOf(value string) (uint64, error) {
-	end := strings.IndexFunc(value, func(r rune) bool { return r < '0' || r > '9' })
-	if end < 0 {
-		end = len(value)
-	}
-	n, err := strconv.ParseUint(value[:end], 10, 64)
-	unit, known := units[strings.ToLower(strings.TrimSpace(value[end:]))]
+	suffix := strings.TrimLeft(value, "0123456789")
+	n, err := strconv.ParseUint(strings.TrimSuffix(value, suffix), 10, 64)
+	unit, known := units[strings.ToLower(strings.TrimSpace(suffix))]
 	if err != nil || !known || n > math.MaxInt64/unit {
 		return 0, errors.New("is no size; write one like 512MiB or 2GB")
 	}
@@ -274,12 +259,17 @@ func network(value string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// split gives the words between commas.
-func split(value string) (words []string) {
-	for _, w := range strings.Split(value, ",") {
-		if w = strings.TrimSpace(w); w != "" {
-			words = append(words, w)
+// each reads the words between commas.
+func each[T any](value string, read func(string) (T, error)) (list []T, err error) {
+	for word := range strings.SplitSeq(value, ",") {
+		if word = strings.TrimSpace(word); word == "" {
+			continue
 		}
+		one, err := read(word)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, one)
 	}
-	return words
+	return list, nil
 }

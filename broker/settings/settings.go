@@ -80,15 +80,7 @@ func Find(key string) *Setting {
 
 // fits tells whether a key's words are those of a name, whose words "$name" stand for any.
 func fits(name, words []string) bool {
-	if len(name) != len(words) {
-		return false
-	}
-	for i, w := range name {
-		if w != words[i] && (!strings.HasPrefix(w, "$") || words[i] == "") {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(name, words, func(own, word string) bool { return own == word || strings.HasPrefix(own, "$") && word != "" })
 }
 
 // finder is where the settings stand in the list.

@@ -126,10 +126,7 @@ func (v *Values) Ratio(key string) float64 {
 }
 
 // Boolean gives a Boolean, false where there is none.
-func (v *Values) Boolean(key string) bool {
-	b, _ := boolean(v.Text(key))
-	return b
-}
+func (v *Values) Boolean(key string) bool { return v.value(key).True() }
 
 // Size gives the bytes of a Size, 0 where there is none.
 func (v *Values) Size(key string) uint64 {
@@ -138,10 +135,7 @@ func (v *Values) Size(key string) uint64 {
 }
 
 // Bytes gives a setting of that kind, 0 where there is none.
-func (v *Values) Bytes(key string) int64 {
-	value := v.value(key)
-	return value.Bytes()
-}
+func (v *Values) Bytes(key string) int64 { return v.value(key).Bytes() }
 
 // Duration gives a Duration, 0 where there is none.
 func (v *Values) Duration(key string) time.Duration {
@@ -150,13 +144,13 @@ func (v *Values) Duration(key string) time.Duration {
 }
 
 // Span is the number of milliseconds of a value of that kind.
-func (v *Value) Span() int64 {
+func (v Value) Span() int64 {
 	d, _ := spanOf(v.Text)
 	return d.Milliseconds()
 }
 
 // Bytes is the number of bytes of a value of that kind.
-func (v *Value) Bytes() int64 {
+func (v Value) Bytes() int64 {
 	n, _ := bytesOf(v.Text)
 	return int64(n)
 }
@@ -166,30 +160,19 @@ func (v *Values) Level(key string) string { return levels[v.Text(key)] }
 
 // Address gives host:port, "" where there is none.
 func (v *Values) Address(key string) string {
-	a, err := address(v.Text(key))
-	if err != nil {
-		return ""
-	}
+	a, _ := address(v.Text(key))
 	return a
 }
 
 // Addresses gives host:port of each.
-func (v *Values) Addresses(key string) (list []string) {
-	for _, one := range split(v.Text(key)) {
-		if a, err := address(one); err == nil {
-			list = append(list, a)
-		}
-	}
+func (v *Values) Addresses(key string) []string {
+	list, _ := each(v.Text(key), address) // it was checked
 	return list
 }
 
 // Networks gives the networks of a setting.
-func (v *Values) Networks(key string) (list []netip.Prefix) {
-	for _, one := range split(v.Text(key)) {
-		if n, err := network(one); err == nil {
-			list = append(list, n)
-		}
-	}
+func (v *Values) Networks(key string) []netip.Prefix {
+	list, _ := each(v.Text(key), network)
 	return list
 }
 
