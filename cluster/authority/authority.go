@@ -10,7 +10,7 @@
 package authority
 
 import (
-	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -190,15 +190,8 @@ func (n *Names) add(host string, ip net.IP) {
 	}
 }
 
-func (n *Names) first() string {
-	if len(n.DNS) > 0 {
-		return n.DNS[0]
-	}
-	if len(n.IP) > 0 {
-		return n.IP[0].String()
-	}
-	return ""
-}
+// first is the name that a certificate is made out to, "" if there is none.
+func (n *Names) first() string { return cmp.Or(n.all()...) }
 
 // covered tells whether a certificate has all the names.
 func (n *Names) covered(c *x509.Certificate) bool {
@@ -216,19 +209,15 @@ func (n *Names) covered(c *x509.Certificate) bool {
 }
 
 // pair is a private key and certificates as one PEM text: they change together or not at all.
-func pair(key crypto.Signer, certificates ...[]byte) ([]byte, error) {
-	var text bytes.Buffer
-	for _, c := range certificates {
-		if err := pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: c}); err != nil {
-			return nil, err
-		}
-	}
+func pair(key crypto.Signer, certificates ...[]byte) (text []byte, err error) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
-	err = pem.Encode(&text, &pem.Block{Type: "PRIVATE KEY", Bytes: private})
-	return text.Bytes(), err
+	for _, c := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c})...)
+	}
+	return append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), nil
 }
 
 func readPair(file string) (*tls.Certificate, error) {

@@ -122,12 +122,7 @@ func WriteFile(file string, data []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return SyncDir(dir)
-}
-
-// SyncDir makes the names in a directory outlive a power cut.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := os.Open(dir) // for the new name
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/tls"
@@ -44,9 +45,7 @@ const slotsMax = 8
 
 // NewServer makes a Server, which waits to be handed connections.
 func NewServer(o Options) *Server {
-	if o.Life == 0 {
-		o.Life = NodeLife
-	}
+	o.Life = cmp.Or(o.Life, NodeLife)
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -36,7 +37,7 @@ const TokenLife = time.Hour
 
 // String is the token as it is handed on: with its secret.
 func (t Token) String() string {
-	data := append(append(append([]byte{}, t.number[:]...), t.secret[:]...), t.fingerprint[:]...)
+	data := slices.Concat(t.number[:], t.secret[:], t.fingerprint[:])
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(data)
 }
 
@@ -68,12 +69,8 @@ func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token,
 		return t, err
 	}
 	t.fingerprint = a.Fingerprint()
-	if _, err := rand.Read(t.number[:]); err != nil {
-		return t, err
-	}
-	if _, err := rand.Read(t.secret[:]); err != nil {
-		return t, err
-	}
+	rand.Read(t.number[:])
+	rand.Read(t.secret[:])
 	hash := sha256.Sum256(t.secret[:])
 	data, err := json.Marshal(stored{hex.EncodeToString(hash[:]), now.Add(life).UTC()})
 	if err != nil {
