@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,12 +14,7 @@ import (
 // defaultPatience bounds a login if nobody says how long it may take.
 const defaultPatience = 8 * time.Second
 
-func (a *Authority) patience() time.Duration {
-	if a.Patience > 0 {
-		return a.Patience
-	}
-	return defaultPatience
-}
+func (a *Authority) patience() time.Duration { return cmp.Or(max(a.Patience, 0), defaultPatience) }
 
 // check finds out who somebody is. Whoever was wrong too often is refused unheard, except with what was right a moment ago:
 // one who guesses does not lock out the others behind the same address. The same wrong password again is no further guess:

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -46,12 +47,7 @@ func newRights(a *Authority, who, may *Account) *rights {
 	return r
 }
 
-func (a *Authority) remember() time.Duration {
-	if a.Remember > 0 {
-		return a.Remember
-	}
-	return defaultRemember
-}
+func (a *Authority) remember() time.Duration { return cmp.Or(max(a.Remember, 0), defaultRemember) }
 
 // hasTag tells whether the user has one of the tags.
 func (r *rights) hasTag(c *topology.Catalog, tags []string) bool {

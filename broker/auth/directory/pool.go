@@ -91,19 +91,16 @@ func (p *pool) connect(ctx context.Context) (*ldap.Conn, error) {
 	if limit := time.Now().Add(p.config.Timeout); end.IsZero() || limit.Before(end) {
 		end = limit
 	}
-	failed := errors.New("no LDAP server is configured (auth_ldap.servers.1)")
+	var failed error
 	for i, server := range p.config.Servers {
 		share := time.Until(end) / time.Duration(len(p.config.Servers)-i)
 		conn, err := p.dial(ctx, server, time.Now().Add(share))
 		if err == nil {
 			return conn, nil
 		}
-		if i == 0 {
-			failed = nil
-		}
 		failed = errors.Join(failed, fmt.Errorf("the LDAP server %s: %w", server, err))
 	}
-	return nil, failed
+	return nil, cmp.Or(failed, errors.New("no LDAP server is configured (auth_ldap.servers.1)"))
 }
 
 func (p *pool) dial(ctx context.Context, server string, end time.Time) (*ldap.Conn, error) {

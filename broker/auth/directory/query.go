@@ -197,14 +197,11 @@ func compileWords(term any, isPattern bool) (words, error) {
 		text, isText = t[1].(string)
 	}
 	if isText {
-		return func(e *evaluation) ([]string, error) {
-			return []string{e.fill(text, func(_, value string) string {
-				if isPattern {
-					return regexp.QuoteMeta(value)
-				}
-				return value
-			})}, nil
-		}, nil
+		quote := verbatim
+		if isPattern {
+			quote = func(_, value string) string { return regexp.QuoteMeta(value) }
+		}
+		return func(e *evaluation) ([]string, error) { return []string{e.fill(text, quote)}, nil }, nil
 	}
 	if len(t) != 3 || t[0] != atom("attribute") {
 		return nil, fmt.Errorf("%v is neither a text nor {attribute, DN, NAME}", term)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -49,11 +50,8 @@ func (p *termParser) rest() string {
 		if !strings.HasPrefix(trimmed, "%") {
 			return trimmed
 		}
-		end := strings.IndexByte(trimmed, '\n')
-		if end < 0 {
-			end = len(trimmed)
-		}
-		p.at += end
+		comment, _, _ := strings.Cut(trimmed, "\n")
+		p.at += len(comment)
 	}
 }
 
@@ -86,18 +84,16 @@ func (p *termParser) term() (any, error) {
 		p.at += 2
 		return text, err
 	}
-	end := strings.IndexFunc(rest, func(r rune) bool {
-		return r != '_' && r != '@' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
-	})
-	if end < 0 {
-		end = len(rest)
-	}
-	if end == 0 || rest[0] < 'a' || rest[0] > 'z' {
+	name := bareAtom.FindString(rest)
+	if name == "" {
 		return nil, fmt.Errorf("%q begins no atom, string, tuple or list", rest[0])
 	}
-	p.at += end
-	return atom(rest[:end]), nil
+	p.at += len(name)
+	return atom(name), nil
 }
+
+// bareAtom is an atom without quotes.
+var bareAtom = regexp.MustCompile(`^[a-z][\w@]*`)
 
 // items reads what stands between brackets, with commas.
 func (p *termParser) items(closing byte) (items []any, err error) {
