@@ -54,12 +54,9 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	if n, ok := s.argumentNumber("max-priority"); ok && !s.quorum {
 		c.MaxPriority = uint8(max(n, 1))
 	}
-	if b, ok := s.arguments.Get("x-single-active-consumer"); ok {
-		c.SingleActive, _ = b.(bool)
-	}
-	if b, ok := s.arguments.Get("x-message-deduplication"); ok && q.Type != "stream" {
-		c.Dedup, _ = b.(bool)
-	}
+	single, _ := s.arguments.Get("x-single-active-consumer")
+	dedup, _ := s.arguments.Get("x-message-deduplication")
+	c.SingleActive, c.Dedup = single == true, dedup == true && q.Type != "stream"
 	s.retry(&c)
 	return c
 }
@@ -119,12 +116,14 @@ func (s *settings) deliveryLimit() (int64, bool) {
 	return limit, true
 }
 
-// policyText is what the policies say, the operator's first.
-func (s *settings) policyText(name string) (string, bool) {
-	if v, ok := s.operator.text(name); ok {
-		return v, true
+// firstText is what the first of the sources says that says anything.
+func firstText(name string, sources ...func(string) (string, bool)) (string, bool) {
+	for _, source := range sources {
+		if text, ok := source(name); ok {
+			return text, true
+		}
 	}
-	return s.policy.text(name)
+	return "", false
 }
 
 func (s *settings) argumentText(name string) (string, bool) {
@@ -134,17 +133,11 @@ func (s *settings) argumentText(name string) (string, bool) {
 }
 
 func (s *settings) argumentFirst(name string) (string, bool) {
-	if v, ok := s.argumentText(name); ok {
-		return v, true
-	}
-	return s.policyText(name)
+	return firstText(name, s.argumentText, s.operator.text, s.policy.text)
 }
 
 func (s *settings) policyFirst(name string) (string, bool) {
-	if v, ok := s.policyText(name); ok {
-		return v, true
-	}
-	return s.argumentText(name)
+	return firstText(name, s.operator.text, s.policy.text, s.argumentText)
 }
 
 // overflow: in a classic queue the argument wins, in a quorum queue the policy, which has no reject-publish-dlx.

@@ -76,10 +76,7 @@ func (p *Policy) text(name string) (string, bool) {
 }
 
 func (p *Policy) number(name string) (int64, bool) {
-	n, ok := p.Value(name).(json.Number)
-	if !ok {
-		return 0, false
-	}
+	n, _ := p.Value(name).(json.Number)
 	i, err := n.Int64()
 	return i, err == nil
 }
