@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,14 +24,9 @@ const commandTime = 30 * time.Second
 // OpenMaster gives what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
 func OpenMaster(ctx context.Context, v *settings.Values) (sealing.Service, error) {
 	file, command, transit := v.Text("encryption.key_file"), v.Text("encryption.key_command"), v.Text("encryption.transit.url")
-	said := 0
-	for _, where := range []string{file, command, transit} {
-		if where != "" {
-			said++
-		}
-	}
+	said := slices.DeleteFunc([]string{file, command, transit}, func(where string) bool { return where == "" })
 	switch {
-	case said > 1:
+	case len(said) > 1:
 		return nil, errors.New("of encryption.key_file, encryption.key_command and encryption.transit.url only one can say where the master key is")
 	case file != "":
 		return readMaster(ctx, file, func(context.Context) ([]byte, error) { return os.ReadFile(file) })

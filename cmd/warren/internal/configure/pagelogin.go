@@ -2,7 +2,6 @@ package configure
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 
@@ -128,7 +127,7 @@ func sendTo(server map[string]any, issuer, about string) {
 func addParameters(v *settings.Values, prefix string, into map[string]any) {
 	for _, key := range pageParameters {
 		if added := below(v, prefix+key); len(added) > 0 {
-			into[key] = maps.Clone(added)
+			into[key] = added
 		}
 	}
 }

@@ -2,23 +2,15 @@ package configure
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/auth/tokens"
 	"github.com/warrenmq/warren/broker/settings"
 )
-
-// dialer bounds how long connecting takes; 0 is no bound.
-func dialer(limit time.Duration) func(context.Context, string, string) (net.Conn, error) {
-	return (&net.Dialer{Timeout: limit}).DialContext
-}
 
 // oauth is the prefix of the settings for tokens.
 const oauth = "auth_oauth2"
