@@ -59,6 +59,17 @@ func TestWhatRabbitMQDoesNotKnowStandsApart(t *testing.T) {
 	}
 }
 
+// TestAnImportIntoAVHostLeavesUsersAlone, also their limits that only Warren knows: a user is in no vhost, and need not be there.
+func TestAnImportIntoAVHostLeavesUsersAlone(t *testing.T) {
+	w := newWorld(t)
+	for _, user := range []string{"guest", "absent"} {
+		w.do(204, "POST", "/definitions/%2F", `{"warren_user_limits":[{"user":"`+user+`","limits":{"max-publish-rate":1}}]}`)
+		if limits := w.get("/user-limits").([]any); len(limits) > 0 {
+			t.Errorf("%s: %v", user, limits)
+		}
+	}
+}
+
 // TestRequestsWaitForTheirTurn: of a user, or about a vhost; who would wait too long is told to come again.
 func TestRequestsWaitForTheirTurn(t *testing.T) {
 	w := newWorld(t)

@@ -82,7 +82,7 @@ var allImported = []imported{
 	{"queues", true, []string{"vhost", "name"}, (*request).importQueue},
 	{"exchanges", true, []string{"vhost", "name"}, (*request).importExchange},
 	{"topic_permissions", false, []string{"vhost", "user", "exchange", "write", "read"}, (*request).importTopicPermission},
-	{ownUserLimits, true, []string{"user"}, (*request).importUserLimits},
+	{ownUserLimits, false, []string{"user"}, (*request).importUserLimits},
 	{ownVHostLimits, true, []string{"vhost"}, (*request).importVHostLimits},
 	{ownPolicies, true, []string{"vhost", "name"}, (*request).importOwnPolicy},
 	{"bindings", true, []string{"vhost", "source", "destination", "destination_type"}, (*request).importBinding},
