@@ -1,6 +1,8 @@
 package attach
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -15,7 +17,7 @@ type Action struct {
 	Timer    Timer
 	Node     uint64
 	Epoch    uint64
-	Number   uint64 // of the timer
+	Number   uint64 // of the timer; for HandIn, which of all batches of the Client it is
 	Batch    oplog.Batch
 	Session  queue.SessionKey
 	Sessions []group.ResumingSession
@@ -74,6 +76,17 @@ func (a *actions) Take(memory []Action) []Action {
 }
 
 func (a *actions) do(one Action) { *a = append(*a, one) }
+
+// asProposed sorts the batches that are to be handed in, from an action on, as they were proposed. Other actions come behind them.
+func (a *actions) asProposed(from int) {
+	place := func(one *Action) uint64 {
+		if one.Kind == HandIn {
+			return one.Number
+		}
+		return math.MaxUint64
+	}
+	slices.SortStableFunc((*a)[from:], func(x, y Action) int { return cmp.Compare(place(&x), place(&y)) })
+}
 
 // forget takes out what is for a node under an epoch.
 func (a *actions) forget(node, epoch uint64) {

@@ -33,6 +33,7 @@ type Client struct {
 	nodeDowns uint64             // how often the group had ended all sessions of this node, when it was made the last time
 	known     bool               // which was said
 	sessions  map[queue.SessionKey]*session
+	proposed  uint64 // how many batches, of all sessions
 	search    search
 	breaker   breaker
 	backlog   backlog
@@ -92,7 +93,8 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 	if remembers {
 		s.tellHeard(&b)
 	}
-	if err := s.note(b); err != nil {
+	c.proposed++
+	if err := s.note(b, c.proposed); err != nil {
 		return said, fmt.Errorf("group %d: %w", c.Group, err)
 	}
 	return append(said, c.goOn(s)...), turned
@@ -141,7 +143,7 @@ func (c *Client) session(key queue.SessionKey) *session {
 // handIn gives a batch to the leader.
 func (c *Client) handIn(p *pending) {
 	p.handed = true
-	c.do(Action{Kind: HandIn, Node: c.leader, Epoch: c.epoch, Batch: p.batch})
+	c.do(Action{Kind: HandIn, Node: c.leader, Epoch: c.epoch, Number: p.place, Batch: p.batch})
 }
 
 // detach ends the attachment, and looks for a leader if somebody needs one.
@@ -192,8 +194,8 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 	c.nodeDowns, c.known = last[0], true
 	stale := false
 	var gone []*session
-	// Of a connection's two sessions the one that publishes has the higher number. What the other asks must find its messages.
-	for _, s := range slices.Backward(c.inOrder()) {
+	first := len(c.actions)
+	for _, s := range c.inOrder() {
 		s.owed = 0
 		if s.unknown {
 			continue
@@ -209,6 +211,7 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 			c.drop(s)
 		}
 	}
+	c.asProposed(first) // a connection publishes by one session, and asks and acknowledges by another: neither may overtake
 	for _, s := range gone {
 		s.leaving = s.leaving && !ended // else its end, and what is in one batch with it, may have come too late
 		if c.tell(s, c.forgotten(s)); s.ended {

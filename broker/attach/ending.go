@@ -82,7 +82,8 @@ func (c *Client) forgotten(s *session) []group.Event {
 func (c *Client) end(s *session) {
 	s.newest++
 	from := oplog.Origin{Node: s.key.Node, Session: s.key.Session, Seq: s.newest - s.base}
-	_ = s.note(oplog.Batch{From: from, Data: ending(s.key)}) // it can be read
+	c.proposed++
+	_ = s.note(oplog.Batch{From: from, Data: ending(s.key)}, c.proposed) // it can be read
 	c.tell(s, c.goOn(s))
 }
 

@@ -181,6 +181,12 @@ func commands(w words) []byte {
 	for _, n := range w.numbers("consume") {
 		b.Add(&queue.Attach{Queue: 1, Consumer: uint32(n), Request: uint32(n)})
 	}
+	for _, n := range w.numbers("ack") {
+		b.Add(&queue.Settle{Consumer: uint32(n), From: 1, To: 1})
+	}
+	for _, n := range w.numbers("cancel") {
+		b.Add(&queue.Detach{Consumer: uint32(n), Request: 1000 + uint32(n)})
+	}
 	for _, n := range w.numbers("down") {
 		b.Add(&queue.Down{Node: 1, First: n, Last: w.number("through", n), Request: uint32(n)})
 	}
@@ -203,6 +209,9 @@ func events(w words) (list []group.Event) {
 	}
 	for _, n := range w.numbers("resumed") {
 		add(queue.Effect{Kind: queue.Resumed, Consumer: 1, Number: n}, 0)
+	}
+	for _, n := range w.numbers("cancelled") {
+		add(queue.Effect{Kind: queue.Cancelled, Consumer: uint32(n)}, 0)
 	}
 	for _, n := range w.numbers("applied") {
 		add(queue.Effect{Kind: queue.Applied, Number: n}, 0)

@@ -41,6 +41,7 @@ type consumer struct {
 // pending is a batch that is not answered.
 type pending struct {
 	batch    oplog.Batch
+	place    uint64 // among all batches of the Client
 	applied  bool
 	handed   bool              // some leader was given it
 	again    bool              // it was handed in more than once
@@ -52,8 +53,8 @@ type pending struct {
 }
 
 // note keeps a batch until it is answered.
-func (s *session) note(b oplog.Batch) error {
-	p := pending{batch: b, applied: b.From.Seq == 0, cost: len(b.Data) + pendingCost} // 0 is answered by nobody
+func (s *session) note(b oplog.Batch, place uint64) error {
+	p := pending{batch: b, place: place, applied: b.From.Seq == 0, cost: len(b.Data) + pendingCost} // 0 is answered by nobody
 	s.backlog.note(s, p.cost)
 	err := queue.Commands(b.Data, func(command queue.Command) {
 		request := queue.RequestOf(command)
