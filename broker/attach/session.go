@@ -187,7 +187,7 @@ func (s *session) takes(e *group.Event) bool {
 		con.seen, con.lost = e.Number-1, false
 		e.Ready += s.credit(e.Consumer)
 	case queue.Cancelled:
-		if s.consumers[e.Consumer] == nil && e.Outcome != queue.TimedOut { // which may be about what was got
+		if (s.consumers[e.Consumer] == nil || s.detachesAgain(e.Consumer)) && e.Outcome != queue.TimedOut { // which may be about what was got
 			return false
 		}
 		delete(s.consumers, e.Consumer)
@@ -198,6 +198,19 @@ func (s *session) takes(e *group.Event) bool {
 		return s.answered(e)
 	}
 	return true
+}
+
+// detachesAgain tells whether the session itself has ended a consumer with a leader before, and waits for the answer. That this leader
+// does not know the consumer is no news then.
+func (s *session) detachesAgain(consumer uint32) bool {
+	for i := range s.pending {
+		for _, id := range s.pending[i].detaches {
+			if id == consumer && s.pending[i].again {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // delivered tells whether a delivery has something new, and cuts off what is not.
