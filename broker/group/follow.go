@@ -24,6 +24,9 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	defer g.following.Unlock()
 	var b queue.Batch
 	for _, c := range changes {
+		if c.Before != nil && (c.After == nil || c.After.ID != c.Before.ID) {
+			delete(g.ends, queue.ID(c.Before.ID))
+		}
 		switch {
 		case c.After == nil:
 			if c.Before.Group == g.ID {
@@ -107,6 +110,9 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 			return true
 		}
 		config, known := g.set.Config(queue.ID(q.ID))
+		if _, ended := g.ends[queue.ID(q.ID)]; ended && !known {
+			return true
+		}
 		if !known {
 			b.Add(declare(q))
 		}

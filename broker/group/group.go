@@ -85,6 +85,9 @@ type Group struct {
 	ended     bool                         // the last command has ended a queue: its answer waits for that
 	doubtful  atomic.Bool                  // messages may wait for queues that the metadata do not have
 	held      map[queue.SessionKey][]Event // what is said behind such answers
+
+	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
+	enders map[queue.SessionKey]bool     // who has ended them under an earlier leader
 }
 
 // flightBytes is what all sessions together may have under way to a group before those wait that have most of it. Whoever acknowledges
@@ -99,6 +102,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g := &Group{ID: id, hooks: hooks, inboxes: inboxes, logger: logger.With().Uint64("group", id).Logger()}
 	g.Flight.Resize(flightBytes)
 	g.held = map[queue.SessionKey][]Event{}
+	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, debt{index, bytes}) })
 	if hooks.Deaths != nil {
 		g.set.Died = g.died
@@ -189,6 +193,9 @@ func (g *Group) apply(entries []oplog.Entry) {
 		}
 	}
 	g.noteFormat()
+	if g.inboxes.gate != nil {
+		g.noteEnds()
+	}
 	if g.leading {
 		g.perform(entries)
 		g.becomeCurrent()
@@ -241,6 +248,7 @@ func (g *Group) lead(leading bool) {
 	g.sure.Store(leading && g.hooks.CaughtUp == nil)
 	g.logger.Debug().Bool("leading", leading).Msg("leadership")
 	if leading {
+		g.completeEnds()
 		g.reconcile() // in front of everything else: the time without a leader ends with it
 		g.catchUp()
 	}

@@ -123,7 +123,7 @@ func (g *Group) gone(id queue.ID) {
 // consumer is cancelled finds the auto-delete queue gone; what that session is told then of consumers and requests waits
 // behind it. And deliveries wait for their bytes.
 func (g *Group) say(e Event, entries []oplog.Entry) {
-	if e.Kind == queue.Answer && g.ended {
+	if e.Kind == queue.Answer && (g.ended || g.enders[e.To]) {
 		g.ended = false
 		if g.leaving > 0 && g.held[e.To] == nil {
 			g.held[e.To] = []Event{e}
@@ -168,6 +168,7 @@ func waits(kind queue.Kind) bool {
 
 // letGo says what was held back.
 func (g *Group) letGo() {
+	clear(g.enders)
 	for to, held := range g.held {
 		delete(g.held, to)
 		for i := range held {

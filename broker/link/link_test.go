@@ -49,6 +49,8 @@ type world struct {
 	changes []topology.Change                   // that they have not been told
 	behind  [5]atomic.Pointer[topology.Catalog] // what a node has, if that is not the newest
 	waiting [5]chan func()                      // those who wait until it has that
+
+	removals chan removal // of the metadata of queues that have ended; nil: they are done at once
 }
 
 // catalog is the metadata that a node has.
@@ -141,7 +143,7 @@ func newWorld(t *testing.T, change ...func(*Env)) *world {
 		w.groups[node], err = group.Open(1, member{w.log, node}, members, w.inboxes[node], group.Hooks{
 			Catalog: func() *topology.Catalog { return w.catalog(node) }, CaughtUp: func(done func()) { w.caughtUp(node, done) }, FirstSession: 50,
 			DeadLetters: func(*group.Group, queue.ID) {},
-			QueueGone:   func(_ queue.ID, done func()) { done() }, Fatal: func(err error) { t.Error(err) },
+			QueueGone:   func(id queue.ID, done func()) { w.queueGone(removal{node, id, done}) }, Fatal: func(err error) { t.Error(err) },
 		}, zerolog.Nop())
 		w.must(err)
 	}
