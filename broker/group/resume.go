@@ -2,6 +2,7 @@ package group
 
 import (
 	"container/heap"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/queue"
 )
@@ -28,20 +29,21 @@ type ResumingSession struct {
 	Seen []queue.Seen // the consumers it knows of, and the last delivery to each that reached it
 }
 
-// Resume says again what sessions have not seen, as soon as what the machine shows can be relied on. Before that, ready is
+// Resume says again what some consumers of sessions have not seen, as soon as what the machine shows can be relied on. Before that, ready is
 // called on the log's goroutine with the number of each session's last batch that was applied; if it gives false, nothing is
-// said.
+// said. What their other consumers wait for stays as it is.
 func (g *Group) Resume(callers []ResumingSession, ready func(last []uint64) bool) error {
-	return g.Ask(func(*queue.Set) { g.resume(callers, ready) })
+	return g.Ask(func(*queue.Set) { g.resume(callers, false, ready) })
 }
 
 // Attach is Resume for sessions that come from another leader. It first verifies that this member still leads: by the machine of one
 // that was replaced, they would take themselves for forgotten, and end without the true leader hearing of it.
 func (g *Group) Attach(callers []ResumingSession, ready func(last []uint64) bool) error {
-	return g.Ask(func(*queue.Set) { g.verifyLead(func() { g.resume(callers, ready) }) })
+	return g.Ask(func(*queue.Set) { g.verifyLead(func() { g.resume(callers, true, ready) }) })
 }
 
-func (g *Group) resume(callers []ResumingSession, ready func(last []uint64) bool) {
+// resume does the work of both. With all, the sessions ask anew for everything that they wait for.
+func (g *Group) resume(callers []ResumingSession, all bool, ready func(last []uint64) bool) {
 	s := g.set
 	if !g.leading {
 		return
@@ -54,7 +56,7 @@ func (g *Group) resume(callers []ResumingSession, ready func(last []uint64) bool
 		return
 	}
 	for i := range callers {
-		behind := g.dropBehind(callers[i].Key)
+		behind := g.dropBehind(&callers[i], all)
 		for _, e := range g.readable(s, s.Resume(callers[i].Key, callers[i].Seen, nil)) {
 			g.say(Event{Effect: e, Group: g.ID}, nil)
 		}
@@ -86,14 +88,17 @@ func (g *Group) readable(s *queue.Set, effects []queue.Effect) []queue.Effect {
 	return kept
 }
 
-// dropBehind takes a session out of the backlog. It gives what waited behind its deliveries.
-func (g *Group) dropBehind(key queue.SessionKey) (others []queue.Effect) {
-	s := g.backlog.sessions[key]
+// dropBehind takes the consumers that a session names out of the backlog, or all that it has. It gives what waited behind their deliveries.
+func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect) {
+	s := g.backlog.sessions[of.Key]
 	if s == nil {
 		return nil
 	}
-	delete(g.backlog.sessions, key)
-	for _, l := range s.lines {
+	for id, l := range s.lines {
+		if !all && !slices.ContainsFunc(of.Seen, func(named queue.Seen) bool { return named.Consumer == id }) {
+			continue
+		}
+		delete(s.lines, id)
 		g.unpin(&l.front)
 		l.rest.each(func(e *queue.Effect) {
 			g.unpin(e)
@@ -102,14 +107,10 @@ func (g *Group) dropBehind(key queue.SessionKey) (others []queue.Effect) {
 			}
 		})
 	}
-	kept := g.backlog.lines[:0]
-	for _, l := range g.backlog.lines {
-		if l.of != s {
-			kept = append(kept, l)
-		}
+	if len(s.lines) == 0 {
+		delete(g.backlog.sessions, of.Key)
 	}
-	clear(g.backlog.lines[len(kept):])
-	g.backlog.lines = kept
+	g.backlog.lines = slices.DeleteFunc(g.backlog.lines, func(l *line) bool { return l.of == s && s.lines[l.consumer] != l })
 	heap.Init(&g.backlog.lines)
 	return others
 }

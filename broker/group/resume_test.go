@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -167,5 +168,32 @@ func TestADeposedLeaderAttachesNobody(t *testing.T) {
 	w.onMachine(func(*queue.Set) { w.host.machine.Lead(false); w.host.machine.Lead(true) })
 	if attach(false); <-attached {
 		t.Error("a member that does not lead has told a session how far it has come")
+	}
+}
+
+// TestResumingOneConsumerLeavesTheOthersAlone: a consumer whose basic.consume was handed in twice asks by itself for what it lacks. What
+// other consumers of its connection wait for, and the answer to a basic.get, come all the same.
+func TestResumingOneConsumerLeavesTheOthersAlone(t *testing.T) {
+	w := newWorld(t)
+	for id := range queue.ID(3) {
+		w.propose(&queue.Declare{Queue: 1 + id, VHost: "/", Name: fmt.Sprint(id), Config: queue.DefaultConfig()})
+	}
+	w.attach(1, 1, false)
+	w.attach(2, 2, false)
+	w.fill(true)
+	for id, body := range []string{"a", "b", "c"} {
+		w.publish(0, 1+uint64(id), body)
+	}
+	w.propose(&queue.Get{Queue: 3, Consumer: 3, Request: 3, Channel: 1})
+	w.want()
+	w.must(w.group.Resume([]ResumingSession{{Key: me, Seen: []queue.Seen{{Consumer: 2}}}}, func([]uint64) bool { return true }))
+	w.want(fmt.Sprintf("kind %v of consumer 2", queue.Resumed))
+	w.fill(false)
+	var got []string
+	for range 10 { // a little is read in each round
+		got = append(got, w.said()...)
+	}
+	if want := []string{delivery(1, "a", 1), delivery(1, "b", 2), fmt.Sprintf("%v 1 of c to 3", queue.Got)}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
