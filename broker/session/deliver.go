@@ -244,6 +244,10 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 	c.unacked += int(e.Count)
 	if c.noAck { // see queue.Attach.Automatic
 		w.settle(c, e.Number, c.seen, &ack{method: protocol.BasicAckID})
+		if c.keyed { // before the client has the messages: it may publish the next with the same key at once
+			w.closeSettling()
+			w.flush()
+		}
 		return
 	}
 	o.sent += c.share(int(e.Count))

@@ -100,6 +100,7 @@ func prefetch(own, all uint16) uint32 {
 
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	c := &consumer{id: w.number(), outlet: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}
+	c.keyed = q.Config.Dedup
 	w.consumers[c.id] = c
 	if w.byType == nil {
 		w.byType = &[stats.QueueTypes]stats.Counts{}

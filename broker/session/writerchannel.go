@@ -56,6 +56,7 @@ type consumer struct {
 	forgotten bool // its queue does not keep what it gives it: noAck, without queue.Attach.Automatic
 	getter    bool
 	letters   bool // what it rejects goes to a dead-letter exchange
+	keyed     bool // its queue drops messages whose deduplication key it has
 	prefetch  int
 	unacked   int
 	deferred  int       // acknowledgements since the last one that its queue was told at once
