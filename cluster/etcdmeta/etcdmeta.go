@@ -34,6 +34,8 @@ type Options struct {
 	Prefix string
 	// TTL is how long ephemeral pairs outlive a node that is not heard of. Default 15 s.
 	TTL time.Duration
+	// LeaseOf is another Store of the node, which is closed later: the ephemeral pairs of both go together. Nil: it has a lease of its own.
+	LeaseOf *Store
 	// Timeout bounds a Commit; one with many operations has more time. Default 4 s: whoever declares hears within 5.
 	Timeout time.Duration
 	// OpenTimeout bounds each of the two steps of Open. Default: Timeout.
@@ -56,7 +58,7 @@ type Store struct {
 	runs sync.WaitGroup
 
 	mirror mirror
-	lease  lease
+	lease  *lease
 	told   atomic.Bool // SetBack was
 }
 
@@ -75,10 +77,12 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		o.MaxOps = 128
 	}
 	o.MaxBytes, o.OpenTimeout = cmp.Or(o.MaxBytes, 3<<19), cmp.Or(o.OpenTimeout, o.Timeout)
-	s := &Store{Options: o}
+	s := &Store{Options: o, lease: &lease{}}
 	s.ctx, s.stop = context.WithCancel(clientv3.WithRequireLeader(context.WithoutCancel(ctx)))
 	s.mirror.init()
-	if err := s.grant(ctx, o.OpenTimeout); err != nil {
+	if o.LeaseOf != nil {
+		s.lease = o.LeaseOf.lease
+	} else if err := s.grant(ctx, o.OpenTimeout); err != nil {
 		s.stop()
 		return nil, err
 	}
@@ -87,7 +91,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		return nil, err
 	}
 	s.runs.Go(s.follow)
-	s.runs.Go(s.keepAlive)
+	if o.LeaseOf == nil {
+		s.runs.Go(s.keepAlive)
+	}
 	return s, nil
 }
 
@@ -117,7 +123,7 @@ func (s *Store) IsNewest(ctx context.Context, key string) (bool, error) {
 	if err != nil || !there {
 		return false, err
 	}
-	return s.catchUp(ctx, revision) == nil, nil
+	return s.Reach(ctx, revision) == nil, nil
 }
 
 // CatchUp waits until this node's watch has told everything there is now.
@@ -126,7 +132,7 @@ func (s *Store) CatchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.catchUp(ctx, revision)
+	return s.Reach(ctx, revision)
 }
 
 // ask asks etcd's leader for the newest revision, and whether a key is there.
@@ -142,8 +148,8 @@ func (s *Store) ask(ctx context.Context, key string) (revision int64, there bool
 	return response.Header.Revision, response.Count > 0, nil
 }
 
-// catchUp waits until the watch has told everything up to a revision, though nothing need happen for that.
-func (s *Store) catchUp(ctx context.Context, revision int64) error {
+// Reach waits until the watch has told everything up to a revision, though nothing need happen for that.
+func (s *Store) Reach(ctx context.Context, revision int64) error {
 	if s.mirror.seen() < revision {
 		if err := s.Client.RequestProgress(s.ctx); err != nil {
 			return unavailable(err)
@@ -167,6 +173,9 @@ func (s *Store) Close() error {
 	defer cancel()
 	s.stop()
 	s.runs.Wait()
+	if s.LeaseOf != nil {
+		return nil
+	}
 	if _, err := s.Client.Revoke(ctx, s.lease.id()); err != nil {
 		s.Logger.Info().Err(unavailable(err)).Msg("this node's lease was not given back: it ends by itself")
 	}

@@ -98,3 +98,22 @@ func (s *Store) lives() bool {
 	}
 	return false
 }
+
+// Renew renews the node's lease now. By itself that happens three times in its TTL.
+func (s *Store) Renew(ctx context.Context) error {
+	_, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
+	return unavailable(err)
+}
+
+// EndLease ends the lease of an ephemeral pair if it has not been renewed for more than some whole seconds, and tells whether it did.
+func (s *Store) EndLease(ctx context.Context, key string, silent time.Duration) bool {
+	s.mirror.mu.Lock()
+	id := clientv3.LeaseID(s.mirror.pairs[key].Life)
+	s.mirror.mu.Unlock()
+	left, err := s.Client.TimeToLive(ctx, id) // rounded down; -1 if there is no such lease
+	if err != nil || left.TTL < 0 || time.Duration(left.GrantedTTL-left.TTL-1)*time.Second < silent {
+		return false
+	}
+	_, err = s.Client.Revoke(ctx, id)
+	return err == nil
+}

@@ -358,7 +358,7 @@ func (r *Registry) Live(ctx context.Context, n Node) error {
 	if known.Revision == 0 {
 		return ErrForgotten
 	}
-	return r.commit(ctx, []meta.Guard{known}, meta.Op{Key: numbered(alivePrefix, n.ID), Value: value, Ephemeral: true})
+	return r.commit(ctx, []meta.Guard{known}, meta.Op{Key: AliveKey(n.ID), Value: value, Ephemeral: true})
 }
 
 // ErrForgotten is returned for a node that does not belong to the cluster any more.

@@ -24,7 +24,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	if groups := v.Alone(id); len(groups) > 0 {
 		return fmt.Errorf("node %s alone holds group %d: the messages in it would be lost", n.Name, groups[0])
 	}
-	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: numbered(alivePrefix, id)}}, removal(&n)...)
+	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: AliveKey(id)}}, removal(&n)...)
 	if errors.Is(err, meta.ErrConflict) {
 		return fmt.Errorf("node %s has just started", n.Name)
 	}
@@ -76,6 +76,9 @@ func (r *Registry) Leave(ctx context.Context, id uint64) error {
 	return r.commit(ctx, nil, meta.Op{Key: numbered(leavingPrefix, id), Value: []byte("1"), Ephemeral: true})
 }
 
+// AliveKey is the key that is there while a node counts as View.Alive.
+func AliveKey(id uint64) string { return numbered(alivePrefix, id) }
+
 // AskingKey is the key that is there while a node counts as View.Asking.
 func AskingKey(id uint64) string { return numbered(askingPrefix, id) }
 
@@ -84,7 +87,7 @@ func (r *Registry) SetAsking(ctx context.Context, id uint64, on bool) error {
 	if !on {
 		return r.commit(ctx, nil, meta.Op{Key: AskingKey(id), Delete: true})
 	}
-	alive := r.View().guard(numbered(alivePrefix, id))
+	alive := r.View().guard(AliveKey(id))
 	if alive.Revision == 0 {
 		return fmt.Errorf("node %d does not count as alive", id)
 	}
@@ -120,7 +123,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 		if v.Alive[id] {
 			return fmt.Errorf("node %s lives", v.Nodes[id].Name)
 		}
-		away = append(away, meta.Guard{Key: numbered(alivePrefix, id)})
+		away = append(away, meta.Guard{Key: AliveKey(id)})
 	}
 	err := r.Place(ctx, v, map[uint64]Group{group: g}, away...)
 	if errors.Is(err, meta.ErrConflict) {

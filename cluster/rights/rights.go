@@ -31,8 +31,10 @@ type Env struct {
 	Now func() time.Duration
 	// Nodes gives the other nodes of the cluster, alive or not, and Voters those that hold groups, this one too if it does.
 	Nodes, Voters func() []uint64
-	// Asks tells whether, going by this node's picture, another one may have asked etcd for the right within Lasts.
+	// Asks tells whether another node may have asked etcd for the right within Lasts, as far as this one has heard. Look calls do once
+	// it has heard of all that have said so up to a revision, if that happens.
 	Asks func(node uint64) bool
+	Look func(revision int64, do func())
 	// Revision is up to which revision this node's picture has everything, and Changed that of the newest change in it. Reached calls
 	// do once the picture has everything up to a revision.
 	Revision, Changed func() int64
@@ -77,6 +79,8 @@ type change struct {
 	has      map[uint64]bool          // the nodes that have it
 	noted    map[uint64]bool          // the nodes that say yes to no older picture any more
 	granted  map[uint64]time.Duration // until when their yes lets a node, or anybody, route by an older picture
+	looks    bool                     // Env.Look was called
+	looked   atomic.Bool              // and has answered
 	news     chan struct{}            // one place
 }
 

@@ -36,7 +36,9 @@ type resident struct {
 	revision int64
 	waiting  map[int64][]func()
 	frozen   bool
-	cut      bool // from etcd
+	cut      bool     // from etcd
+	heard    int64    // up to which revision it knows the marks
+	looking  []func() // wait until it hears the next time
 	town     *town
 	mark     *mark                    // its own; nil: there is none
 	askers   map[uint64]time.Duration // until when others count as such
@@ -73,6 +75,7 @@ func newTown(t *testing.T, seed uint64, backends, frontends int) *town {
 		n.Rights = New(Env{
 			Node: id, Now: func() time.Duration { return w.now }, Nodes: func() []uint64 { return all(id) }, Voters: func() []uint64 { return voters },
 			Asks:     func(node uint64) bool { return w.now < n.askers[node] },
+			Look:     func(_ int64, do func()) { n.looking = append(n.looking, do) },
 			Revision: func() int64 { return n.revision }, Changed: func() int64 { return n.revision }, Again: func() {},
 			Reached: func(revision int64, do func()) {
 				if n.revision >= revision {
@@ -93,15 +96,6 @@ func newTown(t *testing.T, seed uint64, backends, frontends int) *town {
 
 // learn takes in what etcd's watch says.
 func (n *resident) learn(revision int64) {
-	for _, m := range n.town.marks {
-		switch {
-		case m.from > revision || m.until != 0 && m.until <= n.revision:
-		case m.until == 0 || m.until > revision:
-			n.askers[m.node] = math.MaxInt64
-		default:
-			n.askers[m.node] = n.town.now + Lasts
-		}
-	}
 	n.revision = revision
 	for _, r := range slices.Sorted(maps.Keys(n.waiting)) {
 		if r <= revision {
@@ -112,6 +106,24 @@ func (n *resident) learn(revision int64) {
 			}
 		}
 	}
+}
+
+// hear takes in what the other watch says, which tells who asks etcd.
+func (n *resident) hear(revision int64) {
+	for _, m := range n.town.marks {
+		switch {
+		case m.from > revision || m.until != 0 && m.until <= n.heard:
+		case m.until == 0 || m.until > revision:
+			n.askers[m.node] = math.MaxInt64
+		default:
+			n.askers[m.node] = n.town.now + Lasts
+		}
+	}
+	n.heard = revision
+	for _, do := range n.looking {
+		do()
+	}
+	n.looking = nil
 }
 
 // step lets a little time pass, and a few things happen.
@@ -157,12 +169,16 @@ func (w *town) live(n *resident) {
 	if !n.cut && w.random.IntN(400) == 0 { // it starts anew: it has forgotten what it said, and has read everything from etcd
 		n.Rights, n.waiting, n.change, n.awaits, n.frozen = New(n.Env), map[int64][]func(){}, nil, 0, false
 		n.learn(w.newest)
+		n.hear(w.newest)
 	}
 	if n.frozen {
 		return
 	}
 	if !n.cut && w.random.IntN(3) == 0 {
 		n.learn(w.newest)
+	}
+	if !n.cut && w.random.IntN(30) == 0 {
+		n.hear(w.newest)
 	}
 	if w.random.IntN(8) == 0 {
 		n.Ask()
@@ -293,6 +309,10 @@ func TestANodeThatIsGoneDelaysNoChange(t *testing.T) {
 	}
 	w.nodes[2].learn(2)
 	w.deliver(1, 2)
+	if _, done := n.left(c, n.Nodes(), w.now); done {
+		t.Fatal("the change is answered before it is known whether node 3 has asked etcd")
+	}
+	n.hear(2)
 	if wait, done := n.left(c, n.Nodes(), w.now); !done {
 		t.Errorf("the change waits for another %v", wait)
 	}
@@ -319,5 +339,23 @@ func (w *town) deliver(nodes ...uint64) {
 		if err := w.nodes[l.to].Receive(l.from, l.data); err != nil {
 			w.t.Fatal(err)
 		}
+	}
+}
+
+// TestANodeThatAsksEtcdIsWaitedFor, though no voter has heard of it for long: it may have its right from there.
+func TestANodeThatAsksEtcdIsWaitedFor(t *testing.T) {
+	w := newTown(t, 1, 1, 1)
+	w.exchange(1)
+	w.exchange(1)
+	w.marks = append(w.marks, &mark{node: 2, from: 2})
+	w.nodes[2].Confirmed(w.now)
+	n, began := w.nodes[1], w.now
+	n.learn(3)
+	c := n.begin(3)
+	for done := false; !done; w.now += 10 * time.Millisecond {
+		if _, done = n.left(c, n.Nodes(), began); done && w.nodes[2].Holds() {
+			t.Fatal("the change is answered while node 2 may route without it")
+		}
+		n.hear(3)
 	}
 }

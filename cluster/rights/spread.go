@@ -96,7 +96,14 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 			until = max(until, at)
 		}
 	}
-	if r.Revision() < c.revision || slices.ContainsFunc(behind, r.Asks) { // in this order: the picture has to show who asked before the change
+	if until > now {
+		return until - now, false
+	}
+	if !c.looks {
+		c.looks = true
+		r.Look(c.revision, func() { c.looked.Store(true); c.wake() })
+	}
+	if !c.looked.Load() || slices.ContainsFunc(behind, r.Asks) { // in this order
 		until = max(until, began+Lasts) // it may have asked etcd just before
 	}
 	return max(until-now, 0), until <= now
@@ -115,9 +122,14 @@ func (r *Rights) answered(from uint64, kind byte, revision int64, older []uint64
 		} else {
 			c.note(from, older, r.Now())
 		}
-		select {
-		case c.news <- struct{}{}:
-		default:
-		}
+		c.wake()
+	}
+}
+
+// wake has whoever waits for the change look again.
+func (c *change) wake() {
+	select {
+	case c.news <- struct{}{}:
+	default:
 	}
 }

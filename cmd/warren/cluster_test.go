@@ -33,6 +33,7 @@ type trio struct {
 	nodes []*process
 	enter map[int][]string // what the commands of the nodes begin with
 	runs  map[int]string   // the programs of nodes that are not the one that is tested
+	lease string           // of the nodes; "": a short one
 	flags []string         // for an etcd elsewhere; nil: it is embedded, and the nodes join with certificates
 
 	metrics string // the address of each node for Prometheus; empty: none
@@ -96,7 +97,7 @@ func (c *trio) begin(i int) {
 	c.t.Helper()
 	at := c.ports[portsOfNode*i:]
 	p := launchCommand(c.t, c.dir, slices.Concat(c.enter[i], []string{cmp.Or(c.runs[i], binary)}, c.args(i), []string{
-		"--listen", at[0], "--management-listen", "", "--metrics-listen", c.metrics, "--cluster-lease", "3s", "--log-ra-level", "debug",
+		"--listen", at[0], "--management-listen", "", "--metrics-listen", c.metrics, "--cluster-lease", cmp.Or(c.lease, "3s"), "--log-ra-level", "debug",
 		"--cluster-patience", "3s", "--cluster-backlog", "32MiB",
 	}))
 	p.addr = at[0]

@@ -81,20 +81,21 @@ type Options struct {
 // Node is this process in its cluster.
 type Node struct {
 	Options
-	Self     membership.Node
-	etcd     *etcdmeta.Embedded
-	learner  bool // etcd had no vote when it started
-	client   *clientv3.Client
-	metadata *spread
-	registry *membership.Registry
-	network  *transport.Transport
-	host     *raftlog.Host
-	broker   atomic.Pointer[broker.Broker]
-	living   *living
-	upgrade  upgrade
-	current  *current
-	ways     *detour.Ways
-	again    chan struct{} // one place: the controller is to look at once
+	Self      membership.Node
+	etcd      *etcdmeta.Embedded
+	learner   bool // etcd had no vote when it started
+	client    *clientv3.Client
+	metadata  *spread
+	registry  *membership.Registry
+	nodesPart *etcdmeta.Store // what registry reads and writes; it has a watch of its own
+	network   *transport.Transport
+	host      *raftlog.Host
+	broker    atomic.Pointer[broker.Broker]
+	living    *living
+	upgrade   upgrade
+	current   *current
+	ways      *detour.Ways
+	again     chan struct{} // one place: the controller is to look at once
 
 	stop      context.CancelFunc
 	rested    bool
@@ -209,8 +210,8 @@ func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node,
 	return self, err
 }
 
-func (n *Node) openPart(ctx context.Context, part string) (*etcdmeta.Store, error) {
-	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, SetBack: n.Anew, Logger: n.Logger}
+func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Store) (*etcdmeta.Store, error) {
+	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.Anew, Logger: n.Logger}
 	if n.Embed != nil {
 		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
@@ -263,6 +264,7 @@ func (n *Node) control(ctx context.Context) error {
 	n.runs.Go(func() { c.Run(running) })
 	n.runs.Go(func() { n.current.run(running) })
 	n.runs.Go(func() { n.keepMarks(running) })
+	n.runs.Go(func() { n.watchLeases(running) })
 	select {
 	case <-some:
 		return nil

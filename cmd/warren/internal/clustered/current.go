@@ -50,7 +50,7 @@ const (
 func newCurrent(n *Node) *current {
 	c := &current{node: n, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
 	c.rights = rights.New(rights.Env{
-		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked,
+		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
 		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, Again: c.soon,
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // it is asked again
 	})
@@ -92,6 +92,17 @@ func (c *current) view(v *membership.View) {
 		c.seen[id] = sinceBoot()
 	}
 	c.askers = v.Asking
+}
+
+// look calls do once the views have come as far as a revision. They have a watch of their own, which tells that only if it is asked.
+func (c *current) look(revision int64, do func()) {
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), rights.Lasts)
+		defer cancel()
+		if c.node.nodesPart.Reach(ctx, revision) == nil {
+			do()
+		}
+	}()
 }
 
 // asked tells whether a node may have taken the right from etcd within the time that a right lasts.

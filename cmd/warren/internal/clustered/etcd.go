@@ -29,18 +29,17 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 		return err
 	}
 	n.undo = append(n.undo, n.client.Close)
-	metadata, err := n.openPart(ctx, "meta/")
+	metadata, err := n.openPart(ctx, "meta/", nil)
 	if err != nil {
 		return err
 	}
 	n.metadata = newSpread(metadata, n)
 	n.undo = append(n.undo, metadata.Close)
-	members, err := n.openPart(ctx, membersPart)
-	if err != nil {
+	if n.nodesPart, err = n.openPart(ctx, membersPart, metadata); err != nil {
 		return err
 	}
-	n.undo = append(n.undo, members.Close)
-	n.registry, err = membership.Open(ctx, members)
+	n.undo = append(n.undo, n.nodesPart.Close)
+	n.registry, err = membership.Open(ctx, n.nodesPart)
 	return err
 }
 

@@ -1,0 +1,55 @@
+package clustered
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/warrenmq/warren/cluster/membership"
+	"github.com/warrenmq/warren/store/format"
+)
+
+// A lease is long, so that a node outlasts a pause. But the clients of one whose process has died connect elsewhere at once, and need what
+// it held: their exclusive queues' names, their messages. So others end its lease early if two things agree: its machine says that nobody
+// listens at its address, and it has ceased to renew the lease.
+const (
+	// renewEvery is how often a node renews its lease, and looks for nodes that have died. Nodes of format.V2 renew theirs less often.
+	renewEvery = 500 * time.Millisecond
+	// deadAfter is for how long a node must not have renewed it.
+	deadAfter = 2 * time.Second
+)
+
+// watchLeases renews this node's lease and ends those of dead nodes, until ctx ends.
+func (n *Node) watchLeases(ctx context.Context) {
+	every := time.NewTicker(renewEvery)
+	defer every.Stop()
+	for {
+		select {
+		case <-every.C:
+		case <-ctx.Done():
+			return
+		}
+		short, cancel := context.WithTimeout(ctx, deadAfter/2)
+		if v := n.registry.View(); n.metadata.Renew(short) == nil && v.Format >= format.V3 {
+			for id := range v.Alive {
+				if id != n.Self.ID && !n.living.reachable(id) {
+					n.endIfDead(short, v.Nodes[id])
+				}
+			}
+		}
+		cancel()
+	}
+}
+
+// endIfDead ends the lease of a node to which there is no connection, if it has died.
+func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
+	conn, err := (&net.Dialer{Timeout: renewEvery / 2}).DialContext(ctx, "tcp", other.Address)
+	if err == nil {
+		_ = conn.Close() // nothing was said
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) && n.nodesPart.EndLease(ctx, membership.AliveKey(other.ID), deadAfter) {
+		n.Logger.Warn().Str("node", other.Name).Msg("a node has died: nobody listens at its address, and it does not renew its lease, which is ended now")
+	}
+}
