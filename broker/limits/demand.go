@@ -158,16 +158,17 @@ func (r *Rates) share(whole string) float64 {
 	return r.among.Share(whole)
 }
 
-// unsettledMost is after how many Exchanges nobody waits any more for a node that lives and says nothing: its broker may take long to start.
+// unsettledMost is after how many Exchanges nobody waits any more for a node that lives and says nothing: its broker may take long to start,
+// or it has died with its share, and its lease is not over.
 const unsettledMost = 10
 
-// settle gives this node an equal part of all limits if it has waited for long enough. The lock is held.
+// settle gives this node an equal part of all limits if it has waited for long enough, until all others answer. The lock is held.
 func (r *Rates) settle() {
-	if r.among.Equal() == 0 {
+	waited := r.unsettled > unsettledMost
+	if r.unsettled++; r.among.Equal() == 0 {
 		r.unsettled = 0
-		return
 	}
-	if r.unsettled++; r.unsettled == unsettledMost+1 {
+	if waited != (r.unsettled > unsettledMost) {
 		r.spreadAll()
 	}
 }

@@ -118,3 +118,47 @@ func TestANodeThatSaysNothingStopsNobody(t *testing.T) {
 		t.Errorf("it has %v a second, not an equal part", rate.leaks)
 	}
 }
+
+// TestTheShareOfADeadNodeStopsNobody for long: its clients come to the others well before its lease expires.
+func TestTheShareOfADeadNodeStopsNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := several{{}, {}}
+		var rates []*Rate
+		for i, r := range nodes {
+			r.Divide(uint64(i+1), 1<<20)
+			r.Alive(map[uint64]uint64{1: 1 << 20, 2: 1 << 20})
+			rates = append(rates, r.add(Key{What: topology.PublishRate}, "w", 100))
+		}
+		// pass lets time pass in which the first so many nodes run, and a client of one of them, if any, wants more than the limit.
+		pass := func(exchanges, running int, wanted *Rate) {
+			for range exchanges {
+				time.Sleep(ExchangePause)
+				if wanted != nil {
+					wanted.Take(time.Now(), 100)
+				}
+				for from, r := range nodes[:running] {
+					if r.Exchange(time.Now()) && running == 2 {
+						_ = nodes[1-from].Hear(uint64(from+1), r.News(false))
+					}
+				}
+			}
+		}
+		want := func(when string, leaks float64) {
+			t.Helper()
+			if got := rates[0].leaks; got < leaks-1 || got > leaks+1 {
+				t.Errorf("%s it has %v a second, not %v", when, got, leaks)
+			}
+		}
+		pass(50, 2, rates[1])
+		want("while the clients are on the other node", 0)
+		pass(50, 1, nil)
+		want("as long as it needs nothing", 0)
+		pass(unsettledMost-1, 1, rates[0])
+		want("while the other may be late", 0)
+		pass(3, 1, rates[0])
+		want("after two seconds without an answer", 50)
+		rates[0].taken = rates[0].leaked // its clients leave
+		pass(100, 2, rates[1])
+		want("when the other is back", 0)
+	})
+}

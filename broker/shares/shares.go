@@ -47,6 +47,7 @@ type Node struct {
 	silent map[uint64]int // reports since another one was heard in this division; not there: it never was
 	held   float64        // of a whole that nobody has touched, when the division began
 	asked  bool           // somebody has not heard yet that this node is in the division
+	needy  bool           // its last report has asked for something: all who hear it answer
 	turn   uint64         // rises when all shares may have changed
 	wholes map[string]*whole
 }
@@ -95,9 +96,19 @@ func (n *Node) begin(change func()) {
 // settled tells whether all others are known to be in the same division.
 func (n *Node) settled() bool { return n.lives != nil && len(n.silent) == len(n.stamps)-1 }
 
-// Equal is an equal part of each whole, for who cannot wait until the division is settled; 0 once it is.
+// unanswered tells whether another node keeps its share and says nothing, though this one needs something.
+func (n *Node) unanswered() bool {
+	for _, reports := range n.silent {
+		if n.needy && reports > silentMax {
+			return true
+		}
+	}
+	return false
+}
+
+// Equal is an equal part of each whole, for who cannot wait until the division is settled and all others answer; 0 once that is so.
 func (n *Node) Equal() float64 {
-	if n.settled() {
+	if n.settled() && !n.unanswered() {
 		return 0
 	}
 	return 1 / float64(len(n.stamps))
@@ -199,9 +210,10 @@ func (n *Node) Report(needs map[string]float64) *Report {
 		n.silent[node]++
 	}
 	r := &Report{Stamps: maps.Clone(n.stamps), Settled: n.settled(), Wholes: map[string]Part{}}
+	n.needy = false
 	for name, need := range needs {
 		if need > 0 {
-			n.whole(name).idle = 0
+			n.whole(name).idle, n.needy = 0, true
 		}
 	}
 	for name, w := range n.wholes {
