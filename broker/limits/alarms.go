@@ -44,8 +44,9 @@ type Alarms struct {
 
 	mu      sync.Mutex
 	raised  kindSet
-	others  map[uint64]kindSet // alarms of other nodes
-	cleared chan struct{}      // closed when the last alarm is cleared
+	others  map[uint64]kindSet     // alarms of other nodes
+	lives   func(node uint64) bool // whose alarms hold; nil: everybody's
+	cleared chan struct{}          // closed when the last alarm is cleared
 }
 
 // Active tells whether any alarm is raised, here or on another node.
@@ -93,11 +94,20 @@ func (a *Alarms) judge() {
 // low is what runs low on any node. The lock is held.
 func (a *Alarms) low() kindSet {
 	low := a.raised
-	for _, other := range a.others {
+	for _, other := range a.living() {
 		low |= other
 	}
 	return low
 }
+
+// living gives the alarms of the other nodes that live. The lock is held.
+func (a *Alarms) living() map[uint64]kindSet {
+	others := maps.Clone(a.others)
+	maps.DeleteFunc(others, func(node uint64, _ kindSet) bool { return !a.holds(node) })
+	return others
+}
+
+func (a *Alarms) holds(node uint64) bool { return a.lives == nil || a.lives(node) }
 
 // Bits are the alarms that are raised here, a bit for each: what other nodes are told.
 func (a *Alarms) Bits() byte {
@@ -117,18 +127,20 @@ func (a *Alarms) Other(node uint64, bits byte) {
 	a.judge()
 }
 
-// Keep forgets the alarms of nodes that are gone.
+// Keep forgets the alarms of nodes that have gone since the last time. What a node tells while it is gone holds once it lives again: it
+// tells that only once, as soon as it is reached. lives is kept, and must not wait.
 func (a *Alarms) Keep(lives func(node uint64) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.others, func(node uint64, _ kindSet) bool { return !lives(node) })
+	maps.DeleteFunc(a.others, func(node uint64, _ kindSet) bool { return a.holds(node) && !lives(node) })
+	a.lives = lives
 	a.judge()
 }
 
 // Others calls f with every alarm of another node.
 func (a *Alarms) Others(f func(node uint64, k Kind)) {
 	a.mu.Lock()
-	others := maps.Clone(a.others)
+	others := a.living()
 	a.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		for _, k := range others[node].list() {
