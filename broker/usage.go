@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -21,10 +22,9 @@ type accountant struct {
 	totals usage.Totals
 	ledger *usage.Ledger
 
-	mu     sync.Mutex // held while it works; guards what follows
-	looked time.Time
-	charge *charge // that may not be applied yet
-	turn   int     // of the groups that are charged
+	mu      sync.Mutex // held while it works; guards what follows
+	looked  time.Time
+	charges map[uint64]*charge // that may not be applied yet, by group
 }
 
 // Bounds of an accountant.
@@ -38,7 +38,7 @@ func (b *Broker) account(ctx context.Context) (err error) {
 	if !b.config.Usage.On {
 		return nil
 	}
-	a := &accountant{Broker: b, looked: time.Now()}
+	a := &accountant{Broker: b, looked: time.Now(), charges: map[uint64]*charge{}}
 	a.tally.Ready = func() bool { return b.config.Upgrade.Format() >= format.V3 }
 	if a.ledger, err = usage.OpenLedger(ctx, b.config.Meta); err != nil {
 		return err
@@ -159,23 +159,24 @@ func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.Hou
 	return a.ledger.Drop(ctx, g.ID, (a.config.Clock()-a.config.Usage.Keep.Milliseconds())/queue.HourMs)
 }
 
-// bill hands what was counted here to a group: one batch at a time, each as a session of its own, so that it counts once whoever leads.
+// bill hands what was counted here to a group, as a session of its own, so that it counts once whoever leads. A group that has not applied
+// its last batch is passed over: it may have no quorum for long.
 func (a *accountant) bill(now time.Time) {
-	if a.charge != nil && !a.charge.over() {
+	maps.DeleteFunc(a.charges, func(_ uint64, c *charge) bool { return c.over() })
+	list := a.tally.Take(now)
+	if len(list) == 0 {
 		return
 	}
-	a.charge = nil
-	list := a.tally.Take(now)
 	ids := a.groups.copies.Layout().IDs
-	for range ids {
-		if len(list) == 0 {
+	for i := range ids {
+		id := ids[(a.config.Node+uint64(i))%uint64(len(ids))]
+		if a.charges[id] != nil {
+			continue
+		}
+		if c := a.newCharge(id, list); c != nil {
+			a.charges[id] = c
 			return
 		}
-		id := ids[(int(a.config.Node)+a.turn)%len(ids)]
-		if a.charge = a.newCharge(id, list); a.charge != nil {
-			return
-		}
-		a.turn++
 	}
 	for i := range list { // nobody takes it: it is tried again
 		a.tally.Add(list[i].Account, &list[i].Usage)
@@ -189,10 +190,10 @@ func (a *accountant) finish() {
 	a.work(ctx)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.charge != nil {
+	for _, c := range a.charges {
 		select {
-		case <-a.charge.applied:
-			a.charge.over()
+		case <-c.applied:
+			c.over()
 		case <-ctx.Done():
 		}
 	}
