@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -158,4 +161,28 @@ func TestNodesInTheDNS(t *testing.T) {
 		}
 	}
 	t.Errorf("the seed says %+v", last)
+}
+
+// TestANodeSaysWhatWouldEndItsWait where waiting alone never does.
+func TestANodeSaysWhatWouldEndItsWait(t *testing.T) {
+	says := func(p *Plan, answers ...answer) string {
+		return p.judge(authority.Waiting{Node: p.Self, Process: "this", Seed: p.Seed}, answers).Wait
+	}
+	if said := says(planOf(t, three, "RABBITMQ_NODENAME=rabbit@a.test")); !strings.Contains(said, "rabbit@a.test is not in the list") {
+		t.Errorf("a node with another name than the list has: %s", said)
+	}
+	listed := planOf(t, three, "RABBITMQ_NODENAME=rabbit@a")
+	if said := says(listed); strings.Contains(said, "not in the list") {
+		t.Errorf("a node that is listed: %s", said)
+	}
+
+	peer := httptest.NewUnstartedServer(nil) // like a node whose broker does not run, it speaks TLS and admits no node
+	peer.Config.ErrorLog = log.New(io.Discard, "", 0)
+	peer.StartTLS()
+	defer peer.Close()
+	address := peer.Listener.Addr().String()
+	_, err := authority.Cookie("QJXKZVRMTBWPLHGDYNSA").Meet(t.Context(), address)
+	if said := says(listed, answer{address: address, err: err}); !strings.Contains(said, address+" admits no node") {
+		t.Errorf("a peer that waits for its own cluster: %s", said)
+	}
 }

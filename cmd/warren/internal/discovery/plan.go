@@ -29,6 +29,7 @@ type Plan struct {
 	Seed     string   // the node that may begin the cluster; "": the one with the least name
 	Size     int      // how many nodes, the seed among them, have to wait before it does
 	Listed   bool     // the settings list this node among others
+	Unlisted bool     // they list nodes, and this one is not among them
 	// Defaults are what the node has for settings that nobody has said.
 	Defaults map[string]string
 	// Obstacle says why the plan cannot be carried out.
@@ -126,7 +127,7 @@ func (p *Plan) readList(v *settings.Values) {
 			return nodes.Called(p.Self, name) || !v.Said("node_name") && strings.HasPrefix(name, p.Self+".") // its long name
 		})
 	}
-	if self >= 0 {
+	if p.Unlisted = self < 0; !p.Unlisted {
 		p.Self, p.Listed = listed[self], len(listed) > 1
 		listed = slices.Delete(listed, self, self+1)
 	}

@@ -153,6 +153,15 @@ type answer struct {
 	err     error
 }
 
+// failure says why there is no answer.
+func (a *answer) failure() string {
+	if strings.HasSuffix(a.err.Error(), "tls: no application protocol") { // crypto/tls has no value for an alert that it receives
+		return a.address + " admits no node: it is stopped, alone, or waits for its own cluster, as its log says. If that cluster is lost, " +
+			"recover it with warren cluster recover, or empty that node's data directory"
+	}
+	return a.err.Error()
+}
+
 // seed gives the node that is to begin the cluster.
 func (p *Plan) seed(answers []answer) string {
 	least := p.Self
@@ -171,7 +180,7 @@ func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	for _, a := range answers {
 		switch w := a.waiting; {
 		case a.err != nil:
-			reasons, doubt = append(reasons, a.err.Error()), doubt || p.Hostname != "" || !absent(a.err)
+			reasons, doubt = append(reasons, a.failure()), doubt || p.Hostname != "" || !absent(a.err)
 		case w == nil:
 			v.Join = append(v.Join, a.address)
 		case cmp.Or(waiting[w.Node], w.Process) != w.Process:
@@ -187,6 +196,9 @@ func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	}
 	if self.Seed == self.Node && !doubt && len(waiting) >= p.Size {
 		return Verdict{Begin: true}
+	}
+	if p.Unlisted {
+		reasons = append(reasons, p.Self+" is not in the list: list every node by the name that it has (node_name, RABBITMQ_NODENAME)")
 	}
 	state := fmt.Sprintf("%s begins the cluster when %d nodes wait (%s), and %d do", self.Seed, p.Size, sizeKey, len(waiting))
 	return Verdict{Wait: strings.Join(append([]string{state}, reasons...), "; ")}
