@@ -2,6 +2,7 @@ package clustered
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -72,6 +73,11 @@ func (n *Node) embed(ctx context.Context) error {
 		return nil
 	}
 	if len(n.Grow) > 0 && n.Embed.Fresh() { // later, who was there may be of another cluster
+		late := time.AfterFunc(openLeast, func() {
+			n.Logger.Warn().Msgf("the node waits to become a member of etcd at %s: most members have to run, and nodes get in one at a time. "+
+				"If that cluster is lost, recover it with warren cluster recover, or empty this node's data directory", strings.Join(n.Grow, ", "))
+		})
+		defer late.Stop()
 		client, err := n.dialEtcd(ctx, n.Grow)
 		if err != nil {
 			return err
