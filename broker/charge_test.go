@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/usage"
@@ -70,5 +71,20 @@ func TestAGroupWithoutAQuorumKeepsOneChargeWaiting(t *testing.T) {
 				t.Errorf("%d of 3 messages are on the bill", got)
 			}
 		})
+	}
+}
+
+// TestNobodyPaysForANodeThatStoodStill: meanwhile other nodes have led its groups, and counted their bytes.
+func TestNobodyPaysForANodeThatStoodStill(t *testing.T) {
+	p := startPayer(t)
+	c := connect(t, p.Broker)
+	c.confirming(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	c.publish(1, message{key: "q", body: string(make([]byte, 3600))})
+	wantAcked(t, c.confirms(1, 1, 1))
+	p.StandStill(time.Hour)
+	p.Account()
+	if seconds := p.total().StoredByteHours; seconds < 10 || seconds > 30 {
+		t.Errorf("the message is paid for %v seconds", seconds)
 	}
 }

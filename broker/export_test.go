@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
@@ -13,6 +14,13 @@ func (b *Broker) Editor() *topology.Editor { return b.editor }
 
 // Account does at once what the broker does every ten seconds about what users pay for.
 func (b *Broker) Account() { b.accountant.work(context.Background()) }
+
+// StandStill makes it seem that the node was frozen for some time since it has last counted what users pay for.
+func (b *Broker) StandStill(d time.Duration) {
+	b.accountant.mu.Lock()
+	defer b.accountant.mu.Unlock()
+	b.accountant.looked = b.accountant.looked.Add(-d)
+}
 
 // LettersWait tells whether dead letters wait in any outbox, also in those of queues that were deleted.
 func (b *Broker) LettersWait(ctx context.Context) (wait bool) {

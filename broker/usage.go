@@ -30,7 +30,10 @@ type accountant struct {
 // Bounds of an accountant.
 const (
 	accountPause = 10 * time.Second // how much a node that is killed may lose of what it alone knows
-	filingTime   = 5 * time.Second  // how long the metadata may take
+	filingTime   = 5 * time.Second  // how long the metadata may take, for all groups together
+	// spanMax is the most time that is counted at once. A node that was silent for longer stood still: its clients and its groups have
+	// gone to other nodes, and were counted there.
+	spanMax = accountPause + filingTime
 )
 
 // account begins to count what users use, if that is wanted.
@@ -39,6 +42,7 @@ func (b *Broker) account(ctx context.Context) (err error) {
 		return nil
 	}
 	a := &accountant{Broker: b, looked: time.Now(), charges: map[uint64]*charge{}}
+	a.tally.SpanMax = spanMax
 	a.tally.Ready = func() bool { return b.config.Upgrade.Format() >= format.V3 }
 	if a.ledger, err = usage.OpenLedger(ctx, b.config.Meta); err != nil {
 		return err
@@ -78,16 +82,18 @@ func (a *accountant) work(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Now()
-	since := now.Sub(a.looked)
+	since := min(now.Sub(a.looked), spanMax)
 	a.looked = now
 	if !a.tally.Counts() {
 		a.tally.Take(now) // nobody pays for the time before
 		return
 	}
 	a.totals.Keep(a.groups.links.Leading)
+	filing, cancel := context.WithTimeout(ctx, filingTime)
+	defer cancel()
 	for _, g := range a.groups.list() {
 		hours := a.ask(ctx, g, since)
-		if err := a.file(ctx, g, hours); err != nil {
+		if err := a.file(filing, g, hours); err != nil {
 			a.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("what was used in an hour that is over stays in the log for now")
 		}
 	}
@@ -143,8 +149,6 @@ func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.Hou
 	if len(hours) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, filingTime)
-	defer cancel()
 	filed := queue.Filed{}
 	for i := range hours {
 		revision, err := a.ledger.File(ctx, g.ID, &hours[i])

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ import (
 type Tally struct {
 	// Ready tells whether groups can count.
 	Ready func() bool
+	// SpanMax is the most time that a connection counts for between two calls; 0: there is no bound.
+	SpanMax time.Duration
 
 	mu       sync.Mutex // guards what follows
 	accounts map[queue.Account]*tallied
@@ -36,7 +39,7 @@ func (t *Tally) Connect(a queue.Account, more int64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	of := t.of(a)
-	of.advance(now)
+	of.advance(now, t.SpanMax)
 	of.connections += more
 }
 
@@ -64,9 +67,9 @@ func (t *Tally) of(a queue.Account) *tallied {
 }
 
 // advance counts the time for which connections were open.
-func (of *tallied) advance(now time.Time) {
-	if of.connections > 0 {
-		of.ConnectionMs += of.connections * now.Sub(of.since).Milliseconds()
+func (of *tallied) advance(now time.Time, spanMax time.Duration) {
+	if span := now.Sub(of.since); of.connections > 0 {
+		of.ConnectionMs += of.connections * min(span, cmp.Or(spanMax, span)).Milliseconds()
 	}
 	of.since = now
 }
@@ -76,7 +79,7 @@ func (t *Tally) Take(now time.Time) (list []queue.AccountUsage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for a, of := range t.accounts {
-		of.advance(now)
+		of.advance(now, t.SpanMax)
 		if of.Usage != (queue.Usage{}) {
 			list = append(list, queue.AccountUsage{Account: a, Usage: of.Usage})
 			of.Usage = queue.Usage{}

@@ -93,3 +93,14 @@ func TestAnHourIsFiledOnce(t *testing.T) {
 		t.Error("there is no revision 5")
 	}
 }
+
+// TestConnectionsOfANodeThatStoodStill do not count for that time, whether the node first notices their end or takes the tally.
+func TestConnectionsOfANodeThatStoodStill(t *testing.T) {
+	tally, begin := Tally{SpanMax: 15 * time.Second}, time.Unix(1000, 0)
+	tally.Connect(ann, 1, begin)
+	tally.Connect(bob, 1, begin)
+	tally.Connect(bob, -1, begin.Add(time.Hour))
+	if got := fmt.Sprint(tally.Take(begin.Add(time.Hour))); got != "[{{v ann} {0 0 0 0 0 15000 0}} {{v bob} {0 0 0 0 0 15000 0}}]" {
+		t.Error(got)
+	}
+}
