@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/group"
@@ -14,7 +16,7 @@ const storedPause = time.Second
 // watchStored tells the limits what the queues keep that are led here, as long as anybody has a quota.
 func (b *Broker) watchStored() {
 	quotas, turn := limits.Quotas{}, int64(-1)
-	groups := map[uint64]map[string]int64{}
+	groups := map[uint64]limits.Led{}
 	for next := time.Tick(storedPause); b.await(next); {
 		if c := b.editor.Catalog(); c.Turn != turn {
 			quotas, turn = limits.QuotasOf(c), c.Turn
@@ -22,30 +24,27 @@ func (b *Broker) watchStored() {
 		}
 		if !quotas.None() {
 			groups = b.countStored(&quotas, groups)
-			b.registry.Rates.Store(sum(groups))
+			own, led := splitStored(groups)
+			b.registry.Rates.Store(own, led...)
 		}
 	}
 }
 
 // countStored asks the groups that are led here. One that is busy counts as it did before.
-func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]map[string]int64) map[uint64]map[string]int64 {
-	type answer struct {
-		group uint64
-		kept  map[string]int64
-	}
+func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]limits.Led) map[uint64]limits.Led {
 	list := b.groups.list()
-	answers, now := make(chan answer, len(list)), map[uint64]map[string]int64{}
+	answers, now := make(chan limits.Led, len(list)), map[uint64]limits.Led{}
 	asked := 0
 	for _, g := range list {
 		now[g.ID] = before[g.ID]
-		if g.Ask(func(s *queue.Set) { answers <- answer{g.ID, b.storedBy(g, s, quotas)} }) == nil {
+		if g.Ask(func(s *queue.Set) { answers <- b.storedBy(g, s, quotas) }) == nil {
 			asked++
 		}
 	}
 	for patience := time.After(storedPause); asked > 0; asked-- {
 		select {
-		case a := <-answers:
-			now[a.group] = a.kept
+		case led := <-answers:
+			now[led.Group] = led
 		case <-patience:
 			return now
 		}
@@ -53,13 +52,12 @@ func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]map[string
 	return now
 }
 
-// storedBy adds up what the queues of a group keep.
-func (b *Broker) storedBy(g *group.Group, s *queue.Set, quotas *limits.Quotas) map[string]int64 {
-	kept := map[string]int64{}
+// storedBy adds up what the queues of a group keep. Kept is nil if it is not led here.
+func (b *Broker) storedBy(g *group.Group, s *queue.Set, quotas *limits.Quotas) limits.Led {
 	if !g.Leading() {
-		return kept
+		return limits.Led{Group: g.ID}
 	}
-	c := b.editor.Catalog()
+	c, kept := b.editor.Catalog(), map[string]int64{}
 	s.EachStored(func(id queue.ID, vhost string, messages, bytes int64) {
 		user := ""
 		if q := c.QueueByID(uint64(id)); q != nil {
@@ -67,15 +65,20 @@ func (b *Broker) storedBy(g *group.Group, s *queue.Set, quotas *limits.Quotas) m
 		}
 		quotas.Count(kept, vhost, user, messages, bytes)
 	})
-	return kept
+	return limits.Led{Group: g.ID, Entry: s.Entry(), Kept: kept}
 }
 
-func sum(groups map[uint64]map[string]int64) map[string]int64 {
-	all := map[string]int64{}
-	for _, kept := range groups {
-		for name, n := range kept {
-			all[name] += n
+// splitStored adds up the groups that end with this node, and lists the others.
+func splitStored(groups map[uint64]limits.Led) (own map[string]int64, led []limits.Led) {
+	own = map[string]int64{}
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		if g := groups[id]; ownerOf(id) != 0 {
+			for name, n := range g.Kept {
+				own[name] += n
+			}
+		} else if g.Kept != nil {
+			led = append(led, g)
 		}
 	}
-	return all
+	return own, led
 }

@@ -107,15 +107,11 @@ func (r *Rates) Alive(lives map[uint64]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !maps.Equal(r.lives, lives) {
-		r.untold = r.kept != nil // somebody may be new
-		maps.DeleteFunc(r.others, func(node uint64, _ map[string]int64) bool { _, live := lives[node]; return !live })
+		r.untold = r.kept.Own != nil // somebody may be new
+		maps.DeleteFunc(r.others, func(node uint64, _ stored) bool { _, live := lives[node]; return !live })
 	}
 	r.lives = lives
-	for name, rate := range r.named {
-		if rate.What.Stored() {
-			rate.keep(r.everywhere(name))
-		}
-	}
+	r.fill()
 	r.join()
 }
 
@@ -199,8 +195,8 @@ func (r *Rates) Exchange(now time.Time) (news bool) {
 
 // news is what nodes tell each other of limits, as JSON.
 type news struct {
-	Shares *shares.Report   `json:"shares,omitempty"`
-	Stored map[string]int64 `json:"stored"` // what the queues keep that the sender leads, by the names of quotas; null: as it was told before
+	Shares *shares.Report `json:"shares,omitempty"`
+	stored
 }
 
 // News gives what there is for the other nodes since the last Exchange, once; or all that a node has to know which was just found: shares
@@ -213,12 +209,12 @@ func (r *Rates) News(all bool) json.RawMessage {
 	}
 	n := news{}
 	if all || r.untold {
-		n.Stored = r.kept
+		n.stored = r.kept
 	}
 	if !all {
 		n.Shares, r.report, r.untold = r.report, nil, false
 	}
-	if n.Shares == nil && n.Stored == nil {
+	if n.Shares == nil && n.Own == nil {
 		return nil
 	}
 	data, err := json.Marshal(n)
@@ -240,13 +236,12 @@ func (r *Rates) Hear(from uint64, data json.RawMessage) error {
 		r.among.Hear(from, n.Shares)
 		r.spread(n.Shares)
 	}
-	if n.Stored != nil {
+	if n.Own != nil {
 		if r.others == nil {
-			r.others = map[uint64]map[string]int64{}
+			r.others = map[uint64]stored{}
 		}
-		before := r.others[from]
-		r.others[from] = n.Stored
-		r.fill(before, n.Stored)
+		r.others[from] = n.stored
+		r.fill()
 	}
 	return nil
 }

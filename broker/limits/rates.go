@@ -104,10 +104,11 @@ type Rates struct {
 	among   *shares.Node     // nil: the limits are this node's alone
 	divided uint64           // its turn when all buckets had their shares
 	lives   map[uint64]uint64
-	report  *shares.Report              // that nobody has been told yet
-	kept    map[string]int64            // of quotas, on this node
-	others  map[uint64]map[string]int64 // and on others
-	untold  bool                        // kept is
+	report  *shares.Report    // that nobody has been told yet
+	kept    stored            // of quotas, on this node
+	others  map[uint64]stored // and on others
+	total   map[string]int64  // and on all that live
+	untold  bool              // kept is
 
 	unsettled int // Exchanges since some node that lives has said nothing
 }
@@ -133,7 +134,7 @@ func (r *Rates) add(k Key, whole string, limit int64) *Rate {
 	}
 	rate := NewRate(k, limit)
 	if rate.whole = whole; k.What.Stored() {
-		rate.kept = r.everywhere(whole)
+		rate.kept = r.total[whole]
 	} else {
 		rate.busy = &r.busy
 	}

@@ -56,37 +56,74 @@ func (r *Rates) Watch(c *topology.Catalog, q *Quotas) {
 	}
 }
 
-// Store takes how much the queues keep that this node leads, by what nodes call the quotas.
-func (r *Rates) Store(kept map[string]int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	before := r.kept
-	r.kept, r.untold = kept, r.untold || before == nil || !maps.Equal(before, kept) // others may know what an earlier life has told
-	r.fill(before, kept)
+// Led is what the queues of a group keep that another node may come to lead.
+type Led struct {
+	Group uint64           `json:"group"`
+	Entry uint64           `json:"entry"` // the newest of its log that is counted
+	Kept  map[string]int64 `json:"kept"`
 }
 
-// fill tells the buckets of quotas how much all nodes keep now, after a node has told another number, or none any more. The lock is held.
-func (r *Rates) fill(before, now map[string]int64) {
-	for _, names := range []map[string]int64{before, now} {
+func (l Led) equal(m Led) bool {
+	return l.Group == m.Group && l.Entry == m.Entry && maps.Equal(l.Kept, m.Kept)
+}
+
+// stored is what one node says that queues keep, by what nodes call the quotas.
+type stored struct {
+	Own map[string]int64 `json:"stored"` // in groups that no other node can lead; null: all is as it was told before
+	Led []Led            `json:"led,omitempty"`
+}
+
+// Store takes how much the queues keep that this node alone has, and those of the other groups that it leads.
+func (r *Rates) Store(own map[string]int64, led ...Led) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	same := r.kept.Own != nil && maps.Equal(r.kept.Own, own) && slices.EqualFunc(r.kept.Led, led, Led.equal) // others may know what an earlier life has told
+	r.kept, r.untold = stored{own, led}, r.untold || !same
+	r.fill()
+}
+
+// fill tells the buckets of quotas how much all nodes keep now, after a node has told other numbers, or has gone. The lock is held.
+func (r *Rates) fill() {
+	before := r.total
+	r.total = r.everywhere()
+	for _, names := range []map[string]int64{before, r.total} {
 		for name := range names {
 			rate := r.named[name]
 			if rate == nil {
 				continue
 			}
-			if kept, limit, near := rate.keep(r.everywhere(name)); near {
+			if kept, limit, near := rate.keep(r.total[name]); near {
 				r.Logger.Warn().Str("limit", rate.With(limit)).Int64("stored", kept).Msg("a quota is nearly used: who publishes beyond it is held back")
 			}
 		}
 	}
 }
 
-// everywhere is how much the nodes that live keep. The lock is held.
-func (r *Rates) everywhere(name string) int64 {
-	sum := r.kept[name]
-	for node, kept := range r.others {
-		if _, lives := r.lives[node]; lives {
-			sum += kept[name]
+// everywhere is how much the nodes that live keep. A group counts once, by its newest leader: one that has died does not take back what
+// it has said. The lock is held.
+func (r *Rates) everywhere() map[string]int64 {
+	sum, newest := map[string]int64{}, map[uint64]Led{}
+	add := func(kept map[string]int64) {
+		for name, n := range kept {
+			sum[name] += n
 		}
+	}
+	take := func(s stored) {
+		add(s.Own)
+		for _, led := range s.Led {
+			if led.Entry >= newest[led.Group].Entry {
+				newest[led.Group] = led
+			}
+		}
+	}
+	for node, said := range r.others {
+		if _, lives := r.lives[node]; lives {
+			take(said)
+		}
+	}
+	take(r.kept)
+	for _, led := range newest {
+		add(led.Kept)
 	}
 	return sum
 }
