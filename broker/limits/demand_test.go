@@ -157,7 +157,9 @@ func TestTheShareOfADeadNodeStopsNobody(t *testing.T) {
 		want("while the other may be late", 0)
 		pass(3, 1, rates[0])
 		want("after two seconds without an answer", 50)
-		rates[0].taken = rates[0].leaked // its clients leave
+		rates[0].taken, rates[0].used, rates[0].seen = rates[0].leaked, 0, rates[0].leaked
+		pass(5, 1, nil)
+		want("when its clients pause", 50)
 		pass(100, 2, rates[1])
 		want("when the other is back", 0)
 	})

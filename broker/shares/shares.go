@@ -47,7 +47,7 @@ type Node struct {
 	silent map[uint64]int // reports since another one was heard in this division; not there: it never was
 	held   float64        // of a whole that nobody has touched, when the division began
 	asked  bool           // somebody has not heard yet that this node is in the division
-	needy  bool           // its last report has asked for something: all who hear it answer
+	needy  bool           // it has asked for something, and not all have answered since
 	turn   uint64         // rises when all shares may have changed
 	wholes map[string]*whole
 }
@@ -210,7 +210,7 @@ func (n *Node) Report(needs map[string]float64) *Report {
 		n.silent[node]++
 	}
 	r := &Report{Stamps: maps.Clone(n.stamps), Settled: n.settled(), Wholes: map[string]Part{}}
-	n.needy = false
+	n.needy = n.unanswered()
 	for name, need := range needs {
 		if need > 0 {
 			n.whole(name).idle, n.needy = 0, true
