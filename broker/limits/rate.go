@@ -95,11 +95,11 @@ func (r *Rate) Take(now time.Time, n int) Debt {
 	return d
 }
 
-// Try takes one, if whoever wants it need not rest for longer than Patience.
-func (r *Rate) Try(now time.Time) (d Debt, taken bool) {
+// Try takes one, if whoever wants it need not rest for longer than Patience. due is the part of the limit that this node can count on.
+func (r *Rate) Try(now time.Time, due float64) (d Debt, taken bool) {
 	r.mu.Lock()
 	r.leak(now)
-	if taken = r.queue(now) <= Patience.Seconds(); taken {
+	if taken = r.queue(now, due) <= Patience.Seconds(); taken {
 		r.taken++
 		d = Debt{r, r.taken}
 	}
@@ -113,11 +113,11 @@ func (r *Rate) Try(now time.Time) (d Debt, taken bool) {
 
 // queue is how many seconds the next one would wait for its turn. If nobody has waited lately that is reckoned with the whole limit: this
 // node is given more of it as soon as somebody does. The lock is held.
-func (r *Rate) queue(now time.Time) float64 {
+func (r *Rate) queue(now time.Time, due float64) float64 {
 	if r.limit == 0 {
 		return 0
 	}
-	speed := r.leaks
+	speed := max(r.leaks, due*float64(r.limit))
 	if now.Sub(r.rested) > pause {
 		speed = float64(r.limit)
 	}

@@ -61,7 +61,7 @@ func TestWhoWouldWaitTooLongIsRefused(t *testing.T) {
 		r := NewRate(Key{}, 10)
 		taken := 0
 		for range 10_000 {
-			if _, ok := r.Try(time.Now()); ok {
+			if _, ok := r.Try(time.Now(), 1); ok {
 				taken++
 			}
 		}
@@ -69,13 +69,32 @@ func TestWhoWouldWaitTooLongIsRefused(t *testing.T) {
 			t.Errorf("%d are taken", taken)
 		}
 		time.Sleep(time.Second)
-		if _, ok := r.Try(time.Now()); !ok {
+		if _, ok := r.Try(time.Now(), 1); !ok {
 			t.Error("who comes a second later is refused")
 		}
 		r = NewRate(Key{}, 1)
 		r.set(1, 0) // other nodes have all of it
-		if _, ok := r.Try(time.Now()); !ok {
+		if _, ok := r.Try(time.Now(), 1); !ok {
 			t.Error("who is the first to come to a node is refused")
+		}
+	})
+}
+
+// TestWhoComesToANodeWithoutAShareWaits for it, as far as an equal part of the limit would let it in within its patience.
+func TestWhoComesToANodeWithoutAShareWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Rates{}
+		r.Divide(1, 1<<20)
+		r.Alive(map[uint64]uint64{1: 1 << 20, 2: 1 << 20})
+		rate, taken := r.add(Key{}, "w", 10), 0
+		for range 100 {
+			if d, ok := r.try(rate, time.Now()); ok {
+				r.Hold(d, time.Now(), "", "")
+				taken++
+			}
+		}
+		if taken < 9 || taken > 10 {
+			t.Errorf("%d wait, not two seconds' worth of half the limit", taken)
 		}
 	})
 }

@@ -256,7 +256,7 @@ func (r *Rates) Admit(c *topology.Catalog, what topology.Rate, user, vhost strin
 			continue
 		}
 		now := time.Now()
-		d, taken := rate.Try(now)
+		d, taken := r.try(rate, now)
 		if !taken {
 			r.Hold(Debt{Rate: rate}, now, "", user)
 			return rate
@@ -274,4 +274,12 @@ func (r *Rates) Admit(c *topology.Catalog, what topology.Rate, user, vhost strin
 		}
 	}
 	return nil
+}
+
+// try takes one from a bucket. A node that holds somebody back soon has at least an equal part of the limit.
+func (r *Rates) try(rate *Rate, now time.Time) (d Debt, taken bool) {
+	r.mu.Lock()
+	nodes := max(len(r.lives), 1)
+	r.mu.Unlock()
+	return rate.Try(now, 1/float64(nodes))
 }
