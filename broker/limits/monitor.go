@@ -25,20 +25,19 @@ type Monitor struct {
 	FreeDisk func()
 	Logger   zerolog.Logger
 
-	relieved int    // checks since Relieve
-	free     uint64 // on the disk, when it was last looked at
-	hurried  int    // how often the disk is looked at again soon
-	sooner   int    // looks at the disk alone, since memory was looked at
+	relieved int           // checks since Relieve
+	left     uint64        // bytes until the disk alarm, when it was last looked at; 0: it is raised, or there is no limit
+	since    time.Duration // that memory was looked at
 }
 
 // interval is how often a Monitor looks: often enough for publishing to resume seconds after space has returned.
 const interval = time.Second
 
-// A fast disk can be full before it is looked at again. So while less than diskNear is left until the alarm, and becomes less, the disk is
-// looked at every hurry, for as long as an interval behind the last change.
+// A fast disk can be full within an interval. So it is looked at again before writes of diskSpeed could reach the alarm, but no sooner
+// than after hurry.
 const (
-	diskNear = 512 << 20
-	hurry    = 50 * time.Millisecond
+	diskSpeed = 512 << 20 // bytes an interval
+	hurry     = 50 * time.Millisecond
 )
 
 // relieveEvery is how many checks are made before Relieve is asked again.
@@ -60,19 +59,17 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // look looks once, and gives when to look again. In a hurry it looks at memory no more often than otherwise.
 func (m *Monitor) look() time.Duration {
-	alone := m.hurried > 0 && m.sooner+1 < int(interval/hurry)
-	m.hurried = max(m.hurried-1, 0)
-	if alone {
-		m.sooner++
-		m.checkDisk()
-	} else {
-		m.sooner = 0
+	if m.since == 0 {
 		m.Check()
+	} else {
+		m.checkDisk()
 	}
-	if m.hurried > 0 {
-		return hurry
+	next := interval - m.since
+	if m.left > 0 && m.left < diskSpeed {
+		next = min(next, max(interval*time.Duration(m.left)/diskSpeed, hurry))
 	}
-	return interval
+	m.since = (m.since + next) % interval
+	return next
 }
 
 // Check looks once.
@@ -96,10 +93,7 @@ func (m *Monitor) checkDisk() {
 	}
 	free, err := m.DiskFree()
 	m.judge(Disk, err, free < m.DiskLimit, free, m.DiskLimit)
-	if free < m.free && free >= m.DiskLimit && free-m.DiskLimit < diskNear {
-		m.hurried = int(interval / hurry)
-	}
-	m.free = free
+	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
 
 // couldDo tells whether memory would be below its limit if Relieve gave back all that it can.

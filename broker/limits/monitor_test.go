@@ -54,31 +54,33 @@ func TestNoTimeIsLostOnMemoryThatCannotBeGivenBack(t *testing.T) {
 	}
 }
 
-// TestADiskThatFillsUpIsLookedAtMoreOften: the alarm has to come before the end, and a disk that is far from full, or at rest, costs nothing.
-func TestADiskThatFillsUpIsLookedAtMoreOften(t *testing.T) {
-	const limit = 50 << 20
-	free := uint64(limit + 2*diskNear)
-	m := &Monitor{Alarms: &Alarms{}, DiskLimit: limit, Logger: zerolog.Nop(), DiskFree: func() (uint64, error) { return free, nil }}
-	for _, step := range []struct {
-		takes uint64
-		next  time.Duration
-	}{{0, interval}, {diskNear / 2, interval}, {diskNear / 2, interval}, {1 << 20, hurry}, {0, hurry}, {diskNear / 2, hurry}} {
-		free -= step.takes
-		if next := m.look(); next != step.next {
-			t.Errorf("%d MiB are left until the alarm, %d were just taken: the next look is after %v", (free-limit)>>20, step.takes>>20, next)
+// TestAFastDiskIsLookedAtInTime: however much is left, and though nothing was written before, full speed does not get far beyond the
+// alarm. A disk that is far from it, or beyond, is looked at no more often than memory.
+func TestAFastDiskIsLookedAtInTime(t *testing.T) {
+	const limit = 1 << 30
+	written := func(d time.Duration) uint64 { return uint64(diskSpeed * d / interval) }
+	for _, left := range []uint64{0, 1 << 20, 100 << 20, diskSpeed - 1, diskSpeed, 5*diskSpeed + 1} {
+		free := limit + left
+		m := &Monitor{Alarms: &Alarms{}, Logger: zerolog.Nop(), DiskLimit: limit, DiskFree: func() (uint64, error) { return free, nil }}
+		next := m.look()
+		if left >= diskSpeed && next != interval {
+			t.Errorf("%d MiB are left, and the next look is after %v", left>>20, next)
 		}
-	}
-	for range int(interval/hurry) - 1 {
-		m.look()
-	}
-	if next := m.look(); next != interval {
-		t.Errorf("nothing happens on the disk, and it is looked at again after %v", next)
+		for ; !m.Alarms.Raised(Disk); next = m.look() {
+			free -= written(next)
+		}
+		if beyond := limit - free; beyond > written(hurry)+1 {
+			t.Errorf("%d MiB were left, and %d more were written", left>>20, beyond>>20)
+		}
+		if next = m.look(); next != interval {
+			t.Errorf("under the alarm the next look is after %v", next)
+		}
 	}
 }
 
 // TestMemoryIsWatchedWhileTheDiskFillsUp, which a small disk does all the time.
 func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
-	free, used := uint64(diskNear), uint64(0)
+	free, used := uint64(diskSpeed/8), uint64(0)
 	m := &Monitor{
 		Alarms: &Alarms{}, Logger: zerolog.Nop(), DiskLimit: 1, MemoryLimit: 100,
 		DiskFree: func() (uint64, error) { free--; return free, nil }, Memory: func() (uint64, error) { return used, nil },
