@@ -59,7 +59,8 @@ type Store struct {
 
 	mirror mirror
 	lease  *lease
-	told   atomic.Bool // SetBack was
+	term   atomic.Uint64 // of etcd, as it has said last; 0: it has not
+	told   atomic.Bool   // SetBack was
 }
 
 // DefaultTTL is how long a lease holds where Options say nothing.
@@ -160,7 +161,10 @@ func (s *Store) Reach(ctx context.Context, revision int64) error {
 
 // Answers asks an etcd something that it can say at once, whatever its disk and the other members do.
 func (s *Store) Answers(ctx context.Context) error {
-	_, err := s.Client.Get(ctx, s.Prefix, clientv3.WithSerializable(), clientv3.WithKeysOnly())
+	response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithSerializable(), clientv3.WithKeysOnly())
+	if err == nil {
+		s.shared().term.Store(response.Header.RaftTerm)
+	}
 	return unavailable(err)
 }
 

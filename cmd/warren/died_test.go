@@ -47,3 +47,18 @@ func TestWhatADeadNodeHeldIsFreeLongBeforeItsLeaseEnds(t *testing.T) {
 		return there && d.Redelivered
 	})
 }
+
+// TestADeclarationOutlivesTheLeaderOfEtcd: clients declare when they connect elsewhere, which is the moment at which a node has died.
+// One of the three leads etcd, or comes to.
+func TestADeclarationOutlivesTheLeaderOfEtcd(t *testing.T) {
+	c := startTrio(t)
+	for i := range c.nodes {
+		ch := c.nodes[(i+1)%len(c.nodes)].channel()
+		c.nodes[i].kill()
+		if _, err := ch.QueueDeclare("", false, true, true, false, nil); err != nil {
+			t.Errorf("when node %d has died: %v", i+1, err)
+		}
+		c.begin(i)
+		c.nodes[i].ready()
+	}
+}

@@ -1,0 +1,60 @@
+package etcdmeta
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// A member of etcd hands a transaction on to its leader. If that has just died, the transaction is lost, and the member says so only after
+// seconds. So one that is not answered is sent again as soon as another member leads. Should the first have arrived after all, the second
+// writes the same, or its guards do not hold.
+
+// termEvery is how often etcd is asked for its term while a transaction is not answered.
+const termEvery = 200 * time.Millisecond
+
+var errNewLeader = errors.New("etcd has another leader")
+
+// send gives the answer to a transaction, under whichever leader.
+func (s *Store) send(ctx context.Context, txn clientv3.Op) (*clientv3.TxnResponse, error) {
+	for {
+		term := s.shared().term.Load()
+		try, end := context.WithCancelCause(ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() { s.awaitTerm(try, term, end) })
+		response, err := s.Client.Do(try, txn)
+		end(nil)
+		watching.Wait()
+		if err == nil {
+			s.shared().term.Store(response.Txn().Header.RaftTerm)
+		}
+		if err == nil || !errors.Is(context.Cause(try), errNewLeader) {
+			return response.Txn(), err
+		}
+	}
+}
+
+// awaitTerm ends a context when etcd is in a later term.
+func (s *Store) awaitTerm(ctx context.Context, term uint64, end context.CancelCauseFunc) {
+	for {
+		select {
+		case <-time.After(termEvery):
+		case <-ctx.Done():
+			return
+		}
+		if s.Answers(ctx) != nil {
+			continue
+		}
+		now := s.shared().term.Load()
+		if term = cmp.Or(term, now); now > term {
+			end(errNewLeader)
+		}
+	}
+}
+
+// shared is the Store that keeps what all of the node know of etcd.
+func (s *Store) shared() *Store { return cmp.Or(s.LeaseOf, s) }
