@@ -32,7 +32,6 @@ type Backend struct {
 	seq    uint64
 	sizes  []int // of the batches seq-len(sizes)+1..seq, which are not applied yet; 0 if the session does not wait for one
 	used   int   // their sum
-	adrift bool  // nobody waits for them
 	behind []behind
 	told   int // the version of unsent that the group knows
 

@@ -48,7 +48,7 @@ type Groups interface {
 }
 
 // Door gathers the commands of one session for each group and hands them in, numbered, a burst at a time. It is owned by
-// one goroutine, but for Answered, LetGo, Behind, Visited and Close.
+// one goroutine, but for Answered, LetGo, Await, Behind, Visited and Close.
 type Door struct {
 	key    queue.SessionKey
 	groups Groups
@@ -69,7 +69,7 @@ type Door struct {
 // behind is what waits until a batch is applied.
 type behind struct {
 	seq uint64
-	do  func()
+	do  func(applied bool)
 }
 
 // Window is how many bytes a session may have under way before it waits: what bounds the batches that wait in the logs. Where
@@ -182,7 +182,7 @@ func (d *Door) handIn(l *Backend) error {
 		return d.unpublished(l, data)
 	case errors.Is(err, ErrRefused):
 		for _, b := range d.takeBack(l) {
-			b.do()
+			b.do(true)
 		}
 		return d.unpublished(l, data)
 	}
@@ -247,33 +247,38 @@ func (d *Door) LetGo(group uint64) {
 		return
 	}
 	ready := l.behind
-	l.behind, l.adrift = nil, true
+	l.behind = nil
 	clear(l.sizes)
 	d.note(l, -l.used)
 	d.room.Broadcast()
 	d.mu.Unlock()
 	for _, b := range ready {
-		b.do()
+		b.do(false)
 	}
 }
 
-// Behind calls do once the group has applied all that was handed in to it so far: at once, or from the goroutine that
-// calls Answered. If the session was let go, it does not wait. It may be called from any goroutine.
-func (d *Door) Behind(group uint64, do func()) {
+// Await calls do once the group has applied all that was handed in to it so far: at once, or from the goroutine that calls Answered.
+// It does not wait for a group that has had no leader for too long: applied is false then. It may be called from any goroutine.
+func (d *Door) Await(group uint64, do func(applied bool)) {
 	d.mu.Lock()
-	if l := d.links[group]; l != nil && len(l.sizes) > 0 && !l.adrift {
+	l := d.links[group]
+	applied := l == nil || len(l.sizes) == 0
+	if !applied && l.handle.Share() != Unbounded { // LetGo comes after the share has become so
 		l.behind = append(l.behind, behind{l.seq, do})
 		d.mu.Unlock()
 		return
 	}
 	d.mu.Unlock()
-	do()
+	do(applied)
 }
+
+// Behind is Await for those who go on in either case.
+func (d *Door) Behind(group uint64, do func()) { d.Await(group, func(bool) { do() }) }
 
 // Answered notes that a group has applied the session's batches up to seq.
 func (d *Door) Answered(group, seq uint64) {
 	for _, b := range d.answered(group, seq) {
-		b.do()
+		b.do(true)
 	}
 }
 
@@ -287,7 +292,6 @@ func (d *Door) answered(group, seq uint64) (ready []behind) {
 	for len(l.sizes) > 0 && l.seq-uint64(len(l.sizes))+1 <= seq {
 		d.note(l, -l.sizes[0])
 		l.sizes = l.sizes[1:]
-		l.adrift = false
 	}
 	if d.used <= Window {
 		d.room.Broadcast()

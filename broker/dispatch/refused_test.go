@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -110,9 +111,11 @@ func TestASessionThatIsLetGo(t *testing.T) {
 	if !<-done || said != "a" {
 		t.Fatalf("waits on, said %q", said)
 	}
+	w.share = Unbounded
 	if d.Behind(1, func() { said += "b" }); said != "ab" {
 		t.Errorf("said %q", said)
 	}
+	w.share = 0
 	add(t, d, 2, 8<<20)
 	if err := d.Flush(); err != nil {
 		t.Fatal(err)
@@ -134,6 +137,34 @@ func TestASessionThatIsLetGo(t *testing.T) {
 	if d.Behind(1, func() { said += "c" }); said != "ab" {
 		t.Errorf("said %q: the group has answered again", said)
 	}
+}
+
+// TestWhoAwaitsIsToldWhetherAllIsApplied: nobody waits while a group has no leader, and everybody does again as soon as it has one.
+func TestWhoAwaitsIsToldWhetherAllIsApplied(t *testing.T) {
+	w := newWorld()
+	d := NewDoor(me, w)
+	var said []bool
+	await := func() { d.Await(1, func(applied bool) { said = append(said, applied) }) }
+	want := func(when string, all ...bool) {
+		t.Helper()
+		if !slices.Equal(said, all) {
+			t.Fatalf("%s: said %v", when, said)
+		}
+	}
+	add(t, d, 1, 10)
+	if err := d.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	await()
+	w.share = Unbounded
+	d.LetGo(1)
+	await()
+	want("without a leader", false, false)
+	w.share = 0
+	await()
+	want("before the new leader has answered", false, false)
+	d.Answered(1, 1)
+	want("after its answer", false, false, true)
 }
 
 // TestWhatIsHandedInAfterLettingGo: while a group has no leader acknowledgements are still taken for it, and the session waits

@@ -225,13 +225,19 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	})
 }
 
-// counts asks a queue for its counts, behind everything that the connection has done so far. Who asks uses the queue.
+// counts asks a queue for its counts, behind everything that the connection has done so far: if that is not applied, there are none. Who asks uses the queue.
 func (r *reader) counts(q *topology.Queue, done func(n queue.Counts, ok bool)) {
-	ask := func() { r.env.Groups.Counts(q.Group, queue.ID(q.ID), done) }
+	ask := func(applied bool) {
+		if !applied {
+			done(queue.Counts{}, false)
+			return
+		}
+		r.env.Groups.Counts(q.Group, queue.ID(q.ID), done)
+	}
 	r.before(func(w *writer) {
 		w.renewLease(q)
 		w.flush()
-		w.door.Behind(q.Group, func() { r.door.Behind(q.Group, ask) })
+		w.door.Await(q.Group, func(settled bool) { r.door.Await(q.Group, func(published bool) { ask(settled && published) }) })
 	})
 }
 

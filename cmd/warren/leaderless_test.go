@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// TestCountsAfterAGroupHadNoLeader: connections sit out a time in which their node refuses what is new for a queue. Afterwards, a count
+// includes what the connection has published before it asks, as it does for any other.
+func TestCountsAfterAGroupHadNoLeader(t *testing.T) {
+	const connections = 20
+	c := startTrio(t)
+	own := c.nodes[0]
+	var channels []*amqp.Channel
+	for i := range connections {
+		ch := own.channel()
+		_, err := ch.QueueDeclare(fmt.Sprint("q", i), true, false, false, false, nil)
+		must(t, err)
+		publish(t, ch, fmt.Sprint("q", i), "before")
+		channels = append(channels, ch)
+	}
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	said := func(what string) int { return strings.Count(own.stdout.String(), what) }
+	within(t, clusterPatience, "the node refuses", func() bool { return said("the group has no leader") > 0 })
+	c.begin(1)
+	c.begin(2)
+	c.nodes[1].ready()
+	c.nodes[2].ready()
+	within(t, clusterPatience, "the node takes messages again", func() bool { return said("is taken again") == said("the group has no leader") })
+	for i, ch := range channels {
+		name := fmt.Sprint("q", i)
+		must(t, ch.Publish("", name, false, false, amqp.Publishing{}))
+		q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
+		if must(t, err); q.Messages != 2 {
+			t.Errorf("%s is said to have %d of 2 messages", name, q.Messages)
+		}
+	}
+}
