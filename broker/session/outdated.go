@@ -1,6 +1,9 @@
 package session
 
-import "github.com/warrenmq/warren/protocol"
+import (
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
 
 // mayRoute looks, once for what was read from the socket together, whether somebody may have been told of a queue or binding that
 // the Catalog lacks. Whatever the client had heard when it published was said before it was read.
@@ -31,10 +34,11 @@ func (r *reader) catchUp() bool {
 
 // ownQueue tells whether a message goes to an exclusive queue of this node and nowhere else, whatever is declared elsewhere.
 func (r *reader) ownQueue(c *channel) bool {
-	if len(c.content.Exchange) > 0 {
-		return false
-	}
-	q := r.queue(string(c.content.RoutingKey))
+	return len(c.content.Exchange) == 0 && r.exclusiveHere(r.queue(string(c.content.RoutingKey)))
+}
+
+// exclusiveHere tells whether a queue, which may be nil, is an exclusive one of this node.
+func (r *reader) exclusiveHere(q *topology.Queue) bool {
 	return q != nil && q.Exclusive && q.Owner.Node == r.env.Node
 }
 

@@ -136,9 +136,12 @@ func (t *transaction) reply(m *message.Message) {
 }
 
 // lost is the refusal of a commit to a queue that has been deleted meanwhile. It ends the connection, or only the channel if the queue has been
-// declared anew.
+// declared anew, or if the node cannot tell.
 func (t *transaction) lost(r *reader) (refusal *protocol.Error) {
 	for id, name := range t.targets {
+		if !r.exclusiveHere(r.catalog().QueueByID(id)) && !r.catchUp() {
+			return partial()
+		}
 		if r.catalog().QueueByID(id) != nil {
 			continue
 		}

@@ -108,3 +108,40 @@ func TestALockHasOneHolder(t *testing.T) {
 		t.Errorf("a third client hears %v", err)
 	}
 }
+
+// TestNoCommitToAQueueThatHasEndedMeanwhile: a node is frozen until its queue has ended with its lease, and another node has one of that name.
+// When it thaws, it reads commits of messages that it had routed to the old one. They are in no queue, so there is no commit-ok.
+func TestNoCommitToAQueueThatHasEndedMeanwhile(t *testing.T) {
+	const connections = 20
+	c := startTrio(t)
+	frozen, other := c.nodes[2], c.nodes[0].dial()
+	var channels []*amqp.Channel
+	for range connections {
+		ch := frozen.channel()
+		must(t, ch.Tx())
+		_, err := ch.QueueDeclare("q", false, false, false, false, nil)
+		must(t, err)
+		must(t, ch.Publish("", "q", false, false, amqp.Publishing{}))
+		must(t, ch.Qos(0, 0, false)) // the message is routed
+		channels = append(channels, ch)
+	}
+	must(t, frozen.cmd.Process.Signal(syscall.SIGSTOP))
+	within(t, clusterPatience, "the name is free", func() bool {
+		ch, err := other.Channel()
+		must(t, err)
+		_, err = ch.QueueDeclare("q", true, false, false, false, nil)
+		return err == nil
+	})
+	var all, begun sync.WaitGroup
+	for _, ch := range channels {
+		begun.Add(1)
+		all.Go(func() {
+			if begun.Done(); ch.TxCommit() == nil {
+				t.Error("commit-ok for a message that is in no queue")
+			}
+		})
+	}
+	begun.Wait()
+	must(t, frozen.cmd.Process.Signal(syscall.SIGCONT))
+	all.Wait()
+}
