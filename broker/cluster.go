@@ -264,7 +264,10 @@ func (b *Broker) Receive(from uint64, data []byte) { b.peers.Receive(from, data)
 func (b *Broker) Found(node uint64) { b.groups.links.Found(node) }
 
 // Lost tells that what was sent to a node may not have arrived.
-func (b *Broker) Lost(node uint64) { b.groups.links.Lost(node) }
+func (b *Broker) Lost(node uint64) {
+	b.groups.breaks.Add(1)
+	b.groups.links.Lost(node)
+}
 
 // Alive tells which nodes live, and the lowest number of a session of each one's life. What older sessions hold in the
 // groups that are led here goes back.

@@ -30,6 +30,7 @@ type groups struct {
 	links     *link.Links
 	cluster   *Cluster // nil: this node belongs to none
 	alive     atomic.Pointer[map[uint64]uint64]
+	breaks    atomic.Uint64 // how often the way to another node was lost
 	start     opening
 
 	workers    *jobs.Workers

@@ -78,14 +78,27 @@ func yesOrNo(is bool) []byte {
 // askCounts asks the leader of a group for the counts of a queue.
 func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 	asked := peers.Request{Kind: peers.Counts, Group: id, Body: binary.LittleEndian.AppendUint64(nil, uint64(q))}
+	owner, breaks := ownerOf(id), g.breaks.Load()
+	away := owner != 0 && !g.inTouch(owner)
 	g.links.AskLeader(asked, func(said []byte, err error) {
 		if err != nil || len(said) != 20 { // nobody could be asked, or there is no such queue yet
-			done(queue.Counts{}, err == nil)
+			ended := owner != 0 && (away || g.breaks.Load() != breaks) // or no longer: its node has been away
+			done(queue.Counts{}, err == nil && !ended)
 			return
 		}
 		le := binary.LittleEndian
 		done(queue.Counts{Ready: le.Uint64(said), Unacked: le.Uint64(said[8:]), Consumers: le.Uint32(said[16:])}, true)
 	})
+}
+
+// inTouch tells whether a node lives and can be reached, as far as is known.
+func (g *groups) inTouch(node uint64) bool {
+	alive := g.alive.Load()
+	if alive == nil {
+		return true
+	}
+	_, lives := (*alive)[node]
+	return lives && g.cluster.reaches(node)
 }
 
 // answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue.

@@ -190,12 +190,11 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		r.order(func(w *writer) { w.promise(slot) })
 	}
 	r.endBurst()
-	var counted, lasting latch
-	var q *topology.Queue
-	err := r.principal.Act(func(by topology.Actor) (err error) {
-		q, err = r.env.Editor.DeclareQueue(r.acting(), d, by, lasting.done)
-		return err
-	})
+	var counted latch
+	q, lasting, err := r.declare(d)
+	if err == nil && r.env.Replicated && !q.Lasting() && r.catalog().QueueByID(q.ID) == nil {
+		q, lasting, err = r.declare(d) // the declaration has waited for the queue's node, and the queue has ended with that
+	}
 	if err != nil {
 		if !m.NoWait {
 			r.order(func(w *writer) { w.keep(slot, nil) })
@@ -219,10 +218,24 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		counted.done(nil) // new: nothing in it
 		return
 	}
-	r.counts(q, func(n queue.Counts, _ bool) { // it is declared, whether it can be asked or not
+	r.counts(q, func(n queue.Counts, ok bool) {
+		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared, whether it can be asked or not
+			r.writer.box.order(func(w *writer) { w.refuseDeclare(c, slot, q.Name) })
+			return
+		}
 		answer.MessageCount, answer.ConsumerCount = uint32(n.Ready), n.Consumers
 		counted.done(nil)
 	})
+}
+
+// declare puts a queue into the metadata, or finds it there. lasting is done once that survives a crash.
+func (r *reader) declare(d topology.QueueDeclaration) (q *topology.Queue, lasting *latch, err error) {
+	lasting = &latch{}
+	err = r.principal.Act(func(by topology.Actor) (err error) {
+		q, err = r.env.Editor.DeclareQueue(r.acting(), d, by, lasting.done)
+		return err
+	})
+	return q, lasting, err
 }
 
 // counts asks a queue for its counts, behind everything that the connection has done so far: if that is not applied, there are none. Who asks uses the queue.
@@ -300,10 +313,15 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 				w.keep(slot, &protocol.QueueDeclareOk{Queue: name, MessageCount: uint32(n.Ready), ConsumerCount: n.Consumers})
 				return
 			}
-			w.keep(slot, nil)
-			if o := w.channels[c.number]; o != nil && o.channel == c {
-				w.refuseMethod(o, w.unavailable(name), m.ID())
-			}
+			w.refuseDeclare(c, slot, name)
 		})
 	})
+}
+
+// refuseDeclare gives up the place of a declare-ok, and closes the channel: the queue cannot be asked.
+func (w *writer) refuseDeclare(c *channel, promised *slot, name string) {
+	w.keep(promised, nil)
+	if o := w.channels[c.number]; o != nil && o.channel == c {
+		w.refuseMethod(o, w.unavailable(name), protocol.QueueDeclareID)
+	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -37,6 +38,45 @@ func TestCountsAfterAGroupHadNoLeader(t *testing.T) {
 		q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
 		if must(t, err); q.Messages != 2 {
 			t.Errorf("%s is said to have %d of 2 messages", name, q.Messages)
+		}
+	}
+}
+
+// TestNoDeclareOkForAQueueThatEndsWithItsNode: the node of a queue that is not durable is killed, and before anybody has noticed, clients
+// of another declare the queue, as those do that have just lost their connection. Who is told that it is there can use it.
+func TestNoDeclareOkForAQueueThatEndsWithItsNode(t *testing.T) {
+	c := startTrio(t)
+	for _, name := range []string{"restarted", "away"} {
+		home := c.nodes[2].channel()
+		for _, name := range []string{name, name + ".asked"} {
+			_, err := home.QueueDeclare(name, false, false, false, false, nil)
+			must(t, err)
+		}
+		conn, asker := c.nodes[0].dial(), c.nodes[0].channel()
+		c.nodes[2].kill()
+		var asked sync.WaitGroup
+		asked.Go(func() {
+			if _, err := asker.QueueDeclarePassive(name+".asked", false, false, false, false, nil); err == nil {
+				t.Errorf("%s: the queue is said to be there", name)
+			}
+		})
+		if name == "restarted" {
+			c.begin(2)
+		}
+		var ch *amqp.Channel
+		within(t, clusterPatience, "the queue is declared", func() bool {
+			var err error
+			ch, err = conn.Channel()
+			must(t, err)
+			_, err = ch.QueueDeclare(name, false, false, false, false, nil)
+			return err == nil
+		})
+		asked.Wait()
+		if _, _, err := ch.Get(name, true); err != nil {
+			t.Errorf("%s: after declare-ok: %v", name, err)
+		}
+		if name == "restarted" {
+			c.nodes[2].ready()
 		}
 	}
 }
