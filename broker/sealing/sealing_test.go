@@ -38,7 +38,11 @@ func masterOf(t testing.TB, octets ...byte) *Master {
 // opened gives the keys of a vhost that has one.
 func opened(t testing.TB, s Service, name string) (*VHost, []topology.VHostKey) {
 	t.Helper()
-	v := newVHost(name, New(Env{}))
+	editor, err := topology.Open(context.Background(), meta.NewMemory(nil, 0), topology.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := newVHost(name, New(Env{Catalog: editor.Catalog}))
 	keys := []topology.VHostKey{keyOf(t, s, name)}
 	if err := v.open(context.Background(), s, keys); err != nil {
 		t.Fatal(err)

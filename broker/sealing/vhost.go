@@ -1,6 +1,7 @@
 package sealing
 
 import (
+	"cmp"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
@@ -31,12 +32,12 @@ type VHost struct {
 	mu        sync.RWMutex // guards what follows
 	keys      map[uint32]dataKey
 	newest    uint32
-	missed    map[uint32]bool // keys that were waited for in vain
-	failed    error           // why the service did not help
-	asked     time.Time       // when it was asked
-	confirmed time.Time       // when it last helped
-	closed    bool            // that is too long ago
-	unfit     error           // see Keys.NoteFit
+	missed    map[uint32]int64 // keys that were waited for in vain, with the revision that the vhost had
+	failed    error            // why the service did not help
+	asked     time.Time        // when it was asked
+	confirmed time.Time        // when it last helped
+	closed    bool             // that is too long ago
+	unfit     error            // see Keys.NoteFit
 }
 
 // dataKey is a key of the vhost, unwrapped, and what it was unwrapped from.
@@ -68,7 +69,7 @@ const (
 
 func newVHost(name string, of *Keys) *VHost {
 	known, _ := lru.New[periodName, cipher.AEAD](periodsKnown) // the size is right
-	return &VHost{name: name, of: of, known: known, keys: map[uint32]dataKey{}, missed: map[uint32]bool{}}
+	return &VHost{name: name, of: of, known: known, keys: map[uint32]dataKey{}, missed: map[uint32]int64{}}
 }
 
 // retryPause is how long a service is left alone that did not help.
@@ -225,22 +226,23 @@ func (v *VHost) derive(name periodName) (cipher.AEAD, error) {
 // newsPause is how often it is looked whether a key has come.
 const newsPause = 10 * time.Millisecond
 
-// key gives a key of the vhost. One that was made on another node a moment ago may still have to come. It is waited for once: who asks has
-// others to serve, and may have many records of that key.
+// key gives a key of the vhost. One that was made on another node a moment ago may still have to come. It is waited for once, and again only when
+// the vhost's keys have changed: who asks has others to serve, and may have many records of that key.
 func (v *VHost) key(number uint32) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), v.of.Patience)
 	defer cancel()
 	for {
 		v.mu.RLock()
 		k, known := v.keys[number]
-		missed := v.missed[number]
+		at, missed := v.missed[number]
 		v.mu.RUnlock()
 		if known {
 			return k.key, nil
 		}
-		if missed || ctx.Err() != nil {
+		revision := cmp.Or(v.of.ifEncrypted(v.name), &topology.VHost{}).Revision
+		if missed && at == revision || ctx.Err() != nil {
 			v.mu.Lock()
-			v.missed[number] = true
+			v.missed[number] = revision
 			v.mu.Unlock()
 			return nil, fmt.Errorf("the vhost has no key %d", number)
 		}
