@@ -73,7 +73,8 @@ func TestUnroutableMessagesAreOfTheirExchange(t *testing.T) {
 	b, address := metered(t)
 	publishToNobody(t, confirming(t, b))
 	const name = "rabbitmq_exchange_messages_unroutable_"
-	page := settled(t, address+"/metrics/per-object", name+"returned_total", 2)
+	settled(t, address+"/metrics/per-object", name+"returned_total", 2) // of the last message
+	page := read(t, address+"/metrics/per-object")                      // the one before was begun earlier
 	for exchange, want := range map[string][2]float64{"": {1, 0}, "amq.direct": {2, 2}} {
 		if got := [2]float64{sum(t, page, name+"dropped_total", "exchange="+exchange), sum(t, page, name+"returned_total", "exchange="+exchange)}; got != want {
 			t.Errorf("%q has dropped and returned %v, want %v", exchange, got, want)

@@ -34,12 +34,12 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 
 // most tells whether most of a group's members live and can be reached, as far as is known. A lease outlasts its node by seconds.
 func (g *groups) most(id uint64) bool {
-	alive, members, lives := g.alive.Load(), g.copies.Layout().Of(id).Members, 0
-	if alive == nil {
+	members, lives := g.copies.Layout().Of(id).Members, 0
+	if g.alive.Load() == nil {
 		return true
 	}
 	for _, node := range members {
-		if _, ok := (*alive)[node]; ok && g.cluster.reaches(node) || node == g.node {
+		if node == g.node || g.inTouch(node) {
 			lives++
 		}
 	}
