@@ -99,7 +99,7 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 		otherwise[i] = clientv3.OpGet(s.Prefix+g.Key, clientv3.WithKeysOnly())
 	}
 	least := s.mirror.seen()
-	response, err := s.send(ctx, clientv3.OpTxn(compared, ops, otherwise))
+	response, err := s.send(ctx, compared, ops, otherwise)
 	if err == nil {
 		if response.Succeeded && changed(response.Responses) {
 			least++

@@ -20,20 +20,20 @@ const termEvery = 200 * time.Millisecond
 var errNewLeader = errors.New("etcd has another leader")
 
 // send gives the answer to a transaction, under whichever leader.
-func (s *Store) send(ctx context.Context, txn clientv3.Op) (*clientv3.TxnResponse, error) {
+func (s *Store) send(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
 	for {
 		term := s.shared().term.Load()
 		try, end := context.WithCancelCause(ctx)
 		var watching sync.WaitGroup
 		watching.Go(func() { s.awaitTerm(try, term, end) })
-		response, err := s.Client.Do(try, txn)
+		response, err := s.Client.Txn(try).If(guards...).Then(then...).Else(otherwise...).Commit()
 		end(nil)
 		watching.Wait()
 		if err == nil {
-			s.shared().term.Store(response.Txn().Header.RaftTerm)
+			s.shared().term.Store(response.Header.RaftTerm)
 		}
 		if err == nil || !errors.Is(context.Cause(try), errNewLeader) {
-			return response.Txn(), err
+			return response, err
 		}
 	}
 }
