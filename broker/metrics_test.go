@@ -139,7 +139,11 @@ func settled(t *testing.T, address, name string, want float64) map[string]*dto.M
 	deadline := time.Now().Add(patience)
 	for {
 		page := read(t, address)
-		if got := sum(t, page, name); got == want || time.Now().After(deadline) {
+		late := time.Now().After(deadline)
+		if len(page[name].GetMetric()) == 0 && !late { // an object has no series before it has counted something
+			continue
+		}
+		if got := sum(t, page, name); got == want || late {
 			if got != want {
 				t.Errorf("%s is %v, want %v", name, got, want)
 			}
