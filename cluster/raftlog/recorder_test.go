@@ -259,9 +259,13 @@ func (o *oracle) confirmed(group int, n name) {
 func (o *oracle) settled(group int, n name) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.ended {
-		return
+	if !o.ended {
+		o.forget(group, n)
 	}
+}
+
+// forget notes a message that must not come back. The lock is held.
+func (o *oracle) forget(group int, n name) {
 	if o.gone[group] == nil {
 		o.gone[group] = map[name]bool{}
 	}
@@ -300,9 +304,13 @@ func (o *oracle) judge(r *recorder, underway map[name]bool, published map[byte]u
 	for producer, last := range r.last {
 		for number := uint32(1); number <= last; number++ {
 			n := name{producer, number}
-			if _, ok := r.live[n]; !ok && !o.gone[r.group][n] && !underway[n] {
+			if _, ok := r.live[n]; ok || o.gone[r.group][n] {
+				continue
+			}
+			if !underway[n] {
 				return fmt.Errorf("group %d: message %v was published and not settled, and is not there", r.group, n)
 			}
+			o.forget(r.group, n) // its settling is in a snapshot, so no recorder applies it again
 		}
 	}
 	return nil
