@@ -69,7 +69,7 @@ var nodeSettings = []Setting{
 	{Name: "cluster_tls.certfile", Text: "PEM file of this node's certificate"},
 	{Name: "cluster_tls.keyfile", Text: "PEM file of its private key"},
 	{Name: "cluster_tls.lifetime", Kind: Duration, Default: "2160h", Text: "how long a certificate holds that this node signs; nodes renew theirs when two thirds are over"},
-	{Name: "cluster_lease", Kind: Duration, Default: "10s", Text: "how long a node counts as alive when nothing is heard of it; one whose port is closed, about three seconds at most"},
+	{Name: "cluster_lease", Kind: Duration, Default: "10s", Text: "how long a node counts as alive when nothing is heard of it; if its port is closed too, only a few seconds"},
 	{Name: "cluster_patience", Kind: Duration, Default: "10s", Text: "how long a group of queues may have no leader until what is new for it is refused; 3s at least"},
 	{Name: "cluster_backlog", Kind: Size, Default: "64MiB", Text: "bytes that may wait on this node for one group of queues; 1MiB at least"},
 	{Name: "finalise_upgrade", Kind: Choice, Choices: []string{"second_start", "at_once", "manual"}, Default: "second_start", Text: "when the format of a newer version is written, which closes the way back: a broker alone at its second start with it, or as soon as all nodes know it, or when enable_feature_flag all says so, which a cluster else waits for"},
