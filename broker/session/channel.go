@@ -42,6 +42,7 @@ type channel struct {
 // closedChannel is what is left of a channel that the client has closed.
 type closedChannel struct {
 	answered atomic.Int64 // when close-ok was sent, in Unix nanoseconds; 0: not yet
+	refused  atomic.Bool  // the broker has closed it too, which the client has to answer
 	bytes    int          // bytes that came after the closing
 }
 
@@ -55,6 +56,8 @@ func (r *reader) isStray(f protocol.Frame) bool {
 	if f.Type == protocol.FrameMethod {
 		switch id, _ := protocol.SplitMethod(f.Payload); id {
 		case protocol.BasicPublishID, protocol.BasicAckID, protocol.BasicNackID, protocol.BasicRejectID:
+		case protocol.ChannelCloseOkID:
+			return c.refused.Load()
 		default:
 			return false
 		}

@@ -71,7 +71,7 @@ func (w *writer) closeOk() {
 		w.out = w.out[:0]
 	}
 	w.parted, w.mute = true, false
-	w.replyRaw(0, &protocol.ConnectionCloseOk{})
+	w.sayOfConnection(&protocol.ConnectionCloseOk{})
 	w.write()
 	w.mute = true
 	patience := w.patience()

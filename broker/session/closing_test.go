@@ -216,3 +216,56 @@ func TestAChannelsNumberServesAgainAtOnce(t *testing.T) {
 		want[*protocol.TxSelectOk](p)
 	})
 }
+
+// TestAChannelsErrorComesWhenAllIsGivenBack: who is told of it may at once declare, or consume, again. But it does not wait long for that.
+func TestAChannelsErrorComesWhenAllIsGivenBack(t *testing.T) {
+	for _, mistake := range []protocol.Method{&protocol.BasicAck{DeliveryTag: 9}, &protocol.QueuePurge{Queue: "none"}} {
+		for _, takes := range []time.Duration{time.Second, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.consumerOf("q")
+				n.hold()
+				time.AfterFunc(takes, n.lift)
+				began := time.Now()
+				p.send(1, mistake)
+				want[*protocol.ChannelClose](p)
+				if waited := time.Since(began); waited != min(takes, errorTime) {
+					t.Errorf("%v: giving back takes %v, and channel.close %v", mistake.ID(), takes, waited)
+				}
+				n.lift()
+				p.send(1, &protocol.ChannelCloseOk{}, &protocol.ChannelOpen{})
+				want[*protocol.ChannelOpenOk](p)
+			})
+		}
+	}
+}
+
+// TestBothSidesCloseAChannel: the client hears of its mistake before close-ok, answers, and has the channel's number for use.
+func TestBothSidesCloseAChannel(t *testing.T) {
+	for _, mistake := range []protocol.Method{&protocol.BasicAck{DeliveryTag: 9}, &protocol.QueuePurge{Queue: "none"}} {
+		for _, takes := range []time.Duration{0, time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.consumerOf("q")
+				n.hold()
+				time.AfterFunc(takes, n.lift)
+				p.send(1, mistake, &protocol.ChannelClose{ReplyCode: 200})
+				want[*protocol.ChannelClose](p)
+				p.send(1, &protocol.ChannelCloseOk{})
+				want[*protocol.ChannelCloseOk](p)
+				p.send(1, &protocol.ChannelOpen{}, &protocol.TxSelect{})
+				want[*protocol.ChannelOpenOk](p)
+				want[*protocol.TxSelectOk](p)
+			})
+		}
+	}
+}
+
+// consumerOf connects a client that declares a queue and consumes from it.
+func (n *node) consumerOf(name string) *piped {
+	p := n.pipe(0)
+	p.send(1, &protocol.QueueDeclare{Queue: name, Durable: true}, &protocol.BasicConsume{Queue: name})
+	want[*protocol.QueueDeclareOk](p)
+	want[*protocol.BasicConsumeOk](p)
+	return p
+}

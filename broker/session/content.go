@@ -121,7 +121,7 @@ func (r *reader) waitForRoom() {
 		return
 	}
 	if r.client.blocked {
-		r.order(func(w *writer) { w.replyRaw(0, &protocol.ConnectionBlocked{Reason: reason}) })
+		r.order(func(w *writer) { w.sayOfConnection(&protocol.ConnectionBlocked{Reason: reason}) })
 	}
 	r.blocked.Store(true)
 	if err := r.handIn(); err != nil {
@@ -134,7 +134,7 @@ func (r *reader) waitForRoom() {
 	r.blocked.Store(false)
 	r.armed = false // what was not read meanwhile is not the client's silence
 	if r.client.blocked && !r.limited.Load() {
-		r.order(func(w *writer) { w.replyRaw(0, &protocol.ConnectionUnblocked{}) })
+		r.order(func(w *writer) { w.sayOfConnection(&protocol.ConnectionUnblocked{}) })
 	}
 }
 

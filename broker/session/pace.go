@@ -212,7 +212,7 @@ func (w *writer) block(by *limits.Rate, until time.Time) {
 	if w.limited.Swap(true) {
 		return
 	}
-	w.replyRaw(0, &protocol.ConnectionBlocked{Reason: by.With(by.Limit()) + " is reached"})
+	w.sayOfConnection(&protocol.ConnectionBlocked{Reason: by.With(by.Limit()) + " is reached"})
 	w.awaitUnblock()
 }
 
@@ -226,7 +226,7 @@ func (w *writer) awaitUnblock() {
 				w.awaitUnblock()
 			default:
 				if w.limited.Store(false); !w.blocked.Load() { // by an alarm
-					w.replyRaw(0, &protocol.ConnectionUnblocked{})
+					w.sayOfConnection(&protocol.ConnectionUnblocked{})
 				}
 			}
 		})

@@ -345,7 +345,7 @@ func (r *reader) afterFailure(c *channel, f protocol.Frame) {
 		r.dropChannel(c)
 		r.order(func(w *writer) { w.freeOutlet(c) })
 	case protocol.ChannelCloseID:
-		r.order(func(w *writer) { w.replyRaw(c.number, &protocol.ChannelCloseOk{}) })
+		r.channelClose(c)
 	}
 }
 

@@ -69,7 +69,7 @@ func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 				return w.principal.Authorize(catalog, w.vhost, topology.Read, "queue", queue) == nil
 			})
 		}
-		w.replyRaw(0, &protocol.ConnectionUpdateSecretOk{})
+		w.sayOfConnection(&protocol.ConnectionUpdateSecretOk{})
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 // writerChannel is the writer's state of an AMQP channel: consumers, unacknowledged deliveries, confirms. owner: writer
 type writerChannel struct {
 	number    uint16
-	channel   *channel // only failed and tally may be touched here
+	channel   *channel // only failed, closed and tally may be touched here
 	consumers map[string]*consumer
 	unacked   ledger.Ledger[delivered]
 	base      uint64 // see channel
@@ -178,9 +178,9 @@ func (w *writer) reply(number uint16, m protocol.Method) {
 	}
 }
 
-// replyRaw answers on a channel that is closed already.
-func (w *writer) replyRaw(number uint16, m protocol.Method) {
-	w.out = protocol.AppendMethodFrame(w.out, number, m)
+// sayOfConnection sends a method on channel 0.
+func (w *writer) sayOfConnection(m protocol.Method) {
+	w.out = protocol.AppendMethodFrame(w.out, 0, m)
 }
 
 // sendReturn sends a basic.return with its message, between the confirms of what was published before and its own.
@@ -193,7 +193,10 @@ func (w *writer) sendReturn(number uint16, frames []byte) {
 	}
 }
 
-// failOutlet ends a channel for an error: its consumers go, what they hold goes back, and the client is told, behind the
+// errorTime is how long channel.close waits until what the channel held was given back.
+const errorTime = 3 * time.Second
+
+// failOutlet ends a channel for an error: its consumers go, what they hold goes back, and then the client is told, behind the
 // answers that were promised before.
 func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	o := w.channels[c.number]
@@ -202,13 +205,19 @@ func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	}
 	c.failed.Store(true) // what was half read is the reader's
 	w.env.Channels.Warn().Uint64("conn", w.id).Str("peer", w.conn.RemoteAddr().String()).Uint16("channel", c.number).Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("channel closed")
-	w.abandon(o, nil)
+	c.closed.refused.Store(true)
 	last := newSlot(c.number)
 	w.promiseAnswer(o, last)
+	tell := func() {
+		if !last.kept {
+			w.keep(last, &protocol.ChannelClose{
+				ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
+			})
+		}
+	}
+	late := time.AfterFunc(errorTime, func() { w.box.order(func(*writer) { tell() }) })
+	w.abandon(o, func() { late.Stop(); tell() })
 	o.closed = true
-	w.keep(last, &protocol.ChannelClose{
-		ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
-	})
 	w.resume(c.number)
 }
 
@@ -230,18 +239,18 @@ func (w *writer) closeOutlet(c *channel) {
 	if o == nil {
 		return
 	}
-	if o.closed { // both sides close at the same time
-		w.replyRaw(c.number, &protocol.ChannelCloseOk{})
-		w.freeOutlet(c)
-		return
-	}
 	last := newSlot(c.number)
 	last.then = func(w *writer) {
 		w.freeOutlet(c)
 		c.closed.answered.Store(time.Now().UnixNano())
 	}
 	w.promiseAnswer(o, last)
-	w.abandon(o, func() { w.keep(last, &protocol.ChannelCloseOk{}) })
+	answer := func() { w.keep(last, &protocol.ChannelCloseOk{}) }
+	if o.closed { // both sides close at the same time
+		answer()
+		return
+	}
+	w.abandon(o, answer)
 }
 
 // abandon gives back everything the channel holds and detaches its consumers; then is called once that has happened.
@@ -251,7 +260,7 @@ func (w *writer) abandon(o *writerChannel, then func()) {
 	o.left = true
 	open := 1
 	done := func() {
-		if open--; open == 0 && then != nil {
+		if open--; open == 0 {
 			then()
 		}
 	}

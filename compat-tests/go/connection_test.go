@@ -256,3 +256,33 @@ func TestClosingTheConnectionReturnsUnacknowledged(t *testing.T) {
 		equal(t, "redelivered", d.Redelivered, true)
 	}
 }
+
+// The client closes its channel while the broker does so too, for a mistake: that is no matter of the connection.
+func TestClosingAChannelBehindAMistake(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	for range 100 {
+		ch, err := c.conn.Channel()
+		c.must(err, "channel.open")
+		c.must(ch.Ack(999, false), "basic.ack")
+		_ = ch.Close() // fails if the broker was first
+	}
+	c.queue(nil)
+}
+
+func TestAnAutoDeleteQueueIsGoneWhenItsChannelFails(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	for range 20 {
+		failing, name := c.channel(), unique("queue")
+		_, err := failing.QueueDeclare(name, true, true, false, false, nil)
+		c.must(err, "queue.declare")
+		failing.consume(name)
+		closed := failing.closed()
+		c.must(failing.Ack(999, false), "basic.ack")
+		failing.refused(closed, 406)
+		_, err = c.QueueDeclare(name, true, true, false, false, nil)
+		c.must(err, "queue.declare")
+		c.consume(name)
+	}
+}
