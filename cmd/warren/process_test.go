@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -343,4 +344,15 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s is not explained", flag)
 		}
 	}
+}
+
+// TestAStopNeedsNoFilesOfItsOwn: a supervisor may have removed them, and is not told of a failure.
+func TestAStopNeedsNoFilesOfItsOwn(t *testing.T) {
+	dir := t.TempDir()
+	ready, pid := filepath.Join(dir, "ready"), filepath.Join(dir, "pid")
+	p := run(t, dir, "--ephemeral", "--metrics-listen", "", "--ready-file", ready, "--pid-file", pid)
+	if err := errors.Join(os.Remove(ready), os.Remove(pid)); err != nil {
+		t.Fatal(err)
+	}
+	p.stop()
 }

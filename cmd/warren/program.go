@@ -131,7 +131,7 @@ func (p *program) open() (err error) {
 	if err := writeWhole(file, fmt.Sprintln(os.Getpid())); err != nil {
 		return err
 	}
-	p.undo = append(p.undo, func() error { return os.Remove(file) })
+	p.undo = append(p.undo, func() error { return removeIfThere(file) })
 	return nil
 }
 

@@ -193,7 +193,7 @@ func (s *server) announce(socket *controlSocket) error {
 	if err := writeWhole(file, text); err != nil {
 		return err
 	}
-	s.closeAll = append(s.closeAll, func() error { return os.Remove(file) })
+	s.closeAll = append(s.closeAll, func() error { return removeIfThere(file) })
 	return nil
 }
 

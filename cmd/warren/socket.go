@@ -73,6 +73,14 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 	return c, nil
 }
 
+// removeIfThere removes a file, unless it is gone.
+func removeIfThere(file string) error {
+	if err := os.Remove(file); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // listenAt makes a socket for this user alone, in place of one that nobody listens at.
 func listenAt(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -82,7 +90,7 @@ func listenAt(path string) (net.Listener, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := removeIfThere(path); err != nil {
 		return nil, err
 	}
 	l, err := net.Listen("unix", path)
