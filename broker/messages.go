@@ -20,7 +20,7 @@ type Message struct {
 	VHost      string // "/" if empty
 	Exchange   string // if empty, RoutingKey names a queue
 	RoutingKey string
-	Properties protocol.PropertyList
+	Properties protocol.PropertyList // to be sent, only an empty one needs its flag in Present
 	Body       []byte
 }
 
@@ -31,6 +31,8 @@ var ErrNoRoute = errors.New("no queue takes the message")
 // properties say otherwise. Each call opens and closes a connection within the process: a program that sends thousands a second is better off
 // with a client.
 func (b *Broker) SendMessage(ctx context.Context, m Message) error {
+	m.Properties.DeliveryMode = cmp.Or(m.Properties.DeliveryMode, persistent)
+	m.Properties.Present |= property.Given(&m.Properties)
 	if refusal := m.overlong(); refusal != nil {
 		return refusal
 	}
@@ -39,10 +41,6 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 		return err
 	}
 	defer c.end()
-	if m.Properties.Present&protocol.FlagDeliveryMode == 0 {
-		m.Properties.Present |= protocol.FlagDeliveryMode
-		m.Properties.DeliveryMode = persistent
-	}
 	routed, err := c.Publish(m.Exchange, m.RoutingKey, m.Properties.Append(nil), m.Body)
 	switch {
 	case err != nil:
@@ -57,7 +55,7 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 func (m *Message) overlong() *protocol.Error {
 	refusal := cmp.Or(check.Overlong("vhost", m.VHost), check.Overlong("exchange", m.Exchange), check.Overlong("routing key", m.RoutingKey))
 	for _, p := range property.All {
-		if text, is := p.In(&m.Properties).(*string); is && m.Properties.Present&p.Flag != 0 {
+		if text, is := p.In(&m.Properties).(*string); is {
 			refusal = cmp.Or(refusal, check.Overlong(p.Name, *text))
 		}
 	}

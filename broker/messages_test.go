@@ -18,7 +18,7 @@ func TestAProgramSendsAndReceives(t *testing.T) {
 	c.queue(1, protocol.QueueDeclare{Queue: "orders"})
 
 	sent := broker.Message{RoutingKey: "orders", Body: []byte("one")}
-	sent.Properties.Present, sent.Properties.MessageID = protocol.FlagMessageID, "m1"
+	sent.Properties.MessageID = "m1"
 	for _, body := range []string{"one", "two"} {
 		sent.Body = []byte(body)
 		if err := b.SendMessage(ctx, sent); err != nil {
@@ -66,8 +66,12 @@ func TestWhatCannotBeSentOrReceived(t *testing.T) {
 			t.Errorf("from a queue that is not there, in vhost %q: %v", vhost, err)
 		}
 	}
+	const missing = "404 NOT_FOUND - no exchange 'none' in vhost '/'"
+	if err := b.SendMessage(t.Context(), broker.Message{Exchange: "none"}); err == nil || err.Error() != missing {
+		t.Errorf("to an exchange that is not there: %v", err)
+	}
 	long := strings.Repeat("x", 256)
-	for _, m := range []broker.Message{{VHost: long}, {Exchange: long}, {RoutingKey: long}, {Properties: protocol.PropertyList{Present: protocol.FlagType, Type: long}}} {
+	for _, m := range []broker.Message{{VHost: long}, {Exchange: long}, {RoutingKey: long}, {Properties: protocol.PropertyList{Type: long}}} {
 		if err := b.SendMessage(t.Context(), m); err == nil || !strings.Contains(err.Error(), "has 256 octets") {
 			t.Errorf("with too long a text: %v", err)
 		}

@@ -5,6 +5,7 @@ package client
 import (
 	"errors"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/protocol"
@@ -106,8 +107,7 @@ func (c *Conn) Call(channel uint16, m protocol.Method) (protocol.Method, error) 
 	return c.Next()
 }
 
-// Next reads the next method. One that ends the channel or the connection is an error, a *protocol.Error whose text is as
-// the broker sent it.
+// Next reads the next method. One that ends the channel or the connection is an error: its Refusal.
 func (c *Conn) Next() (protocol.Method, error) {
 	f, err := c.frame()
 	if err != nil {
@@ -120,14 +120,24 @@ func (c *Conn) Next() (protocol.Method, error) {
 	if err != nil {
 		return nil, err
 	}
+	if m.ID() == protocol.ConnectionCloseID {
+		_ = c.Send(0, &protocol.ConnectionCloseOk{}) // it is over anyway
+	}
+	return m, Refusal(m)
+}
+
+// Refusal gives the *protocol.Error for which a method ends the channel or the connection, nil for other methods.
+func Refusal(m protocol.Method) error {
+	of := func(code uint16, text string) error {
+		return &protocol.Error{Code: code, Text: strings.TrimPrefix(text, protocol.Name(code)+" - ")}
+	}
 	switch m := m.(type) {
 	case *protocol.ChannelClose:
-		return nil, &protocol.Error{Code: m.ReplyCode, Text: m.ReplyText}
+		return of(m.ReplyCode, m.ReplyText)
 	case *protocol.ConnectionClose:
-		_ = c.Send(0, &protocol.ConnectionCloseOk{}) // it is over anyway
-		return nil, &protocol.Error{Code: m.ReplyCode, Text: m.ReplyText}
+		return of(m.ReplyCode, m.ReplyText)
 	}
-	return m, nil
+	return nil
 }
 
 // frame reads the next frame but heartbeats. It is the caller's own.

@@ -287,7 +287,7 @@ func TestConnectionsAreShownAndClosed(t *testing.T) {
 	if out.Code != 204 {
 		t.Fatalf("closing: %d", out.Code)
 	}
-	if _, err := c.Next(); err == nil || err.Error() != (&protocol.Error{Code: 320, Text: "CONNECTION_FORCED - enough"}).Error() {
+	if _, err := c.Next(); err == nil || err.Error() != "320 CONNECTION_FORCED - enough" {
 		t.Errorf("the client reads %v", err)
 	}
 	w.eventually("it is gone", func() bool { return len(w.get("/connections").([]any)) == 0 })

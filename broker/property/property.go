@@ -44,3 +44,13 @@ func Of(p protocol.Properties) iter.Seq2[string, any] {
 		}
 	}
 }
+
+// Given gives the flags of the properties that have a value.
+func Given(l *protocol.PropertyList) (flags protocol.PropertyFlags) {
+	for _, one := range All {
+		if !reflect.ValueOf(one.In(l)).Elem().IsZero() {
+			flags |= one.Flag
+		}
+	}
+	return flags
+}

@@ -85,7 +85,7 @@ var errRejected = api.BadRequest("rejected Unable to publish message. Check queu
 // onChannel is a refusal on a channel as RabbitMQ tells it: with its code.
 func onChannel(err error) error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is {
-		return api.BadRequest(fmt.Sprintf("%d %s", refusal.Code, refusal.Text))
+		return api.BadRequest(refusal.Error())
 	}
 	return err
 }
@@ -148,7 +148,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 // mayNotRead tells a missing permission apart from what else may go wrong on a channel.
 func mayNotRead(err error) error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is && refusal.Code == protocol.CodeAccessRefused {
-		return api.Unauthorised(refusal.Text)
+		return api.Unauthorised(refusal.ReplyText())
 	}
 	return onChannel(err)
 }
@@ -247,14 +247,8 @@ func (q *request) onQueue(one *topology.Queue, o topology.Operation, do protocol
 	}
 	defer c.Close()
 	_, err = c.Call(1, do)
-	return api.Done(withoutName(err))
-}
-
-// withoutName drops the name of the code from a refusal that came over AMQP.
-func withoutName(err error) error {
-	var refusal *protocol.Error
-	if !errors.As(err, &refusal) {
-		return err
+	if refusal, is := errors.AsType[*protocol.Error](err); is {
+		return nil, api.Refused(refusal)
 	}
-	return api.Refused(&protocol.Error{Code: refusal.Code, Text: strings.TrimPrefix(refusal.Text, protocol.Name(refusal.Code)+" - ")})
+	return api.Done(err)
 }

@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -159,11 +160,5 @@ func (c *conn) sayClose() {
 // ended says why the broker has closed the channel or the connection, if a method does that.
 func ended(payload []byte) error {
 	m, err := protocol.DecodeMethod(payload)
-	switch m := m.(type) {
-	case *protocol.ChannelClose:
-		return &protocol.Error{Code: m.ReplyCode, Text: m.ReplyText}
-	case *protocol.ConnectionClose:
-		return &protocol.Error{Code: m.ReplyCode, Text: m.ReplyText}
-	}
-	return err
+	return cmp.Or(err, client.Refusal(m))
 }
