@@ -27,6 +27,11 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) error {
 		r.refuse(asRefusal(err), 0) // it names the method itself, where RabbitMQ does
 		return nil
 	}
+	if declares(id) {
+		if r.settle(); c.failed.Load() { // for a wrong acknowledgement, which only the writer can tell
+			return nil
+		}
+	}
 	r.other(c, m)
 	if len(r.rates.of[topology.DeclareRate]) > 0 && declares(id) {
 		r.take(c, topology.DeclareRate, 1, time.Now())

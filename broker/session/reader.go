@@ -187,7 +187,7 @@ func (r *reader) closeAcks() {
 	}
 }
 
-// settle waits until the groups have been told of every acknowledgement so far, for a message whose fate depends on it.
+// settle waits until the groups have been told of every acknowledgement so far, for what depends on it.
 func (r *reader) settle() {
 	r.closeAcks()
 	if r.settled {

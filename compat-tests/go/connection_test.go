@@ -286,3 +286,26 @@ func TestAnAutoDeleteQueueIsGoneWhenItsChannelFails(t *testing.T) {
 		c.consume(name)
 	}
 }
+
+func TestNothingIsDeletedBehindAWrongAcknowledgement(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	exchange := c.exchange("fanout", nil)
+	q := c.boundQueue(exchange, "")
+	for i := range 60 {
+		failing := c.channel()
+		closed := failing.closed()
+		c.must(failing.Ack(999, false), "basic.ack")
+		switch i % 3 { // each fails
+		case 0:
+			_, _ = failing.QueueDelete(q, false, false, false)
+		case 1:
+			_ = failing.QueueUnbind(q, "", exchange, nil)
+		case 2:
+			_ = failing.ExchangeDelete(exchange, false, false)
+		}
+		failing.refused(closed, 406, "unknown delivery tag")
+	}
+	c.publish(exchange, "", "arrives")
+	c.waitReady(q, 1)
+}
