@@ -37,7 +37,7 @@ func TestNoQueueOfAClosedVHostExpires(t *testing.T) {
 		})
 		synctest.Wait()
 		m.silent.Store(true)
-		if _, err := b.Editor().PutVHost(t.Context(), "v", func(r *topology.VHostRecord) { r.Encrypt = new(true) }, nil); err != nil {
+		if _, err := b.Editor().PutVHost(t.Context(), "v", func(r *topology.VHostRecord) { r.Encrypt = new(true) }); err != nil {
 			t.Fatal(err)
 		}
 		types := []string{"classic", "quorum"}

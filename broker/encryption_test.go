@@ -64,7 +64,7 @@ func TestAnEncryptedVHost(t *testing.T) {
 		}
 	}
 	no := false
-	_, err := b.Editor().PutVHost(ctx, "/", func(r *topology.VHostRecord) { r.Encrypt = &no }, nil)
+	_, err := b.Editor().PutVHost(ctx, "/", func(r *topology.VHostRecord) { r.Encrypt = &no })
 	if err == nil || !strings.Contains(err.Error(), "stays so") {
 		t.Errorf("encryption can be taken away: %v", err)
 	}
@@ -83,7 +83,7 @@ func TestWhoCannotEncryptSaysSo(t *testing.T) {
 		"finalise the upgrade first": func(c *broker.Config) { encrypted(c); c.Encryption.Always, c.Upgrade = false, older{} },
 	} {
 		b := start(t, change)
-		_, err := b.Editor().PutVHost(context.Background(), "v", func(r *topology.VHostRecord) { r.Encrypt = &yes }, nil)
+		_, err := b.Editor().PutVHost(context.Background(), "v", func(r *topology.VHostRecord) { r.Encrypt = &yes })
 		if err == nil || !strings.Contains(err.Error(), want) || b.Editor().Catalog().VHost("v") != nil {
 			t.Errorf("%v, should say %q", err, want)
 		}
@@ -258,10 +258,10 @@ func TestAVHostWithoutItsKeyIsClosed(t *testing.T) {
 	})
 	ctx, yes := context.Background(), true
 	k.away.Store(true)
-	if _, err := b.Editor().PutVHost(ctx, "v", func(r *topology.VHostRecord) { r.Encrypt = &yes }, nil); err != nil {
+	if _, err := b.Editor().PutVHost(ctx, "v", func(r *topology.VHostRecord) { r.Encrypt = &yes }); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Editor().PutPermission(ctx, "v", "guest", ".*", ".*", ".*", nil); err != nil {
+	if _, err := b.Editor().PutPermission(ctx, "v", "guest", ".*", ".*", ".*"); err != nil {
 		t.Fatal(err)
 	}
 	connect(t, b)

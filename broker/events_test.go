@@ -20,8 +20,8 @@ func TestAPolicyOverManyQueues(t *testing.T) {
 	fill(t, ch, "events", nil, 0)
 	ok(t, ch.QueueBind("events", "queue.policy.*", "amq.rabbitmq.event", false, nil))
 	wish := topology.PolicyWish{Pattern: "^many", Definition: map[string]any{"max-length": json.Number("1")}}
-	must[bool](t)(b.Editor().PutPolicy(t.Context(), "/", "p", false, wish, nil))
-	must[bool](t)(b.Editor().DeletePolicy(t.Context(), "/", "p", false, nil))
+	must[bool](t)(b.Editor().PutPolicy(t.Context(), "/", "p", false, wish))
+	must[bool](t)(b.Editor().DeletePolicy(t.Context(), "/", "p", false))
 	eventually(t, "all events are there", func() bool {
 		q, err := ch.QueueDeclarePassive("events", true, false, false, false, nil)
 		ok(t, err)

@@ -175,13 +175,13 @@ func TestDeletedVHostsAndUsersTakeTheirConnectionsAlong(t *testing.T) {
 	_, err = e.PutUser(ctx, "bob", func(r *topology.UserRecord) error {
 		r.PasswordHash, r.Algorithm = hash, auth.SHA256
 		return nil
-	}, nil)
+	})
 	must(err)
-	_, err = e.PutVHost(ctx, "v", nil, nil)
+	_, err = e.PutVHost(ctx, "v", nil)
 	must(err)
 	for _, user := range []string{"guest", "bob"} {
 		for _, vhost := range []string{"/", "v"} {
-			_, err = e.PutPermission(ctx, vhost, user, ".*", ".*", ".*", nil)
+			_, err = e.PutPermission(ctx, vhost, user, ".*", ".*", ".*")
 			must(err)
 		}
 	}
@@ -196,11 +196,11 @@ func TestDeletedVHostsAndUsersTakeTheirConnectionsAlong(t *testing.T) {
 	inV.queue(1, protocol.QueueDeclare{Queue: "own", Exclusive: true})
 	inV.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
 	bobs.queue(1, protocol.QueueDeclare{Queue: "own", Exclusive: true})
-	_, err = e.DeleteVHost(ctx, "v", nil)
+	_, err = e.DeleteVHost(ctx, "v")
 	must(err)
 	inV.wantClose(0, protocol.CodeConnectionForced, "CONNECTION_FORCED - vhost 'v' is deleted")
 	inV.wantEnd()
-	_, err = e.DeleteUser(ctx, "bob", nil)
+	_, err = e.DeleteUser(ctx, "bob")
 	must(err)
 	bobs.wantClose(0, protocol.CodeConnectionForced, "CONNECTION_FORCED - user 'bob' is deleted")
 	bobs.wantEnd()
@@ -223,7 +223,7 @@ func TestPermissionsAreAskedEachTime(t *testing.T) {
 	if _, _, ok := c.get(1, q, true); !ok {
 		t.Fatal("nothing to get")
 	}
-	_, err := b.Editor().PutPermission(context.Background(), "/", "guest", ".*", "", "^$", nil)
+	_, err := b.Editor().PutPermission(context.Background(), "/", "guest", ".*", "", "^$")
 	if err != nil {
 		t.Fatal(err)
 	}

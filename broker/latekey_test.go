@@ -123,7 +123,7 @@ func TestQueuesOfAClosedVHostAreNotUnused(t *testing.T) {
 			c.Encryption = broker.Encryption{Service: k}
 		})
 		k.away.Store(true)
-		if _, err := b.Editor().PutVHost(t.Context(), "v", func(r *topology.VHostRecord) { r.Encrypt = new(true) }, nil); err != nil {
+		if _, err := b.Editor().PutVHost(t.Context(), "v", func(r *topology.VHostRecord) { r.Encrypt = new(true) }); err != nil {
 			t.Fatal(err)
 		}
 		left := func(vhost string) bool { return b.Editor().Catalog().VHost(vhost).Queue("q") != nil }

@@ -168,7 +168,7 @@ func TestLettersOfAQueueThatLosesItsExchange(t *testing.T) {
 	b := start(t)
 	_, err := b.Editor().PutPolicy(t.Context(), "/", "letters", false, topology.PolicyWish{Pattern: "^work$", ApplyTo: "queues", Definition: map[string]any{
 		"dead-letter-exchange": "late", "dead-letter-strategy": "at-least-once", "overflow": "reject-publish",
-	}}, nil)
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestLettersOfAQueueThatLosesItsExchange(t *testing.T) {
 	expect[*protocol.ExchangeDeclareOk](c, 1)
 	c.send(1, &protocol.QueueBind{Queue: "dead", Exchange: "late"})
 	expect[*protocol.QueueBindOk](c, 1)
-	if _, err := b.Editor().DeletePolicy(t.Context(), "/", "letters", false, nil); err != nil {
+	if _, err := b.Editor().DeletePolicy(t.Context(), "/", "letters", false); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "it has gone", func() bool { return !b.LettersWait(t.Context()) })
@@ -215,8 +215,8 @@ func TestDeadLettersGoWithTheirVHost(t *testing.T) {
 	b := start(t)
 	enter := func() *client {
 		t.Helper()
-		_, vhost := b.Editor().PutVHost(t.Context(), "v", nil, nil)
-		_, permission := b.Editor().PutPermission(t.Context(), "v", "guest", ".*", ".*", ".*", nil)
+		_, vhost := b.Editor().PutVHost(t.Context(), "v", nil)
+		_, permission := b.Editor().PutPermission(t.Context(), "v", "guest", ".*", ".*", ".*")
 		if vhost != nil || permission != nil {
 			t.Fatal(vhost, permission)
 		}
@@ -235,7 +235,7 @@ func TestDeadLettersGoWithTheirVHost(t *testing.T) {
 	c.reject(1, "q")
 	eventually(t, "the letter waits for its queue", func() bool { return b.LettersWait(t.Context()) })
 	c.count(1, "q")
-	if _, err := b.Editor().DeleteVHost(t.Context(), "v", nil); err != nil {
+	if _, err := b.Editor().DeleteVHost(t.Context(), "v"); err != nil {
 		t.Fatal(err)
 	}
 	c = enter()

@@ -16,13 +16,13 @@ func TestLimitsOfVHostsAndUsers(t *testing.T) {
 	b := start(t)
 	vhost := func(limits map[string]int64) {
 		t.Helper()
-		if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Limits = limits }, nil); err != nil {
+		if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Limits = limits }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	user := func(limits map[string]int64) {
 		t.Helper()
-		if _, err := b.Editor().PutUser(context.Background(), "guest", func(r *topology.UserRecord) error { r.Limits = limits; return nil }, nil); err != nil {
+		if _, err := b.Editor().PutUser(context.Background(), "guest", func(r *topology.UserRecord) error { r.Limits = limits; return nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestCapsOfTheBroker(t *testing.T) {
 	b := start(t, func(c *broker.Config) {
 		c.Caps, c.Session.ConsumerMax = broker.Caps{VHosts: 1, Queues: 1, Channels: 2}, 1
 	})
-	if _, err := b.Editor().PutVHost(context.Background(), "more", nil, nil); err == nil || !strings.Contains(err.Error(), "cannot create vhost 'more': vhost limit of 1 is reached") {
+	if _, err := b.Editor().PutVHost(context.Background(), "more", nil); err == nil || !strings.Contains(err.Error(), "cannot create vhost 'more': vhost limit of 1 is reached") {
 		t.Errorf("a vhost too many: %v", err)
 	}
 	c := connect(t, b)

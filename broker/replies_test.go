@@ -11,10 +11,10 @@ import (
 // reply-to forging".
 func TestADirectReplyStaysInItsVHost(t *testing.T) {
 	b := start(t)
-	if _, err := b.Editor().PutVHost(context.Background(), "v", nil, nil); err != nil {
+	if _, err := b.Editor().PutVHost(context.Background(), "v", nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Editor().PutPermission(context.Background(), "v", "guest", ".*", ".*", ".*", nil); err != nil {
+	if _, err := b.Editor().PutPermission(context.Background(), "v", "guest", ".*", ".*", ".*"); err != nil {
 		t.Fatal(err)
 	}
 	const pseudo = "amq.rabbitmq.reply-to"

@@ -16,7 +16,7 @@ func TestWhoStoresTooMuchIsRefused(t *testing.T) {
 	b := start(t)
 	ctx := context.Background()
 	policy := topology.PolicyWish{Pattern: "", Definition: map[string]any{"publish-limit-action": "reject"}}
-	if _, err := b.Editor().PutPolicy(ctx, "/", "p", false, policy, nil); err != nil {
+	if _, err := b.Editor().PutPolicy(ctx, "/", "p", false, policy); err != nil {
 		t.Fatal(err)
 	}
 	c := connect(t, b)
@@ -34,8 +34,8 @@ func TestWhoStoresTooMuchIsRefused(t *testing.T) {
 		_, refused := m.(*protocol.BasicNack)
 		return refused
 	}
-	vhost := func(n json.Number) error { return b.Editor().SetVHostLimit(ctx, "/", "max-stored-messages", n, nil) }
-	user := func(n json.Number) error { return b.Editor().SetUserLimit(ctx, "guest", "max-stored-bytes", n, nil) }
+	vhost := func(n json.Number) error { return b.Editor().SetVHostLimit(ctx, "/", "max-stored-messages", n) }
+	user := func(n json.Number) error { return b.Editor().SetUserLimit(ctx, "guest", "max-stored-bytes", n) }
 	for _, limit := range []func(json.Number) error{vhost, user} {
 		if err := limit("100"); err != nil {
 			t.Fatal(err)

@@ -16,7 +16,7 @@ func TestATracedVHost(t *testing.T) {
 	b := start(t)
 	trace := func(on bool) {
 		t.Helper()
-		if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Tracing = on }, nil); err != nil {
+		if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Tracing = on }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -70,7 +70,7 @@ func TestATracedVHost(t *testing.T) {
 // TestATraceOfTheLongestName has a key that AMQP can send, though it begins with a word of its own.
 func TestATraceOfTheLongestName(t *testing.T) {
 	b := start(t)
-	if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Tracing = true }, nil); err != nil {
+	if _, err := b.Editor().PutVHost(context.Background(), "/", func(r *topology.VHostRecord) { r.Tracing = true }); err != nil {
 		t.Fatal(err)
 	}
 	c, name := connect(t, b), strings.Repeat("q", 255)

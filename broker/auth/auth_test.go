@@ -28,7 +28,7 @@ func newWorld(t testing.TB) *world {
 	w.editor, err = topology.Open(context.Background(), w.store, topology.Options{Node: 1})
 	w.must(err)
 	w.Catalog = w.editor.Catalog
-	_, err = w.editor.PutVHost(context.Background(), "/", nil, nil)
+	_, err = w.editor.PutVHost(context.Background(), "/", nil)
 	w.must(err)
 	return w
 }
@@ -50,13 +50,13 @@ func (w *world) user(name, password, algorithm string, tags ...string) {
 
 func (w *world) record(name string, r topology.UserRecord) {
 	w.t.Helper()
-	_, err := w.editor.PutUser(context.Background(), name, func(have *topology.UserRecord) error { *have = r; return nil }, nil)
+	_, err := w.editor.PutUser(context.Background(), name, func(have *topology.UserRecord) error { *have = r; return nil })
 	w.must(err)
 }
 
 func (w *world) permit(user, configure, write, read string) {
 	w.t.Helper()
-	_, err := w.editor.PutPermission(context.Background(), "/", user, configure, write, read, nil)
+	_, err := w.editor.PutPermission(context.Background(), "/", user, configure, write, read)
 	w.must(err)
 }
 
@@ -273,7 +273,7 @@ func TestADeletedUserIsNobody(t *testing.T) {
 	if _, err := w.login("u", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	_, err := w.editor.DeleteUser(context.Background(), "u", nil)
+	_, err := w.editor.DeleteUser(context.Background(), "u")
 	w.must(err)
 	if p, err := w.login("u", "secret"); !errors.Is(err, ErrRefused) || p.Name() != "u" {
 		t.Error(p, err)

@@ -102,7 +102,7 @@ func TestEnteringAVHostNeedsAnyPermission(t *testing.T) {
 		t.Error("tags")
 	}
 	// what is taken back is gone with the next question
-	_, err := w.editor.DeletePermission(context.Background(), "/", "u", nil)
+	_, err := w.editor.DeletePermission(context.Background(), "/", "u")
 	w.must(err)
 	if p.MayEnter(w.Catalog(), "/") || p.Authorize(w.Catalog(), "/", topology.Read, "queue", "") == nil {
 		t.Error("a permission that was taken back")

@@ -110,7 +110,7 @@ func TestRoutesAreAsTheCatalogSays(t *testing.T) {
 	h.want("no exchange", h.find("none", "k", none), "NOT_FOUND - no exchange 'none' in vhost '/'")
 	h.must(h.editor.DeclareExchange(ctx, topology.ExchangeDeclaration{VHost: "/", Name: "none", Type: "fanout", Internal: true}, auth.System, nil))
 	h.want("an internal exchange", h.find("none", "k", none), "ACCESS_REFUSED - cannot publish to internal exchange 'none' in vhost '/'")
-	_, err := h.editor.DeleteVHost(ctx, "/", nil)
+	_, err := h.editor.DeleteVHost(ctx, "/")
 	h.must(err)
 	h.want("no vhost", h.find("", "bb", none), "ACCESS_REFUSED - write access to exchange 'amq.default' in vhost '/' refused for user 'u'")
 }
@@ -148,7 +148,7 @@ func TestPermissionsCountFromTheNextPublish(t *testing.T) {
 		h.want("a further key", h.find("amq.topic", "k", none, "k", "m"), refused("m"))
 		h.want("an exchange of another type", h.find("amq.direct", "l", none), "")
 	}
-	_, err = h.editor.PutPermission(ctx, "/", "u", "", "^amq.default$", "", nil)
+	_, err = h.editor.PutPermission(ctx, "/", "u", "", "^amq.default$", "")
 	h.must(err)
 	h.want("not permitted any more", h.find("amq.topic", "k", none), "ACCESS_REFUSED - write access to exchange 'amq.topic' in vhost '/' refused for user 'u'")
 	h.want("permitted still", h.find("", "a", none), " a")

@@ -74,7 +74,7 @@ func outboxOf(t *testing.T, to dispatch.Groups) (f *Forwarder, id queue.ID) {
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
 	})
 	must(t, err)
-	_, err = editor.PutVHost(ctx, "/", nil, nil)
+	_, err = editor.PutVHost(ctx, "/", nil)
 	must(t, err)
 	arguments := protocol.Table{{Key: "x-max-length", Value: int32(0)}, {Key: "x-dead-letter-exchange", Value: ""}, {Key: "x-dead-letter-routing-key", Value: "target"}}
 	from, err := editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: "source", Arguments: arguments.Raw()}, topology.Unlimited("anybody"), nil)

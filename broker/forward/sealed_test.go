@@ -34,7 +34,7 @@ func sealedLetter(t *testing.T) (*topology.Editor, sealing.Service, *fetched) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := editor.PutVHost(ctx, "v", nil, nil); err != nil {
+	if _, err := editor.PutVHost(ctx, "v", nil); err != nil {
 		t.Fatal(err)
 	}
 	keys, err := sealing.New(sealing.Env{Service: master, Catalog: editor.Catalog}).VHost(ctx, "v")
@@ -69,10 +69,10 @@ func TestLettersEndWithTheKeysOfTheirVHost(t *testing.T) {
 	ctx := context.Background()
 	editor, master, l := sealedLetter(t)
 	for _, encrypt := range []bool{true, false} {
-		if _, err := editor.DeleteVHost(ctx, "v", nil); err != nil {
+		if _, err := editor.DeleteVHost(ctx, "v"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := editor.PutVHost(ctx, "v", func(r *topology.VHostRecord) { r.Encrypt = &encrypt }, nil); err != nil {
+		if _, err := editor.PutVHost(ctx, "v", func(r *topology.VHostRecord) { r.Encrypt = &encrypt }); err != nil {
 			t.Fatal(err)
 		}
 		if sent := forwarderOf(editor, master, &bytes.Buffer{}).publish(&queue.Origin{ID: 7, VHost: "v", Ended: true}, l); sent.refused {

@@ -95,7 +95,7 @@ func newWorld(t *testing.T, change ...func(*Hooks)) *world {
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
 	})
 	w.must(err)
-	_, err = w.editor.PutVHost(context.Background(), "/", nil, nil)
+	_, err = w.editor.PutVHost(context.Background(), "/", nil)
 	w.must(err)
 	w.inboxes.Add(me.Session, w)
 	hooks := Hooks{

@@ -31,11 +31,11 @@ func (w *world) hasRun(node uint64) {
 func TestANewLeaderWithOldMetadata(t *testing.T) {
 	w := newWorld(t)
 	limited := topology.PolicyWish{Pattern: ".*", Definition: map[string]any{"max-length": json.Number("1")}}
-	_, err := w.editor.PutPolicy(context.Background(), "/", "p", false, limited, nil)
+	_, err := w.editor.PutPolicy(context.Background(), "/", "p", false, limited)
 	w.must(err)
 	old := w.declare("old")
 	w.behind[2].Store(w.editor.Catalog())
-	_, err = w.editor.DeletePolicy(context.Background(), "/", "p", false, nil)
+	_, err = w.editor.DeletePolicy(context.Background(), "/", "p", false)
 	w.must(err)
 	id := w.declare("q")
 	s := w.session(4, 100)
@@ -104,11 +104,11 @@ func TestAPolicyThatEndsWhileItsQueueIsDeclared(t *testing.T) {
 	w.hushed = true
 	w.log.lead(0, 0)
 	limited := topology.PolicyWish{Pattern: ".*", Definition: map[string]any{"max-length": json.Number("1")}}
-	_, err := w.editor.PutPolicy(context.Background(), "/", "p", false, limited, nil)
+	_, err := w.editor.PutPolicy(context.Background(), "/", "p", false, limited)
 	w.must(err)
 	id := w.declare("q")
 	w.behind[2].Store(w.editor.Catalog())
-	_, err = w.editor.DeletePolicy(context.Background(), "/", "p", false, nil)
+	_, err = w.editor.DeletePolicy(context.Background(), "/", "p", false)
 	w.must(err)
 	w.log.hold(true)
 	w.log.lead(2, 0)

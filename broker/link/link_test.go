@@ -105,7 +105,7 @@ func newWorld(t *testing.T, change ...func(*Env)) *world {
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
 	})
 	w.must(err)
-	_, err = w.editor.PutVHost(context.Background(), "/", nil, nil)
+	_, err = w.editor.PutVHost(context.Background(), "/", nil)
 	w.must(err)
 	members := []uint64{1, 2, 3}
 	for _, node := range []uint64{1, 2, 3, 4} {

@@ -16,7 +16,7 @@ import (
 func (w *world) limited(most int) {
 	w.t.Helper()
 	definition := map[string]any{"max-length": json.Number(fmt.Sprint(most)), "overflow": "reject-publish"}
-	_, err := w.editor.PutPolicy(context.Background(), "/", "limit", false, topology.PolicyWish{Pattern: ".*", Definition: definition}, nil)
+	_, err := w.editor.PutPolicy(context.Background(), "/", "limit", false, topology.PolicyWish{Pattern: ".*", Definition: definition})
 	w.must(err)
 }
 

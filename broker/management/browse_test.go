@@ -103,7 +103,7 @@ func TestSearching(t *testing.T) {
 		}
 	}
 	w.user("blind", "management")
-	_, err := w.Editor.PutPermission(t.Context(), "/", "blind", ".*", ".*", "^$", nil)
+	_, err := w.Editor.PutPermission(t.Context(), "/", "blind", ".*", ".*", "^$")
 	w.must(err)
 	if r := w.as("blind", "GET", "/queues/%2F/q/messages", ""); r.status != 401 {
 		t.Errorf("%d %s", r.status, r.body)

@@ -265,7 +265,7 @@ func (q *request) importVHostLimits(o api.Object, w []string) error {
 		return api.BadRequest("limits should be an object")
 	}
 	for limit, value := range limits {
-		if err := q.Editor.SetVHostLimit(q.Context(), w[0], limit, value, nil); err != nil {
+		if err := q.Editor.SetVHostLimit(q.Context(), w[0], limit, value); err != nil {
 			return err
 		}
 	}
@@ -274,6 +274,6 @@ func (q *request) importVHostLimits(o api.Object, w []string) error {
 
 func (q *request) importOwnPolicy(o api.Object, w []string) error {
 	operator, _ := o["operator"].(bool)
-	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], operator, policyWish(o), nil)
+	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], operator, policyWish(o))
 	return err
 }

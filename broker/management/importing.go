@@ -221,18 +221,18 @@ func (q *request) importUser(o api.Object, w []string) error {
 func (q *request) importOneVHost(o api.Object, w []string) error {
 	_, err := q.setVHost(w[0], o)
 	if limits, isObject := o["limits"].(api.Object); err == nil && isObject && len(limits) > 0 {
-		err = q.Editor.ReplaceVHostLimits(q.Context(), w[0], limits, nil)
+		err = q.Editor.ReplaceVHostLimits(q.Context(), w[0], limits)
 	}
 	return err
 }
 
 func (q *request) importPermission(_ api.Object, w []string) error {
-	_, err := q.Editor.PutPermission(q.Context(), w[0], w[1], w[2], w[3], w[4], nil)
+	_, err := q.Editor.PutPermission(q.Context(), w[0], w[1], w[2], w[3], w[4])
 	return err
 }
 
 func (q *request) importTopicPermission(_ api.Object, w []string) error {
-	_, err := q.Editor.PutTopicPermission(q.Context(), w[0], w[1], w[2], w[3], w[4], nil)
+	_, err := q.Editor.PutTopicPermission(q.Context(), w[0], w[1], w[2], w[3], w[4])
 	return err
 }
 
@@ -249,7 +249,7 @@ func (q *request) importGlobal(o api.Object, w []string) error {
 	if w[0] == topology.ClusterNameParameter || w[0] == topology.ClusterID || w[0] == topology.ImportedMark {
 		return nil
 	}
-	_, err := q.Editor.PutGlobal(q.Context(), w[0], o["value"], nil)
+	_, err := q.Editor.PutGlobal(q.Context(), w[0], o["value"])
 	return err
 }
 
@@ -266,7 +266,7 @@ func (q *request) cutKey(settings any, name string) {
 
 func (q *request) importPolicy(o api.Object, w []string) error {
 	q.cutKey(o["definition"], "dead-letter-routing-key")
-	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], false, policyWish(o), nil)
+	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], false, policyWish(o))
 	return err
 }
 

@@ -105,28 +105,28 @@ func (q *request) setParameter(vhost, component, name string, value any) (create
 		if !isObject {
 			return false, api.BadRequest("value should be an object")
 		}
-		return q.Editor.PutPolicy(q.Context(), vhost, name, true, policyWish(wish), nil)
+		return q.Editor.PutPolicy(q.Context(), vhost, name, true, policyWish(wish))
 	case topology.ComponentLimits:
 		if name != limitsName {
 			return false, api.BadRequest("the limits of a vhost are named limits")
 		}
-		return false, q.Editor.ReplaceVHostLimits(q.Context(), vhost, value, nil)
+		return false, q.Editor.ReplaceVHostLimits(q.Context(), vhost, value)
 	}
-	return q.Editor.PutParameter(q.Context(), vhost, component, name, value, nil)
+	return q.Editor.PutParameter(q.Context(), vhost, component, name, value)
 }
 
 func (q *request) deleteParameter() (*api.Answer, error) {
 	vhost, component, name := q.Values["vhost"], q.Values["component"], q.Values["name"]
 	switch component {
 	case topology.ComponentPolicy, topology.ComponentOperator:
-		return api.Removed(q.Editor.DeletePolicy(q.Context(), vhost, name, component == topology.ComponentOperator, nil))
+		return api.Removed(q.Editor.DeletePolicy(q.Context(), vhost, name, component == topology.ComponentOperator))
 	case topology.ComponentLimits:
 		if v := q.Catalog.VHost(vhost); v == nil || name != limitsName || !v.ListsLimits() {
 			return nil, api.ErrNotFound
 		}
-		return api.Removed(true, q.Editor.ReplaceVHostLimits(q.Context(), vhost, api.Object{}, nil))
+		return api.Removed(true, q.Editor.ReplaceVHostLimits(q.Context(), vhost, api.Object{}))
 	}
-	return api.Removed(q.Editor.DeleteParameter(q.Context(), vhost, component, name, nil))
+	return api.Removed(q.Editor.DeleteParameter(q.Context(), vhost, component, name))
 }
 
 func globalObject(p *topology.Parameter) api.Object {
@@ -146,11 +146,11 @@ func (q *request) getGlobal() (*api.Answer, error) {
 }
 
 func (q *request) putGlobal(body api.Object) (*api.Answer, error) {
-	return api.Created(q.Editor.PutGlobal(q.Context(), q.Values["name"], body["value"], nil))
+	return api.Created(q.Editor.PutGlobal(q.Context(), q.Values["name"], body["value"]))
 }
 
 func (q *request) deleteGlobal() (*api.Answer, error) {
-	return api.Removed(q.Editor.DeleteGlobal(q.Context(), q.Values["name"], nil))
+	return api.Removed(q.Editor.DeleteGlobal(q.Context(), q.Values["name"]))
 }
 
 func (q *request) listVHostLimits(vhosts []*topology.VHost) (*api.Answer, error) {
@@ -164,11 +164,11 @@ func (q *request) listVHostLimits(vhosts []*topology.VHost) (*api.Answer, error)
 }
 
 func (q *request) putVHostLimit(body api.Object) (*api.Answer, error) {
-	return api.Done(q.Editor.SetVHostLimit(q.Context(), q.Values["vhost"], q.Values["limit"], body["value"], nil))
+	return api.Done(q.Editor.SetVHostLimit(q.Context(), q.Values["vhost"], q.Values["limit"], body["value"]))
 }
 
 func (q *request) deleteVHostLimit() (*api.Answer, error) {
-	return api.Done(q.Editor.ClearVHostLimit(q.Context(), q.Values["vhost"], q.Values["limit"], nil))
+	return api.Done(q.Editor.ClearVHostLimit(q.Context(), q.Values["vhost"], q.Values["limit"]))
 }
 
 func (q *request) getClusterName() (*api.Answer, error) {
@@ -180,6 +180,6 @@ func (q *request) putClusterName(body api.Object) (*api.Answer, error) {
 	if !isText {
 		return nil, api.BadRequest([]any{"not_string", "name"})
 	}
-	_, err := q.Editor.PutGlobal(q.Context(), topology.ClusterNameParameter, name, nil)
+	_, err := q.Editor.PutGlobal(q.Context(), topology.ClusterNameParameter, name)
 	return api.Done(err)
 }

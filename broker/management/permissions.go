@@ -106,7 +106,7 @@ func (q *request) putPermission(body api.Object) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	created, err := q.Editor.PutPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2], nil)
+	created, err := q.Editor.PutPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2])
 	return api.Created(created, nobodyThere(err))
 }
 
@@ -119,7 +119,7 @@ func nobodyThere(err error) error {
 }
 
 func (q *request) deletePermission() (*api.Answer, error) {
-	return api.Removed(q.Editor.DeletePermission(q.Context(), q.Values["vhost"], q.Values["user"], nil))
+	return api.Removed(q.Editor.DeletePermission(q.Context(), q.Values["vhost"], q.Values["user"]))
 }
 
 // topicRights gives the topic permissions of the user and the vhost of the path for all exchanges, even if it names one.
@@ -141,7 +141,7 @@ func (q *request) putTopicPermission(body api.Object) (*api.Answer, error) {
 		return nil, err
 	}
 	had := len(q.rights(topicPermissionsOf)) > 0
-	_, err = q.Editor.PutTopicPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2], nil)
+	_, err = q.Editor.PutTopicPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2])
 	var pattern *pattern.Error
 	switch {
 	case errors.Is(err, topology.ErrNoExchange):
@@ -159,6 +159,6 @@ func (q *request) deleteTopicPermissions([]api.Object) (*api.Answer, error) {
 	if exchange, given := q.Values["exchange"]; given {
 		only = &exchange
 	}
-	_, err := q.Editor.DeleteTopicPermissions(q.Context(), q.Values["vhost"], q.Values["user"], only, nil)
+	_, err := q.Editor.DeleteTopicPermissions(q.Context(), q.Values["vhost"], q.Values["user"], only)
 	return api.Done(err)
 }

@@ -65,13 +65,13 @@ func getPolicy(operator bool) func(*request) (*api.Answer, error) {
 
 func putPolicy(operator bool) func(*request) (*api.Answer, error) {
 	return api.WithBody(func(q *request, body api.Object) (*api.Answer, error) {
-		return api.Created(q.Editor.PutPolicy(q.Context(), q.Values["vhost"], q.Values["name"], operator, policyWish(body), nil))
+		return api.Created(q.Editor.PutPolicy(q.Context(), q.Values["vhost"], q.Values["name"], operator, policyWish(body)))
 	}, "pattern", "definition")
 }
 
 func deletePolicy(operator bool) func(*request) (*api.Answer, error) {
 	return func(q *request) (*api.Answer, error) {
-		return api.Removed(q.Editor.DeletePolicy(q.Context(), q.Values["vhost"], q.Values["name"], operator, nil))
+		return api.Removed(q.Editor.DeletePolicy(q.Context(), q.Values["vhost"], q.Values["name"], operator))
 	}
 }
 

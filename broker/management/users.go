@@ -69,7 +69,7 @@ func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	created, err := q.setUser(q.Values["user"], body)
 	for vhost, p := range first {
 		if created && err == nil {
-			_, err = q.Editor.PutPermission(q.Context(), vhost, q.Values["user"], p[0], p[1], p[2], nil)
+			_, err = q.Editor.PutPermission(q.Context(), vhost, q.Values["user"], p[0], p[1], p[2])
 		}
 	}
 	return api.Created(created, err)
@@ -81,7 +81,7 @@ func (q *request) setUser(name string, body api.Object) (created bool, err error
 	if err != nil {
 		return false, err
 	}
-	if created, err = q.Editor.PutUser(q.Context(), name, change, nil); err == nil {
+	if created, err = q.Editor.PutUser(q.Context(), name, change); err == nil {
 		err = q.setUserLimits(name, body["limits"])
 	}
 	return created, err
@@ -121,7 +121,7 @@ func (q *request) setUserLimits(user string, value any) error {
 		return api.BadRequest("limits should be an object")
 	}
 	for name, limit := range limits {
-		if err := q.Editor.SetUserLimit(q.Context(), user, name, limit, nil); err != nil {
+		if err := q.Editor.SetUserLimit(q.Context(), user, name, limit); err != nil {
 			return err
 		}
 	}
@@ -196,7 +196,7 @@ func (q *request) deleteUser() (*api.Answer, error) {
 	if q.protects(q.Values["user"]) {
 		return nil, errProtected
 	}
-	return api.Removed(q.Editor.DeleteUser(q.Context(), q.Values["user"], nil))
+	return api.Removed(q.Editor.DeleteUser(q.Context(), q.Values["user"]))
 }
 
 func (q *request) deleteUsers(body api.Object) (*api.Answer, error) {
@@ -212,7 +212,7 @@ func (q *request) deleteUsers(body api.Object) (*api.Answer, error) {
 		if q.protects(user) {
 			continue
 		}
-		if _, err := q.Editor.DeleteUser(q.Context(), user, nil); err != nil {
+		if _, err := q.Editor.DeleteUser(q.Context(), user); err != nil {
 			return nil, err
 		}
 	}
@@ -237,7 +237,7 @@ func (q *request) getUserLimits(u *topology.User) (*api.Answer, error) {
 }
 
 func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
-	err := q.Editor.SetUserLimit(q.Context(), q.Values["user"], q.Values["limit"], body["value"], nil)
+	err := q.Editor.SetUserLimit(q.Context(), q.Values["user"], q.Values["limit"], body["value"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.BadRequest([]any{"no_such_user", q.Values["user"]})
 	}
@@ -245,7 +245,7 @@ func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
 }
 
 func (q *request) deleteUserLimit() (*api.Answer, error) {
-	err := q.Editor.ClearUserLimit(q.Context(), q.Values["user"], q.Values["limit"], nil)
+	err := q.Editor.ClearUserLimit(q.Context(), q.Values["user"], q.Values["limit"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.ErrNoVHost // RabbitMQ's words for it
 	}

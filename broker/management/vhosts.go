@@ -78,9 +78,9 @@ func (q *request) setVHost(name string, body api.Object) (created bool, err erro
 	if err != nil {
 		return false, err
 	}
-	created, err = q.Editor.PutVHost(q.Context(), name, change, nil)
+	created, err = q.Editor.PutVHost(q.Context(), name, change)
 	if err == nil && created && q.isKept() {
-		_, err = q.Editor.PutPermission(q.Context(), name, q.Principal.Name(), ".*", ".*", ".*", nil)
+		_, err = q.Editor.PutPermission(q.Context(), name, q.Principal.Name(), ".*", ".*", ".*")
 	}
 	return created, err
 }
@@ -165,7 +165,7 @@ func (q *request) deleteVHost() (*api.Answer, error) {
 			Reason: fmt.Sprintf("Refusing to delete virtual host '%s' because it is protected from deletion", name),
 		}
 	}
-	return api.Removed(q.Editor.DeleteVHost(q.Context(), name, nil))
+	return api.Removed(q.Editor.DeleteVHost(q.Context(), name))
 }
 
 func (q *request) protectVHost() (*api.Answer, error) {
@@ -173,11 +173,11 @@ func (q *request) protectVHost() (*api.Answer, error) {
 	if q.Catalog.VHost(name) == nil {
 		return nil, api.Missing(fmt.Sprintf("Cannot enable deletion protection of virtual host '%s' because it does not exist", name))
 	}
-	return api.Done(q.Editor.ProtectVHost(q.Context(), name, true, nil))
+	return api.Done(q.Editor.ProtectVHost(q.Context(), name, true))
 }
 
 func (q *request) unprotectVHost(v *topology.VHost) (*api.Answer, error) {
-	return api.Done(q.Editor.ProtectVHost(q.Context(), v.Name, false, nil))
+	return api.Done(q.Editor.ProtectVHost(q.Context(), v.Name, false))
 }
 
 // startVHost has nothing to start: a vhost runs as long as the node does.

@@ -93,7 +93,7 @@ func newWorld(t testing.TB) *world {
 		Identity: cluster.Identity{Node: "warren@test", Cluster: "test", Product: "RabbitMQ", Version: "4.3.6", DefaultQueueType: "classic", Started: time.Now()},
 	}})
 	w.user("guest", "administrator")
-	_, err = editor.PutVHost(context.Background(), "/", nil, nil)
+	_, err = editor.PutVHost(context.Background(), "/", nil)
 	w.must(err)
 	w.permit("guest", "/")
 	t.Cleanup(w.end)
@@ -121,13 +121,13 @@ func (w *world) user(name string, tags ...string) {
 	_, err = w.Editor.PutUser(context.Background(), name, func(r *topology.UserRecord) error {
 		r.PasswordHash, r.Algorithm, r.Tags = hash, auth.SHA256, tags
 		return nil
-	}, nil)
+	})
 	w.must(err)
 }
 
 func (w *world) permit(user, vhost string) {
 	w.t.Helper()
-	_, err := w.Editor.PutPermission(context.Background(), vhost, user, ".*", ".*", ".*", nil)
+	_, err := w.Editor.PutPermission(context.Background(), vhost, user, ".*", ".*", ".*")
 	w.must(err)
 }
 

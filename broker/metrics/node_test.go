@@ -17,7 +17,7 @@ func TestQueuesAreCountedWhereTheyAreLed(t *testing.T) {
 		Place: func(_ *topology.Catalog, q *topology.Queue) uint64 { return 1 + q.ID/2%3 },
 	})
 	if err == nil {
-		_, err = editor.PutVHost(ctx, "/", nil, nil)
+		_, err = editor.PutVHost(ctx, "/", nil)
 	}
 	const queues = 30
 	for i := range queues {

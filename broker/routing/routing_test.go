@@ -31,7 +31,7 @@ func newWorld(t testing.TB) *world {
 		Node: 1, Place: func(_ *topology.Catalog, q *topology.Queue) uint64 { return q.ID % groupsInTest },
 	})
 	w.must(err)
-	_, err = w.editor.PutVHost(context.Background(), "/", nil, nil)
+	_, err = w.editor.PutVHost(context.Background(), "/", nil)
 	w.must(err)
 	return w
 }

@@ -46,8 +46,8 @@ func encryptedVHosts(t *testing.T, s Service, names ...string) *topology.Editor 
 // makeAnew makes a vhost, in place of one of that name.
 func makeAnew(t *testing.T, editor *topology.Editor, name string, encrypt bool) {
 	t.Helper()
-	_, deleted := editor.DeleteVHost(context.Background(), name, nil)
-	_, made := editor.PutVHost(context.Background(), name, func(r *topology.VHostRecord) { r.Encrypt = &encrypt }, nil)
+	_, deleted := editor.DeleteVHost(context.Background(), name)
+	_, made := editor.PutVHost(context.Background(), name, func(r *topology.VHostRecord) { r.Encrypt = &encrypt })
 	if err := errors.Join(deleted, made); err != nil {
 		t.Fatal(err)
 	}

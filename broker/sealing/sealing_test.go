@@ -290,7 +290,7 @@ func TestAClosedVHostIsNotSealedAnew(t *testing.T) {
 	}
 	for name, by := range map[string]Service{"open": master, "closed": masterOf(t, 2)} {
 		keys := []topology.VHostKey{keyOf(t, by, name), keyOf(t, by, name)}
-		_, err := editor.PutVHost(ctx, name, nil, nil)
+		_, err := editor.PutVHost(ctx, name, nil)
 		if err := errors.Join(err, editor.ReplaceVHostKeys(ctx, name, func([]topology.VHostKey) []topology.VHostKey { return keys })); err != nil {
 			t.Fatal(err)
 		}

@@ -19,7 +19,7 @@ import (
 // limitUser limits what guest may do.
 func (n *node) limitUser(limit topology.Rate, to int) {
 	n.t.Helper()
-	if err := n.editor.SetUserLimit(context.Background(), "guest", limit.String(), json.Number(strconv.Itoa(to)), nil); err != nil {
+	if err := n.editor.SetUserLimit(context.Background(), "guest", limit.String(), json.Number(strconv.Itoa(to))); err != nil {
 		n.t.Fatal(err)
 	}
 	n.env.Registry.Follow(topology.Change{Catalog: n.editor.Catalog()})
@@ -189,7 +189,7 @@ func TestQueuesHaveRatesByPolicy(t *testing.T) {
 		policy := topology.PolicyWish{Pattern: "^(q|r)$", Definition: map[string]any{
 			"max-publish-rate": json.Number("100"), "max-deliver-rate": json.Number("50"),
 		}}
-		if _, err := n.editor.PutPolicy(context.Background(), "/", "p", false, policy, nil); err != nil {
+		if _, err := n.editor.PutPolicy(context.Background(), "/", "p", false, policy); err != nil {
 			t.Fatal(err)
 		}
 		publisher, consumer := n.pipe(0), n.pipe(0)
@@ -233,7 +233,7 @@ func (n *node) taken() (taken int) {
 func (n *node) limitWithPolicy(to int, definition map[string]any) {
 	n.t.Helper()
 	n.limitUser(topology.PublishRate, to)
-	if _, err := n.editor.PutPolicy(context.Background(), "/", "all", false, topology.PolicyWish{Pattern: "", Definition: definition}, nil); err != nil {
+	if _, err := n.editor.PutPolicy(context.Background(), "/", "all", false, topology.PolicyWish{Pattern: "", Definition: definition}); err != nil {
 		n.t.Fatal(err)
 	}
 	n.env.Registry.Follow(topology.Change{Catalog: n.editor.Catalog()})

@@ -16,15 +16,15 @@ func TestMessagesThatAreTooLargeAreRefused(t *testing.T) {
 		n := newSilentNode(t)
 		ctx := context.Background()
 		for _, err := range []error{
-			n.editor.SetUserLimit(ctx, "guest", "max-message-size", json.Number("100"), nil),
-			n.editor.SetVHostLimit(ctx, "/", "max-headers", json.Number("2"), nil),
+			n.editor.SetUserLimit(ctx, "guest", "max-message-size", json.Number("100")),
+			n.editor.SetVHostLimit(ctx, "/", "max-headers", json.Number("2")),
 		} {
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		policy := topology.PolicyWish{Pattern: "^q$", Definition: map[string]any{"max-message-size": json.Number("50"), "max-headers-size": json.Number("20")}}
-		if _, err := n.editor.PutPolicy(ctx, "/", "p", false, policy, nil); err != nil {
+		if _, err := n.editor.PutPolicy(ctx, "/", "p", false, policy); err != nil {
 			t.Fatal(err)
 		}
 		header := func(key string) protocol.Field { return protocol.Field{Key: key, Value: "v"} }

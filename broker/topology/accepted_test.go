@@ -15,7 +15,7 @@ func TestPoliciesSayWhatMayBeDeclared(t *testing.T) {
 	w.queue("Old", with("x-max-length", int64(5)))
 	put := func(name string, operator bool, p PolicyWish) {
 		t.Helper()
-		_, err := w.PutPolicy(ctx, "/", name, operator, p, nil)
+		_, err := w.PutPolicy(ctx, "/", name, operator, p)
 		w.must(err)
 	}
 	put("names", true, wish(t, "", `{"name-pattern":"^[a-z]+$","argument-pattern":"^x-(expires|message-ttl)$"}`))
@@ -45,7 +45,7 @@ func TestPoliciesSayWhatMayBeDeclared(t *testing.T) {
 		if says != "" {
 			says = "Validation failed\n\n" + says + "\n"
 		}
-		if _, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^none$", definition), nil); text(err) != says {
+		if _, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^none$", definition)); text(err) != says {
 			t.Errorf("%s: %q", definition, text(err))
 		}
 	}

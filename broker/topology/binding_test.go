@@ -237,11 +237,11 @@ func TestOrphanedBindings(t *testing.T) {
 func TestDeletingAVHostTakesEverythingInIt(t *testing.T) {
 	w := newWorld(t)
 	before := len(w.disk)
-	_, err := w.PutVHost(ctx, "v/%\x00", func(r *VHostRecord) { r.Description = "hostile" }, nil)
+	_, err := w.PutVHost(ctx, "v/%\x00", func(r *VHostRecord) { r.Description = "hostile" })
 	w.must(err)
-	_, err = w.PutUser(ctx, "u", func(r *UserRecord) error { return nil }, nil)
+	_, err = w.PutUser(ctx, "u", func(r *UserRecord) error { return nil })
 	w.must(err)
-	_, err = w.PutPermission(ctx, "v/%\x00", "u", "", "", "", nil)
+	_, err = w.PutPermission(ctx, "v/%\x00", "u", "", "", "")
 	w.must(err)
 	w.write(key(sectionTopic, "v/%\x00", "u", "x"), `{"write":".*","read":".*"}`)
 	w.write(key(sectionParameter, "v/%\x00", "shovel", "s"), `{}`)
@@ -257,7 +257,7 @@ func TestDeletingAVHostTakesEverythingInIt(t *testing.T) {
 	w.bind(b)
 	var changes []Change
 	w.Listen(func(c Change) { changes = append(changes, c) })
-	existed, err := w.DeleteVHost(ctx, "v/%\x00", nil)
+	existed, err := w.DeleteVHost(ctx, "v/%\x00")
 	w.must(err)
 	if !existed || w.Catalog().VHost("v/%\x00") != nil || w.Catalog().QueueByID(q.ID) != nil {
 		t.Error("the vhost is still there")
@@ -268,24 +268,24 @@ func TestDeletingAVHostTakesEverythingInIt(t *testing.T) {
 	if len(w.disk) != before+1 { // the user
 		t.Errorf("%d keys are left, there were %d", len(w.disk), before)
 	}
-	if existed, err = w.DeleteVHost(ctx, "v/%\x00", nil); existed || err != nil {
+	if existed, err = w.DeleteVHost(ctx, "v/%\x00"); existed || err != nil {
 		t.Error(existed, err)
 	}
-	_, err = w.PutVHost(ctx, "kept", func(r *VHostRecord) { r.Protected = true }, nil)
+	_, err = w.PutVHost(ctx, "kept", func(r *VHostRecord) { r.Protected = true })
 	w.must(err)
-	_, err = w.DeleteVHost(ctx, "kept", nil)
+	_, err = w.DeleteVHost(ctx, "kept")
 	want(t, "a protected vhost", err, "406 PRECONDITION_FAILED - cannot delete protected virtual host 'kept'")
 }
 
 func TestDeletingAUserTakesItsPermissions(t *testing.T) {
 	w := newWorld(t)
 	for _, name := range []string{"u", "v"} {
-		created, err := w.PutUser(ctx, name, func(r *UserRecord) error { r.Tags = []string{"a"}; return nil }, nil)
+		created, err := w.PutUser(ctx, name, func(r *UserRecord) error { r.Tags = []string{"a"}; return nil })
 		w.must(err)
 		if !created {
 			t.Errorf("%s was there", name)
 		}
-		_, err = w.PutPermission(ctx, "/", name, "a", "b", "c", nil)
+		_, err = w.PutPermission(ctx, "/", name, "a", "b", "c")
 		w.must(err)
 		w.write(key(sectionTopic, "/", name, "x"), `{"write":".*","read":".*"}`)
 	}
@@ -295,14 +295,14 @@ func TestDeletingAUserTakesItsPermissions(t *testing.T) {
 		}
 		r.Tags = nil
 		return nil
-	}, nil)
+	})
 	if created || err != nil {
 		t.Error(created, err)
 	}
-	if _, err := w.PutUser(ctx, "u", func(*UserRecord) error { return protocol.NotFound("nothing") }, nil); err == nil {
+	if _, err := w.PutUser(ctx, "u", func(*UserRecord) error { return protocol.NotFound("nothing") }); err == nil {
 		t.Error("an error of the change is lost")
 	}
-	existed, err := w.DeleteUser(ctx, "u", nil)
+	existed, err := w.DeleteUser(ctx, "u")
 	if !existed || err != nil {
 		t.Error(existed, err)
 	}
@@ -310,23 +310,23 @@ func TestDeletingAUserTakesItsPermissions(t *testing.T) {
 	if v.Permission("u") != nil || v.TopicPermission("u", "x") != nil || v.Permission("v") == nil || v.TopicPermission("v", "x") == nil {
 		t.Error("permissions are not those of the users")
 	}
-	if existed, err := w.DeleteUser(ctx, "u", nil); existed || err != nil {
+	if existed, err := w.DeleteUser(ctx, "u"); existed || err != nil {
 		t.Error(existed, err)
 	}
 	for _, c := range [][2]string{{"/", "u"}, {"gone", "v"}} {
-		_, err := w.PutPermission(ctx, c[0], c[1], "", "", "", nil)
+		_, err := w.PutPermission(ctx, c[0], c[1], "", "", "")
 		want(t, fmt.Sprint(c), err, "404 NOT_FOUND - vhost_or_user_not_found")
 	}
-	if _, err := w.PutPermission(ctx, "/", "v", "(", "", "", nil); err == nil || !strings.HasPrefix(err.Error(), "invalid regular expression (: ") {
+	if _, err := w.PutPermission(ctx, "/", "v", "(", "", ""); err == nil || !strings.HasPrefix(err.Error(), "invalid regular expression (: ") {
 		t.Error(err)
 	}
-	if created, err := w.PutPermission(ctx, "/", "v", "x", "y", "z", nil); created || err != nil {
+	if created, err := w.PutPermission(ctx, "/", "v", "x", "y", "z"); created || err != nil {
 		t.Error(created, err)
 	}
-	if existed, err := w.DeletePermission(ctx, "/", "v", nil); !existed || err != nil {
+	if existed, err := w.DeletePermission(ctx, "/", "v"); !existed || err != nil {
 		t.Error(existed, err)
 	}
-	if existed, err := w.DeletePermission(ctx, "/", "v", nil); existed || err != nil {
+	if existed, err := w.DeletePermission(ctx, "/", "v"); existed || err != nil {
 		t.Error(existed, err)
 	}
 }

@@ -281,8 +281,8 @@ func put(key string, record any, ephemeral bool) meta.Op {
 func drop(key string) meta.Op { return meta.Op{Key: key, Delete: true} }
 
 // putInVHost writes a record of a vhost that is there. created tells that isThere does not find what it stands for.
-func (e *Editor) putInVHost(ctx context.Context, vhost, k string, record any, durable func(error), isThere func(*VHost) bool) (created bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) putInVHost(ctx context.Context, vhost, k string, record any, isThere func(*VHost) bool) (created bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
 		if v == nil {
 			return meta.Txn{}, ErrNoVHost
@@ -304,8 +304,8 @@ func (v *VHost) guard() meta.Guard {
 }
 
 // deleteKey removes a key if isThere finds what it stands for. existed tells whether it did.
-func (e *Editor) deleteKey(ctx context.Context, k string, durable func(error), isThere func(*Catalog) bool) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog) bool) (existed bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		if existed = isThere(c); !existed {
 			return meta.Txn{}, nil
 		}

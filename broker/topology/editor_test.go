@@ -36,7 +36,7 @@ func newStore(t *testing.T) (*store, *world) {
 	t.Helper()
 	s := &store{Memory: meta.NewMemory(nil, 0)}
 	w := &world{t: t, memory: s.Memory, disk: map[string]meta.KV{}, Editor: open(t, s)}
-	_, err := w.PutVHost(ctx, "/", nil, nil)
+	_, err := w.PutVHost(ctx, "/", nil)
 	w.must(err)
 	return s, w
 }

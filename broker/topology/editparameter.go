@@ -40,17 +40,17 @@ func readLimit(known []string, name string, value any, where string) (n int64, f
 }
 
 // SetVHostLimit limits what a vhost may have; value is as JSON gave it.
-func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value any, durable func(error)) error {
+func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value any) error {
 	n, fault := readLimit(vhostLimits, limit, value, "limits")
 	if fault != "" {
 		return check.ValidationError(fault)
 	}
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Limits[limit] = n })
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits[limit] = n })
 }
 
 // ClearVHostLimit takes a limit away; one that is not set is fine.
-func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string, durable func(error)) error {
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) {
+func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string) error {
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) {
 		r.HadLimits = r.ListsLimits() && e.finalised()
 		delete(r.Limits, limit)
 	})
@@ -60,7 +60,7 @@ func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string, durab
 func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimits }
 
 // ReplaceVHostLimits sets all limits of a vhost; value is as JSON gave it.
-func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any, durable func(error)) error {
+func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any) error {
 	wish, ok := value.(map[string]any)
 	if list, isList := value.([]any); isList && len(list) == 0 {
 		ok = true // how Erlang writes no limits
@@ -76,12 +76,12 @@ func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any
 		}
 		limits[name] = n
 	}
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Limits, r.HadLimits = limits, false })
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits, r.HadLimits = limits, false })
 }
 
 // changeVHost changes a vhost that is there.
-func (e *Editor) changeVHost(ctx context.Context, vhost string, durable func(error), change func(*VHostRecord)) error {
-	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) changeVHost(ctx context.Context, vhost string, change func(*VHostRecord)) error {
+	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
 		if v == nil {
 			return meta.Txn{}, ErrNoVHost
@@ -93,8 +93,8 @@ func (e *Editor) changeVHost(ctx context.Context, vhost string, durable func(err
 }
 
 // ProtectVHost lets a vhost be deleted no more, or again.
-func (e *Editor) ProtectVHost(ctx context.Context, vhost string, protected bool, durable func(error)) error {
-	return e.changeVHost(ctx, vhost, durable, func(r *VHostRecord) { r.Protected = protected })
+func (e *Editor) ProtectVHost(ctx context.Context, vhost string, protected bool) error {
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Protected = protected })
 }
 
 // ClusterNameParameter is the global parameter that names the cluster.
@@ -123,13 +123,13 @@ func (c *Catalog) Imported() (mark string) {
 
 // SetImported notes the mark of definitions that were imported.
 func (e *Editor) SetImported(ctx context.Context, mark string) error {
-	_, err := e.PutGlobal(ctx, ImportedMark, mark, nil)
+	_, err := e.PutGlobal(ctx, ImportedMark, mark)
 	return err
 }
 
 // PutGlobal sets a global parameter to any JSON value.
-func (e *Editor) PutGlobal(ctx context.Context, name string, value any, durable func(error)) (created bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) PutGlobal(ctx context.Context, name string, value any) (created bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		created = c.Global(name) == nil
 		return putIf(key(sectionGlobal, name), value), nil
 	})
@@ -137,22 +137,22 @@ func (e *Editor) PutGlobal(ctx context.Context, name string, value any, durable 
 }
 
 // DeleteGlobal removes a global parameter. existed tells whether there was one.
-func (e *Editor) DeleteGlobal(ctx context.Context, name string, durable func(error)) (existed bool, err error) {
-	return e.deleteKey(ctx, key(sectionGlobal, name), durable, func(c *Catalog) bool { return c.Global(name) != nil })
+func (e *Editor) DeleteGlobal(ctx context.Context, name string) (existed bool, err error) {
+	return e.deleteKey(ctx, key(sectionGlobal, name), func(c *Catalog) bool { return c.Global(name) != nil })
 }
 
 // PutParameter sets a runtime parameter of a component; value is as JSON gave it.
-func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string, value any, durable func(error)) (created bool, err error) {
+func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string, value any) (created bool, err error) {
 	if refusal := check.Parameter(component, name, value); refusal != nil {
 		return false, refusal
 	}
 	isThere := func(v *VHost) bool { return v.Parameter(component, name) != nil }
-	return e.putInVHost(ctx, vhost, key(sectionParameter, vhost, component, name), value, durable, isThere)
+	return e.putInVHost(ctx, vhost, key(sectionParameter, vhost, component, name), value, isThere)
 }
 
 // DeleteParameter removes a runtime parameter. existed tells whether there was one.
-func (e *Editor) DeleteParameter(ctx context.Context, vhost, component, name string, durable func(error)) (existed bool, err error) {
-	return e.deleteKey(ctx, key(sectionParameter, vhost, component, name), durable, func(c *Catalog) bool {
+func (e *Editor) DeleteParameter(ctx context.Context, vhost, component, name string) (existed bool, err error) {
+	return e.deleteKey(ctx, key(sectionParameter, vhost, component, name), func(c *Catalog) bool {
 		v := c.VHost(vhost)
 		return v != nil && v.Parameter(component, name) != nil
 	})

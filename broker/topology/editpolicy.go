@@ -22,7 +22,7 @@ func (v *VHost) policy(operator bool, name string) *Policy {
 }
 
 // PutPolicy makes or replaces a policy, or an operator policy. It applies to what is there as soon as this returns.
-func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish, durable func(error)) (created bool, err error) {
+func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish) (created bool, err error) {
 	record, refusal := w.check(operator)
 	if refusal != nil {
 		return false, refusal
@@ -33,17 +33,17 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	}
 	defer forget()
 	isThere := func(v *VHost) bool { return v.policy(operator, name) != nil }
-	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, durable, isThere)
+	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, isThere)
 }
 
 // DeletePolicy removes a policy. existed tells whether there was one.
-func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator bool, durable func(error)) (existed bool, err error) {
+func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator bool) (existed bool, err error) {
 	forget, err := e.foreseePolicy(vhost, name, operator, nil)
 	if err != nil {
 		return false, err
 	}
 	defer forget()
-	return e.deleteKey(ctx, key(policySection(operator), vhost, name), durable, func(c *Catalog) bool {
+	return e.deleteKey(ctx, key(policySection(operator), vhost, name), func(c *Catalog) bool {
 		v := c.VHost(vhost)
 		return v != nil && v.policy(operator, name) != nil
 	})

@@ -75,12 +75,12 @@ func TestPoliciesAreChecked(t *testing.T) {
 		if c.says != "" {
 			want = "Validation failed\n\n" + c.says + "\n"
 		}
-		_, err := w.PutPolicy(ctx, "/", "p", c.operator, wish(t, "x", c.definition), nil)
+		_, err := w.PutPolicy(ctx, "/", "p", c.operator, wish(t, "x", c.definition))
 		if got := text(err); got != want {
 			t.Errorf("%s: %q, want %q", c.definition, got, want)
 		}
 	}
-	_, err := w.PutPolicy(ctx, "/", "p", false, PolicyWish{Pattern: json.Number("5"), ApplyTo: "foo", Priority: "x", Definition: fromJSON(t, `{"a":1}`)}, nil)
+	_, err := w.PutPolicy(ctx, "/", "p", false, PolicyWish{Pattern: json.Number("5"), ApplyTo: "foo", Priority: "x", Definition: fromJSON(t, `{"a":1}`)})
 	if got := text(err); strings.Count(got, "\n") != 6 || !strings.Contains(got, "pattern should be a binary but was 5\npriority should be a number, actually was <<\"x\">>\n") {
 		t.Errorf("several faults: %q", got)
 	}
@@ -120,22 +120,22 @@ func TestPoliciesTakeEffectAtOnce(t *testing.T) {
 	w.queue("q")
 	var told []QueueChange
 	w.Listen(func(c Change) { told = append(told, c.Queues...) })
-	created, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":5}`), nil)
+	created, err := w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":5}`))
 	w.must(err)
 	if !created || len(told) != 1 || told[0].After.Config.MaxLength != 5 || w.vhost().policy(false, "p") == nil {
 		t.Fatalf("created %v, told %v", created, told)
 	}
-	created, err = w.PutPolicy(ctx, "/", "o", true, wish(t, "^q", `{"max-length":3}`), nil)
+	created, err = w.PutPolicy(ctx, "/", "o", true, wish(t, "^q", `{"max-length":3}`))
 	w.must(err)
 	if !created || w.vhost().Queue("q").Config.MaxLength != 3 || w.vhost().policy(true, "o") == nil {
 		t.Error("the operator's policy does not count")
 	}
-	if created, err = w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":2}`), nil); created || err != nil {
+	if created, err = w.PutPolicy(ctx, "/", "p", false, wish(t, "^q", `{"max-length":2}`)); created || err != nil {
 		t.Errorf("created again: %v, %v", created, err)
 	}
 	for _, operator := range []bool{false, true} {
-		existed, err := w.DeletePolicy(ctx, "/", map[bool]string{false: "p", true: "o"}[operator], operator, nil)
-		again, _ := w.DeletePolicy(ctx, "/", "p", operator, nil)
+		existed, err := w.DeletePolicy(ctx, "/", map[bool]string{false: "p", true: "o"}[operator], operator)
+		again, _ := w.DeletePolicy(ctx, "/", "p", operator)
 		if !existed || again || err != nil {
 			t.Errorf("deleted %v, again %v, %v", existed, again, err)
 		}
@@ -143,28 +143,28 @@ func TestPoliciesTakeEffectAtOnce(t *testing.T) {
 	if q := w.vhost().Queue("q"); q.Policy != nil || q.Operator != nil || q.Config.MaxLength >= 0 {
 		t.Errorf("left over: %+v", q.Config)
 	}
-	if _, err := w.PutPolicy(ctx, "none", "p", false, wish(t, "^q", `{"max-length":5}`), nil); !errors.Is(err, ErrNoVHost) {
+	if _, err := w.PutPolicy(ctx, "none", "p", false, wish(t, "^q", `{"max-length":5}`)); !errors.Is(err, ErrNoVHost) {
 		t.Error(err)
 	}
 }
 
 func TestLimitsAndParameters(t *testing.T) {
 	w := newWorld(t)
-	_, err := w.PutUser(ctx, "u", func(r *UserRecord) error { return nil }, nil)
+	_, err := w.PutUser(ctx, "u", func(r *UserRecord) error { return nil })
 	w.must(err)
 	number := func(s string) any { return fromJSON(t, s) }
 	for _, c := range []struct {
 		err  error
 		says string
 	}{
-		{w.SetVHostLimit(ctx, "/", "max-queues", number("5"), nil), ""},
-		{w.SetVHostLimit(ctx, "/", "max-connections", number("-1"), nil), ""},
-		{w.SetVHostLimit(ctx, "/", "max-foo", number("5"), nil), "Validation failed\n\nUnrecognised terms [{<<\"max-foo\">>,5}] in limits\n"},
-		{w.SetVHostLimit(ctx, "/", "max-queues", "5", nil), "Validation failed\n\nmax-queues should be a number, actually was <<\"5\">>\n"},
-		{w.SetVHostLimit(ctx, "none", "max-queues", number("5"), nil), ErrNoVHost.Text},
-		{w.SetUserLimit(ctx, "u", "max-channels", number("7"), nil), ""},
-		{w.SetUserLimit(ctx, "u", "max-foo", number("5"), nil), `Unrecognised terms [{<<"max-foo">>,5}] in user-limits`},
-		{w.SetUserLimit(ctx, "none", "max-channels", number("5"), nil), ErrNoUser.Text},
+		{w.SetVHostLimit(ctx, "/", "max-queues", number("5")), ""},
+		{w.SetVHostLimit(ctx, "/", "max-connections", number("-1")), ""},
+		{w.SetVHostLimit(ctx, "/", "max-foo", number("5")), "Validation failed\n\nUnrecognised terms [{<<\"max-foo\">>,5}] in limits\n"},
+		{w.SetVHostLimit(ctx, "/", "max-queues", "5"), "Validation failed\n\nmax-queues should be a number, actually was <<\"5\">>\n"},
+		{w.SetVHostLimit(ctx, "none", "max-queues", number("5")), ErrNoVHost.Text},
+		{w.SetUserLimit(ctx, "u", "max-channels", number("7")), ""},
+		{w.SetUserLimit(ctx, "u", "max-foo", number("5")), `Unrecognised terms [{<<"max-foo">>,5}] in user-limits`},
+		{w.SetUserLimit(ctx, "none", "max-channels", number("5")), ErrNoUser.Text},
 	} {
 		if got := text(c.err); got != c.says {
 			t.Errorf("%q, want %q", got, c.says)
@@ -176,24 +176,24 @@ func TestLimitsAndParameters(t *testing.T) {
 	if n, ok := w.Catalog().User("u").Limit("max-channels"); n != 7 || !ok {
 		t.Error(n, ok)
 	}
-	w.must(w.ClearVHostLimit(ctx, "/", "max-queues", nil))
-	w.must(w.ClearUserLimit(ctx, "u", "max-channels", nil))
+	w.must(w.ClearVHostLimit(ctx, "/", "max-queues"))
+	w.must(w.ClearUserLimit(ctx, "u", "max-channels"))
 	if _, ok := w.vhost().Limit("max-queues"); ok || len(w.Catalog().User("u").Limits) > 0 {
 		t.Error("a limit is left")
 	}
-	if _, err := w.PutParameter(ctx, "/", "foo", "n", nil, nil); text(err) != "Validation failed\n\ncomponent foo not found\n" {
+	if _, err := w.PutParameter(ctx, "/", "foo", "n", nil); text(err) != "Validation failed\n\ncomponent foo not found\n" {
 		t.Error(err)
 	}
-	created, err := w.PutParameter(ctx, "/", "federation-upstream", "up", fromJSON(t, `{"uri":"amqp://x"}`), nil)
+	created, err := w.PutParameter(ctx, "/", "federation-upstream", "up", fromJSON(t, `{"uri":"amqp://x"}`))
 	w.must(err)
-	global, err := w.PutGlobal(ctx, "g", fromJSON(t, `{"a":1}`), nil)
+	global, err := w.PutGlobal(ctx, "g", fromJSON(t, `{"a":1}`))
 	w.must(err)
 	after := w.restarted()
 	if p := after.VHost("/").Parameter("federation-upstream", "up"); !created || !global || string(p.Value) != `{"uri":"amqp://x"}` || string(after.Global("g").Value) != `{"a":1}` {
 		t.Error("parameters do not last")
 	}
-	existed, err := w.DeleteParameter(ctx, "/", "federation-upstream", "up", nil)
-	gone, err2 := w.DeleteGlobal(ctx, "g", nil)
+	existed, err := w.DeleteParameter(ctx, "/", "federation-upstream", "up")
+	gone, err2 := w.DeleteGlobal(ctx, "g")
 	if !existed || !gone || err != nil || err2 != nil {
 		t.Error(existed, gone, err, err2)
 	}
@@ -203,22 +203,22 @@ func TestLimitsAndParameters(t *testing.T) {
 func TestTopicPermissionsFillNames(t *testing.T) {
 	w := newWorld(t)
 	for _, name := range []string{"z-a", "u"} {
-		_, err := w.PutUser(ctx, name, func(r *UserRecord) error { return nil }, nil)
+		_, err := w.PutUser(ctx, name, func(r *UserRecord) error { return nil })
 		w.must(err)
 	}
 	var fault *pattern.Error
-	if _, err := w.PutTopicPermission(ctx, "/", "z-a", "amq.topic", "[{username}]", "", nil); !errors.As(err, &fault) {
+	if _, err := w.PutTopicPermission(ctx, "/", "z-a", "amq.topic", "[{username}]", ""); !errors.As(err, &fault) {
 		t.Error(err)
 	}
-	if _, err := w.PutTopicPermission(ctx, "/", "u", "none", "", "", nil); !errors.Is(err, ErrNoExchange) {
+	if _, err := w.PutTopicPermission(ctx, "/", "u", "none", "", ""); !errors.Is(err, ErrNoExchange) {
 		t.Error(err)
 	}
-	created, err := w.PutTopicPermission(ctx, "/", "u", "amq.topic", "^{username}$", "", nil)
+	created, err := w.PutTopicPermission(ctx, "/", "u", "amq.topic", "^{username}$", "")
 	w.must(err)
 	if p := w.vhost().TopicPermission("u", "amq.topic"); !created || !p.Permits(Write, "u") || p.Permits(Write, "x") || p.Permits(Read, "u") {
 		t.Error("not what was given")
 	}
-	existed, err := w.DeleteTopicPermissions(ctx, "/", "u", nil, nil)
+	existed, err := w.DeleteTopicPermissions(ctx, "/", "u", nil)
 	w.must(err)
 	if !existed || w.vhost().TopicPermission("u", "amq.topic") != nil {
 		t.Error("still there")

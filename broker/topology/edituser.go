@@ -9,8 +9,8 @@ import (
 )
 
 // PutUser makes a user, or changes what change changes of one that is there.
-func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserRecord) error, durable func(error)) (created bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserRecord) error) (created bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		k := key(sectionUser, name)
 		u := c.User(name)
 		created = u == nil
@@ -34,8 +34,8 @@ func (u *User) guard() meta.Guard {
 }
 
 // DeleteUser removes a user with all permissions. existed tells whether there was one.
-func (e *Editor) DeleteUser(ctx context.Context, name string, durable func(error)) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) DeleteUser(ctx context.Context, name string) (existed bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		u := c.User(name)
 		existed = u != nil
 		if !existed {
@@ -64,11 +64,11 @@ var ErrNoVHostOrUser = &protocol.Error{Code: protocol.CodeNotFound, Text: "vhost
 var ErrNoExchange = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_exchange"}
 
 // PutPermission lets a user do things in a vhost. A pattern that cannot be read is refused.
-func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, write, read string, durable func(error)) (created bool, err error) {
+func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, write, read string) (created bool, err error) {
 	if err := e.checkRights(vhost, configure, write, read); err != nil {
 		return false, err
 	}
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v, u := c.VHost(vhost), c.User(user)
 		if v == nil || u == nil {
 			return meta.Txn{}, ErrNoVHostOrUser
@@ -80,22 +80,22 @@ func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, writ
 }
 
 // DeletePermission takes it back. existed tells whether there was one.
-func (e *Editor) DeletePermission(ctx context.Context, vhost, user string, durable func(error)) (existed bool, err error) {
-	return e.deleteKey(ctx, key(sectionPermission, vhost, user), durable, func(c *Catalog) bool {
+func (e *Editor) DeletePermission(ctx context.Context, vhost, user string) (existed bool, err error) {
+	return e.deleteKey(ctx, key(sectionPermission, vhost, user), func(c *Catalog) bool {
 		v := c.VHost(vhost)
 		return v != nil && v.Permission(user) != nil
 	})
 }
 
 // PutTopicPermission narrows the routing keys that a user may use with an exchange of a vhost.
-func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, write, read string, durable func(error)) (created bool, err error) {
+func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, write, read string) (created bool, err error) {
 	names := TopicPermission{VHost: vhost, User: user}
 	for _, text := range []string{write, read} {
 		if _, err := pattern.Compile(names.filled(text)); err != nil { // as it will be used, with the names in their places
 			return false, &pattern.Error{Pattern: text, Err: err}
 		}
 	}
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v, u := c.VHost(vhost), c.User(user)
 		if v == nil || u == nil {
 			return meta.Txn{}, ErrNoVHostOrUser
@@ -111,8 +111,8 @@ func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, 
 
 // DeleteTopicPermissions takes back what narrows a user's routing keys: for one exchange, or with a nil exchange for all
 // of the vhost. existed tells whether there was any.
-func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string, exchange *string, durable func(error)) (existed bool, err error) {
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string, exchange *string) (existed bool, err error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
 		if v := c.VHost(vhost); v != nil {
 			for p := range v.TopicPermissions {
@@ -131,8 +131,8 @@ func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string,
 var userLimits = append([]string{"max-connections", "max-channels"}, OwnLimits()...)
 
 // SetUserLimit limits what a user may have; value is as JSON gave it.
-func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any, durable func(error)) error {
-	return e.changeLimits(ctx, user, durable, func(limits map[string]int64) error {
+func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any) error {
+	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
 		n, fault := readLimit(userLimits, limit, value, "user-limits")
 		if fault != "" {
 			return &protocol.Error{Code: protocol.CodePreconditionFailed, Text: fault}
@@ -143,8 +143,8 @@ func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any
 }
 
 // ClearUserLimit takes a limit away; one that is not set is fine.
-func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string, durable func(error)) error {
-	return e.changeLimits(ctx, user, durable, func(limits map[string]int64) error {
+func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string) error {
+	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
 		delete(limits, limit)
 		return nil
 	})
@@ -153,12 +153,12 @@ func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string, durable
 // ErrNoUser is returned for a limit of a user that is not there.
 var ErrNoUser = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_user"}
 
-func (e *Editor) changeLimits(ctx context.Context, user string, durable func(error), change func(map[string]int64) error) error {
+func (e *Editor) changeLimits(ctx context.Context, user string, change func(map[string]int64) error) error {
 	_, err := e.PutUser(ctx, user, func(r *UserRecord) error {
 		if r.Limits == nil { // PutUser makes the map for a user there is
 			return ErrNoUser
 		}
 		return change(r.Limits)
-	}, durable)
+	})
 	return err
 }

@@ -25,7 +25,7 @@ var predeclared = []struct {
 }
 
 // PutVHost makes a vhost with its exchanges, or changes what change changes of one that is there. created tells which.
-func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRecord), durable func(error)) (created bool, err error) {
+func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRecord)) (created bool, err error) {
 	var brought []Newcomer
 	var records map[string]*UserRecord
 	var keys []VHostKey
@@ -37,7 +37,7 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 			return false, err
 		}
 	}
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(name)
 		created = v == nil
 		var record VHostRecord
@@ -85,9 +85,9 @@ func (r VHostRecord) clone() VHostRecord {
 func copyLimits(limits map[string]int64) map[string]int64 { return maps.Collect(maps.All(limits)) }
 
 // DeleteVHost removes a vhost and all that is in it. existed tells whether there was one.
-func (e *Editor) DeleteVHost(ctx context.Context, name string, durable func(error)) (existed bool, err error) {
+func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, err error) {
 	var keys []VHostKey
-	err = e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(name)
 		existed = v != nil
 		if !existed {

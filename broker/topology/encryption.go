@@ -81,5 +81,5 @@ func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 
 // ReplaceVHostKeys puts other keys in place of those that a vhost has.
 func (e *Editor) ReplaceVHostKeys(ctx context.Context, name string, change func([]VHostKey) []VHostKey) error {
-	return e.changeVHost(ctx, name, nil, func(r *VHostRecord) { r.Keys = change(r.Keys) })
+	return e.changeVHost(ctx, name, func(r *VHostRecord) { r.Keys = change(r.Keys) })
 }

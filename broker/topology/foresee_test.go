@@ -17,7 +17,7 @@ import (
 func (w *world) setPolicy(name, pattern string, priority int, operator bool) error {
 	_, err := w.PutPolicy(ctx, "/", name, operator, PolicyWish{
 		Pattern: pattern, Priority: json.Number(fmt.Sprint(priority)), Definition: map[string]any{"max-length": json.Number("5")},
-	}, nil)
+	})
 	return err
 }
 
@@ -32,7 +32,7 @@ func TestPoliciesChangeAsIfAllWereAskedAnew(t *testing.T) {
 	for range 300 {
 		name, operator := fmt.Sprintf("p%d", r.IntN(6)), r.IntN(3) == 0
 		if r.IntN(3) == 0 {
-			_, err := w.DeletePolicy(ctx, "/", name, operator, nil)
+			_, err := w.DeletePolicy(ctx, "/", name, operator)
 			w.must(err)
 		} else {
 			w.must(w.setPolicy(name, patterns[r.IntN(len(patterns))], r.IntN(3), operator))
@@ -73,10 +73,10 @@ func TestASlowPatternIsRefused(t *testing.T) {
 	if !errors.As(err, &refusal) || !strings.Contains(refusal.Text, "too long for the name") || w.vhost().policy(false, "slow") != nil {
 		t.Errorf("a policy: %v", err)
 	}
-	_, err = w.PutUser(ctx, "u", func(*UserRecord) error { return nil }, nil)
+	_, err = w.PutUser(ctx, "u", func(*UserRecord) error { return nil })
 	w.must(err)
 	var pattern *pattern.Error
-	if _, err := w.PutPermission(ctx, "/", "u", slow, "", "", nil); !errors.As(err, &pattern) {
+	if _, err := w.PutPermission(ctx, "/", "u", slow, "", ""); !errors.As(err, &pattern) {
 		t.Errorf("a permission: %v", err)
 	} else if says, _ := pattern.Describe(); !strings.Contains(says, "too slow") {
 		t.Errorf("a permission: %s", says)

@@ -60,11 +60,11 @@ func TestObjectsOfHostileNames(t *testing.T) {
 		w.exchange("x"+name, "topic")
 		w.queue("q" + name)
 		w.bind(to("x"+name, "q"+name, name, "/%\x00", name), toX("x"+name, "x"+name, name))
-		_, err := w.PutVHost(ctx, name, nil, nil)
+		_, err := w.PutVHost(ctx, name, nil)
 		w.must(err)
-		_, err = w.PutUser(ctx, name, func(r *UserRecord) error { r.PasswordHash = name; return nil }, nil)
+		_, err = w.PutUser(ctx, name, func(r *UserRecord) error { r.PasswordHash = name; return nil })
 		w.must(err)
-		_, err = w.PutPermission(ctx, name, name, "a", "b", "c", nil)
+		_, err = w.PutPermission(ctx, name, name, "a", "b", "c")
 		w.must(err)
 		for _, other := range []string{"a", "\x00", "a\x00b", "b"} {
 			w.write(key(sectionTopic, "/", name, other), `{"write":"^w$","read":"^r$"}`)
@@ -83,10 +83,10 @@ func TestObjectsOfHostileNames(t *testing.T) {
 			}
 			w.must(w.DeleteQueue(ctx, "/", "q"+clean, 0, nil))
 			w.must(w.DeleteExchange(ctx, "/", "x"+name, false, &actor{}, nil))
-			_, err := w.DeleteUser(ctx, name, nil)
+			_, err := w.DeleteUser(ctx, name)
 			w.must(err)
 			if name != "/" {
-				_, err = w.DeleteVHost(ctx, name, nil)
+				_, err = w.DeleteVHost(ctx, name)
 				w.must(err)
 			}
 		}

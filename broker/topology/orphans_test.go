@@ -79,46 +79,46 @@ var deletions = []struct {
 	{"a user with permissions", func(w *world) {
 		w.user("gone")
 		for i := range 10 {
-			_, err := w.PutVHost(ctx, fmt.Sprint(i), nil, nil)
+			_, err := w.PutVHost(ctx, fmt.Sprint(i), nil)
 			w.must(err)
-			_, err = w.PutPermission(ctx, fmt.Sprint(i), "gone", ".*", ".*", ".*", nil)
+			_, err = w.PutPermission(ctx, fmt.Sprint(i), "gone", ".*", ".*", ".*")
 			w.must(err)
-			_, err = w.PutTopicPermission(ctx, fmt.Sprint(i), "gone", "amq.topic", ".*", ".*", nil)
+			_, err = w.PutTopicPermission(ctx, fmt.Sprint(i), "gone", "amq.topic", ".*", ".*")
 			w.must(err)
 		}
-	}, func(e *Editor) error { _, err := e.DeleteUser(ctx, "gone", nil); return err }, func(w *world) {
+	}, func(e *Editor) error { _, err := e.DeleteUser(ctx, "gone"); return err }, func(w *world) {
 		w.user("gone")
-		_, err := w.PutPermission(ctx, "3", "gone", "", "", "", nil)
+		_, err := w.PutPermission(ctx, "3", "gone", "", "", "")
 		w.must(err)
 	}},
 	{"a vhost with everything", func(w *world) {
 		w.user("u")
 		w.full("gone")
-	}, func(e *Editor) error { _, err := e.DeleteVHost(ctx, "gone", nil); return err }, func(w *world) {
-		_, err := w.PutVHost(ctx, "gone", nil, nil)
+	}, func(e *Editor) error { _, err := e.DeleteVHost(ctx, "gone"); return err }, func(w *world) {
+		_, err := w.PutVHost(ctx, "gone", nil)
 		w.must(err)
 	}},
 }
 
 func (w *world) user(name string) {
 	w.t.Helper()
-	_, err := w.PutUser(ctx, name, func(r *UserRecord) error { r.PasswordHash = "h"; return nil }, nil)
+	_, err := w.PutUser(ctx, name, func(r *UserRecord) error { r.PasswordHash = "h"; return nil })
 	w.must(err)
 }
 
 // full makes a vhost with one of each.
 func (w *world) full(vhost string) {
 	w.t.Helper()
-	_, err := w.PutVHost(ctx, vhost, nil, nil)
+	_, err := w.PutVHost(ctx, vhost, nil)
 	w.must(err)
-	_, err = w.PutPermission(ctx, vhost, "u", ".*", ".*", ".*", nil)
+	_, err = w.PutPermission(ctx, vhost, "u", ".*", ".*", ".*")
 	w.must(err)
-	_, err = w.PutTopicPermission(ctx, vhost, "u", "amq.topic", ".*", ".*", nil)
+	_, err = w.PutTopicPermission(ctx, vhost, "u", "amq.topic", ".*", ".*")
 	w.must(err)
-	_, err = w.PutParameter(ctx, vhost, "federation-upstream-set", "n", []any{}, nil)
+	_, err = w.PutParameter(ctx, vhost, "federation-upstream-set", "n", []any{})
 	w.must(err)
 	for _, operator := range []bool{false, true} {
-		_, err = w.PutPolicy(ctx, vhost, "p", operator, PolicyWish{Pattern: ".*", Definition: map[string]any{"max-length": json.Number("1")}}, nil)
+		_, err = w.PutPolicy(ctx, vhost, "p", operator, PolicyWish{Pattern: ".*", Definition: map[string]any{"max-length": json.Number("1")}})
 		w.must(err)
 	}
 	for _, name := range []string{"q", "r"} {
@@ -188,7 +188,7 @@ func TestADeletionThatDoesNotKnowEverything(t *testing.T) {
 		func(w *world) { w.bind(to("gone", "q", "late"), toX("before", "gone", "late")) },
 		func(w *world) { w.bind(toX("before", "gone", "late")) },
 		func(w *world) {
-			_, err := w.PutPermission(ctx, "/", "gone", ".*", ".*", ".*", nil)
+			_, err := w.PutPermission(ctx, "/", "gone", ".*", ".*", ".*")
 			w.must(err)
 		},
 		func(w *world) {

@@ -12,9 +12,9 @@ import (
 
 func TestQueueDeclareChecks(t *testing.T) {
 	w := newWorld(t, func(o *Options) { o.QueueLimit = 4 })
-	_, err := w.PutVHost(ctx, "small", func(r *VHostRecord) { r.Limits = map[string]int64{"max-queues": 1} }, nil)
+	_, err := w.PutVHost(ctx, "small", func(r *VHostRecord) { r.Limits = map[string]int64{"max-queues": 1} })
 	w.must(err)
-	_, err = w.PutVHost(ctx, "none", func(r *VHostRecord) { r.Limits = map[string]int64{"max-queues": 0, "max-connections": -1} }, nil)
+	_, err = w.PutVHost(ctx, "none", func(r *VHostRecord) { r.Limits = map[string]int64{"max-queues": 0, "max-connections": -1} })
 	w.must(err)
 	own := Owner{Node: 1, Session: 5}
 	for _, c := range []struct {

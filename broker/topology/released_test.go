@@ -16,15 +16,15 @@ func TestNewPatternsWaitForTheUpgrade(t *testing.T) {
 		return PolicyWish{Pattern: text, Definition: map[string]any{"max-length": json.Number("1")}}
 	}
 	ways := map[string]func(w *world, text string) (bool, error){
-		"policy":          func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", false, policy(text), nil) },
-		"operator policy": func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", true, policy(text), nil) },
-		"permission":      func(w *world, text string) (bool, error) { return w.PutPermission(ctx, "/", "u", "", ".*", text, nil) },
+		"policy":          func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", false, policy(text)) },
+		"operator policy": func(w *world, text string) (bool, error) { return w.PutPolicy(ctx, "/", "p", true, policy(text)) },
+		"permission":      func(w *world, text string) (bool, error) { return w.PutPermission(ctx, "/", "u", "", ".*", text) },
 		"topic permission": func(w *world, text string) (bool, error) {
-			return w.PutTopicPermission(ctx, "/", "u", "amq.topic", "^{username}", text, nil)
+			return w.PutTopicPermission(ctx, "/", "u", "amq.topic", "^{username}", text)
 		},
 		"user of a new vhost": func(w *world, text string) (bool, error) {
 			w.Newcomers = []Newcomer{{Name: "u", VHosts: pattern.Stored(""), Write: text}}
-			return w.PutVHost(ctx, "new", func(*VHostRecord) {}, nil)
+			return w.PutVHost(ctx, "new", func(*VHostRecord) {})
 		},
 	}
 	released := map[string]bool{`^\Qa.b\E`: true, `^(?!amq\.)(a)\1`: true, `^a++b`: false, `^(?!amq\.)\Qa.b\E`: false, `^(a(?1)?b)`: false, `a\hb`: false}
@@ -32,7 +32,7 @@ func TestNewPatternsWaitForTheUpgrade(t *testing.T) {
 		for text, known := range released {
 			old := true
 			w := newWorld(t, func(o *Options) { o.Old = func() bool { return old } })
-			_, err := w.PutUser(ctx, "u", func(*UserRecord) error { return nil }, nil)
+			_, err := w.PutUser(ctx, "u", func(*UserRecord) error { return nil })
 			w.must(err)
 			if _, err = put(w, text); known != (err == nil) || !known && !strings.Contains(err.Error(), "finalise the upgrade") {
 				t.Errorf("%s with %s, before the upgrade is finalised: %v", name, text, err)

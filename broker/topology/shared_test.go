@@ -137,7 +137,7 @@ func TestTheNextChangeHasItsTurn(t *testing.T) {
 	made := make(chan error, changes)
 	for _, name := range []string{"a", "b", "c"} {
 		go func() {
-			_, err := w.PutVHost(ctx, name, nil, nil)
+			_, err := w.PutVHost(ctx, name, nil)
 			made <- err
 		}()
 	}

@@ -54,7 +54,7 @@ func newWorld(t testing.TB, change ...func(*Options)) *world {
 	w := &world{t: t, memory: meta.NewMemory(nil, 0), disk: map[string]meta.KV{}}
 	w.memory.Persist = w.persist
 	w.Editor = open(t, w.memory, change...)
-	_, err := w.PutVHost(ctx, "/", nil, nil)
+	_, err := w.PutVHost(ctx, "/", nil)
 	w.must(err)
 	return w
 }

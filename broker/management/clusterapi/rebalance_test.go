@@ -20,7 +20,7 @@ func TestRebalanceMovesTheGroupsOfQueuesThatMatch(t *testing.T) {
 	})
 	for _, vhost := range []string{"a", "b"} {
 		if err == nil {
-			_, err = editor.PutVHost(t.Context(), vhost, nil, nil)
+			_, err = editor.PutVHost(t.Context(), vhost, nil)
 		}
 		for _, name := range []string{"orders", "mails"} {
 			if group++; err == nil {

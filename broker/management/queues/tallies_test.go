@@ -39,7 +39,7 @@ func oneQueue(t *testing.T) (*API, *group.Group) {
 	must(err)
 	t.Cleanup(func() { must(g.Close()) })
 	editor.Listen(func(c topology.Change) { g.Follow(c.Queues) })
-	_, err = editor.PutVHost(t.Context(), "/", nil, nil)
+	_, err = editor.PutVHost(t.Context(), "/", nil)
 	must(err)
 	_, err = editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}, auth.System, nil)
 	must(err)
