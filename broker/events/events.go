@@ -145,11 +145,7 @@ func (a *Announcer) Room(queue.SessionKey, group.Waker) bool { return true }
 
 // heard tells whether somebody has bound something to an exchange.
 func (a *Announcer) heard(vhost, exchange string) bool {
-	v := a.Catalog().VHost(vhost)
-	if v == nil {
-		return false
-	}
-	x := v.Exchange(exchange)
+	x := a.Catalog().VHost(vhost).Exchange(exchange)
 	return x != nil && !x.Unbound()
 }
 

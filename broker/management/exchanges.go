@@ -90,8 +90,7 @@ func (q *request) declareExchange(vhost, name string, body api.Object) (created 
 	if d.Arguments, err = fields.Arguments(body); err != nil {
 		return false, err
 	}
-	v := q.Catalog.VHost(vhost)
-	created = v == nil || v.Exchange(topology.CleanName(name)) == nil
+	created = q.Catalog.VHost(vhost).Exchange(topology.CleanName(name)) == nil
 	return created, q.Act(func(by topology.Actor) error { return q.Editor.DeclareExchange(q.Context(), d, by, nil) })
 }
 

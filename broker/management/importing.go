@@ -334,13 +334,13 @@ func ends(v *topology.VHost, w []string) error {
 	lack := func(kind, name string) {
 		absent = append(absent, fmt.Sprintf("{not_found,{resource,%s,%s,%s}}", erlang.Term(w[0]), kind, erlang.Term(name)))
 	}
-	if v == nil || v.Exchange(w[1]) == nil {
+	if v.Exchange(w[1]) == nil {
 		lack("exchange", w[1])
 	}
 	switch {
-	case w[3] == "exchange" && (v == nil || v.Exchange(w[2]) == nil):
+	case w[3] == "exchange" && v.Exchange(w[2]) == nil:
 		lack("exchange", w[2])
-	case w[3] == "queue" && (v == nil || v.Queue(w[2]) == nil):
+	case w[3] == "queue" && v.Queue(w[2]) == nil:
 		lack("queue", w[2])
 	case w[3] != "queue" && w[3] != "exchange":
 		return api.BadRequest("a binding leads to a queue or an exchange")

@@ -248,11 +248,21 @@ func (c *Catalog) QueueByID(id uint64) *Queue {
 	return q
 }
 
-// Exchange finds an exchange.
-func (v *VHost) Exchange(name string) *Exchange { return find(v.exchanges, name) }
+// Exchange finds an exchange. A vhost that is nil has none.
+func (v *VHost) Exchange(name string) *Exchange {
+	if v == nil {
+		return nil
+	}
+	return find(v.exchanges, name)
+}
 
-// Queue finds a queue.
-func (v *VHost) Queue(name string) *Queue { return find(v.queues, name) }
+// Queue finds a queue. A vhost that is nil has none.
+func (v *VHost) Queue(name string) *Queue {
+	if v == nil {
+		return nil
+	}
+	return find(v.queues, name)
+}
 
 // Permission finds what a user may do.
 func (v *VHost) Permission(user string) *Permission { return find(v.permissions, user) }

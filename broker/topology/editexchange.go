@@ -155,10 +155,10 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 			return meta.Txn{}, refusal
 		}
 		v := c.VHost(vhost)
-		if v == nil || v.Exchange(name) == nil {
+		x := v.Exchange(name)
+		if x == nil {
 			return meta.Txn{}, nil
 		}
-		x := v.Exchange(name)
 		if ifUnused && x.outgoing.Len() > 0 {
 			return meta.Txn{}, protocol.PreconditionFailed("%s in use", check.ExchangeName(vhost, name))
 		}

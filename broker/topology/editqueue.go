@@ -267,9 +267,6 @@ func randomID() uint64 {
 func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64, durable func(error)) error {
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
-		if v == nil {
-			return meta.Txn{}, nil
-		}
 		q := v.Queue(name)
 		if q == nil || id != 0 && q.ID != id {
 			return meta.Txn{}, nil

@@ -62,8 +62,7 @@ func churn(before *Catalog, ops []meta.Op) (created, deleted uint64) {
 		if section != sectionQueue {
 			continue
 		}
-		v := before.VHost(names[0])
-		switch was := v != nil && v.Queue(names[1]) != nil; {
+		switch was := before.VHost(names[0]).Queue(names[1]) != nil; {
 		case was && op.Value == nil:
 			deleted++
 		case !was && op.Value != nil:
@@ -238,14 +237,12 @@ func tellExchange(t *transition, names []string, value []byte) []Event {
 	if value == nil {
 		return one("exchange.deleted", which...)
 	}
-	if v := t.before.VHost(names[0]); v != nil && v.Exchange(names[1]) != nil {
+	if t.before.VHost(names[0]).Exchange(names[1]) != nil {
 		return nil
 	}
 	r, policy := record[ExchangeRecord](value), ""
-	if v := t.after.VHost(names[0]); v != nil {
-		if x := v.Exchange(names[1]); x != nil && x.Policy != nil {
-			policy = x.Policy.Name
-		}
+	if x := t.after.VHost(names[0]).Exchange(names[1]); x != nil && x.Policy != nil {
+		policy = x.Policy.Name
 	}
 	return one("exchange.created", append(which, field("type", r.Type), field("durable", r.Durable),
 		field("auto_delete", r.AutoDelete), field("internal", r.Internal),
@@ -254,10 +251,7 @@ func tellExchange(t *transition, names []string, value []byte) []Event {
 
 func tellQueue(t *transition, names []string, value []byte) []Event {
 	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
-	var before *Queue
-	if v := t.before.VHost(names[0]); v != nil {
-		before = v.Queue(names[1])
-	}
+	before := t.before.VHost(names[0]).Queue(names[1])
 	if value == nil {
 		if before != nil {
 			which = append(which, field("type", check.QueueTypes[before.Type]))
@@ -299,11 +293,7 @@ func tellBinding(t *transition, names []string, value []byte) []Event {
 
 // unbindsItself tells whether a classic queue or a stream was deleted: RabbitMQ removes their bindings in its own name.
 func (t *transition) unbindsItself(vhost, name string) bool {
-	v := t.before.VHost(vhost)
-	if v == nil {
-		return false
-	}
-	q := v.Queue(name)
+	q := t.before.VHost(vhost).Queue(name)
 	return q != nil && q.Type != "quorum" && t.after.QueueByID(q.ID) == nil
 }
 

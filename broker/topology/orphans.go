@@ -43,11 +43,7 @@ func (b *builder) orphanEdges(v *VHost, of ...edges) {
 // which has removed nothing itself. They are shown until they go, and may be bound again until then.
 func (b *builder) leaveEmptied() {
 	for _, x := range b.emptied {
-		v := b.vhost(x.VHost)
-		if v == nil {
-			continue
-		}
-		if now := v.Exchange(x.Name); now != nil && now.AutoDelete && now.outgoing.Len() == 0 {
+		if now := b.vhost(x.VHost).Exchange(x.Name); now != nil && now.AutoDelete && now.outgoing.Len() == 0 {
 			b.orphan(now.key(), now.Revision)
 		}
 	}

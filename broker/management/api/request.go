@@ -204,16 +204,10 @@ func ExchangeName(inPath string) string {
 
 // Exchange finds the exchange of the path.
 func (q *Request) Exchange() (*topology.Exchange, error) {
-	if v := q.Catalog.VHost(q.Values["vhost"]); v != nil {
-		return Found(v.Exchange(ExchangeName(q.Values["name"])))
-	}
-	return nil, ErrNotFound
+	return Found(q.Catalog.VHost(q.Values["vhost"]).Exchange(ExchangeName(q.Values["name"])))
 }
 
 // Queue finds the queue of the path.
 func (q *Request) Queue() (*topology.Queue, error) {
-	if v := q.Catalog.VHost(q.Values["vhost"]); v != nil {
-		return Found(v.Queue(q.Values["name"]))
-	}
-	return nil, ErrNotFound
+	return Found(q.Catalog.VHost(q.Values["vhost"]).Queue(q.Values["name"]))
 }

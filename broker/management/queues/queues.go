@@ -332,8 +332,7 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 	if d.Arguments, err = fields.Arguments(body); err != nil {
 		return false, err
 	}
-	v := q.Catalog.VHost(vhost)
-	created = v == nil || v.Queue(topology.CleanName(name)) == nil
+	created = q.Catalog.VHost(vhost).Queue(topology.CleanName(name)) == nil
 	if name == "" {
 		d.Generated = topology.RandomName("amq.gen-")
 	}
