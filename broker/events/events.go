@@ -10,7 +10,6 @@ package events
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,7 +158,7 @@ func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
 
 // event makes the message of an event.
 func (a *Announcer) event(name, user string, now int64, headers protocol.Table) announcement {
-	if user != "" && !has(headers, topology.ActorField) {
+	if _, named := headers.Get(topology.ActorField); user != "" && !named {
 		headers = append(headers, protocol.Field{Key: topology.ActorField, Value: user})
 	}
 	headers = append(headers, protocol.Field{Key: "timestamp_in_ms", Value: now})
@@ -170,12 +169,8 @@ func (a *Announcer) event(name, user string, now int64, headers protocol.Table) 
 	return announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)}
 }
 
-func has(t protocol.Table, key string) bool {
-	return slices.ContainsFunc(t, func(f protocol.Field) bool { return f.Key == key })
-}
-
 // Done says what a change of the metadata has brought about.
-func (a *Announcer) Done(by string, before *topology.Catalog, done func() []topology.Event) {
+func (a *Announcer) Done(by string, done func() []topology.Event) {
 	if a == nil || !a.heard(a.VHost, eventExchange) {
 		return
 	}
@@ -256,7 +251,7 @@ func (a *Announcer) publishChange(c *change) {
 		if a.ctx.Err() != nil {
 			return
 		}
-		if e.Name == "queue.created" && has(e.Fields, "owner_pid") { // a classic queue
+		if _, classic := e.Fields.Get("owner_pid"); classic && e.Name == "queue.created" {
 			e.Fields = append(e.Fields, protocol.Field{Key: "leader", Value: a.Name}, protocol.Field{Key: "members", Value: protocol.Array{a.Name}})
 		}
 		one := a.event(e.Name, c.by, c.atMs, e.Fields)

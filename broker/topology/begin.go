@@ -22,10 +22,7 @@ type VHostPolicy struct {
 // OperatorPolicy makes a record of an operator policy, or says why it cannot be.
 func OperatorPolicy(w PolicyWish) (PolicyRecord, error) {
 	record, refusal := w.check(true)
-	if refusal != nil {
-		return record, refusal
-	}
-	return record, nil
+	return record, orNil(refusal)
 }
 
 // createVHost makes a vhost with the exchanges, limits and operator policies it begins with.

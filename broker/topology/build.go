@@ -49,9 +49,9 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	if slices.ContainsFunc(parsed, parsedKV.limits) {
 		next.Turn = e.Revision
 	}
-	for i := len(parsed) - 1; i >= 0; i-- { // what goes, goes before what it refers to
-		if parsed[i].Value == nil {
-			b.remove(parsed[i])
+	for _, kv := range slices.Backward(parsed) { // what goes, goes before what it refers to
+		if kv.Value == nil {
+			b.remove(kv)
 		}
 	}
 	for _, kv := range parsed {
@@ -199,7 +199,7 @@ func (b *builder) putExchange(v *VHost, kv parsedKV) error {
 	}
 	x.kind, x.routing, x.Index, x.Table = kind, kind.Routing(x.Arguments), index, x.Arguments.Decode()
 	x.target = &matching.Target{Name: x.Name, Exchange: true}
-	x.applyPolicy(v)
+	x.setPolicy(first(v.policies, x.fits))
 	b.removeExchange(v, x.Name)
 	if x.Behind != nil {
 		b.remember(x)
@@ -280,13 +280,15 @@ func (b *builder) remove(kv parsedKV) {
 	case sectionParameter:
 		v.parameters = v.parameters.Delete(pair(name, kv.names[2]))
 	case sectionPolicy, sectionOperator:
-		b.removePolicy(v, kv)
+		b.setPolicies(v, name, kv.section == sectionOperator, nil)
 	case sectionExchange:
 		b.removeExchange(v, name)
 	case sectionQueue:
 		b.removeQueue(v, name)
 	case sectionBinding:
-		b.removeBinding(v, kv)
+		if e := edge(kv); e != nil {
+			b.detach(v, e)
+		}
 	}
 }
 

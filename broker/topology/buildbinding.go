@@ -117,12 +117,6 @@ func (b *builder) changeIncoming(v *VHost, e *Edge, change func(edges) edges) {
 	}
 }
 
-func (b *builder) removeBinding(v *VHost, kv parsedKV) {
-	if e := edge(kv); e != nil {
-		b.detach(v, e)
-	}
-}
-
 // detach takes an edge out of the copies of both its ends.
 func (b *builder) detach(v *VHost, e *Edge) {
 	if source := v.Exchange(e.Source); source != nil {

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -26,11 +28,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	c.Durable, c.AutoDelete, c.Exclusive = q.Durable, q.AutoDelete, q.Exclusive
 	switch q.Type {
 	case "quorum":
-		c.Type = queue.Quorum
-		c.DeliveryLimit = quorumDeliveryLimit
-		if n, ok := s.deliveryLimit(); ok {
-			c.DeliveryLimit = max(n, queue.None)
-		}
+		c.Type, c.DeliveryLimit = queue.Quorum, s.deliveryLimit()
 	case "stream":
 		c.Type = queue.Stream
 	}
@@ -78,13 +76,10 @@ func (s *settings) numbers(name string) []int64 {
 
 // lowest is the lowest of all that is said, queue.None if nothing is.
 func (s *settings) lowest(name string) int64 {
-	lowest := int64(queue.None)
-	for _, n := range s.numbers(name) {
-		if lowest == queue.None || n < lowest {
-			lowest = n
-		}
+	if list := s.numbers(name); len(list) > 0 {
+		return slices.Min(list)
 	}
-	return lowest
+	return queue.None
 }
 
 // age is the lower of what argument and policy say of x-max-age, in milliseconds.
@@ -99,21 +94,16 @@ func (s *settings) age() int64 {
 	return lowest
 }
 
-// deliveryLimit is the lowest of all, but the highest if somebody says unlimited, which is negative.
-func (s *settings) deliveryLimit() (int64, bool) {
-	list := s.numbers("delivery-limit")
-	if len(list) == 0 {
-		return 0, false
+// deliveryLimit is the lowest of all that is said. Unlimited, which is negative, holds only if nobody says anything else.
+func (s *settings) deliveryLimit() int64 {
+	said := s.numbers("delivery-limit")
+	if len(said) == 0 {
+		return quorumDeliveryLimit
 	}
-	limit := list[0]
-	for _, n := range list[1:] {
-		if limit < 0 || n < 0 {
-			limit = max(limit, n)
-		} else {
-			limit = min(limit, n)
-		}
+	if limits := slices.DeleteFunc(said, func(n int64) bool { return n < 0 }); len(limits) > 0 {
+		return slices.Min(limits)
 	}
-	return limit, true
+	return queue.None
 }
 
 // firstText is what the first of the sources says that says anything.

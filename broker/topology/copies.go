@@ -49,7 +49,7 @@ func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 		return 0
 	}
 	for _, policies := range [][]*Policy{v.policies, v.operators} {
-		if n, ok := first(policies, func(p *Policy) bool { return p.forQueue(q) }).number(key); ok {
+		if n, ok := first(policies, q.fits).number(key); ok {
 			most = max(most, n)
 		}
 	}

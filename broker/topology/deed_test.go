@@ -11,7 +11,7 @@ import (
 func TestEventsHaveNoSecrets(t *testing.T) {
 	var told strings.Builder
 	w := newWorld(t, func(o *Options) {
-		o.Changed = func(_ string, _ *Catalog, done func() []Event) {
+		o.Changed = func(_ string, done func() []Event) {
 			for _, d := range done() {
 				fmt.Fprintln(&told, d.Name, d.Fields)
 			}

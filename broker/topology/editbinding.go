@@ -53,11 +53,11 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		}
 		with := guard.Key // whoever binds: what does not last is on the node of an end
 		if lasting {
-			with = key(sectionExchange, v.Name, w.Source)
+			with = source.key()
 		}
 		op := put(edge.key, e.nextBinding(source), !e.endures(&source.ExchangeRecord) || !lasting)
 		op.With = with
-		return meta.Txn{Guards: []meta.Guard{guard, {Key: key(sectionExchange, v.Name, w.Source), Revision: source.Revision}}, Ops: []meta.Op{op}}, nil
+		return meta.Txn{Guards: []meta.Guard{guard, {Key: source.key(), Revision: source.Revision}}, Ops: []meta.Op{op}}, nil
 	})
 }
 
@@ -116,7 +116,7 @@ func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, last
 		if x == nil {
 			return guard, false, protocol.NotFound("no %s", check.ExchangeName(v.Name, w.Destination))
 		}
-		return meta.Guard{Key: key(sectionExchange, v.Name, x.Name), Revision: x.Revision}, e.endures(&x.ExchangeRecord), nil
+		return meta.Guard{Key: x.key(), Revision: x.Revision}, e.endures(&x.ExchangeRecord), nil
 	}
 	q := v.Queue(w.Destination)
 	if q == nil {

@@ -33,7 +33,7 @@ func DefaultExchange(name string) *protocol.Error {
 // DeclareExchange makes an exchange, or finds that the one there is just so.
 func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by Actor, durable func(error)) error {
 	d.Name = CleanName(d.Name)
-	defer e.foreseeName(d.VHost, d.Name)()
+	defer e.foreseeName(d.VHost, d.Name).forget()
 	plan := func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(d.VHost)
 		if v == nil {
@@ -104,7 +104,7 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 		return refusal
 	}
 	x := &Exchange{Name: d.Name}
-	if refusal := v.admits(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), func(p *Policy) bool { return p.forExchange(x) }); refusal != nil {
+	if refusal := v.admits(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits); refusal != nil {
 		return refusal
 	}
 	if e.ExchangeLimit > 0 {

@@ -55,9 +55,9 @@ type Options struct {
 	QueueLimit        int64 // queues in all vhosts; 0: no limit
 	ExchangeLimit     int64 // exchanges in all vhosts; 0: no limit
 	VHostLimit        int64 // vhosts; 0: no limit
-	// Changed is told of every change that this Editor has made: who asked, the Catalog it was planned on, and what to ask for
-	// what it has brought about. It must not wait; nil if nobody wants to know.
-	Changed func(by string, before *Catalog, done func() []Event)
+	// Changed is told of every change that this Editor has made: who asked, and what to ask for what it has brought about.
+	// It must not wait; nil if nobody wants to know.
+	Changed func(by string, done func() []Event)
 	// Churned is told how many queues a change of this Editor has made and removed. It must not wait; nil if nobody counts.
 	Churned func(created, deleted uint64)
 	// Newcomers are the users that new vhosts bring with them.
@@ -212,7 +212,7 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 		e.Churned(churn(c, txn.Ops))
 	}
 	if e.Changed != nil {
-		e.Changed(by(ctx), c, func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(txn.Ops) })
+		e.Changed(by(ctx), func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(txn.Ops) })
 	}
 	if e.Others == nil {
 		return false, nil

@@ -27,22 +27,22 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	if refusal != nil {
 		return false, refusal
 	}
-	forget, err := e.foreseePolicy(vhost, name, operator, &record.Pattern)
+	foreseen, err := e.foreseePolicy(vhost, name, operator, &record.Pattern)
 	if err != nil {
 		return false, check.ValidationError(err.Error())
 	}
-	defer forget()
+	defer foreseen.forget()
 	isThere := func(v *VHost) bool { return v.policy(operator, name) != nil }
 	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, isThere)
 }
 
 // DeletePolicy removes a policy. existed tells whether there was one.
 func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator bool) (existed bool, err error) {
-	forget, err := e.foreseePolicy(vhost, name, operator, nil)
+	foreseen, err := e.foreseePolicy(vhost, name, operator, nil)
 	if err != nil {
 		return false, err
 	}
-	defer forget()
+	defer foreseen.forget()
 	return e.deleteKey(ctx, key(policySection(operator), vhost, name), func(c *Catalog) bool {
 		v := c.VHost(vhost)
 		return v != nil && v.policy(operator, name) != nil

@@ -46,7 +46,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 	d.Name = CleanName(d.Name)
 	generated := d.Name == ""
 	name := d.Name
-	defer e.foreseeName(d.VHost, name)()
+	defer e.foreseeName(d.VHost, name).forget()
 	var found *Queue
 	plan := func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(d.VHost)
@@ -214,7 +214,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 	if refusal := cmp.Or(check.QueueArguments(q.Type, where, q.Table), checkProperties(q, where)); refusal != nil {
 		return refusal
 	}
-	if refusal := v.admits(where, q.Name, q.Table, func(p *Policy) bool { return p.forQueue(q) }); refusal != nil {
+	if refusal := v.admits(where, q.Name, q.Table, q.fits); refusal != nil {
 		return refusal
 	}
 	if !q.Durable && !q.Exclusive && e.Forbidden["transient_nonexcl_queues"] {

@@ -309,7 +309,7 @@ func Terms(t protocol.Table) protocol.Array {
 func limitTable(limits map[string]int64) protocol.Table {
 	var t protocol.Table
 	for name, n := range limits {
-		t = append(t, protocol.Field{Key: name, Value: n})
+		t = append(t, field(name, n))
 	}
 	return t.Sorted()
 }

@@ -10,9 +10,6 @@ import (
 // What patterns cost, whoever writes them pays: they are asked for names before the Editor has its turn, in which everybody else
 // waits, and give it the answers then.
 
-// nothing is what there is to forget when nothing was foreseen.
-func nothing() {}
-
 // answers has, for each pattern that has answered ahead, the function that makes it forget.
 type answers []func()
 
@@ -22,63 +19,54 @@ func (a answers) forget() {
 	}
 }
 
-// names are those of all queues and exchanges of the vhost.
-func (v *VHost) names(visit func(string) bool) {
-	going := true
-	v.Queues(func(q *Queue) bool { going = visit(q.Name); return going })
-	if going {
-		v.Exchanges(func(x *Exchange) bool { return visit(x.Name) })
+// names are those of the queues and exchanges of the vhost that a policy applies to; of all, if it is nil.
+func (v *VHost) names(with *Policy) iter.Seq[string] {
+	return func(visit func(string) bool) {
+		for q := range v.Queues {
+			if (with == nil || q.Policy == with || q.Operator == with) && !visit(q.Name) {
+				return
+			}
+		}
+		for x := range v.Exchanges {
+			if (with == nil || x.Policy == with) && !visit(x.Name) {
+				return
+			}
+		}
 	}
 }
 
 // foreseePolicy asks what a change of a policy makes the Editor ask: the new pattern for all names, the other ones for what has the
 // policy now. text is nil if the policy goes. It refuses a pattern that is too slow.
-func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) (forget func(), err error) {
+func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) (all answers, err error) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
-		return nothing, nil
+		return nil, nil
 	}
-	var all answers
 	if text != nil {
-		f, err := pattern.Stored(*text).Foresee(v.names)
+		f, err := pattern.Stored(*text).Foresee(v.names(nil))
 		if err != nil {
-			return nothing, err
+			return nil, err
 		}
 		all = append(all, f)
 	}
 	replaced := v.policy(operator, name)
 	if replaced == nil {
-		return all.forget, nil
+		return all, nil
 	}
 	for _, p := range v.Policies(operator) {
-		if f, err := p.pattern.Foresee(v.namesWith(replaced)); err == nil && p != replaced {
+		if f, err := p.pattern.Foresee(v.names(replaced)); err == nil && p != replaced {
 			all = append(all, f)
 		}
 	}
-	return all.forget, nil
-}
-
-// namesWith are those of the queues and exchanges that a policy applies to.
-func (v *VHost) namesWith(p *Policy) iter.Seq[string] {
-	return func(visit func(string) bool) {
-		going := true
-		v.Queues(func(q *Queue) bool {
-			going = q.Policy != p && q.Operator != p || visit(q.Name)
-			return going
-		})
-		if going {
-			v.Exchanges(func(x *Exchange) bool { return x.Policy != p || visit(x.Name) })
-		}
-	}
+	return all, nil
 }
 
 // foreseeName asks the policies of a vhost for one name that is about to be there. Most answer so fast that they are not asked.
-func (e *Editor) foreseeName(vhost, name string) (forget func()) {
+func (e *Editor) foreseeName(vhost, name string) (all answers) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
-		return nothing
+		return nil
 	}
-	var all answers
 	for _, p := range slices.Concat(v.policies, v.operators) {
 		if p.pattern.Quick() {
 			continue
@@ -87,7 +75,7 @@ func (e *Editor) foreseeName(vhost, name string) (forget func()) {
 			all = append(all, f)
 		}
 	}
-	return all.forget
+	return all
 }
 
 // checkRights refuses patterns of permissions that cannot be read, or are too slow for the names of the vhost.
@@ -97,7 +85,7 @@ func (e *Editor) checkRights(vhost string, texts ...string) error {
 		p, err := pattern.Compile(text)
 		if err == nil && v != nil {
 			var forget func()
-			forget, err = p.Foresee(v.names)
+			forget, err = p.Foresee(v.names(nil))
 			forget()
 		}
 		if err != nil {

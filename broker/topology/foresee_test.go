@@ -39,14 +39,14 @@ func TestPoliciesChangeAsIfAllWereAskedAnew(t *testing.T) {
 		}
 		v := w.vhost()
 		v.Queues(func(q *Queue) bool {
-			suits := func(p *Policy) bool { return p.forQueue(q) }
+			suits := q.fits
 			if q.Policy != first(v.policies, suits) || q.Operator != first(v.operators, suits) {
 				t.Fatalf("%s has %+v and %+v", q.Name, q.Policy, q.Operator)
 			}
 			return true
 		})
 		v.Exchanges(func(x *Exchange) bool {
-			if x.Policy != first(v.policies, func(p *Policy) bool { return p.forExchange(x) }) {
+			if x.Policy != first(v.policies, x.fits) {
 				t.Fatalf("%s has %+v", x.Name, x.Policy)
 			}
 			return true

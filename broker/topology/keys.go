@@ -46,10 +46,8 @@ func key(section string, names ...string) string {
 
 // escape keeps names readable: only what would be taken for structure, or is no printable ASCII, is escaped.
 func escape(name string) string {
-	for i := range len(name) {
-		if c := name[i]; c == '/' || c == '%' || c < ' ' || c > '~' {
-			return url.PathEscape(name)
-		}
+	if strings.ContainsFunc(name, func(c rune) bool { return c == '/' || c == '%' || c < ' ' || c > '~' }) {
+		return url.PathEscape(name)
 	}
 	return name
 }

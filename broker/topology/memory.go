@@ -42,9 +42,9 @@ func (x *Exchange) memoryConfig() queue.Config {
 	return c
 }
 
-// forgetMemory drops the queue behind an exchange that goes. x may be nil.
+// forgetMemory drops the queue behind an exchange that goes.
 func (b *builder) forgetMemory(x *Exchange) {
-	if x == nil || x.Memory == nil {
+	if x.Memory == nil {
 		return
 	}
 	b.next.byID = b.next.byID.Delete(x.Memory.ID)

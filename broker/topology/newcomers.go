@@ -42,7 +42,7 @@ func bring(txn *meta.Txn, c *Catalog, vhost string, list []Newcomer, records map
 		u, record := c.User(n.Name), records[n.Name]
 		switch {
 		case u != nil:
-			txn.Guards = append(txn.Guards, meta.Guard{Key: k, Revision: u.Revision})
+			txn.Guards = append(txn.Guards, u.guard())
 		case record != nil:
 			txn.Guards = append(txn.Guards, meta.Guard{Key: k})
 			txn.Ops = append(txn.Ops, put(k, record, false))

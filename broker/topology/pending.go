@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 )
@@ -61,13 +60,12 @@ func (e *Editor) DeletePending(ctx context.Context) {
 // deleteAllPending tries once, and tells whether nothing is left.
 func (e *Editor) deleteAllPending(ctx context.Context) bool {
 	d := &e.pending
-	d.mu.Lock()
-	owed := maps.Clone(d.queues)
-	d.mu.Unlock()
 	of := map[string][]uint64{}
-	for id, vhost := range owed {
+	d.mu.Lock()
+	for id, vhost := range d.queues {
 		of[vhost] = append(of[vhost], id)
 	}
+	d.mu.Unlock()
 	for vhost, ids := range of {
 		if e.DeleteQueues(ctx, vhost, ids, nil) != nil {
 			return false

@@ -64,8 +64,7 @@ func (q *Queue) LeaderLocator(c *Catalog) string {
 	if v == nil {
 		return ""
 	}
-	p := first(v.policies, func(p *Policy) bool { return p.forQueue(q) })
-	locator, _ := p.text("queue-leader-locator") // "" is nothing
+	locator, _ := first(v.policies, q.fits).text("queue-leader-locator") // "" is nothing
 	return locator
 }
 
@@ -81,19 +80,15 @@ func (p *Policy) number(name string) (int64, bool) {
 	return i, err == nil
 }
 
-func (p *Policy) forQueue(q *Queue) bool {
+// fits tells whether a policy would apply to the queue if no other went before it.
+func (q *Queue) fits(p *Policy) bool {
 	meant := p.ApplyTo == applyToAll || p.ApplyTo == applyToQueues || p.ApplyTo == applyToType[q.Type]
 	return meant && p.pattern.Match(q.Name) && p.suits(q.Type)
 }
 
 // suits tells whether a queue type knows every setting of the policy; one it does not know rules the whole policy out.
 func (p *Policy) suits(queueType string) bool {
-	for name := range p.values {
-		if slices.Contains(unsupported[queueType], name) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(unsupported[queueType], func(name string) bool { return p.Value(name) != nil })
 }
 
 // unsupported are the settings that rule a policy out for a queue type. Others that a type has no use for, such as the
@@ -111,7 +106,8 @@ var unsupported = map[string][]string{
 	},
 }
 
-func (p *Policy) forExchange(x *Exchange) bool {
+// fits is the same for an exchange.
+func (x *Exchange) fits(p *Policy) bool {
 	return (p.ApplyTo == applyToAll || p.ApplyTo == applyToExchanges) && p.pattern.Match(x.Name)
 }
 
@@ -124,8 +120,8 @@ func first(policies []*Policy, suits func(*Policy) bool) *Policy {
 
 // applyPolicy finds the policies of a queue and merges them with its arguments.
 func (b *builder) applyPolicy(q *Queue, v *VHost) {
-	q.Policy = first(v.policies, func(p *Policy) bool { return p.forQueue(q) })
-	q.Operator = first(v.operators, func(p *Policy) bool { return p.forQueue(q) })
+	q.Policy = first(v.policies, q.fits)
+	q.Operator = first(v.operators, q.fits)
 	q.Config = b.share(q.config(v.consumerTimeoutMs))
 }
 
@@ -136,10 +132,6 @@ func (b *builder) share(config queue.Config) *queue.Config {
 		b.next.shared = &own
 	}
 	return b.next.shared
-}
-
-func (x *Exchange) applyPolicy(v *VHost) {
-	x.setPolicy(first(v.policies, func(p *Policy) bool { return p.forExchange(x) }))
 }
 
 func (x *Exchange) setPolicy(p *Policy) {
@@ -158,23 +150,14 @@ func (b *builder) putPolicy(v *VHost, kv parsedKV) error {
 	if err := json.Unmarshal(kv.Value, &p.PolicyRecord); err != nil {
 		return err
 	}
-	if err := p.prepare(); err != nil {
+	p.pattern = pattern.Stored(p.Pattern)
+	d := json.NewDecoder(bytes.NewReader(p.Definition))
+	d.UseNumber()
+	if err := d.Decode(&p.values); err != nil {
 		return err
 	}
 	b.setPolicies(v, p.Name, p.Operator, p)
 	return nil
-}
-
-// prepare compiles the pattern and decodes the definition.
-func (p *Policy) prepare() (err error) {
-	p.pattern = pattern.Stored(p.Pattern)
-	d := json.NewDecoder(bytes.NewReader(p.Definition))
-	d.UseNumber()
-	return d.Decode(&p.values)
-}
-
-func (b *builder) removePolicy(v *VHost, kv parsedKV) {
-	b.setPolicies(v, kv.names[1], kv.section == sectionOperator, nil)
 }
 
 // setPolicies replaces the policy of that name, drops it if p is nil, and keeps the list in order.
@@ -183,13 +166,8 @@ func (b *builder) setPolicies(v *VHost, name string, operator bool, p *Policy) {
 	if operator {
 		list = &v.operators
 	}
-	c := policyChange{operator: operator, after: p}
-	next := slices.DeleteFunc(slices.Clone(*list), func(have *Policy) bool {
-		if have.Name == name {
-			c.before = have
-		}
-		return have.Name == name
-	})
+	c := policyChange{operator: operator, before: v.policy(operator, name), after: p}
+	next := slices.DeleteFunc(slices.Clone(*list), func(have *Policy) bool { return have == c.before })
 	if p != nil {
 		next = append(next, p)
 	}
@@ -231,8 +209,7 @@ func (b *builder) repolicy() {
 			continue
 		}
 		for q := range v.Queues {
-			suits := func(p *Policy) bool { return p.forQueue(q) }
-			policy, operator := reconsider(q.Policy, v.policies, changes, false, suits), reconsider(q.Operator, v.operators, changes, true, suits)
+			policy, operator := reconsider(q.Policy, v.policies, changes, false, q.fits), reconsider(q.Operator, v.operators, changes, true, q.fits)
 			if policy != q.Policy || operator != q.Operator {
 				after := *q
 				after.Policy, after.Operator = policy, operator
@@ -242,7 +219,7 @@ func (b *builder) repolicy() {
 			}
 		}
 		for x := range v.Exchanges {
-			policy := reconsider(x.Policy, v.policies, changes, false, func(p *Policy) bool { return p.forExchange(x) })
+			policy := reconsider(x.Policy, v.policies, changes, false, x.fits)
 			if policy != x.Policy {
 				after := *x
 				after.setPolicy(policy)

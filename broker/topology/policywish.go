@@ -21,22 +21,13 @@ type PolicyWish struct {
 // check makes the record of a wished policy, or says all that is wrong with it.
 func (w *PolicyWish) check(operator bool) (PolicyRecord, *protocol.Error) {
 	r := PolicyRecord{ApplyTo: applyToAll}
-	var faults []string
-	fault := func(text string) {
-		if text != "" {
-			faults = append(faults, text)
-		}
+	definition, isMap := w.Definition.(map[string]any)
+	wrong := check.WrongDefinition(definition, operator)
+	if !isMap {
+		wrong = "definition should be a map, actually was " + erlang.Term(w.Definition)
 	}
-	definition, ok := w.Definition.(map[string]any)
-	if !ok {
-		fault("definition should be a map, actually was " + erlang.Term(w.Definition))
-	} else {
-		fault(check.WrongDefinition(definition, operator))
-	}
-	fault(w.readApplyTo(&r))
-	fault(w.readPattern(&r))
-	fault(w.readPriority(&r))
-	if len(faults) > 0 {
+	faults := []string{wrong, w.readApplyTo(&r), w.readPattern(&r), w.readPriority(&r)}
+	if faults = slices.DeleteFunc(faults, func(text string) bool { return text == "" }); len(faults) > 0 {
 		return r, check.ValidationError(faults...)
 	}
 	encoded, err := json.Marshal(definition)

@@ -39,7 +39,7 @@ func (r *removal) queue(q *Queue) {
 }
 
 func (r *removal) exchange(x *Exchange) {
-	k := key(sectionExchange, x.VHost, x.Name)
+	k := x.key()
 	if r.seen[k] {
 		return
 	}

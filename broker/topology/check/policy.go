@@ -128,7 +128,7 @@ func wrongRetryDelay(which string) func(any) string {
 func wrongUpstreamPattern(value any) string {
 	text, ok := value.(string)
 	if !ok {
-		return fmt.Sprintf("federation-upstream-pattern should be binary, actually was %s", erlang.Term(value))
+		return mustBeBinary("federation-upstream-pattern")(value)
 	}
 	if _, err := pattern.Compile(text); err != nil {
 		return "federation-upstream-pattern should be a valid regular expression"
