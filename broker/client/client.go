@@ -3,6 +3,7 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"net"
 	"strings"
@@ -44,7 +45,10 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	if err := c.conn.SetDeadline(time.Now().Add(Time)); err != nil {
 		return err
 	}
-	if _, err := c.greet(); err != nil {
+	if _, err := c.conn.Write([]byte(protocol.ProtocolHeader)); err != nil {
+		return err
+	}
+	if _, err := c.Next(); err != nil { // connection.start
 		return err
 	}
 	tune, err := c.Call(0, &protocol.ConnectionStartOk{
@@ -74,18 +78,6 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 
 // capabilities are those without which the broker would not say that a consumer is over.
 var capabilities = protocol.Table{{Key: "capabilities", Value: protocol.Table{{Key: "consumer_cancel_notify", Value: true}}}}
-
-// Greet gives what the broker says first on a connection.
-func Greet(conn net.Conn) (protocol.Method, error) {
-	return (&Conn{conn: conn, size: protocol.FrameMinSize}).greet()
-}
-
-func (c *Conn) greet() (protocol.Method, error) {
-	if _, err := c.conn.Write([]byte(protocol.ProtocolHeader)); err != nil {
-		return nil, err
-	}
-	return c.Next()
-}
 
 // Close ends the connection in order, unless it has ended by itself.
 func (c *Conn) Close() {
@@ -148,7 +140,7 @@ func (c *Conn) frame() (protocol.Frame, error) {
 			return f, err
 		}
 		if n > 0 {
-			f.Payload = append([]byte(nil), f.Payload...)
+			f.Payload = bytes.Clone(f.Payload)
 			c.in = c.in[n:]
 			if f.Type == protocol.FrameHeartbeat {
 				continue

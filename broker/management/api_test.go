@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/warrenmq/warren/broker/client"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/session"
@@ -412,7 +411,21 @@ func TestTheClustersName(t *testing.T) {
 	}
 	conn := w.pipe(session.New)
 	defer conn.Close()
-	m, err := client.Greet(conn)
+	if _, err := conn.Write([]byte(protocol.ProtocolHeader)); err != nil {
+		t.Fatal(err)
+	}
+	var greeting protocol.Frame
+	for in, size := []byte{}, 0; size == 0; {
+		more := make([]byte, protocol.FrameMinSize)
+		n, err := conn.Read(more)
+		if in = append(in, more[:n]...); err == nil {
+			greeting, size, err = protocol.ParseFrame(in, protocol.FrameMinSize)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	m, err := protocol.DecodeMethod(greeting.Payload)
 	start, is := m.(*protocol.ConnectionStart)
 	if err != nil || !is {
 		t.Fatal(m, err)
