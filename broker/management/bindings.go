@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
-	"iter"
 	"net/url"
 	"slices"
 	"strings"
@@ -26,26 +25,24 @@ func bindingRoutes() []route {
 	}
 }
 
-// edge is a binding, or what every queue has: its name at the default exchange.
-type edge struct{ topology.Edge }
-
-func implicit(q *topology.Queue) edge {
-	return edge{topology.Edge{VHost: q.VHost, Destination: q.Name, Key: q.Name}}
+// implicit is the binding that every queue has: its name at the default exchange.
+func implicit(q *topology.Queue) *topology.Edge {
+	return &topology.Edge{VHost: q.VHost, Destination: q.Name, Key: q.Name}
 }
 
-func (e *edge) object() api.Object {
+func bindingObject(e *topology.Edge) api.Object {
 	kind := "queue"
 	if e.ToExchange {
 		kind = "exchange"
 	}
 	return api.Object{
 		"source": e.Source, "vhost": e.VHost, "destination": e.Destination, "destination_type": kind,
-		"routing_key": e.Key, "arguments": fields.Object(e.Arguments.Decode()), "properties_key": e.properties(),
+		"routing_key": e.Key, "arguments": fields.Object(e.Arguments.Decode()), "properties_key": propertiesKey(e),
 	}
 }
 
-// properties is how a path names a binding among those between the same ends.
-func (e *edge) properties() string {
+// propertiesKey is how a path names a binding among those between the same ends.
+func propertiesKey(e *topology.Edge) string {
 	key := strings.ReplaceAll(url.QueryEscape(e.Key), "~", "%7E")
 	if len(e.Arguments) == 0 {
 		return cmp.Or(key, "~")
@@ -54,33 +51,25 @@ func (e *edge) properties() string {
 	return key + "~" + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, hash))
 }
 
-func bindingList(edges []edge) *api.List {
-	return api.NewList(edges, func(edge) string { return "" }, func(part []edge) []api.Object {
-		return api.Each(part, func(e edge) api.Object { return e.object() })
+func bindingList(edges []*topology.Edge) *api.List {
+	return api.NewList(edges, func(*topology.Edge) string { return "" }, func(part []*topology.Edge) []api.Object {
+		return api.Each(part, bindingObject)
 	})
 }
 
-// edges gives the bindings that are visited.
-func edges(visited iter.Seq[*topology.Edge]) (list []edge) {
-	for e := range visited {
-		list = append(list, edge{*e})
-	}
-	return list
-}
-
 // outgoing gives the bindings that begin at an exchange.
-func outgoing(v *topology.VHost, x *topology.Exchange) (list []edge) {
+func outgoing(v *topology.VHost, x *topology.Exchange) (list []*topology.Edge) {
 	if x.Name == "" {
 		for q := range v.Queues {
 			list = append(list, implicit(q))
 		}
 		return list
 	}
-	return edges(x.Outgoing)
+	return slices.Collect(x.Outgoing)
 }
 
 func (q *request) listBindings(vhosts []*topology.VHost) (*api.Answer, error) {
-	var all []edge
+	var all []*topology.Edge
 	for _, v := range vhosts {
 		for x := range v.Exchanges {
 			all = append(all, outgoing(v, x)...)
@@ -103,10 +92,12 @@ func (q *request) listBindingsTo() (*api.Answer, error) {
 	if err != nil {
 		return api.OK([]any{})
 	}
-	return api.OK(bindingList(edges(x.Incoming)))
+	return api.OK(bindingList(slices.Collect(x.Incoming)))
 }
 
-func incoming(q *topology.Queue) []edge { return append([]edge{implicit(q)}, edges(q.Incoming)...) }
+func incoming(q *topology.Queue) []*topology.Edge {
+	return slices.AppendSeq([]*topology.Edge{implicit(q)}, q.Incoming)
+}
 
 func (q *request) listQueueBindings() (*api.Answer, error) {
 	one, err := q.Queue()
@@ -117,10 +108,10 @@ func (q *request) listQueueBindings() (*api.Answer, error) {
 }
 
 // between gives the bindings between the ends that the path names.
-func (q *request) between() ([]edge, error) {
+func (q *request) between() ([]*topology.Edge, error) {
 	v := q.Catalog.VHost(q.Values["vhost"])
 	source, destination := api.ExchangeName(q.Values["source"]), api.ExchangeName(q.Values["destination"])
-	var all []edge
+	var all []*topology.Edge
 	switch q.Values["kind"] {
 	case "q":
 		if one := v.Queue(q.Values["destination"]); one != nil {
@@ -128,40 +119,40 @@ func (q *request) between() ([]edge, error) {
 		}
 	case "e":
 		if x := v.Exchange(destination); x != nil {
-			all = edges(x.Incoming)
+			all = slices.Collect(x.Incoming)
 		}
 	default:
 		return nil, api.ErrNotFound
 	}
-	return slices.DeleteFunc(all, func(e edge) bool { return e.Source != source }), nil
+	return slices.DeleteFunc(all, func(e *topology.Edge) bool { return e.Source != source }), nil
 }
 
-func (q *request) listBindingsBetween(edges []edge) (*api.Answer, error) {
+func (q *request) listBindingsBetween(edges []*topology.Edge) (*api.Answer, error) {
 	return api.OK(bindingList(edges))
 }
 
 // binding finds the binding of the path.
-func (q *request) binding() (*edge, error) {
+func (q *request) binding() (*topology.Edge, error) {
 	all, err := q.between()
 	if err != nil {
 		return nil, err
 	}
 	if i := named(all, q.Values["properties"], q.HTTP.URL.EscapedPath()); i >= 0 {
-		return &all[i], nil
+		return all[i], nil
 	}
 	return nil, api.ErrNotFound
 }
 
 // named finds the binding that a path means by its last word, which is given as decoded too; -1 is none. A client that does
 // not encode a properties_key once more is understood as well, if no other binding is meant so.
-func named(edges []edge, decoded, path string) int {
-	if i := slices.IndexFunc(edges, func(e edge) bool { return e.properties() == decoded }); i >= 0 {
+func named(edges []*topology.Edge, decoded, path string) int {
+	if i := slices.IndexFunc(edges, func(e *topology.Edge) bool { return propertiesKey(e) == decoded }); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(edges, func(e edge) bool { return strings.HasSuffix(path, "/"+e.properties()) })
+	return slices.IndexFunc(edges, func(e *topology.Edge) bool { return strings.HasSuffix(path, "/"+propertiesKey(e)) })
 }
 
-func (q *request) getBinding(e *edge) (*api.Answer, error) { return api.OK(e.object()) }
+func (q *request) getBinding(e *topology.Edge) (*api.Answer, error) { return api.OK(bindingObject(e)) }
 
 func (q *request) bind(body api.Object) (*api.Answer, error) {
 	if q.Values["kind"] != "q" && q.Values["kind"] != "e" {
@@ -176,13 +167,13 @@ func (q *request) bind(body api.Object) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	location := url.PathEscape(q.Values["destination"]) + "/" + url.QueryEscape(e.properties())
+	location := url.PathEscape(q.Values["destination"]) + "/" + url.QueryEscape(propertiesKey(e))
 	return &api.Answer{Status: 201, Location: strings.ReplaceAll(location, "%7E", "~"), Body: nil}, nil
 }
 
 // makeBinding makes a binding as JSON describes it.
-func (q *request) makeBinding(vhost string, body api.Object) (*edge, error) {
-	e := &edge{topology.Edge{VHost: vhost, ToExchange: body["destination_type"] == "exchange"}}
+func (q *request) makeBinding(vhost string, body api.Object) (*topology.Edge, error) {
+	e := &topology.Edge{VHost: vhost, ToExchange: body["destination_type"] == "exchange"}
 	var wrong [3]error
 	e.Source, wrong[0] = api.Text(body, "source", "")
 	e.Destination, wrong[1] = api.Text(body, "destination", "")
@@ -195,16 +186,16 @@ func (q *request) makeBinding(vhost string, body api.Object) (*edge, error) {
 		return nil, err
 	}
 	e.Arguments = raw.Canonical()
-	return e, q.Act(func(by topology.Actor) error { return q.Editor.Bind(q.Context(), e.request(), by, nil) })
+	return e, q.Act(func(by topology.Actor) error { return q.Editor.Bind(q.Context(), bindingRequest(e), by, nil) })
 }
 
-// request is what the Editor is asked for, to make the binding or to take it away.
-func (e *edge) request() topology.BindingRequest {
+// bindingRequest is what the Editor is asked for, to make the binding or to take it away.
+func bindingRequest(e *topology.Edge) topology.BindingRequest {
 	return topology.BindingRequest{
 		VHost: e.VHost, Source: e.Source, ToExchange: e.ToExchange, Destination: e.Destination, Key: e.Key, Arguments: e.Arguments,
 	}
 }
 
-func (q *request) unbind(e *edge) (*api.Answer, error) {
-	return api.Done(q.Editor.Unbind(q.Context(), e.request(), q.Principal, nil))
+func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
+	return api.Done(q.Editor.Unbind(q.Context(), bindingRequest(e), q.Principal, nil))
 }

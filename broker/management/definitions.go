@@ -162,9 +162,9 @@ func (e exported) contents(v *topology.VHost, whole bool) {
 			}
 			add("exchanges", o)
 		}
-		for _, b := range edges(x.Outgoing) {
+		for b := range x.Outgoing {
 			if q := v.Queue(b.Destination); b.ToExchange || q != nil && !q.Exclusive {
-				o := b.object()
+				o := bindingObject(b)
 				delete(o, "properties_key")
 				add("bindings", o)
 			}

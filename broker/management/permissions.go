@@ -11,11 +11,11 @@ import (
 
 func permissionRoutes() []route {
 	list, listTopics := listRights(permissionsOf), listRights(topicPermissionsOf)
-	getTopics, deleteTopics := api.Of((*request).topicRights, (*request).getTopicPermissions), api.Of((*request).topicRights, (*request).deleteTopicPermissions)
+	getTopics, deleteTopics := api.Of(someRights(topicPermissionsOf), (*request).getTopicPermissions), api.Of(someRights(topicPermissionsOf), (*request).deleteTopicPermissions)
 	putTopic := api.WithBody((*request).putTopicPermission, "exchange", "write", "read")
 	return []route{
 		api.Get("/permissions", api.Administrator, list, "Who may do what where"),
-		api.Get("/permissions/{vhost}/{user}", api.Administrator, (*request).getPermission, "What a user may do in a vhost"),
+		api.Get("/permissions/{vhost}/{user}", api.Administrator, api.Of(someRights(permissionsOf), (*request).getPermission), "What a user may do in a vhost"),
 		api.Put("/permissions/{vhost}/{user}", api.Administrator, api.WithBody((*request).putPermission, "configure", "write", "read"), "Let a user do things in a vhost"),
 		api.Delete("/permissions/{vhost}/{user}", api.Administrator, (*request).deletePermission, "Let a user into a vhost no more"),
 		api.Get("/topic-permissions", api.Administrator, listTopics, "Which routing keys users may use"),
@@ -75,13 +75,17 @@ func listRights(of func(*topology.VHost) []api.Object) func(*request) (*api.Answ
 	}
 }
 
-func (q *request) getPermission() (*api.Answer, error) {
-	found := q.rights(permissionsOf)
-	if len(found) == 0 {
+// someRights finds those of the user and the vhost of the path, who has to have some: topic permissions for all exchanges, even if it names one.
+func someRights(of func(*topology.VHost) []api.Object) func(*request) ([]api.Object, error) {
+	return func(q *request) ([]api.Object, error) {
+		if found := q.rights(of); len(found) > 0 {
+			return found, nil
+		}
 		return nil, api.ErrNotFound
 	}
-	return api.OK(found[0])
 }
+
+func (q *request) getPermission(found []api.Object) (*api.Answer, error) { return api.OK(found[0]) }
 
 // texts reads the texts that an object has to have. lacks is the reason for refusing one that is not there.
 func texts(o api.Object, keys []string, lacks func(key string) any) ([]string, error) {
@@ -120,15 +124,6 @@ func nobodyThere(err error) error {
 
 func (q *request) deletePermission() (*api.Answer, error) {
 	return api.Removed(q.Editor.DeletePermission(q.Context(), q.Values["vhost"], q.Values["user"]))
-}
-
-// topicRights gives the topic permissions of the user and the vhost of the path for all exchanges, even if it names one.
-func (q *request) topicRights() ([]api.Object, error) {
-	found := q.rights(topicPermissionsOf)
-	if len(found) == 0 {
-		return nil, api.ErrNotFound
-	}
-	return found, nil
 }
 
 func (q *request) getTopicPermissions(found []api.Object) (*api.Answer, error) {

@@ -19,11 +19,11 @@ func FuzzPropertiesKey(f *testing.F) {
 	}
 	table := protocol.Table{{Key: "x", Value: "y"}}.Raw()
 	f.Fuzz(func(t *testing.T, key, other string, argued bool) {
-		edges := []edge{{topology.Edge{Key: other}}, {topology.Edge{Key: key}}}
+		edges := []*topology.Edge{{Key: other}, {Key: key}}
 		if argued {
 			edges[0].Arguments, edges[1].Arguments = table, table
 		}
-		names := []string{edges[0].properties(), edges[1].properties()}
+		names := []string{propertiesKey(edges[0]), propertiesKey(edges[1])}
 		if (names[0] == names[1]) != (key == other) {
 			t.Fatalf("%q is called %q, %q is called %q", other, names[0], key, names[1])
 		}
