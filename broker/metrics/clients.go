@@ -1,10 +1,13 @@
 package metrics
 
-import "github.com/warrenmq/warren/broker/stats"
+import (
+	"github.com/warrenmq/warren/broker/session"
+	"github.com/warrenmq/warren/broker/stats"
+)
 
 func channelLabels(c *channelRow) string { return label("channel", c.name) }
 
-func connectionLabels(c *connectionRow) string { return label("connection", c.Name) }
+func connectionLabels(c *session.Info) string { return label("connection", c.Name) }
 
 func exchangeLabels(x *exchangeRow) string { return label("vhost", x.vhost, "exchange", x.name) }
 
@@ -45,19 +48,19 @@ var channelFamilies = []family[channelRow]{
 }
 
 // connectionFamilies are the numbers of connections.
-var connectionFamilies = []family[connectionRow]{
-	{"connection_coarse_metrics", []metric[connectionRow]{
-		{"connection_incoming_bytes_total", counter, "Bytes received on a connection", func(c *connectionRow) float64 { return float64(c.OctetsIn) },
+var connectionFamilies = []family[session.Info]{
+	{"connection_coarse_metrics", []metric[session.Info]{
+		{"connection_incoming_bytes_total", counter, "Bytes received on a connection", func(c *session.Info) float64 { return float64(c.OctetsIn) },
 			func(all *picture) float64 { return float64(all.volume.OctetsIn) }},
-		{"connection_outgoing_bytes_total", counter, "Bytes sent on a connection", func(c *connectionRow) float64 { return float64(c.OctetsOut) },
+		{"connection_outgoing_bytes_total", counter, "Bytes sent on a connection", func(c *session.Info) float64 { return float64(c.OctetsOut) },
 			func(all *picture) float64 { return float64(all.volume.OctetsOut) }},
 	}},
-	{"connection_metrics", []metric[connectionRow]{
-		{"connection_incoming_packets_total", counter, "Reads from a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsIn) },
+	{"connection_metrics", []metric[session.Info]{
+		{"connection_incoming_packets_total", counter, "Reads from a connection's socket", func(c *session.Info) float64 { return float64(c.PacketsIn) },
 			func(all *picture) float64 { return float64(all.volume.PacketsIn) }},
-		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *connectionRow) float64 { return float64(c.PacketsOut) },
+		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *session.Info) float64 { return float64(c.PacketsOut) },
 			func(all *picture) float64 { return float64(all.volume.PacketsOut) }},
-		{"connection_channels", gauge, "How many channels a connection has", func(c *connectionRow) float64 { return float64(c.Channels) }, nil},
+		{"connection_channels", gauge, "How many channels a connection has", func(c *session.Info) float64 { return float64(c.Channels) }, nil},
 	}},
 }
 

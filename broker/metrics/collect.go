@@ -18,14 +18,11 @@ type picture struct {
 	total       stats.Counts // of all messages
 	types       [stats.QueueTypes]stats.Counts
 	volume      session.Volume
-	connections []connectionRow
+	connections []session.Info
 	channels    []channelRow
 	consumers   int64
 	publishers  int
 }
-
-// connectionRow is an open connection.
-type connectionRow struct{ session.Info }
 
 // channelRow is an open channel.
 type channelRow struct {
@@ -55,7 +52,7 @@ func (s *Server) look() *picture {
 	}
 	s.Registry.Each(func(c *session.Session) {
 		info := c.Info()
-		all.connections = append(all.connections, connectionRow{info})
+		all.connections = append(all.connections, info)
 		for _, ch := range c.Channels() {
 			all.channels = append(all.channels, channelRow{ch, session.ChannelName(info.Name, ch.Number)})
 			all.consumers += ch.Consumers

@@ -20,6 +20,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -199,11 +200,8 @@ func (s *Server) send(w http.ResponseWriter, r *http.Request, write func(*page))
 	out := io.Writer(w)
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		w.Header().Set("Content-Encoding", "gzip")
-		z, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
-		if err != nil {
-			bug("%v", err)
-		}
-		defer func() { _ = z.Close() }() // whoever asked is gone
+		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is one
+		defer func() { _ = z.Close() }()               // whoever asked is gone
 		out = z
 	}
 	p := &page{ctx: r.Context(), out: out}
@@ -224,21 +222,15 @@ func (s *Server) mayLook(r *http.Request) bool {
 // filter is what of the objects is wanted. The zero value wants all, of no family.
 type filter struct {
 	families map[string]bool
-	vhosts   map[string]bool // nil: all
-	queue    *regexp.Regexp  // nil: all
+	vhosts   []string       // nil: all
+	queue    *regexp.Regexp // nil: all
 }
 
 func readFilter(r *http.Request) (f filter, err error) {
 	query := r.URL.Query()
-	f.families = map[string]bool{}
+	f.families, f.vhosts = map[string]bool{}, query["vhost"]
 	for _, name := range query["family"] {
 		f.families[name] = true
-	}
-	for _, name := range query["vhost"] {
-		if f.vhosts == nil {
-			f.vhosts = map[string]bool{}
-		}
-		f.vhosts[name] = true
 	}
 	patterns := query["queue"]
 	switch {
@@ -256,7 +248,7 @@ func readFilter(r *http.Request) (f filter, err error) {
 }
 
 // wants tells whether an object of a vhost is asked for; of queues, only those whose name fits.
-func (f *filter) wants(vhost string) bool { return f.vhosts == nil || f.vhosts[vhost] }
+func (f *filter) wants(vhost string) bool { return f.vhosts == nil || slices.Contains(f.vhosts, vhost) }
 
 func (f *filter) wantsQueue(vhost, name string) bool {
 	return f.wants(vhost) && (f.queue == nil || f.queue.MatchString(name))

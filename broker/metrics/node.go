@@ -2,10 +2,11 @@ package metrics
 
 import (
 	"encoding/json"
-	"github.com/warrenmq/warren/broker/auth"
 	"runtime"
 	"strconv"
 	"time"
+
+	"github.com/warrenmq/warren/broker/auth"
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/stats"
@@ -21,8 +22,7 @@ type number struct {
 }
 
 func (p *page) numbers(prefix string, list []number) {
-	for i := range list {
-		n := &list[i]
+	for _, n := range list {
 		p.one(prefix+n.name, n.kind, n.help, n.value)
 	}
 }
@@ -85,11 +85,9 @@ func (s *Server) queueCount(c *topology.Catalog) (count int) {
 	for _, g := range s.Groups() {
 		led[g.ID] = true
 	}
-	for v := range c.VHosts {
-		for q := range v.Queues {
-			if led[q.Group] && !q.Hidden() {
-				count++
-			}
+	for q := range c.Machines {
+		if led[q.Group] && !q.Hidden() {
+			count++
 		}
 	}
 	return count

@@ -127,24 +127,21 @@ func cluster(p *page, c *topology.Catalog, f *filter) {
 	const prefix = "rabbitmq_cluster_"
 	if f.families["vhost_status"] {
 		p.head(prefix+"vhost_status", gauge, "1 for each vhost")
-		c.VHosts(func(v *topology.VHost) bool {
+		for v := range c.VHosts {
 			if f.wants(v.Name) {
 				p.series(prefix+"vhost_status", label("vhost", v.Name), 1)
 			}
-			return p.ctx.Err() == nil
-		})
+		}
 	}
 	exchanges := func(name, help string, value func(*topology.Exchange) float64) {
 		p.head(prefix+name, gauge, help)
-		c.VHosts(func(v *topology.VHost) bool {
-			v.Exchanges(func(x *topology.Exchange) bool {
-				if f.wants(v.Name) && x.Name != "" && !x.Internal {
+		for v := range c.VHosts {
+			for x := range v.Exchanges {
+				if f.wants(v.Name) && x.Name != "" && !x.Internal && p.ctx.Err() == nil {
 					p.series(prefix+name, label("vhost", v.Name, "exchange", x.Name, "type", x.Type), value(x))
 				}
-				return p.ctx.Err() == nil
-			})
-			return p.ctx.Err() == nil
-		})
+			}
+		}
 	}
 	if f.families["exchange_bindings"] {
 		exchanges("exchange_bindings", "Bindings whose source an exchange is", func(x *topology.Exchange) (n float64) {

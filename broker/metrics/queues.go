@@ -4,7 +4,7 @@ import "github.com/warrenmq/warren/broker/stats"
 
 func queueLabels(q *queueRow) string { return label("vhost", q.VHost, "queue", q.Name) }
 
-// held is what is in memory of a kind of queue: streams keep nothing there.
+// unlessStream is a number of what is in memory: streams keep nothing there.
 func (q *queueRow) unlessStream(n float64) float64 {
 	if q.Type == "stream" {
 		return 0

@@ -67,10 +67,7 @@ func (p *page) flush() {
 const wholeMax = 1 << 53
 
 func appendNumber(dst []byte, value float64) []byte {
-	switch {
-	case math.IsInf(value, 1):
-		return append(dst, "+Inf"...)
-	case value == math.Trunc(value) && math.Abs(value) < wholeMax:
+	if value == math.Trunc(value) && math.Abs(value) < wholeMax {
 		return strconv.AppendInt(dst, int64(value), 10)
 	}
 	return strconv.AppendFloat(dst, value, 'g', -1, 64)
@@ -157,5 +154,3 @@ func (f *family[T]) total(p *page, all *picture, sums []float64) {
 		}
 	}
 }
-
-func bug(format string, values ...any) { panic("metrics: " + fmt.Sprintf(format, values...)) }
