@@ -2,7 +2,6 @@ package perf
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -43,8 +42,8 @@ func where(uri string) string {
 	return u.Redacted()
 }
 
-// dial opens the connection number i of those to all brokers.
-func (o *options) dial(i int) (*conn, error) {
+// dial opens the connection number i of those to all brokers, and has begin say what comes before the load.
+func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	uri := o.uris[i%len(o.uris)]
 	u, err := amqp.ParseURI(uri)
 	if err != nil {
@@ -62,24 +61,26 @@ func (o *options) dial(i int) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", where(uri), err)
 	}
-	c := &conn{}
+	if err := begin(opened); err != nil {
+		opened.Close()
+		return nil, err
+	}
+	c := &conn{came: time.Now().UnixNano()}
 	c.Conn, c.in, c.max, err = opened.Release()
 	return c, err
 }
 
 // reach opens the socket to a broker.
 func reach(u *amqp.URI) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialTime)
-	defer cancel()
-	address := net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
+	dialer, address := &net.Dialer{Timeout: dialTime}, net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
 	if u.Scheme != "amqps" {
-		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+		return dialer.Dial("tcp", address)
 	}
 	config, err := secured(u)
 	if err != nil {
 		return nil, err
 	}
-	return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).Dial("tcp", address)
 }
 
 // secured is TLS as the query of a URI has it: cacertfile, certfile, keyfile and server_name_indication.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/warrenmq/warren/broker/client"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -24,19 +25,11 @@ type consumer struct {
 	free  int64  // when its work on the last one is done, in nanoseconds since 1970
 }
 
+// newConsumer returns when the broker has the consumer: what is published from now on, it gets.
 func (t *test) newConsumer(i int, queue string) (*consumer, error) {
-	c, err := t.dial(i)
-	if err != nil {
-		return nil, err
-	}
-	n := &consumer{test: t, conn: c, meter: t.meterOf(i)}
-	var out []byte
 	qos := t.qos
 	if t.stream && qos == 0 { // without one it may not be read
 		qos = streamQoS
-	}
-	if qos > 0 {
-		out = protocol.AppendMethodFrame(out, channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
 	}
 	arguments := protocol.Table{}
 	for key, value := range table(t.consumerArgs) {
@@ -45,47 +38,20 @@ func (t *test) newConsumer(i int, queue string) (*consumer, error) {
 	if _, said := t.consumerArgs["x-stream-offset"]; t.stream && !said {
 		arguments = append(arguments, protocol.Field{Key: "x-stream-offset", Value: "first"})
 	}
-	out = protocol.AppendMethodFrame(out, channel, &protocol.BasicConsume{Queue: queue, NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()})
-	if _, err := c.Write(out); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	if err := n.await(); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return n, nil
+	c, err := t.dial(i, func(c *client.Conn) (err error) {
+		if qos > 0 {
+			_, err = c.Call(channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
+		}
+		if err == nil {
+			_, err = c.Call(channel, &protocol.BasicConsume{Queue: queue, NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()})
+		}
+		return err
+	})
+	return &consumer{test: t, conn: c, meter: t.meterOf(i)}, err
 }
 
 // streamQoS is the prefetch count of readers of streams, if nobody says.
 const streamQoS = 200
-
-// errBegun ends await.
-var errBegun = errors.New("it consumes")
-
-// await waits until the broker has the consumer: what is published from now on, it gets.
-func (c *consumer) await() error {
-	for {
-		if err := c.receive(); err != nil {
-			return err
-		}
-		err := c.frames(func(f protocol.Frame) error {
-			id, _ := protocol.SplitMethod(f.Payload)
-			switch {
-			case f.Type != protocol.FrameMethod:
-			case id == protocol.BasicConsumeOkID:
-				return errBegun
-			case id == protocol.ChannelCloseID, id == protocol.ConnectionCloseID:
-				return ended(f.Payload)
-			}
-			return nil
-		})
-		if errors.Is(err, errBegun) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
 
 // run receives until it has what it is to receive, or ctx ends.
 func (c *consumer) run(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -56,5 +57,29 @@ func TestPropertiesGoByTheNamesOfPerfTest(t *testing.T) {
 	l := protocol.Properties(encoded).Decode()
 	if l.CorrelationID+l.ReplyTo+l.MessageID+l.UserID != "crmu" || l.Priority != 3 || l.Timestamp != 60 || len(l.Headers) > 0 {
 		t.Errorf("%+v", l)
+	}
+}
+
+func TestPropertiesHavePerfTestsNames(t *testing.T) {
+	var got protocol.PropertyList
+	for name, value := range map[string]string{
+		"contentType": "a", "contentEncoding": "b", "correlationId": "c", "replyTo": "d", "expiration": "e", "messageId": "f", "type": "g",
+		"userId": "h", "appId": "i", "clusterId": "j", "deliveryMode": "2", "priority": "3", "timestamp": "1970-01-01T00:00:04Z",
+	} {
+		if known, err := setProperty(&got, name, value); !known || err != nil {
+			t.Errorf("%s: known %v, %v", name, known, err)
+		}
+	}
+	want := protocol.PropertyList{
+		Present: got.Present, ContentType: "a", ContentEncoding: "b", CorrelationID: "c", ReplyTo: "d", Expiration: "e", MessageID: "f", Type: "g",
+		UserID: "h", AppID: "i", ClusterID: "j", DeliveryMode: 2, Priority: 3, Timestamp: 4,
+	}
+	if sent := protocol.Properties(got.Append(nil)).Decode(); !reflect.DeepEqual(sent, want) {
+		t.Errorf("%+v", sent)
+	}
+	for _, header := range []string{"headers", "content_type"} {
+		if known, _ := setProperty(&got, header, "x"); known {
+			t.Errorf("%s is a property", header)
+		}
 	}
 }

@@ -146,8 +146,6 @@ const drainPause = time.Second
 
 // drain waits until consumers have received everything, or nothing more comes. If a message may reach several of them, only the second tells.
 func (t *test) drain(ctx context.Context) {
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
 	copies := t.stream && len(t.consumers) > 1 || t.exchange != "" && len(t.plan.queues) > 1
 	pause := drainPause + t.latency
 	if t.consumerRate > 0 {
@@ -155,28 +153,20 @@ func (t *test) drain(ctx context.Context) {
 	}
 	last, since := uint64(0), time.Now()
 	for {
-		sent, received := t.totals()
-		if received >= sent && !copies || len(t.consumers) == 0 {
+		c := t.counted()
+		if c.Received >= c.Sent-c.Nacked-c.Returned && !copies || len(t.consumers) == 0 {
 			return
 		}
-		if received != last {
-			last, since = received, time.Now()
+		if c.Received != last {
+			last, since = c.Received, time.Now()
 		} else if time.Since(since) > pause {
 			t.quiet = time.Since(since)
 			return
 		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
+		if !rest(ctx, time.Millisecond) {
 			return
 		}
 	}
-}
-
-// totals gives how many messages were sent, but for those that were refused or returned, and how many were received.
-func (t *test) totals() (sent, received uint64) {
-	c := t.counted()
-	return c.Sent - c.Nacked - c.Returned, c.Received
 }
 
 func (t *test) close() {

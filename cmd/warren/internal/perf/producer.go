@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/warrenmq/warren/broker/client"
+	"github.com/warrenmq/warren/broker/property"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -41,7 +45,12 @@ type producer struct {
 }
 
 func (t *test) newProducer(i int, queue string) (*producer, error) {
-	c, err := t.dial(i)
+	c, err := t.dial(i, func(c *client.Conn) error {
+		if t.confirm <= 0 {
+			return nil
+		}
+		return c.Send(channel, &protocol.ConfirmSelect{NoWait: true})
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +69,6 @@ func (t *test) newProducer(i int, queue string) (*producer, error) {
 	}
 	if t.confirm > 0 {
 		p.times = make([]int64, t.confirm)
-		if _, err := c.Write(protocol.AppendMethodFrame(nil, channel, &protocol.ConfirmSelect{NoWait: true})); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
 	}
 	return p, nil
 }
@@ -108,8 +114,8 @@ func (p *producer) wake() {
 }
 
 func isTimeout(err error) bool {
-	var n net.Error
-	return errors.As(err, &n) && n.Timeout()
+	n, is := errors.AsType[net.Error](err)
+	return is && n.Timeout()
 }
 
 // publish sends messages on their schedule: one that is late keeps the time at which it should have been sent.
@@ -287,45 +293,31 @@ func (o *options) properties() ([]byte, error) {
 	return l.Append(nil), nil
 }
 
-// setProperty sets a property by PerfTest's name for it, if there is one of that name.
+// setProperty sets a property by PerfTest's name for it, such as contentType, if there is one of that name.
 func setProperty(l *protocol.PropertyList, name, value string) (known bool, err error) {
-	texts := map[string]struct {
-		flag protocol.PropertyFlags
-		into *string
-	}{
-		"contentType": {protocol.FlagContentType, &l.ContentType}, "contentEncoding": {protocol.FlagContentEncoding, &l.ContentEncoding},
-		"correlationId": {protocol.FlagCorrelationID, &l.CorrelationID}, "replyTo": {protocol.FlagReplyTo, &l.ReplyTo},
-		"expiration": {protocol.FlagExpiration, &l.Expiration}, "messageId": {protocol.FlagMessageID, &l.MessageID},
-		"type": {protocol.FlagType, &l.Type}, "userId": {protocol.FlagUserID, &l.UserID},
-		"appId": {protocol.FlagAppID, &l.AppID}, "clusterId": {protocol.FlagClusterID, &l.ClusterID},
-	}
-	if text, is := texts[name]; is {
-		l.Present, *text.into = l.Present|text.flag, value
-		return true, nil
-	}
-	switch name {
-	case "deliveryMode":
-		l.Present |= protocol.FlagDeliveryMode
-		l.DeliveryMode, err = octet(value)
-	case "priority":
-		l.Present |= protocol.FlagPriority
-		l.Priority, err = octet(value)
-	case "timestamp":
-		at, wrong := time.Parse(time.RFC3339, value)
-		if wrong != nil {
-			return true, errors.New("it is a time such as 2026-12-31T23:00:00Z")
-		}
-		l.Present, l.Timestamp = l.Present|protocol.FlagTimestamp, uint64(at.Unix())
-	default:
+	i := slices.IndexFunc(property.All, func(p property.Property) bool { return camel.Replace(p.Name) == name })
+	if i < 0 || name == "headers" {
 		return false, nil
 	}
-	return true, err
+	l.Present |= property.All[i].Flag
+	switch into := property.All[i].In(l).(type) {
+	case *string:
+		*into = value
+	case *uint8:
+		n, err := strconv.ParseUint(value, 10, 8)
+		if err != nil {
+			return true, errors.New("it is a number up to 255")
+		}
+		*into = uint8(n)
+	case *uint64:
+		at, err := time.Parse(time.RFC3339, value)
+		if err != nil {
+			return true, errors.New("it is a time such as 2026-12-31T23:00:00Z")
+		}
+		*into = uint64(at.Unix())
+	}
+	return true, nil
 }
 
-func octet(text string) (uint8, error) {
-	n, err := strconv.ParseUint(text, 10, 8)
-	if err != nil {
-		return 0, errors.New("it is a number up to 255")
-	}
-	return uint8(n), nil
-}
+// camel makes PerfTest's names of those that properties have elsewhere.
+var camel = strings.NewReplacer("_e", "E", "_i", "I", "_m", "M", "_t", "T")
