@@ -146,10 +146,8 @@ func (p *peer) rest() {
 		p.conn.WaitForStateChange(p.ctx, connectivity.TransientFailure)
 		return
 	}
-	timer := time.NewTimer(retryPause)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(retryPause):
 	case <-p.ctx.Done():
 	}
 }
@@ -180,18 +178,13 @@ func (p *peer) send(lane Lane) error {
 	go func() { // the peer sends nothing but beats on a lane
 		var err error
 		for err == nil {
-			var nothing []byte
-			err = stream.RecvMsg(&nothing)
+			err = stream.RecvMsg(new([]byte))
 		}
 		broken <- err
 		out.set(false)
 	}()
-	for {
-		list := out.take()
-		if list == nil {
-			break
-		}
-		if err := stream.SendMsg(framed(list)); err != nil {
+	for list := out.take(); list != nil; list = out.take() {
+		if stream.SendMsg(framed(list)) != nil {
 			break
 		}
 	}

@@ -146,28 +146,25 @@ func (t *Transport) Stream(node uint64, write func(io.Writer) error) error {
 		return fmt.Errorf("a stream to node %d: %w", node, err)
 	}
 	w := &streamWriter{stream: stream}
-	if err := write(w); err != nil {
-		return errors.Join(err, abort(stream))
+	if err := write(w); err != nil { // without its last piece the peer does not take what it has for the whole
+		if said := verdict(stream); !errors.Is(said, io.EOF) {
+			return errors.Join(err, said)
+		}
+		return err
 	}
-	if err := w.flush(true); err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("a stream to node %d: %w", node, err)
+	if err = w.flush(true); err == nil || errors.Is(err, io.EOF) {
+		err = verdict(stream)
 	}
-	_ = stream.CloseSend()
-	var verdict []byte
-	if err := stream.RecvMsg(&verdict); err != nil {
+	if err != nil {
 		return fmt.Errorf("a stream to node %d: %w", node, err)
 	}
 	return nil
 }
 
-// abort ends a stream so that the peer does not take what it has for the whole.
-func abort(stream grpc.ClientStream) error {
+// verdict ends a stream, and gives what the peer says to it.
+func verdict(stream grpc.ClientStream) error {
 	_ = stream.CloseSend()
-	var verdict []byte
-	if err := stream.RecvMsg(&verdict); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	return nil
+	return stream.RecvMsg(new([]byte))
 }
 
 // streamWriter sends pieces; the first byte of each says whether it is the last.

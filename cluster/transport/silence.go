@@ -48,13 +48,11 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 
 // beat sends beats on a lane that a peer has opened, until ctx ends.
 func (t *Transport) beat(ctx context.Context, stream grpc.ServerStream) {
-	every := time.NewTicker(t.Silence / beats)
-	defer every.Stop()
-	for {
+	for every := time.Tick(t.Silence / beats); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-every.C:
+		case <-every:
 			if stream.SendMsg([][]byte{}) != nil {
 				return
 			}

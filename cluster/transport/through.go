@@ -25,8 +25,7 @@ func (t *Transport) Through(ctx context.Context, node uint64, address string) (n
 	stop := context.AfterFunc(ctx, cancel)
 	stream, err := p.conn.NewStream(living, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Through")
 	if err == nil {
-		var nothing []byte
-		err = stream.RecvMsg(&nothing) // the peer is connected
+		err = stream.RecvMsg(new([]byte)) // the peer is connected
 	}
 	if err == nil && !stop() {
 		err = ctx.Err()

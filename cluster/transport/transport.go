@@ -10,6 +10,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -95,9 +96,7 @@ var ErrUnknownPeer = errors.New("transport: no such peer")
 // New makes a transport that neither listens nor dials yet.
 func New(o Options) *Transport {
 	t := &Transport{Options: o, protocol: spoken, peers: map[uint64]*peer{}, refused: map[uint64]complaint{}}
-	if t.Silence == 0 {
-		t.Silence = defaultSilence
-	}
+	t.Silence = cmp.Or(t.Silence, defaultSilence)
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	secure := insecure.NewCredentials()
 	if o.TLS != nil {
