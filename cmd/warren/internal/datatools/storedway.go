@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -29,7 +30,7 @@ func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, 
 	client, socket := operatorClient(values)
 	first := way{ctx: ctx, client: client, backup: uuid.NewString()}
 	var names []string
-	err = first.ask(http.MethodGet, "nodes", nil, &names)
+	err = first.ask(ctx, http.MethodGet, "nodes", nil, &names)
 	if errors.Is(err, errNoAnswer) && ctx.Err() == nil {
 		stopped, end, err := backup.OpenDirectory(values.Text("data_dir"), values.Text("node_name"))
 		if err != nil {
@@ -60,12 +61,10 @@ type way struct {
 var errNoAnswer = errors.New("nobody answers")
 
 // ask asks the node; it gives JSON, or the bytes if answer is a slice of them.
-func (w *way) ask(method, step string, with url.Values, answer any) error {
-	if with == nil {
-		with = url.Values{}
-	}
-	with.Set("name", w.backup)
-	r, err := http.NewRequestWithContext(w.ctx, method, "http://local/control/stored/"+step+"?"+with.Encode(), nil)
+func (w *way) ask(ctx context.Context, method, step string, with url.Values, answer any) error {
+	query := url.Values{"name": {w.backup}}
+	maps.Copy(query, with)
+	r, err := http.NewRequestWithContext(ctx, method, "http://local/control/stored/"+step+"?"+query.Encode(), nil)
 	if err != nil {
 		return err
 	}
@@ -105,39 +104,35 @@ func (w *way) Name() string { return w.node }
 
 // Hold implements backup.Node.
 func (w *way) Hold(most time.Duration) error {
-	return w.soon(http.MethodPost, "hold", url.Values{"most": {most.String()}}, nil)
+	return w.soon(w.ctx, "hold", url.Values{"most": {most.String()}}, nil)
 }
 
 // Take implements backup.Node.
 func (w *way) Take() (shown backup.Shown, err error) {
-	err = w.soon(http.MethodPost, "take", nil, &shown)
+	err = w.soon(w.ctx, "take", nil, &shown)
 	return shown, err
 }
 
 // LetGo implements backup.Node.
 func (w *way) LetGo() (held bool, err error) {
-	err = w.soon(http.MethodPost, "let-go", nil, &held)
+	err = w.soon(w.ctx, "let-go", nil, &held)
 	return held, err
 }
 
 // Read implements backup.Node.
 func (w *way) Read(group uint64) (blocks []byte, err error) {
-	err = w.ask(http.MethodGet, "read", url.Values{"group": {strconv.FormatUint(group, 10)}}, &blocks)
+	err = w.ask(w.ctx, http.MethodGet, "read", url.Values{"group": {strconv.FormatUint(group, 10)}}, &blocks)
 	return blocks, err
 }
 
 // End implements backup.Node.
 func (w *way) End() {
-	last := *w
-	last.ctx = context.WithoutCancel(w.ctx)
-	_ = last.soon(http.MethodPost, "end", nil, nil) // it ends by itself, later
+	_ = w.soon(context.WithoutCancel(w.ctx), "end", nil, nil) // it ends by itself, later
 }
 
 // soon is ask of what takes no time: a node that hangs is not waited for while others are held.
-func (w *way) soon(method, step string, with url.Values, answer any) error {
-	ctx, cancel := context.WithTimeout(w.ctx, HoldMost)
+func (w *way) soon(ctx context.Context, step string, with url.Values, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, HoldMost)
 	defer cancel()
-	now := *w
-	now.ctx = ctx
-	return now.ask(method, step, with, answer)
+	return w.ask(ctx, http.MethodPost, step, with, answer)
 }

@@ -1,7 +1,6 @@
 package talk
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +22,7 @@ func Receive(args []string) error {
 	o := newOptions("receive", "warren receive [--url URL] QUEUE [--count N] [--follow]")
 	count := o.Int("count", 1, "how many messages are taken at most")
 	follow := o.Bool("follow", false, "waits for messages, without --count until it is interrupted")
-	rest, err := o.parse(args, 1, 1)
+	rest, err := o.parse(args, 1)
 	if err != nil {
 		return err
 	}
@@ -124,21 +123,18 @@ func (s *session) follow(ctx context.Context, queue string, count int, out *prin
 
 // printer writes bodies: to people without what their terminal would obey.
 type printer struct {
-	*bufio.Writer
+	to     *os.File
 	people bool
 }
 
-func newPrinter(f *os.File) *printer { return &printer{bufio.NewWriter(f), isTerminal(f)} }
+func newPrinter(f *os.File) *printer { return &printer{f, isTerminal(f)} }
 
 func (p *printer) print(m *amqp.Delivery) error {
 	body := string(m.Body)
 	if p.people {
 		body = strings.Map(visible, body)
 	}
-	if _, err := p.WriteString(body + "\n"); err != nil {
-		return err
-	}
-	if err := p.Flush(); err != nil {
+	if _, err := p.to.WriteString(body + "\n"); err != nil {
 		return err
 	}
 	return m.Ack(false)

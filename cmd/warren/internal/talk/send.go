@@ -21,7 +21,7 @@ const window = 1000
 // Send puts messages into a queue, and returns when the broker has confirmed them.
 func Send(args []string) error {
 	o := newOptions("send", "warren send [--url URL] QUEUE [BODY]; without BODY each line of the standard input is a message")
-	rest, err := o.parse(args, 1, 2)
+	rest, err := o.parse(args, 2)
 	if err != nil {
 		return err
 	}

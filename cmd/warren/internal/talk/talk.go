@@ -32,12 +32,12 @@ func newOptions(name, usage string) *options {
 	return o
 }
 
-// parse reads the arguments, and gives between least and most that are no flags.
-func (o *options) parse(args []string, least, most int) ([]string, error) {
+// parse reads the arguments, and gives those that are no flags: the queue first, and no more than most.
+func (o *options) parse(args []string, most int) ([]string, error) {
 	if err := o.Parse(args); err != nil {
 		return nil, err
 	}
-	if n := o.NArg(); n < least || n > most {
+	if n := o.NArg(); n == 0 || n > most {
 		return nil, fmt.Errorf("usage: %s", o.usage)
 	}
 	if o.Arg(0) == "" { // the broker would make one with a name of its own
@@ -79,8 +79,7 @@ func (s *session) openChannel() (err error) {
 // open makes sure that there is the queue. make tells to declare one that lasts if there is none.
 func (s *session) open(queue string, make bool) error {
 	_, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
-	var refusal *amqp.Error
-	if !errors.As(err, &refusal) || refusal.Code != amqp.NotFound || strings.Contains(refusal.Reason, "timeout") { // then it is there, and does not answer
+	if refusal, is := errors.AsType[*amqp.Error](err); !is || refusal.Code != amqp.NotFound || strings.Contains(refusal.Reason, "timeout") { // then it is there, and does not answer
 		return err
 	}
 	if !make {
