@@ -39,8 +39,8 @@ type Workers struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu   sync.Mutex    // guards what follows
-	busy map[key]*bool // whether the worker was woken since it last looked
+	mu   sync.Mutex   // guards what follows
+	busy map[key]bool // whether the worker was woken since it last looked
 	over bool
 }
 
@@ -55,7 +55,7 @@ const pause = time.Second
 
 // New makes workers, of whom none works yet.
 func New(env *Env) *Workers {
-	w := &Workers{env: env, busy: map[key]*bool{}}
+	w := &Workers{env: env, busy: map[key]bool{}}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w
 }
@@ -65,15 +65,12 @@ func (w *Workers) Wake(g *group.Group, id queue.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := key{g, id}
-	if woken := w.busy[at]; woken != nil {
-		*woken = true
-		return
+	if _, works := w.busy[at]; works {
+		w.busy[at] = true
+	} else if !w.over {
+		w.busy[at] = false
+		w.running.Go(func() { w.work(at) })
 	}
-	if w.over {
-		return
-	}
-	w.busy[at] = new(bool)
-	w.running.Go(func() { w.work(at) })
 }
 
 // Close ends all workers. Their jobs go on when the queues are led again.
@@ -108,8 +105,8 @@ func (w *Workers) work(at key) {
 func (w *Workers) rest(at key) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if woken := w.busy[at]; *woken && !w.over {
-		*woken = false
+	if w.busy[at] && !w.over {
+		w.busy[at] = false
 		return false
 	}
 	delete(w.busy, at)

@@ -2,6 +2,7 @@ package jsonline
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -189,8 +190,7 @@ func plain(v any) any {
 		return list
 	case map[string]any:
 		if text, is := v["base64"].(string); is && len(v) == 1 {
-			var b []byte
-			if json.Unmarshal([]byte(strconv.Quote(text)), &b) == nil {
+			if b, err := base64.StdEncoding.DecodeString(text); err == nil {
 				return b
 			}
 		}

@@ -75,7 +75,7 @@ type Kind struct {
 	bind        func(b *Binding) *protocol.Error
 }
 
-// kinds are the exchange types.
+// kinds are the exchange types, ordered by name.
 var kinds = []Kind{
 	{Name: "direct", Description: "AMQP direct exchange, as per the AMQP specification", make: plain(Index(&direct{immutable.NewMap[string, list](nil)}))},
 	{Name: "fanout", Description: "AMQP fanout exchange, as per the AMQP specification", make: plain(Index(&fanout{}))},
@@ -104,11 +104,7 @@ func Lookup(name string) (Kind, bool) {
 }
 
 // Kinds gives all exchange types, ordered by name.
-func Kinds() []Kind {
-	list := slices.Clone(kinds)
-	slices.SortFunc(list, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
-	return list
-}
+func Kinds() []Kind { return slices.Clone(kinds) }
 
 // New gives the empty index of an exchange with these arguments, or the refusal of its declaration.
 func (k Kind) New(arguments protocol.RawTable) (Index, *protocol.Error) {

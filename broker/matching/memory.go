@@ -83,10 +83,7 @@ func ReadCache(arguments protocol.RawTable) (Cache, *protocol.Error) {
 
 // positive reads a number above 0, which may be written as text.
 func positive(arguments protocol.RawTable, name string) (int64, bool) {
-	value, given := arguments.Lookup(name)
-	if !given {
-		return 0, false
-	}
+	value, _ := arguments.Lookup(name)
 	n, ok := value.Int()
 	if text, isText := value.Bytes(); isText {
 		parsed, err := strconv.ParseInt(string(text), 10, 64)

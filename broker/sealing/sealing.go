@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -79,7 +80,7 @@ func Rewrap(ctx context.Context, s Service, vhost string, keys []topology.VHostK
 			return nil, err
 		}
 		if renewed == nil {
-			renewed = append(renewed, keys...)
+			renewed = slices.Clone(keys)
 		}
 		if renewed[i], err = wrapKey(ctx, s, vhost, newest, k.Number, key); err != nil {
 			return nil, err

@@ -85,6 +85,8 @@ const (
 	answerMax     = 1 << 20         // bytes of an answer
 )
 
+var errSilent = errors.New("the issuer of tokens gives no answer")
+
 // NewIssuer makes an issuer. files are PEM files of keys by their ids. Nobody is asked yet.
 func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	i := &Issuer{IssuerConfig: c, given: jwkset.NewMemoryStorage(), files: len(files), turn: make(chan struct{}, 1)}
@@ -206,30 +208,26 @@ func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	select {
 	case i.turn <- struct{}{}:
 	case <-ctx.Done():
-		return nil, errors.New("the issuer of tokens gives no answer")
+		return nil, errSilent
 	}
 	defer func() { <-i.turn }()
-	if have := i.fetched.Load(); have != nil {
-		if have.at.After(since) {
-			return have, have.err
-		}
+	have := cmp.Or(i.fetched.Load(), &keys{})
+	if have.at.After(since) {
+		return have, have.err
+	}
+	if pause := fetchInterval - time.Since(have.at); pause > 0 {
 		select {
-		case <-time.After(time.Until(have.at.Add(fetchInterval))):
+		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, errors.New("the issuer of tokens gives no answer")
+			return nil, errSilent
 		}
 	}
 	fresh, err := i.load(ctx)
 	if err != nil {
-		last := &keys{at: time.Now(), err: err}
-		if have := i.fetched.Load(); have != nil {
-			last.storage = have.storage
-		}
-		i.fetched.Store(last)
-		return nil, err
+		fresh = &keys{storage: have.storage, at: time.Now(), err: err}
 	}
 	i.fetched.Store(fresh)
-	return fresh, nil
+	return fresh, err
 }
 
 // load fetches the keys. An answer without a key changes nothing.
@@ -293,7 +291,7 @@ func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, e
 		select {
 		case i.turn <- struct{}{}:
 		case <-ctx.Done():
-			return nil, errors.New("the issuer of tokens gives no answer")
+			return nil, errSilent
 		}
 		e, err := i.discover(ctx)
 		<-i.turn
