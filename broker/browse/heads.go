@@ -71,8 +71,10 @@ func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) 
 }
 
 func (h *Heads) remembered(id queue.ID, at runs.Place) (timestamp uint64, known bool) {
-	one, is := h.known.Get(id)
-	return one.timestamp, is && one.Place == at
+	if one, is := h.known.Get(id); is && one.Place == at {
+		return one.timestamp, true
+	}
+	return 0, false
 }
 
 // read gives the timestamp of the only message of a view, 0 if it has none.
