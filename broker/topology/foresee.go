@@ -54,7 +54,10 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 		return all, nil
 	}
 	for _, p := range v.Policies(operator) {
-		if f, err := p.pattern.Foresee(v.names(replaced)); err == nil && p != replaced {
+		if p == replaced {
+			continue
+		}
+		if f, err := p.pattern.Foresee(v.names(replaced)); err == nil {
 			all = append(all, f)
 		}
 	}

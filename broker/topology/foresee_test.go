@@ -104,3 +104,18 @@ func TestAStoredPatternHoldsUpNoStart(t *testing.T) {
 		t.Errorf("%q, %q, %q", p.Configure, p.Write, p.Read)
 	}
 }
+
+// TestAPolicyThatGoesLeavesNoAnswers in its pattern, which stays in memory: a name that had the policy is searched like any other.
+func TestAPolicyThatGoesLeavesNoAnswers(t *testing.T) {
+	const text = `^(l)\1?eft-` // a search for it allocates
+	w := newWorld(t)
+	w.must(w.declare("left-a"))
+	w.must(w.setPolicy("p", text, 1, false))
+	_, err := w.DeletePolicy(ctx, "/", "p", false)
+	w.must(err)
+	p := pattern.Stored(text)
+	work := func(name string) float64 { return testing.AllocsPerRun(10, func() { p.Match(name) }) }
+	if had, other := work("left-a"), work("left-b"); had != other {
+		t.Errorf("a name that had the policy takes %v allocations, another %v", had, other)
+	}
+}
