@@ -59,8 +59,10 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 		}
 		e.binding.Rank = record.Rank
 	}
-	if have, exists := source.outgoing.Get(e.key); exists {
+	if have, exists := source.outgoing.Get(e.key); exists { // nodes of format.V2 may write it again
 		if have.binding.Rank == e.binding.Rank {
+			e.binding = have.binding
+			b.link(v, *source, e) // for its revision, which guards ask for
 			return nil
 		}
 		b.detach(v, have)
@@ -87,17 +89,22 @@ func (v *VHost) target(e *Edge) *matching.Target {
 	return nil
 }
 
-// attach puts an edge into the copies of both its ends.
+// attach lets an exchange route by a new edge.
 func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 	from := *source
 	from.Index = from.Index.With(e.binding)
-	from.outgoing = from.outgoing.Set(e.key, e)
 	if from.AutoDelete && b.next.orphans.Len() > 0 {
 		b.cleared(from.key())
 	}
 	if from.kind.Memory == matching.Remembers {
 		b.change.Bound = append(b.change.Bound, e)
 	}
+	b.link(v, from, e)
+}
+
+// link puts an edge into the copies of both its ends.
+func (b *builder) link(v *VHost, from Exchange, e *Edge) {
+	from.outgoing = from.outgoing.Set(e.key, e)
 	v.exchanges = v.exchanges.Set(from.Name, &from)
 	b.changeIncoming(v, e, func(all edges) edges { return all.Set(e.key, e) })
 }

@@ -57,7 +57,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		}
 		op := put(edge.key, e.nextBinding(source), !e.endures(&source.ExchangeRecord) || !lasting)
 		op.With = with
-		return meta.Txn{Guards: []meta.Guard{guard, {Key: source.key(), Revision: source.Revision}}, Ops: []meta.Op{op}}, nil
+		return meta.Txn{Guards: []meta.Guard{guard, {Key: source.key(), Revision: source.Revision}, {Key: edge.key}}, Ops: []meta.Op{op}}, nil
 	})
 }
 
@@ -156,7 +156,7 @@ func (e *Editor) Unbind(ctx context.Context, w BindingRequest, by Actor, durable
 		if _, _, refusal := e.destination(v, w); refusal != nil {
 			return meta.Txn{}, refusal
 		}
-		r := e.removalIn(v)
+		r := e.removalIn(c, v)
 		r.guard(edge.key, edge.Revision)
 		r.edge(edge)
 		return r.txn, nil

@@ -162,7 +162,7 @@ func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnuse
 		if ifUnused && x.outgoing.Len() > 0 {
 			return meta.Txn{}, protocol.PreconditionFailed("%s in use", check.ExchangeName(vhost, name))
 		}
-		r := e.removalIn(v)
+		r := e.removalIn(c, v)
 		r.exchange(x)
 		return r.txn, nil
 	})

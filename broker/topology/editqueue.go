@@ -271,7 +271,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 		if q == nil || id != 0 && q.ID != id {
 			return meta.Txn{}, nil
 		}
-		r := e.removalIn(v)
+		r := e.removalIn(c, v)
 		r.queue(q)
 		return r.txn, nil
 	})
@@ -284,7 +284,7 @@ func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, d
 		if v == nil {
 			return meta.Txn{}, nil
 		}
-		r := e.removalIn(v)
+		r := e.removalIn(c, v)
 		for _, id := range ids {
 			if q := c.QueueByID(id); q != nil {
 				r.queue(q)

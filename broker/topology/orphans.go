@@ -109,7 +109,7 @@ func (e *Editor) sweep(ctx context.Context, c *Catalog) error {
 	var txn meta.Txn
 	for it := c.orphans.Iterator(); !it.Done(); {
 		k, revision, _ := it.Next()
-		txn.Guards = append(txn.Guards, meta.Guard{Key: k, Revision: revision})
+		txn.Guards = append(txn.Guards, c.unused(k, revision))
 		txn.Ops = append(txn.Ops, drop(k))
 	}
 	_, err := e.store.Commit(ctx, txn, nil)

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"strings"
+
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -8,12 +10,15 @@ import (
 // exchanges that thereby lose the last binding they were the source of.
 type removal struct {
 	of   *Editor
+	c    *Catalog
 	v    *VHost
 	txn  meta.Txn
 	seen map[string]bool // keys that go
 }
 
-func (e *Editor) removalIn(v *VHost) *removal { return &removal{of: e, v: v, seen: map[string]bool{}} }
+func (e *Editor) removalIn(c *Catalog, v *VHost) *removal {
+	return &removal{of: e, c: c, v: v, seen: map[string]bool{}}
+}
 
 func (r *removal) drop(key string, ephemeral bool) {
 	if !r.seen[key] {
@@ -43,7 +48,11 @@ func (r *removal) exchange(x *Exchange) {
 	if r.seen[k] {
 		return
 	}
-	r.guard(k, x.Revision)
+	if x.AutoDelete || x.Unbound() {
+		r.txn.Guards = append(r.txn.Guards, r.c.unused(k, x.Revision))
+	} else {
+		r.guard(k, x.Revision)
+	}
 	r.drop(k, !r.of.endures(&x.ExchangeRecord))
 	for e := range x.Outgoing {
 		r.edge(e)
@@ -51,6 +60,15 @@ func (r *removal) exchange(x *Exchange) {
 	for e := range x.Incoming {
 		r.edge(e)
 	}
+}
+
+// unused is the guard for a pair that goes because nothing needs it: if it is an exchange, no other node has bound to it meanwhile.
+func (c *Catalog) unused(key string, revision int64) meta.Guard {
+	g := meta.Guard{Key: key, Revision: revision}
+	if names, is := strings.CutPrefix(key, sectionExchange+"/"); is {
+		g.Below, g.Read = sectionBinding+"/"+names+"/", c.Revision
+	}
+	return g
 }
 
 // edge removes a binding, and its source if that has nothing left to be there for.

@@ -93,13 +93,12 @@ func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([
 
 // transact does one etcd transaction and waits until the mirror shows it, or what stood in its way.
 func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv3.Op, owners owners) (int64, error) {
-	compared, otherwise := make([]clientv3.Cmp, len(guards)), make([]clientv3.Op, len(guards))
+	otherwise := make([]clientv3.Op, len(guards))
 	for i, g := range guards {
-		compared[i] = clientv3.Compare(clientv3.ModRevision(s.Prefix+g.Key), "=", g.Revision)
 		otherwise[i] = clientv3.OpGet(s.Prefix+g.Key, clientv3.WithKeysOnly())
 	}
 	least := s.mirror.seen()
-	response, err := s.send(ctx, compared, ops, otherwise)
+	response, err := s.send(ctx, s.comparisons(guards), ops, otherwise)
 	if err == nil {
 		if response.Succeeded && changed(response.Responses) {
 			least++
@@ -130,6 +129,17 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 		return 0, unavailable(err)
 	}
 	return revision, nil
+}
+
+// comparisons are guards in etcd's form.
+func (s *Store) comparisons(guards []meta.Guard) (list []clientv3.Cmp) {
+	for _, g := range guards {
+		list = append(list, clientv3.Compare(clientv3.ModRevision(s.Prefix+g.Key), "=", g.Revision))
+		if g.Below != "" {
+			list = append(list, clientv3.Compare(clientv3.ModRevision(s.Prefix+g.Below), "<", g.Read+1).WithPrefix())
+		}
+	}
+	return list
 }
 
 // found are the revisions of the guarded pairs, 0 for one that is not there.

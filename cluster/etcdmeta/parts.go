@@ -21,7 +21,7 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	for i := range ops {
 		octets += octetsIn(&ops[i])
 	}
-	if len(ops) <= s.MaxOps && len(guards) <= s.MaxOps && octets <= s.MaxBytes {
+	if len(ops) <= s.MaxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
 		return []part{{guards: guards, ops: ops}}
 	}
 	place := make(map[string]int, len(ops)) // of an op, by key
@@ -37,22 +37,31 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 			whole = append(whole, g)
 		}
 	}
-	most := max(1, s.MaxOps-len(whole)-1) // ops within ops count one more
+	most := s.MaxOps - compared(whole) - 1 // ops within ops count one more
 	var list []part
-	octets = 0
+	octets, count := 0, 0
 	for i := range ops {
-		more := octetsIn(&ops[i]) + octetsOf(own[i])
-		if n := len(list); n == 0 || len(list[n-1].ops) == most || octets+more > s.MaxBytes {
+		more, counts := octetsIn(&ops[i])+octetsOf(own[i]), max(1, compared(own[i]))
+		if len(list) == 0 || count+counts > most || octets+more > s.MaxBytes {
 			list = append(list, part{guards: append([]meta.Guard(nil), whole...)})
-			octets = octetsOf(whole)
+			octets, count = octetsOf(whole), 0
 		}
-		octets += more
+		octets, count = octets+more, count+counts
 		p := &list[len(list)-1]
 		p.guards = append(p.guards, own[i]...)
 		p.ops = append(p.ops, ops[i])
 		p.free = append(p.free, len(own[i]) == 0)
 	}
 	return list
+}
+
+// compared is how many comparisons etcd makes for guards.
+func compared(guards []meta.Guard) int {
+	n := len(guards)
+	for i := range guards {
+		n += min(1, len(guards[i].Below))
+	}
+	return n
 }
 
 // around is more than what stands around a key or value in a request.
@@ -69,7 +78,7 @@ func octetsIn(op *clientv3.Op) int {
 // octetsOf is what guards take in a request, at most: each is compared, and read if it does not hold.
 func octetsOf(guards []meta.Guard) (octets int) {
 	for i := range guards {
-		octets += 2 * (len(guards[i].Key) + around)
+		octets += 2 * (len(guards[i].Key) + len(guards[i].Below) + around)
 	}
 	return octets
 }

@@ -204,3 +204,26 @@ func TestMoreOctetsThanEtcdTakesAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestGuardsOfWhatIsBelow hold until somebody writes there, however many they are.
+func TestGuardsOfWhatIsBelow(t *testing.T) {
+	a := small(t, 6).open(Options{MaxOps: 6})
+	for _, count := range []int{1, 4, 10} {
+		keys := a.many(count)
+		read := a.commit(meta.Txn{Ops: []meta.Op{put("below/k000/old", "v")}})
+		var txn meta.Txn
+		for _, key := range keys {
+			txn.Guards = append(txn.Guards, meta.Guard{Key: key, Revision: a.revisions()[key], Below: "below/" + key + "/", Read: read})
+			txn.Ops = append(txn.Ops, remove(key))
+		}
+		late := a.commit(meta.Txn{Ops: []meta.Op{put("below/k000/new", "v")}})
+		if _, err := a.Commit(context.Background(), txn, nil); !errors.Is(err, meta.ErrConflict) {
+			t.Errorf("%d guards, of which the first does not hold: %v", count, err)
+		}
+		txn.Guards[0].Read = late
+		a.commit(txn)
+		if got := a.all(); len(got) != 2 {
+			t.Errorf("with %d guards there is left %q", count, got)
+		}
+	}
+}

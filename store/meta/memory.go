@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sort"
+	"strings"
 	"sync"
 )
 
@@ -60,7 +61,7 @@ func (m *Memory) commit(t Txn, durable func(error)) (revision int64, seen func(e
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range t.Guards {
-		if m.pairs[g.Key].Revision != g.Revision {
+		if !m.holds(g) {
 			return 0, nil, ErrConflict
 		}
 	}
@@ -94,6 +95,17 @@ func (m *Memory) commit(t Txn, durable func(error)) (revision int64, seen func(e
 		watch(event)
 	}
 	return m.revision, durable, nil
+}
+
+func (m *Memory) holds(g Guard) bool {
+	if g.Below != "" && m.revision > g.Read {
+		for key, kv := range m.pairs {
+			if kv.Revision > g.Read && strings.HasPrefix(key, g.Below) {
+				return false
+			}
+		}
+	}
+	return m.pairs[g.Key].Revision == g.Revision
 }
 
 // both gives what has to be called twice before done is, with the error of either.

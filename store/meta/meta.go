@@ -44,6 +44,9 @@ type Op struct {
 type Guard struct {
 	Key      string
 	Revision int64
+	// Below, unless it is "", demands too that no pair whose key begins so was written after the revision Read.
+	Below string
+	Read  int64
 }
 
 // Txn is what happens together or not at all.
