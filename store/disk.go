@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. It adds seven things. Four are in blobs.go, anew.go, badblocks.go and logfile.go.
+// disk is the file system as Pebble sees it. It adds eight things. Five are in blobs.go, anew.go, badblocks.go, logfile.go and place.go.
 //
 // A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
@@ -25,6 +25,7 @@ import (
 type disk struct {
 	vfs.FS
 	dir     string
+	place   place
 	failure *failure
 	now     func() time.Time
 	written written
@@ -75,6 +76,9 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	if !d.own(name) {
 		return d.FS.Create(name, category)
 	}
+	if err := d.place.check(); err != nil {
+		return nil, d.judge(err)
+	}
 	if err := d.mayCreate(name); err != nil {
 		return nil, err
 	}
@@ -107,6 +111,9 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := d.place.check(); err != nil {
+		return nil, d.judge(err)
+	}
 	f, err := d.FS.ReuseForWrite(from, to, category)
 	return d.forWriting(to, category, f, err)
 }

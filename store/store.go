@@ -4,7 +4,7 @@
 //     against other processes.
 //  2. Commit applies a batch at once and calls back when it is on the disk. All batches that wait at the same moment share
 //     one sync, and the next sync begins as soon as the last has ended: there is no timer.
-//  3. A write or sync that fails ends the process, through Options.Fatal: what was confirmed must be true.
+//  3. A write or sync that fails ends the process, through Options.Fatal: what was confirmed must be true. So does a directory that is taken away.
 //  4. What is damaged is named by file and place: ErrDamaged. Nothing is cut off in silence.
 package store
 
@@ -181,6 +181,9 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	}
 	s := &Store{dir: dir, lock: lock, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
+	if err == nil && o.FS == vfs.Default {
+		d.place, err = placeOf(dir)
+	}
 	if err == nil {
 		err = d.blobs.lookFor(o.FS, dir, known)
 	}
@@ -283,6 +286,9 @@ func (s *Store) sync() {
 			continue
 		}
 		err := c.batch.SyncWait()
+		if err == nil {
+			err = s.disk.place.check()
+		}
 		if err == nil {
 			err = s.synced.note(c.promise)
 		}
