@@ -69,6 +69,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	defer stop()
 	p.stop = stop
 	signal.Notify(p.hangups, syscall.SIGHUP)
+	signal.Ignore(syscall.SIGPIPE) // whoever reads the log may go
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}

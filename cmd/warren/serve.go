@@ -284,8 +284,12 @@ func (s *server) take(values *settings.Values) error {
 
 func (s *server) close() error { return closeAll(s.closeAll) }
 
+// lastWordsTime is how long a process that cannot go on tries to say why: perhaps nobody reads it.
+const lastWordsTime = 2 * time.Second
+
 // fatal ends the process: its state can no longer be relied on.
 func (s *server) fatal(err error) {
+	time.AfterFunc(lastWordsTime, func() { os.Exit(1) })
 	s.logger.Error().Err(err).Msg("the broker cannot go on")
 	fmt.Fprintln(os.Stderr, "warren:", err)
 	os.Exit(1)

@@ -1,5 +1,5 @@
 // Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reload
-// opens the files anew, after they were rotated, and takes new levels.
+// opens the files anew, after they were rotated, and takes new levels. An output that blocks or fails loses lines, and holds nobody up.
 package journal
 
 import (
@@ -22,6 +22,7 @@ type Journal struct {
 	*logs.Book
 	Audit   *audit.Log
 	files   []*logFile
+	outlets []*outlet
 	Names   []string // where the log goes, as RabbitMQ names it
 	outputs []string // the settings with the level of each output
 }
@@ -35,7 +36,7 @@ func Open(v *settings.Values) (*Journal, error) {
 		outputs = append(outputs, logs.Output{Writer: w, JSON: v.Text(key+".formatter") == "json"})
 	}
 	if v.Boolean("log.console") {
-		add(os.Stdout, "log.console")
+		add(j.outlet(os.Stdout, "<stdout>"), "log.console")
 		j.Names = append(j.Names, "<stdout>")
 	}
 	if name := v.Text("log.file"); name != "" && name != "false" && name != "-" && name != "none" {
@@ -43,7 +44,7 @@ func Open(v *settings.Values) (*Journal, error) {
 		if err != nil {
 			return nil, err
 		}
-		add(file, "log.file")
+		add(j.outlet(file, file.name), "log.file")
 		j.Names = append(j.Names, file.name)
 	}
 	j.Book = logs.New(nil, outputs...)
@@ -56,9 +57,21 @@ func Open(v *settings.Values) (*Journal, error) {
 		if err != nil {
 			return nil, err
 		}
-		j.Audit = audit.New(file)
+		j.Audit = audit.New(j.outlet(file, file.name))
 	}
 	return j, j.levels(v)
+}
+
+// outlet gives the way to an output. That it fails is said on standard error, and what it has missed in the log.
+func (j *Journal) outlet(to io.Writer, name string) *outlet {
+	o := &outlet{to: to}
+	o.failed = func(err error) { fmt.Fprintln(os.Stderr, "warren: lines of the log are lost:", err) }
+	o.lost = func(lines int) {
+		logger := j.Area("default")
+		logger.Warn().Str("output", name).Int("lines", lines).Msg("lines of the log were lost: their output did not take them")
+	}
+	j.outlets = append(j.outlets, o)
+	return o
 }
 
 func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
@@ -126,6 +139,9 @@ func (j *Journal) Reload(v *settings.Values) error {
 
 // Close closes the files.
 func (j *Journal) Close() (err error) {
+	for _, o := range j.outlets {
+		o.flush()
+	}
 	for _, f := range j.files {
 		err = errors.Join(err, f.file.Close())
 	}

@@ -1,0 +1,110 @@
+package journal
+
+import (
+	"io"
+	"sync"
+	"time"
+)
+
+const (
+	// linePatience is how long whoever logs waits for an output, before that counts as stalled.
+	linePatience = 100 * time.Millisecond
+	// closePatience is how long the end of the process waits for a stalled output.
+	closePatience = time.Second
+	// waitingMax is how many bytes wait for a stalled output. Further lines are lost, and counted.
+	waitingMax = 1 << 20
+)
+
+// outlet keeps an output that blocks or fails from holding up the broker. While the output works, a line is written when Write returns.
+type outlet struct {
+	to     io.Writer
+	failed func(error)     // is told the first of failures in a row
+	lost   func(lines int) // is told when the output works again; it may write here
+
+	mu      sync.Mutex // guards what follows
+	waiting [][]byte
+	bytes   int           // that wait
+	drained chan struct{} // closed when drain ends; nil: it does not run
+	stalled bool          // nobody waits for this drain any more
+	missing int           // lines that lost has not been told of
+
+	failing bool // owner: drain
+}
+
+// Write implements io.Writer. It never fails.
+func (o *outlet) Write(line []byte) (int, error) {
+	if drained := o.add(line); drained != nil && !closesWithin(drained, linePatience) {
+		o.mu.Lock()
+		o.stalled = o.stalled || o.drained == drained
+		o.mu.Unlock()
+	}
+	return len(line), nil
+}
+
+// add has a line written, and gives what to wait for, if anything.
+func (o *outlet) add(line []byte) chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.bytes >= waitingMax {
+		o.missing++
+		return nil
+	}
+	o.waiting, o.bytes = append(o.waiting, append([]byte(nil), line...)), o.bytes+len(line)
+	if o.drained == nil {
+		o.drained = make(chan struct{})
+		go o.drain()
+	}
+	if o.stalled {
+		return nil
+	}
+	return o.drained
+}
+
+// drain writes until nothing waits. Nobody can wait for it without a bound: a write cannot be broken off.
+func (o *outlet) drain() {
+	o.mu.Lock()
+	for len(o.waiting) > 0 {
+		line := o.waiting[0]
+		o.waiting[0], o.waiting, o.bytes = nil, o.waiting[1:], o.bytes-len(line)
+		o.mu.Unlock()
+		_, err := o.to.Write(line)
+		if err != nil && !o.failing {
+			o.failed(err)
+		}
+		o.mu.Lock()
+		if o.failing = err != nil; o.failing {
+			o.missing++
+		}
+	}
+	lost := 0
+	if !o.failing {
+		lost, o.missing = o.missing, 0
+	}
+	close(o.drained)
+	o.drained, o.stalled = nil, false
+	o.mu.Unlock()
+	if lost > 0 {
+		o.lost(lost)
+	}
+}
+
+// flush gives what still waits some time to be written.
+func (o *outlet) flush() {
+	o.mu.Lock()
+	drained := o.drained
+	o.mu.Unlock()
+	if drained != nil {
+		closesWithin(drained, closePatience)
+	}
+}
+
+func closesWithin(c chan struct{}, patience time.Duration) bool {
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	select {
+	case <-c:
+		return true
+	case <-timer.C:
+		return false
+	}
+}
