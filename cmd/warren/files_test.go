@@ -4,9 +4,11 @@ package main
 
 import (
 	"net"
+	"slices"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+	"golang.org/x/sys/unix"
 )
 
 // TestMoreConnectionsThanFiles: who comes when the process can open nearly no files any more is turned away. The broker keeps those that its data take, and
@@ -15,12 +17,32 @@ func TestMoreConnectionsThanFiles(t *testing.T) {
 	p := launchCommand(t, t.TempDir(), []string{"sh", "-c", `ulimit -n 256 && exec "$0" "$@"`, binary, "--listen", "127.0.0.1:0", "--management-listen", "127.0.0.1:0"})
 	p.ready()
 	p.addr = listening.FindStringSubmatch(p.stdout.String())[1]
-	ch := p.channel()
+	p.outlastsCrowd(p.addr)
+}
+
+// TestMoreConnectionsThanFilesAtTheClusterPort, which anybody may open, with or without a certificate.
+func TestMoreConnectionsThanFilesAtTheClusterPort(t *testing.T) {
+	g := &growing{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}}
+	g.hold(1)
+	g.join(0)
+	g.begin(0)
+	p := g.nodes[0]
+	p.ready()
+	if err := unix.Prlimit(p.cmd.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 256, Max: 256}, nil); err != nil {
+		t.Fatal(err)
+	}
+	args := g.args(0)
+	p.outlastsCrowd(args[slices.Index(args, "--cluster-listen")+1])
+}
+
+// outlastsCrowd has messages confirmed while 300 connections to an address say nothing.
+func (p *process) outlastsCrowd(address string) {
+	t, ch := p.t, p.channel()
 	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
 	for range 300 {
-		conn, err := net.Dial("tcp", p.addr)
+		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			t.Fatal(err)
 		}
