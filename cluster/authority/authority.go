@@ -121,6 +121,10 @@ func (a *Authority) Fingerprint() [sha256.Size]byte { return sha256.Sum256(a.cer
 
 // sign makes a certificate for a node's key. It can listen under the names, and show itself to others.
 func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration) ([]byte, error) {
+	if c := a.certificate; now.Before(c.NotBefore) || now.After(c.NotAfter) {
+		return nil, fmt.Errorf("the clock says %s, and the authority holds from %s to %s",
+			now.UTC().Format(time.RFC3339), c.NotBefore.Format(time.RFC3339), c.NotAfter.Format(time.RFC3339))
+	}
 	serial, err := serialNumber()
 	if err != nil {
 		return nil, err

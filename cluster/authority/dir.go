@@ -72,7 +72,7 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 	if err != nil || len(p.Certificate) != 2 || sha256.Sum256(p.Certificate[1]) != authority {
 		return false
 	}
-	return now.Before(RenewAt(p.Leaf)) && names.covered(p.Leaf)
+	return !Due(p.Leaf, now) && names.covered(p.Leaf)
 }
 
 // keep writes what the node shows to others. The authority's certificate is there before the node's is.

@@ -142,7 +142,7 @@ func (s *signing) run(ctx context.Context) {
 			timer.Stop()
 			return
 		}
-		if time.Now().Before(authority.RenewAt(s.identity.Certificate().Leaf)) {
+		if !authority.Due(s.identity.Certificate().Leaf, time.Now()) {
 			failed = false // perhaps somebody has called warren cluster join
 			continue
 		}

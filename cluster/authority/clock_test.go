@@ -1,0 +1,37 @@
+package authority
+
+import (
+	"testing"
+	"time"
+)
+
+// TestACertificateOfAWrongClock is not kept once the clock is right, though its renewal would be far ahead. A clock by which the authority
+// itself does not hold replaces none.
+func TestACertificateOfAWrongClock(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	now := time.Now()
+	for name, test := range map[string]struct {
+		wrong    time.Time
+		replaces bool
+	}{
+		"a year ahead":         {now.Add(year), true},
+		"beyond the authority": {now.Add(Life + year), false},
+		"at 1970":              {time.Unix(0, 0), false},
+	} {
+		d := newDir(t)
+		a, err := d.Create(now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, at := range []time.Time{now, test.wrong, now} {
+			if made, err := d.Issue(a, here, at, NodeLife); at.Equal(test.wrong) && made != test.replaces {
+				t.Errorf("%s: made %v, %v", name, made, err)
+			}
+		}
+		if p, err := readPair(d.NodeFile()); err != nil {
+			t.Error(err)
+		} else if now.Before(p.Leaf.NotBefore) || now.After(p.Leaf.NotAfter) {
+			t.Errorf("%s: it holds from %v to %v", name, p.Leaf.NotBefore, p.Leaf.NotAfter)
+		}
+	}
+}
