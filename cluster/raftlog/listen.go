@@ -58,6 +58,9 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		}
 		m.nextBeat[from] = m.worker.ticks + 1
 	case raftpb.MsgHeartbeat:
+		if message.GetTerm() >= m.log.hard.Term {
+			m.time.hear(int64(message.GetRejectHint()))
+		}
 		if m.log.blank() { // nor has it what the leader may think that it has
 			message.Commit = proto.Uint64(min(message.GetCommit(), m.log.last))
 		} else if message.GetCommit() > m.log.last {

@@ -25,6 +25,7 @@ func (m *member) ready(r *round) {
 				m.sendState(message)
 			case raftpb.MsgHeartbeat:
 				if !m.worker.disk.stalled {
+					message.RejectHint = new(uint64(m.time.now())) // which raft does not look at here
 					r.send(m, message)
 				}
 			case raftpb.MsgHeartbeatResp:

@@ -12,6 +12,7 @@ type logTime struct {
 	clock func() int64
 	last  int64        // of the newest entry
 	skew  atomic.Int64 // what the clock lacks to go on from last
+	told  bool         // a leader has said what time it is
 }
 
 // begin goes on from the newest entry of an earlier life.
@@ -31,17 +32,31 @@ func (t *logTime) stamp() int64 {
 	return now
 }
 
-// follow goes along with an entry that another member has stamped: should this one lead, log time goes on from there.
+// follow goes along with an entry that another member has stamped: should this one lead, log time goes on from there, or from
+// what a leader has said: the entry may be old.
 func (t *logTime) follow(data []byte) {
 	if stamped, ok := oplog.EntryTime(data); ok {
 		t.last = stamped
-		t.skew.Store(stamped - t.clock())
+		if !t.told || stamped > t.now() {
+			t.skew.Store(stamped - t.clock())
+		}
+	}
+}
+
+// hear goes along with the time in a leader's heartbeat, which comes also when no entry does. Those of the first release have none: 0.
+func (t *logTime) hear(now int64) {
+	if now != 0 {
+		t.told = true
+		t.skew.Store(now - t.clock())
 	}
 }
 
 // catchUp goes on from the newest entry of a snapshot, of which nobody knows when it came.
 func (t *logTime) catchUp(last int64) {
-	if last > t.last {
+	switch {
+	case t.told:
+		t.last = max(t.last, last)
+	case last > t.last:
 		t.begin(last)
 	}
 }

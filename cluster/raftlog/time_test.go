@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -65,5 +66,55 @@ func TestTimeFollowsTheNewestEntryThatHasOne(t *testing.T) {
 	m.followTime([]*raftpb.Entry{{Data: oplog.AppendEntry(nil, 6000, nil)}, {Data: data}, {}, {Type: raftpb.EntryConfChange.Enum(), Data: []byte("y")}})
 	if now := m.time.now(); now != 7000 {
 		t.Errorf("it is %d", now)
+	}
+}
+
+// TestAMemberThatReturnsToAQuietGroup and leads it goes on with the group's time: not with its own clock, nor from the last entry, which is old.
+func TestAMemberThatReturnsToAQuietGroup(t *testing.T) {
+	const hour = 3600_000
+	say := func(p *play, seq uint64) {
+		must(p.t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Node: 1, Session: 1, Seq: seq}, Data: []byte("1 x")}))
+		must(p.t, p.run(1))
+	}
+	for name, away := range map[string]func(*play, *actor){
+		"it starts with a clock that is ahead": func(p *play, a *actor) {
+			must(p.t, a.crash(rand.New(rand.NewPCG(1, 1)), 100))
+			a.now += hour
+			must(p.t, a.start())
+		},
+		"it gets an entry an hour late": func(p *play, a *actor) {
+			p.cut([]uint64{a.id}, true)
+			say(p, 2)
+			for _, each := range p.stage.actors {
+				each.now += hour
+			}
+			p.cut([]uint64{a.id}, false)
+		},
+		"its clock has stood still": func(p *play, _ *actor) {
+			p.stage.actors[1].now += hour
+			p.stage.actors[2].now += hour
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seeded(t, 1)
+			p := ledByTheFirst(t)
+			first, third := p.stage.actors[1], p.stage.actors[3]
+			say(p, 1)
+			away(p, third)
+			for range 2 * heartbeatTicks { // until it has all, and no longer
+				must(t, p.run(1))
+				if third.member.log.last == first.member.log.last && third.member.heard[1] == third.member.worker.ticks {
+					break
+				}
+			}
+			want := first.member.Now()
+			must(t, p.transfer(3))
+			_, err := p.carry(nil, 1<<20)
+			must(t, err)
+			if now := third.member.Now(); !third.member.leading || now != want {
+				t.Errorf("it is %d ms later, in\n%s", now-want, p.status())
+			}
+			must(t, p.stage.end())
+		})
 	}
 }
