@@ -91,6 +91,7 @@ type consumerWish struct {
 	priority                 int64
 	timeoutMs                int64
 	stream                   streamWish
+	outwaits                 bool // a node was silent when it was refused
 }
 
 // check reads the consumer's arguments.

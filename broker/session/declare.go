@@ -57,6 +57,7 @@ func (r *reader) exchangeDeclare(c *channel, m *protocol.ExchangeDeclare) {
 		Arguments: m.Arguments,
 	}
 	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeclareOk{}), func(durable func(error)) error {
+		r.outwaitExchange(d.Name)
 		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.DeclareExchange(r.acting(), d, by, durable) })
 	})
 }
@@ -183,13 +184,14 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	if d.Name == "" {
 		d.Generated = topology.RandomName("amq.gen-")
 	}
-	before := r.catalog().Revision
 	answer := &protocol.QueueDeclareOk{}
 	slot := newSlot(c.number)
 	if !m.NoWait {
 		r.order(func(w *writer) { w.promise(slot) })
 	}
 	r.endBurst()
+	r.outwaitQueue(d.Name)
+	before := r.catalog().Revision
 	var counted latch
 	q, lasting, err := r.declare(d)
 	if err == nil && r.env.Replicated && !q.Lasting() && r.catalog().QueueByID(q.ID) == nil {

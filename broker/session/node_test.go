@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"iter"
 	"net"
 	"runtime"
 	"sync"
@@ -223,6 +224,12 @@ func (n *node) Counts(_ uint64, id queue.ID, done func(queue.Counts, bool)) {
 		done(queue.Counts{}, false)
 	}
 }
+
+// Silent implements Groups.
+func (*node) Silent() bool { return false }
+
+// AwaitOwners implements Groups.
+func (*node) AwaitOwners(iter.Seq[*topology.Queue], <-chan struct{}) {}
 
 // dial connects as an application does.
 func (n *node) dial() *amqp.Connection {

@@ -73,7 +73,8 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		return
 	}
 	request := w.request(func(e group.Event) {
-		if w.unheard(o, c.queue, &e, since, func(w *writer) { w.attach(o, c, wish, since) }) {
+		again := func(w *writer) { w.attach(o, c, wish, since) }
+		if w.unheard(o, c.queue, &e, since, again) || w.outwaitConsumer(wish, e.Outcome, since, again) {
 			return
 		}
 		w.resume(o.number)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -46,6 +47,52 @@ func TestWhatADeadNodeHeldIsFreeLongBeforeItsLeaseEnds(t *testing.T) {
 		must(t, err)
 		return there && d.Redelivered
 	})
+}
+
+// TestAClientOfADeadNodeIsNotRefusedWhatItHad: it connects elsewhere at once, and asks only once, as a Celery worker does.
+func TestAClientOfADeadNodeIsNotRefusedWhatItHad(t *testing.T) {
+	c := startTrio(t)
+	_, err := c.nodes[0].channel().QueueDeclare("durable", true, false, false, false, nil)
+	must(t, err)
+	asks := map[string]func(*amqp.Channel) error{
+		"an exclusive queue": func(ch *amqp.Channel) error {
+			_, err := ch.QueueDeclare("exclusive", false, false, true, false, nil)
+			return err
+		},
+		"a queue that is not durable": func(ch *amqp.Channel) error {
+			_, err := ch.QueueDeclare("passing", false, true, false, false, nil)
+			return err
+		},
+		"a queue that is bound to an auto-delete exchange": func(ch *amqp.Channel) error {
+			if err := ch.ExchangeDeclare("events", "fanout", false, true, false, false, nil); err != nil {
+				return err
+			}
+			if _, err := ch.QueueDeclare("bound", false, false, true, false, nil); err != nil {
+				return err
+			}
+			return ch.QueueBind("bound", "", "events", false, nil)
+		},
+		"an exclusive consumer": func(ch *amqp.Channel) error {
+			_, err := ch.Consume("durable", "", false, true, false, false, nil)
+			return err
+		},
+	}
+	for _, ask := range asks {
+		must(t, ask(c.nodes[2].channel()))
+	}
+	c.nodes[2].kill()
+	_, err = c.nodes[0].channel().QueueDeclare("", false, true, true, false, nil) // which is answered when the node is missed
+	must(t, err)
+	var asked sync.WaitGroup
+	for what, ask := range asks {
+		ch := c.nodes[0].channel()
+		asked.Go(func() {
+			if err := ask(ch); err != nil {
+				t.Errorf("%s: %v", what, err)
+			}
+		})
+	}
+	asked.Wait()
 }
 
 // TestADeclarationOutlivesTheLeaderOfEtcd: clients declare when they connect elsewhere, which is the moment at which a node has died.
