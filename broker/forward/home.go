@@ -80,6 +80,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		}
 		vhost = q.VHost // the same for all
 		route.Held = route.Held || q.Hidden()
+		route.Delays = route.Delays || q.Config.Type == queue.Relay && !q.Config.Dedup
 		at := slices.IndexFunc(route.Groups, func(g routing.GroupQueues) bool { return g.Group == q.Group })
 		if at < 0 {
 			at = len(route.Groups)

@@ -72,10 +72,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 
 // propose hands a letter to every group on its route, each in a batch of its own.
 func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
-	if route.Held {
-		headers, _ := protocol.Properties(m.Props).Headers()
-		m.Hold(routing.HeldFor(headers))
-	}
+	route.Hold(m)
 	m.Flags |= message.FlagLetter
 	m.Letter = message.Letter{Source: uint64(from.ID), Number: number, Floor: from.Floor}
 	f.number++
@@ -148,7 +145,7 @@ func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Ar
 			cycle[text] = true
 		}
 	}
-	kept := &routing.Route{Held: route.Held}
+	kept := &routing.Route{Held: route.Held, Delays: route.Delays}
 	for _, g := range route.Groups {
 		g.Queues = slices.DeleteFunc(slices.Clone(g.Queues), func(id queue.ID) bool {
 			q := c.QueueByID(uint64(id))

@@ -13,11 +13,13 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// release publishes what the memory of an exchange has let go to the exchange's bindings. A delay is turned negative, so
-// that no other exchange delays the message again.
+// release publishes what the memory of an exchange has let go to the exchange's bindings. A delay that is over is turned
+// negative, so that no other exchange delays the message again.
 func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.Message, number uint64) letter {
 	m.Flags &^= message.FlagDelay | message.FlagProducer | message.FlagLetter
-	m.Props = spent(m.Props)
+	if !from.Config.Dedup {
+		m.Props = spent(m.Props)
+	}
 	v := c.VHost(from.VHost)
 	if v == nil {
 		return letter{}
@@ -94,6 +96,7 @@ func (env *Env) deliver(e *topology.Edge, m *message.Message) {
 	} else if q := v.Queue(e.Destination); q != nil {
 		route.Groups = []routing.GroupQueues{{Group: q.Group, Queues: []queue.ID{queue.ID(q.ID)}}}
 	}
+	route.Hold(m)
 	for _, to := range route.Groups {
 		var b queue.Batch
 		b.Publish(0, 0, to.Queues, m)

@@ -113,7 +113,7 @@ func (l *line) readable() (m message.Message, err error) {
 		routing.Note(&m, header, value)
 	}
 	if l.Held {
-		m.Hold(routing.HeldFor(list.Headers))
+		m.Hold(routing.HeldFor(list.Headers, true))
 	}
 	return m, nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/matching"
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -24,6 +25,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		if _, delayed := Delay(w.m.Headers); !delayed {
 			return false
 		}
+		w.route.Delays = true
 	case matching.Deduplicates: // what has no key passes too: it must not overtake what has one
 		w.route.Unroutable = w.route.Unroutable && x.Unbound() && x.Alternate == ""
 	case matching.Remembers:
@@ -55,9 +57,19 @@ func Delay(headers protocol.RawTable) (ms uint64, ok bool) {
 	return uint64(n), true
 }
 
-// HeldFor gives for how many milliseconds an exchange with a memory holds a message, or remembers its key; 0: as the exchange says.
-func HeldFor(headers protocol.RawTable) uint64 {
-	if ms, delayed := Delay(headers); delayed {
+// Hold notes in a message what the exchanges with a memory on its route want to know.
+func (r *Route) Hold(m *message.Message) {
+	if !r.Held {
+		return
+	}
+	headers, _ := protocol.Properties(m.Props).Headers()
+	m.Flags &^= message.FlagDelay // which was for another exchange
+	m.Hold(HeldFor(headers, r.Delays))
+}
+
+// HeldFor gives for how many milliseconds an exchange that delays holds a message, or another one remembers its key; 0: as the exchange says.
+func HeldFor(headers protocol.RawTable, delays bool) uint64 {
+	if ms, delayed := Delay(headers); delayed && delays {
 		return ms
 	}
 	return cacheTTL(headers)

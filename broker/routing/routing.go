@@ -21,6 +21,8 @@ type Route struct {
 	Kept bool
 	// Held tells that an exchange with a memory is on the way, which looks at the message's headers.
 	Held bool
+	// Delays tells that one of these holds the message back for its x-delay.
+	Delays bool
 	// Unroutable tells that no queue gets the message now: only exchanges' memories do, if anything.
 	Unroutable bool
 	// Paced are the queues on it whose policies limit rates.

@@ -41,9 +41,8 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 		}
 	}
 	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
-	if refusal == nil && route.Held {
-		headers, _ := protocol.Properties(m.Props).Headers()
-		m.Hold(routing.HeldFor(headers))
+	if refusal == nil {
+		route.Hold(m)
 	}
 	return route, refusal
 }

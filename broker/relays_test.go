@@ -1,0 +1,78 @@
+package broker_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// onceAndLater starts a broker whose clock stands. It has an exchange "once" that remembers keys for 5 s, an exchange "later" that delays, and
+// a queue "q" that is bound to one of them.
+func onceAndLater(t *testing.T, bound string) (c *client, pass func(ms int64)) {
+	t.Helper()
+	now := &atomic.Int64{}
+	now.Store(1_800_000_000_000)
+	b := start(t, func(c *broker.Config) { c.Clock = now.Load })
+	c = connect(t, b)
+	c.channel(1)
+	cache := protocol.Table{{Key: "x-cache-size", Value: int32(100)}, {Key: "x-cache-ttl", Value: int32(5000)}}
+	for _, x := range []protocol.ExchangeDeclare{
+		{Exchange: "later", Type: "x-delayed-message", Arguments: protocol.Table{{Key: "x-delayed-type", Value: "fanout"}}.Raw()},
+		{Exchange: "once", Type: "x-message-deduplication", Arguments: cache.Raw()},
+	} {
+		c.send(1, &x)
+		expect[*protocol.ExchangeDeclareOk](c, 1)
+	}
+	c.queue(1, protocol.QueueDeclare{Queue: "q"})
+	c.send(1, &protocol.QueueBind{Queue: "q", Exchange: bound})
+	expect[*protocol.QueueBindOk](c, 1)
+	return c, func(ms int64) { advance(t, b, now, ms) }
+}
+
+// arrivals publishes messages to "once", and gives the bodies that reach "q" before a last one that has no headers.
+func (c *client) arrivals(messages ...message) (bodies string) {
+	c.t.Helper()
+	c.publish(1, append(messages, message{exchange: "once", body: "end"})...)
+	eventually(c.t, "the last arrives", func() bool {
+		_, body, _ := c.get(1, "q", true)
+		if body != "end" {
+			bodies += body
+		}
+		return body == "end"
+	})
+	return bodies
+}
+
+// keyed is a message for "once" with the key k and a delay.
+func keyed(body string, delayMs int32) message {
+	headers := withHeaders(protocol.Field{Key: "x-delay", Value: delayMs}, protocol.Field{Key: "x-deduplication-header", Value: "k"})
+	return message{exchange: "once", body: body, properties: headers}
+}
+
+// TestADeduplicatedMessageIsDelayed by the exchange behind the one that deduplicates.
+func TestADeduplicatedMessageIsDelayed(t *testing.T) {
+	c, pass := onceAndLater(t, "later")
+	c.send(1, &protocol.ExchangeBind{Destination: "later", Source: "once"})
+	expect[*protocol.ExchangeBindOk](c, 1)
+	if got := c.arrivals(keyed("a", 1000)); got != "" {
+		t.Fatalf("%q arrives before its time", got)
+	}
+	pass(1001)
+	eventually(t, "it arrives in its time", func() bool { _, body, _ := c.get(1, "q", true); return body == "a" })
+}
+
+// TestADelayDoesNotSayHowLongAKeyIsRemembered, be it shorter or longer than what the exchange says.
+func TestADelayDoesNotSayHowLongAKeyIsRemembered(t *testing.T) {
+	for _, delayMs := range []int32{1000, 60_000} {
+		c, pass := onceAndLater(t, "once")
+		got := c.arrivals(keyed("a", delayMs))
+		pass(2000)
+		got += c.arrivals(keyed("b", delayMs))
+		pass(4000)
+		if got += c.arrivals(keyed("c", delayMs)); got != "ac" {
+			t.Errorf("with a delay of %d ms %q arrive, want a and c", delayMs, got)
+		}
+	}
+}
