@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -153,6 +154,18 @@ func (w *Ways) Silent(asked time.Duration) {
 	for _, c := range silent {
 		w.Logger.Warn().Str("etcd", c.way.address).Msg("etcd does not answer on a connection: it is closed")
 		_ = c.Close()
+	}
+}
+
+// Leave closes the connections there are now, once turn has sent the client elsewhere. By itself it keeps its streams where they are, and
+// nobody asks anything there by which Silent could tell that they have stalled.
+func (w *Ways) Leave(turn func()) {
+	w.mu.Lock()
+	before := slices.Collect(maps.Keys(w.conns))
+	w.mu.Unlock()
+	turn()
+	for _, c := range before {
+		_ = c.Close() // it is of no more use
 	}
 }
 

@@ -109,3 +109,16 @@ func TestADeclarationOutlivesTheLeaderOfEtcd(t *testing.T) {
 		c.nodes[i].ready()
 	}
 }
+
+// TestDeclarationsGoOnWhileTheFirstNodeIsFrozen: the others have joined through its member of etcd, and have not been restarted since.
+func TestDeclarationsGoOnWhileTheFirstNodeIsFrozen(t *testing.T) {
+	c := startTrio(t)
+	channels := []*amqp.Channel{c.nodes[1].channel(), c.nodes[2].channel()}
+	must(t, c.nodes[0].cmd.Process.Signal(syscall.SIGSTOP))
+	defer c.nodes[0].kill()
+	for i, ch := range channels {
+		if _, err := ch.QueueDeclare("", false, true, true, false, nil); err != nil {
+			t.Errorf("node %d: %v", i+2, err)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func (n *Node) vote(ctx context.Context) error {
 	if err := n.etcd.Vote(ctx, n.client); err != nil {
 		return err
 	}
-	n.client.SetEndpoints(n.Endpoints...)
+	n.ways.Leave(func() { n.client.SetEndpoints(n.Endpoints...) })
 	return nil
 }
 
