@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"encoding/json"
+	"iter"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -50,6 +51,12 @@ func (g *groups) Counts(_ uint64, id queue.ID, done func(queue.Counts, bool)) {
 		done(queue.Counts{}, false)
 	}
 }
+
+// Silent implements session.Groups.
+func (*groups) Silent() bool { return false }
+
+// AwaitOwners implements session.Groups.
+func (*groups) AwaitOwners(iter.Seq[*topology.Queue], <-chan struct{}) {}
 
 const started = 1_700_000_000_000
 

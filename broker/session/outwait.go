@@ -19,9 +19,6 @@ func (r *reader) outwaitQueue(name string) {
 // gone when it is bound.
 func (r *reader) outwaitExchange(name string) {
 	v := r.catalog().VHost(r.vhost)
-	if v == nil {
-		return
-	}
 	x := v.Exchange(topology.CleanName(name))
 	if x == nil || !x.AutoDelete {
 		return
