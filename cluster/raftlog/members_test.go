@@ -214,6 +214,7 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 		leader := c.leader(0)
 		for range 5 {
 			c.propose(leader, 20)
+			synctest.Wait() // two make a majority: the third may still take itself for the leader that it was
 			to := leader%nodes + 1
 			if err := c.nodes[to].host.Transfer(1, leader); err != oplog.ErrNotLeading {
 				t.Error(err)
