@@ -76,3 +76,21 @@ func TestADelayDoesNotSayHowLongAKeyIsRemembered(t *testing.T) {
 		}
 	}
 }
+
+// TestADeduplicatedMessageWaitsForAFullQueue, and other queues get it once.
+func TestADeduplicatedMessageWaitsForAFullQueue(t *testing.T) {
+	c, _ := onceAndLater(t, "once")
+	limit := protocol.Table{{Key: "x-max-length", Value: int32(1)}, {Key: "x-overflow", Value: "reject-publish"}}
+	c.queue(1, protocol.QueueDeclare{Queue: "full", Arguments: limit.Raw()})
+	c.send(1, &protocol.QueueBind{Queue: "full", Exchange: "once"})
+	expect[*protocol.QueueBindOk](c, 1)
+	if got := c.arrivals(keyed("a", 0)); got != "a" {
+		t.Fatalf("the queue with room gets %q", got)
+	}
+	for _, wanted := range []string{"a", "end"} {
+		eventually(t, wanted+" arrives", func() bool { _, body, _ := c.get(1, "full", true); return body == wanted })
+	}
+	if ready, _ := c.count(1, "q"); ready != 0 {
+		t.Errorf("the queue with room has %d messages again", ready)
+	}
+}

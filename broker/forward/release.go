@@ -14,7 +14,8 @@ import (
 )
 
 // release publishes what the memory of an exchange has let go to the exchange's bindings. A delay that is over is turned
-// negative, so that no other exchange delays the message again.
+// negative, so that no other exchange delays the message again. What a full queue refuses behind a deduplicating exchange is tried again: its
+// publisher has a confirm, and its key would drop a second try.
 func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.Message, number uint64) letter {
 	m.Flags &^= message.FlagDelay | message.FlagProducer | message.FlagLetter
 	if !from.Config.Dedup {
@@ -29,7 +30,7 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 		return letter{}
 	}
 	route := find(v, x, m, x.Name)
-	return f.propose(route, m, from, number, letter{})
+	return f.propose(route, m, from, number, letter{keep: from.Config.Dedup})
 }
 
 // find routes a message as it is. released is the exchange that does not hold it again.
