@@ -99,7 +99,7 @@ func issued(t *testing.T, a *authority.Authority, now time.Time, address string)
 
 func newAuthority(t *testing.T) *authority.Authority {
 	t.Helper()
-	a, err := authority.Dir(t.TempDir()).Create(time.Now())
+	a, err := authority.Dir(t.TempDir()).Create(time.Now().AddDate(-1, 0, 0)) // it has signed before today
 	if err != nil {
 		t.Fatal(err)
 	}
