@@ -98,7 +98,7 @@ func TestLookingIntoWhatLiesOnTheDisk(t *testing.T) {
 
 // TestTimestampsOfWhatLiesOnTheDisk: after a restart the API knows when the first messages of queues were made, each time it is asked.
 func TestTimestampsOfWhatLiesOnTheDisk(t *testing.T) {
-	const queues = 250 // more than are read from the disk in one go
+	const queues = 250
 	dir := t.TempDir()
 	p := run(t, dir)
 	ch := p.channel()
@@ -115,7 +115,7 @@ func TestTimestampsOfWhatLiesOnTheDisk(t *testing.T) {
 			t.Fatal("not confirmed", err)
 		}
 	}
-	p.kill()
+	p.stop() // after a kill the log would be read again, into memory
 	p = run(t, dir)
 	known := func() (n int) {
 		status, body := p.ask("/queues/%2F")
