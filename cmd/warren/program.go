@@ -69,7 +69,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	defer stop()
 	p.stop = stop
 	signal.Notify(p.hangups, syscall.SIGHUP)
-	signal.Ignore(syscall.SIGPIPE) // whoever reads the log may go
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // whoever reads the log may go; to ignore it would hold for commands that are run, too
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}
