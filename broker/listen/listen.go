@@ -207,6 +207,7 @@ var errNoHeader = errors.New("the connection does not begin with a PROXY header"
 
 func readProxyHeader(conn net.Conn) (net.Conn, error) {
 	in := bufio.NewReaderSize(conn, headerMax)
+	awaitLine(in)
 	header, err := proxyproto.Read(in)
 	if errors.Is(err, proxyproto.ErrNoProxyProtocol) {
 		return nil, errNoHeader
@@ -219,6 +220,19 @@ func readProxyHeader(conn net.Conn) (net.Conn, error) {
 		p.client = header.SourceAddr // else the proxy itself wants to know whether somebody is here
 	}
 	return p, nil
+}
+
+// lineMax is the longest header of version 1.
+const lineMax = 107
+
+// awaitLine waits for the end of a header of version 1, which the library refuses if it comes in pieces. What goes wrong is the library's to say.
+func awaitLine(in *bufio.Reader) {
+	for n := 1; n <= lineMax; n++ {
+		head, err := in.Peek(n)
+		if err != nil || head[0] != 'P' || head[n-1] == '\n' {
+			return
+		}
+	}
 }
 
 // Read implements net.Conn.

@@ -327,6 +327,30 @@ func TestCertificatesThatCannotBe(t *testing.T) {
 	}
 }
 
+// TestProxyHeadersInPieces: TCP may cut a header anywhere.
+func TestProxyHeadersInPieces(t *testing.T) {
+	for _, header := range []string{
+		"PROXY TCP4 192.0.2.7 192.0.2.1 4711 5672\r\n",
+		"\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c\xc0\x00\x02\x07\xc0\x00\x02\x01\x12\x67\x16\x28",
+	} {
+		for cut := 1; cut < len(header); cut++ {
+			proxy, server := net.Pipe()
+			go func() {
+				defer proxy.Close()
+				io.WriteString(proxy, header[:cut])
+				io.WriteString(proxy, header[cut:]+"ping")
+			}()
+			conn, err := readProxyHeader(server)
+			if err != nil {
+				t.Fatalf("%q, cut at %d: %v", header, cut, err)
+			}
+			if rest, _ := io.ReadAll(conn); string(rest) != "ping" || conn.RemoteAddr().String() != "192.0.2.7:4711" {
+				t.Fatalf("%q, cut at %d: %q from %s", header, cut, rest, conn.RemoteAddr())
+			}
+		}
+	}
+}
+
 func TestProxyHeaders(t *testing.T) {
 	a := newAuthority(t)
 	here := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
