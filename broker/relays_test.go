@@ -94,3 +94,24 @@ func TestADeduplicatedMessageWaitsForAFullQueue(t *testing.T) {
 		t.Errorf("the queue with room has %d messages again", ready)
 	}
 }
+
+// TestAMessageWithoutAKeyGoesRoundOnce in a cycle of exchanges that deduplicate, as one with a key does.
+func TestAMessageWithoutAKeyGoesRoundOnce(t *testing.T) {
+	c, _ := onceAndLater(t, "once")
+	for name, alternate := range map[string]string{"second": "nowhere", "third": "once"} {
+		arguments := protocol.Table{{Key: "x-cache-size", Value: int32(100)}, {Key: "alternate-exchange", Value: alternate}}
+		c.send(1, &protocol.ExchangeDeclare{Exchange: name, Type: "x-message-deduplication", Arguments: arguments.Raw()})
+		expect[*protocol.ExchangeDeclareOk](c, 1)
+	}
+	for source, destination := range map[string]string{"once": "second", "second": "third"} {
+		c.send(1, &protocol.ExchangeBind{Source: source, Destination: destination})
+		expect[*protocol.ExchangeBindOk](c, 1)
+	}
+	got := c.arrivals(message{exchange: "once", body: "a"}, keyed("k", 0))
+	for range 20 { // time for what goes round to come back
+		got += c.arrivals()
+	}
+	if got != "ak" {
+		t.Errorf("%q arrives", got)
+	}
+}

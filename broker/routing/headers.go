@@ -12,7 +12,7 @@ import (
 // Note puts into a message what one of its headers tells queues and streams, which do not read headers.
 func Note(m *message.Message, header []byte, value protocol.RawValue) {
 	switch string(header) {
-	case "x-deduplication-header":
+	case headerKey:
 		if m.Dedup = dedupKey(value); m.Dedup != nil {
 			m.Flags |= message.FlagDedup
 		}

@@ -13,6 +13,7 @@ import (
 // Headers that exchanges with a memory look at.
 const (
 	headerDelay   = "x-delay"
+	headerKey     = "x-deduplication-header"
 	headerTTL     = "x-cache-ttl"
 	headerNoStore = "x-recent-history-no-store"
 )
@@ -27,6 +28,9 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		}
 		w.route.Delays = true
 	case matching.Deduplicates: // what has no key passes too: it must not overtake what has one
+		if w.circles(x) {
+			return false
+		}
 		w.route.Unroutable = w.route.Unroutable && x.Unbound() && x.Alternate == ""
 	case matching.Remembers:
 		if value, ok := w.m.Headers.Lookup(headerNoStore); ok {
@@ -39,6 +43,33 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	}
 	w.route.add(x.Memory.Target, &w.queues)
 	return true
+}
+
+// circles tells whether a message would go round for ever if x held it: it has no key to be dropped by, and x leads back to the exchange that
+// has let it go. A walk remembers where it has been; a message that is held does not.
+func (w *walk) circles(x *topology.Exchange) bool {
+	if w.m.Released == "" {
+		return false
+	}
+	if value, ok := w.m.Headers.Lookup(headerKey); ok && dedupKey(value) != nil {
+		return false
+	}
+	return w.leads(x.Name, w.m.Released, map[string]bool{})
+}
+
+// leads tells whether bindings and alternate exchanges make a way from one exchange to another.
+func (w *walk) leads(from, to string, seen map[string]bool) bool {
+	x := w.v.Exchange(from)
+	if x == nil || seen[from] || from == to {
+		return from == to
+	}
+	seen[from] = true
+	for e := range x.Outgoing {
+		if e.ToExchange && w.leads(e.Destination, to, seen) {
+			return true
+		}
+	}
+	return w.leads(x.Alternate, to, seen)
 }
 
 // delayMax is the longest x-delay, in milliseconds: a hundred years.
