@@ -88,3 +88,23 @@ func TestAVHostThatIsMadeAgainGetsNoKeyOfTheOneBefore(t *testing.T) {
 		}
 	}
 }
+
+// TestARenewedKeyStaysInUse, though somebody is still at opening the vhosts as they were before.
+func TestARenewedKeyStaysInUse(t *testing.T) {
+	ctx, s := context.Background(), &slow{Service: masterOf(t, 1)}
+	editor := encryptedVHosts(t, s, "a", "b")
+	k := New(Env{Service: s, Catalog: editor.Catalog})
+	var renewed *VHost
+	s.meanwhile = func(vhost string) {
+		other := map[string]string{"a": "b", "b": "a"}[vhost]
+		if err := editor.RenewVHostKey(ctx, other); err != nil {
+			t.Error(err)
+		}
+		renewed, _ = k.VHost(ctx, other)
+	}
+	k.look(ctx, map[string]time.Time{})
+	keys := editor.Catalog().VHost(renewed.name).Keys
+	if got := sealedWith(record(sampleMessage(1), renewed.Sealer(), 7)); got != keys[1].Number {
+		t.Errorf("sealed with %d; the old key is %d, the new one %d", got, keys[0].Number, keys[1].Number)
+	}
+}

@@ -46,7 +46,10 @@ func (s *Sealer) take() {
 			copy(s.seal[:], s.period.name[:])
 			return
 		}
-		if err := s.vhost.begin(s.period); err != nil {
+		s.vhost.mu.RLock()
+		err := s.vhost.begin(s.period)
+		s.vhost.mu.RUnlock()
+		if err != nil {
 			bug("no new period can begin: %v", err) // its key was there a moment ago
 		}
 	}
@@ -142,8 +145,11 @@ func (o *Opener) enter(name periodName) error {
 	}
 	aead, known := o.vhost.known.Get(name)
 	if !known {
-		var err error
-		if aead, err = o.vhost.derive(name); err != nil {
+		key, err := o.vhost.key(binary.LittleEndian.Uint32(name[:]))
+		if err != nil {
+			return err
+		}
+		if aead, err = o.vhost.derive(key, name); err != nil {
 			return err
 		}
 		o.vhost.known.Add(name, aead)

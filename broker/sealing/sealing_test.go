@@ -242,7 +242,7 @@ func BenchmarkSealAndOpen(b *testing.B) {
 func TestOldRecordsAreSealedAnew(t *testing.T) {
 	master := masterOf(t, 1)
 	first, second := keyOf(t, master, "v"), keyOf(t, master, "v")
-	v := newVHost("v", New(Env{}))
+	v := newVHost("v", New(Env{Catalog: encryptedVHosts(t, master).Catalog}))
 	seal := func(i int, keys ...topology.VHostKey) []byte {
 		t.Helper()
 		if err := v.open(context.Background(), master, keys); err != nil {

@@ -82,6 +82,9 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	}
 	v.turn.Lock()
 	defer v.turn.Unlock()
+	if now := v.of.ifEncrypted(v.name); now != nil && now.Keys[0].Number == keys[0].Number {
+		keys = now.Keys // the caller's may be older than those that are known
+	}
 	if v.has(keys) { // somebody else was faster
 		return nil
 	}
@@ -114,19 +117,17 @@ func (v *VHost) state() State {
 	return State{VHost: v.name, Err: v.failed}
 }
 
-// unwrap takes over the keys that the metadata have, and seals with the last of them.
+// unwrap takes over the keys that the metadata have, and seals with the last of them: whoever finds it known finds it in use.
 func (v *VHost) unwrap(ctx context.Context, s Service, keys []topology.VHostKey) error {
 	unwrapped, err := v.unwrapAll(ctx, s, keys)
 	v.mu.Lock()
+	defer v.mu.Unlock()
 	v.failed, v.asked = err, time.Now()
-	if err == nil {
-		v.keys, v.newest, v.confirmed, v.closed = unwrapped, keys[len(keys)-1].Number, v.asked, false
-		clear(v.missed)
-	}
-	v.mu.Unlock()
 	if err != nil {
 		return err
 	}
+	v.keys, v.newest, v.confirmed, v.closed = unwrapped, keys[len(keys)-1].Number, v.asked, false
+	clear(v.missed)
 	v.known.Purge()
 	return v.begin(v.period.Load())
 }
@@ -194,28 +195,21 @@ func (v *VHost) has(keys []topology.VHostKey) bool {
 	return true
 }
 
-// begin begins a new period, unless somebody has done so since over was in force.
+// begin begins a new period, unless somebody has done so since over was in force. The caller holds mu, if only for reading.
 func (v *VHost) begin(over *period) error {
-	v.mu.RLock()
-	newest := v.newest
-	v.mu.RUnlock()
 	next := &period{}
-	binary.LittleEndian.PutUint32(next.name[:], newest)
+	binary.LittleEndian.PutUint32(next.name[:], v.newest)
 	rand.Read(next.name[4:])
 	var err error
-	if next.aead, err = v.derive(next.name); err != nil {
+	if next.aead, err = v.derive(v.keys[v.newest].key, next.name); err != nil {
 		return err
 	}
 	v.period.CompareAndSwap(over, next)
 	return nil
 }
 
-// derive makes the key of a period.
-func (v *VHost) derive(name periodName) (cipher.AEAD, error) {
-	of, err := v.key(binary.LittleEndian.Uint32(name[:]))
-	if err != nil {
-		return nil, err
-	}
+// derive makes the key of a period from one of the vhost.
+func (v *VHost) derive(of []byte, name periodName) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, of, name[4:], "warren record "+v.name, keySize)
 	if err != nil {
 		return nil, err
