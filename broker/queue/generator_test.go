@@ -402,7 +402,9 @@ func (g *generator) get(p *player) *Get {
 	if g.chance(2) {
 		holder = g.held(p).id
 	}
-	return &Get{Queue: id, Consumer: holder, Request: g.request(), Channel: 2, NoAck: g.chance(30)}
+	get := &Get{Queue: id, Consumer: holder, Request: g.request(), Channel: 2, NoAck: g.chance(30)}
+	get.Automatic = g.model.format >= format.V3 && !get.NoAck && g.chance(15)
+	return get
 }
 
 // leave ends a channel; of some of what its consumers hold the session says that it was seen.

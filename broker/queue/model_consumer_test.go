@@ -140,7 +140,7 @@ func (m *model) get(c *Get) {
 	}
 	q.take(head)
 	m.expire(q)
-	holder.noAck, holder.channel = c.NoAck, c.Channel
+	holder.noAck, holder.automatic, holder.channel = c.NoAck, c.Automatic, c.Channel
 	m.seen.add(fmt.Sprint("replies ", m.from), "got %d: c%d ch%d #%d %s, %d left", c.Request, c.Consumer, c.Channel,
 		holder.next, q.describe(head, c.NoAck), q.count())
 	m.chargeDelivery(holder, head, 1)

@@ -247,7 +247,7 @@ func (q *modelQueue) retryDelay(msg *modelMessage, cause Cause) int64 {
 
 // slow is when a consumer has been too slow, if that is limited and it holds something.
 func (c *modelConsumer) slow() (at int64, limited bool) {
-	if !c.q.quorum() || c.automatic || c.noAck && !c.getter || len(c.unacked) == 0 {
+	if !c.q.quorum() || (c.automatic || c.noAck) && !c.getter || len(c.unacked) == 0 {
 		return 0, false
 	}
 	patience := c.timeout

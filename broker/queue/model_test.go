@@ -349,7 +349,7 @@ func (m *model) deliver(q *modelQueue, c *modelConsumer, msg *modelMessage) {
 func (c *modelConsumer) hand(msg *modelMessage, now int64) {
 	c.q.give(c, msg)
 	switch st := &c.q.stats; {
-	case c.getter && c.noAck:
+	case c.getter && (c.noAck || c.automatic):
 		st.GotNoAck++
 	case c.getter:
 		st.Got++

@@ -57,12 +57,17 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
-	// Where a leader may change, a key may be missing, or a limit holds deliveries back, its queue keeps what is on the way to a client that acknowledges nothing.
-	c.forgotten = c.noAck && (w.env.old() || w.keys == nil && !w.paces(c) && !(w.env.Replicated && wish.queue.Lasting()))
+	c.forgotten = c.noAck && !w.keeps(wish.queue, w.paces(c))
 	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
 	w.attach(o, c, wish, time.Now())
+}
+
+// keeps tells whether a queue is to keep what is on its way to a client that acknowledges nothing: where a leader may change, a key may be
+// missing, or a limit holds deliveries back.
+func (w *writer) keeps(q *topology.Queue, paced bool) bool {
+	return !w.env.old() && (w.keys != nil || paced || w.env.Replicated && q.Lasting())
 }
 
 // attach asks the group for what basic.consume wants since a while.
@@ -181,7 +186,7 @@ func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 		return
 	}
 	c := w.newConsumer(o, q)
-	c.getter, c.noAck = true, noAck
+	c.getter, c.noAck, c.forgotten = true, noAck, noAck && !w.keeps(q, false)
 	w.next(o, c, time.Now())
 }
 
@@ -221,8 +226,7 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		w.gotNothing(o, c, &e)
 	})
 	if b := w.backend(c.group); b != nil {
-		kept := c.noAck && w.keys != nil // what is sealed stays in its queue until it has been opened
-		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.noAck && !kept, Automatic: kept})
+		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.forgotten, Automatic: c.noAck && !c.forgotten})
 	}
 }
 

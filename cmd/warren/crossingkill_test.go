@@ -27,7 +27,7 @@ func loseANode(t *testing.T, c *trio) {
 		{"a leader with consumers elsewhere", loseLeader}, {"streams", loseStreamLeader},
 		{"idempotent publishing", losePublisher}, {"delays", loseDelays}, {"transactions", loseTransaction},
 		{"limits", loseLimited}, {"operators", loseOperated},
-		{"automatic acknowledgement", loseAutomatic},
+		{"automatic acknowledgement", loseAutomatic}, {"basic.get without acknowledgement", loseGetters},
 		{"dead letters", loseDeadLetters}, // last: they die while the node does
 	}
 	after := make([]func(*testing.T), len(scenes))
