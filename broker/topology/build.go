@@ -218,8 +218,9 @@ func (b *builder) putQueue(v *VHost, kv parsedKV) error {
 	case before == nil:
 	case before.ID == q.ID:
 		q.incoming = before.incoming
-	default:
+	default: // it was deleted and declared anew while the watch was behind
 		b.orphanEdges(v, before.incoming)
+		b.next.byID = b.next.byID.Delete(before.ID)
 	}
 	b.shareDeclared(q)
 	q.Target = &matching.Target{Name: q.Name, Queue: q.ID, Group: q.Group, Local: q.Owner.Node == 0 || q.Owner.Node == b.node}

@@ -40,10 +40,11 @@ func (b *builder) orphanEdges(v *VHost, of ...edges) {
 }
 
 // leaveEmptied notes auto-delete exchanges that lost their last binding and are still there: with a queue of a node that has died,
-// which has removed nothing itself. They are shown until they go, and may be bound again until then.
+// which has removed nothing itself. They are shown until they go, and may be bound again until then. One of the same name that the
+// event brings has lost nothing.
 func (b *builder) leaveEmptied() {
 	for _, x := range b.emptied {
-		if now := b.vhost(x.VHost).Exchange(x.Name); now != nil && now.AutoDelete && now.outgoing.Len() == 0 {
+		if now := b.vhost(x.VHost).Exchange(x.Name); now != nil && now.Revision == x.Revision && now.outgoing.Len() == 0 {
 			b.orphan(now.key(), now.Revision)
 		}
 	}

@@ -1,0 +1,81 @@
+package topology
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// pairs are those of the metadata, by key, and their revision.
+func (w *world) pairs() (map[string]meta.KV, int64) {
+	w.t.Helper()
+	list, revision, err := w.memory.Load(ctx, nil)
+	w.must(err)
+	pairs := map[string]meta.KV{}
+	for _, kv := range list {
+		pairs[kv.Key] = kv
+	}
+	return pairs, revision
+}
+
+// missing is what a node makes of changes that it hears of as one, since its watch has fallen behind etcd's compaction.
+func (w *world) missing(changes func()) Change {
+	w.t.Helper()
+	old := w.Catalog()
+	before, _ := w.pairs()
+	changes()
+	after, revision := w.pairs()
+	e := meta.Event{Revision: revision}
+	for key := range before {
+		if _, stays := after[key]; !stays {
+			e.Changes = append(e.Changes, meta.KV{Key: key, Revision: revision})
+		}
+	}
+	for key, kv := range after {
+		if before[key].Revision != kv.Revision {
+			e.Changes = append(e.Changes, kv)
+		}
+	}
+	slices.SortFunc(e.Changes, func(a, b meta.KV) int { return strings.Compare(a.Key, b.Key) })
+	change, err := build(old, e, w.Node)
+	w.must(err)
+	return change
+}
+
+// dumpHidden adds to dump what has no name: the machines that groups are to have, and what is to be swept.
+func dumpHidden(c *Catalog) string {
+	machines := map[uint64]string{}
+	c.Machines(func(q *Queue) bool { machines[q.ID] = q.Name; return true })
+	text := dump(c)
+	for _, id := range slices.Sorted(maps.Keys(machines)) {
+		text += fmt.Sprintf("machine %d %q\n", id, machines[id])
+	}
+	for it := c.orphans.Iterator(); !it.Done(); {
+		key, _, _ := it.Next()
+		text += fmt.Sprintf("orphan %q\n", key)
+	}
+	return text
+}
+
+// TestWhatWasMadeAnewWhileANodeWasBehind leaves nothing there of what had the name before.
+func TestWhatWasMadeAnewWhileANodeWasBehind(t *testing.T) {
+	for _, d := range deletions {
+		for name, again := range map[string]func(*world){"in part": d.again, "as it was": d.make} {
+			t.Run(d.name+" "+name, func(t *testing.T) {
+				w := newWorld(t)
+				d.make(w)
+				change := w.missing(func() {
+					w.must(d.remove(w.Editor))
+					again(w)
+				})
+				if got, want := dumpHidden(change.Catalog), dumpHidden(w.Catalog()); got != want {
+					t.Errorf("it has\n%s\nothers have\n%s", got, want)
+				}
+			})
+		}
+	}
+}
