@@ -182,7 +182,7 @@ func (g *groups) follow(change topology.Change) {
 	}
 	if len(change.VHosts) > 0 {
 		for _, opened := range *g.open.Load() {
-			opened.DropLetters(change.VHosts)
+			opened.DropLetters(change)
 		}
 	}
 }

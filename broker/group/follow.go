@@ -48,20 +48,6 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	g.proposeOwn(&b)
 }
 
-// DropLetters lets go of what is still on its way out of the queues of vhosts that are gone: letters find their way by names, and would arrive in
-// the next vhost of the same name. It is called after Follow, and does not wait.
-func (g *Group) DropLetters(vhosts []string) {
-	_ = g.Barrier(func() { // a closed log forwards nothing
-		var b queue.Batch
-		for _, id := range g.set.Ended() {
-			if from, _ := g.set.Origin(id); slices.Contains(vhosts, from.VHost) {
-				b.Add(&queue.Forwarded{Queue: id, To: queue.Everything})
-			}
-		}
-		g.proposeOwn(&b)
-	})
-}
-
 func declare(q *topology.Queue) *queue.Declare {
 	return &queue.Declare{Queue: queue.ID(q.ID), VHost: q.VHost, Name: q.Name, Config: *q.Config}
 }

@@ -88,6 +88,8 @@ type Group struct {
 
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
 	enders map[queue.SessionKey]bool     // who has ended them under an earlier leader
+
+	vhostless map[queue.ID]bool // queues of vhosts that are gone, see letters.go
 }
 
 // flightBytes is what all sessions together may have under way to a group before those wait that have most of it. Whoever acknowledges
@@ -232,6 +234,9 @@ type debt struct {
 
 // becomeCurrent answers those who asked: the first entry that a leader applies is what it proposed to reconcile.
 func (g *Group) becomeCurrent() {
+	if !g.current && len(g.vhostless) > 0 {
+		g.verifyLead(g.dropVHostless)
+	}
 	g.current = true
 	asking := g.asking
 	g.asking = nil
