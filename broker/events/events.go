@@ -64,6 +64,7 @@ type Announcer struct {
 	done    chan struct{}
 
 	publishers map[string]*dispatch.Publisher // by vhost; owner: run, as of the next
+	seen       *topology.Catalog              // they are of it, or of a newer one
 	pairs      *sealing.Pairs
 	once       sync.Once
 }
@@ -262,17 +263,28 @@ func (a *Announcer) publishChange(c *change) {
 	}
 }
 
+// publisher gives the way into a vhost. Each holds on to the Catalog that it has last routed by, so all go when there is another: their vhosts
+// may be gone, or traced no more.
+func (a *Announcer) publisher(vhost string) *dispatch.Publisher {
+	if c := a.Catalog(); c != a.seen {
+		a.seen = c
+		clear(a.publishers)
+	}
+	p := a.publishers[vhost]
+	if p == nil {
+		p = dispatch.NewPublisher(a.door, auth.System, vhost, a.Catalog)
+		p.Own = true
+		a.publishers[vhost] = p
+	}
+	return p
+}
+
 func (a *Announcer) publish(one *announcement) {
 	if one.change != nil {
 		a.publishChange(one.change)
 		return
 	}
-	p := a.publishers[one.vhost]
-	if p == nil {
-		p = dispatch.NewPublisher(a.door, auth.System, one.vhost, a.Catalog)
-		p.Own = true
-		a.publishers[one.vhost] = p
-	}
+	p := a.publisher(one.vhost)
 	if _, refusal := p.Exchange([]byte(one.exchange)); refusal != nil {
 		return // the vhost is gone
 	}
