@@ -108,3 +108,20 @@ func TestARenewedKeyStaysInUse(t *testing.T) {
 		t.Errorf("sealed with %d; the old key is %d, the new one %d", got, keys[0].Number, keys[1].Number)
 	}
 }
+
+// TestPairsLetGoOfTheKeysOfVHostsThatAreGone: their owners live as long as the broker.
+func TestPairsLetGoOfTheKeysOfVHostsThatAreGone(t *testing.T) {
+	s, names := masterOf(t, 1), []string{"a", "b", "c"}
+	editor := encryptedVHosts(t, s, names...)
+	pairs := New(Env{Service: s, Catalog: editor.Catalog}).Pairs()
+	for _, name := range names {
+		_, opened := pairs.Of(name)
+		_, deleted := editor.DeleteVHost(context.Background(), name)
+		if err := errors.Join(opened, deleted); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(pairs.known) != 1 {
+		t.Errorf("the keys of %d vhosts are kept", len(pairs.known))
+	}
+}

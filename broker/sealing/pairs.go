@@ -2,6 +2,7 @@ package sealing
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/warrenmq/warren/broker/message"
@@ -39,6 +40,7 @@ func (p *Pairs) Of(vhost string) (Pair, error) {
 	}
 	known := p.known[vhost]
 	if known.keys != keys {
+		maps.DeleteFunc(p.known, func(name string, _ Pair) bool { return p.keys.ifEncrypted(name) == nil }) // vhosts that are gone
 		known = Pair{keys.Opener(), keys.Sealer(), keys}
 		p.known[vhost] = known
 	}
