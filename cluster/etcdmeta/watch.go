@@ -1,6 +1,8 @@
 package etcdmeta
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -16,9 +18,12 @@ const (
 	pauseMost  = 2 * time.Second
 )
 
+// fillMost is how much time reading everything anew gets at most. It gets more with each try that runs out of it: the metadata may be large.
+const fillMost = 2 * time.Minute
+
 // follow keeps the mirror up to date until the store is closed.
 func (s *Store) follow() {
-	pause := pauseLeast
+	pause, within := pauseLeast, s.Timeout
 	for s.ctx.Err() == nil {
 		before := s.mirror.seen()
 		err := s.watch(before + 1)
@@ -31,10 +36,21 @@ func (s *Store) follow() {
 		s.Logger.Warn().Err(err).Msg("the watch on the metadata ended; reading anew")
 		s.sleep(pause)
 		pause = min(2*pause, pauseMost)
-		if err := s.fill(s.ctx, s.Timeout); err != nil && s.ctx.Err() == nil {
-			s.Logger.Warn().Err(err).Msg("the metadata cannot be read")
-		}
+		within = s.refill(within)
 	}
+}
+
+// refill reads everything anew, and gives the time for the next try.
+func (s *Store) refill(within time.Duration) time.Duration {
+	err := s.fill(s.ctx, within)
+	if err == nil || s.ctx.Err() != nil {
+		return s.Timeout
+	}
+	s.Logger.Warn().Err(err).Msg("the metadata cannot be read")
+	if errors.Is(err, context.DeadlineExceeded) {
+		return min(2*within, fillMost)
+	}
+	return within
 }
 
 // watch takes in what changes from a revision on, until the watch breaks.

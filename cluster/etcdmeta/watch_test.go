@@ -1,0 +1,41 @@
+package etcdmeta
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// slowReads is an etcd that needs some time for a read, and fails at once where it would not get that.
+type slowReads struct {
+	clientv3.KV
+	needs time.Duration
+}
+
+func (s slowReads) Get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	if deadline, has := ctx.Deadline(); has && time.Until(deadline) < s.needs {
+		return nil, context.DeadlineExceeded
+	}
+	return s.KV.Get(ctx, key, options...)
+}
+
+// TestAWatchBehindCompactionOfMuchMetadata catches up, though reading them takes longer than a commit may.
+func TestAWatchBehindCompactionOfMuchMetadata(t *testing.T) {
+	s := newServer(t)
+	a, b := s.open(Options{}), s.open(Options{})
+	b.stop() // b hears nothing any more
+	b.runs.Wait()
+	a.commit(meta.Txn{Ops: []meta.Op{put("x", "1")}})
+	last := a.commit(meta.Txn{Ops: []meta.Op{put("x", "2")}})
+	if _, err := a.Client.Compact(context.Background(), last, clientv3.WithCompactPhysical()); err != nil {
+		t.Fatal(err)
+	}
+	b.Client.KV = slowReads{b.Client.KV, 3 * b.Timeout}
+	b.ctx, b.stop = context.WithCancel(context.Background())
+	b.runs.Go(b.follow)
+	b.eventually("x=2")
+}
