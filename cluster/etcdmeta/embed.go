@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -35,6 +36,8 @@ type EmbedOptions struct {
 	// Alone gives up all other members, whatever they have: this one goes on with its own data. They must not come back with theirs.
 	Alone bool
 	TLS   *EmbedTLS // nil: in the clear
+	// Guard stands between PeerURL and whoever connects there. Nil: nothing does.
+	Guard func(*net.TCPListener) net.Listener
 	// MaxOps is how many operations the member takes in one transaction. Default EmbeddedMaxOps.
 	MaxOps uint
 	// MaxBytes is how many bytes the member takes in one transaction. Default EmbeddedMaxBytes.

@@ -31,6 +31,7 @@ const CanEmbed = true
 // Embedded is a member of etcd in this process.
 type Embedded struct {
 	server *embed.Etcd
+	peers  *peerPort
 }
 
 // Embed starts a member, and waits until it serves, which needs a majority of the members.
@@ -44,11 +45,17 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 			return nil, err
 		}
 	}
-	server, err := embed.StartEtcd(config)
+	peers, err := listenForPeers(config, o.Guard)
 	if err != nil {
 		return nil, fmt.Errorf("starting the embedded etcd: %w", err)
 	}
-	e := &Embedded{server: server}
+	server, err := embed.StartEtcd(config)
+	if err != nil {
+		peers.close()
+		return nil, fmt.Errorf("starting the embedded etcd: %w", err)
+	}
+	peers.serve(server)
+	e := &Embedded{server: server, peers: peers}
 	hurried, stop := context.WithCancel(ctx)
 	defer stop()
 	go e.hurry(hurried)
@@ -170,7 +177,10 @@ func (e *Embedded) Learner() (bool, uint64) {
 }
 
 // Close stops the member.
-func (e *Embedded) Close() { e.server.Close() }
+func (e *Embedded) Close() {
+	e.server.Close()
+	e.peers.close()
+}
 
 // zapCore gives etcd's warnings to the log; the rest is chat.
 type zapCore struct{ logger zerolog.Logger }

@@ -3,9 +3,13 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sys/unix"
@@ -22,6 +26,25 @@ func TestMoreConnectionsThanFiles(t *testing.T) {
 
 // TestMoreConnectionsThanFilesAtTheClusterPort, which anybody may open, with or without a certificate.
 func TestMoreConnectionsThanFilesAtTheClusterPort(t *testing.T) {
+	p, address := shortOfFiles(t, "--cluster-listen")
+	p.outlastsCrowd(address)
+}
+
+// TestMoreConnectionsThanFilesAtEtcdsPeerPort, where members get in again when the crowd has gone.
+func TestMoreConnectionsThanFilesAtEtcdsPeerPort(t *testing.T) {
+	p, address := shortOfFiles(t, "--etcd-peer-listen")
+	p.outlastsCrowd(address)
+	eventually(t, "the port shows its certificate", func() bool {
+		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", address, &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()})
+		if err == nil {
+			conn.Close()
+		}
+		return errors.As(err, new(x509.UnknownAuthorityError))
+	})
+}
+
+// shortOfFiles starts a node that may open 256 files, and gives the address of one of its flags.
+func shortOfFiles(t *testing.T, flag string) (*process, string) {
 	g := &growing{trio: trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1)}}
 	g.hold(1)
 	g.join(0)
@@ -32,7 +55,7 @@ func TestMoreConnectionsThanFilesAtTheClusterPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	args := g.args(0)
-	p.outlastsCrowd(args[slices.Index(args, "--cluster-listen")+1])
+	return p, args[slices.Index(args, flag)+1]
 }
 
 // outlastsCrowd has messages confirmed while 300 connections to an address say nothing.

@@ -23,7 +23,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cluster/detour"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
@@ -158,7 +157,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.host = raftlog.NewHost(logs)
 	n.undo = append(n.undo, n.host.Close, func() error { n.network.Close(); return nil })
 	n.network.Require(n.registry.View().Format)
-	n.network.Listen(&limits.Sparing{TCPListener: l.(*net.TCPListener)})
+	n.network.Listen(sparing(l.(*net.TCPListener)))
 	n.ways.Help(helpers{n})
 	n.registry.Listen(n.meet)
 	return n.control(ctx)

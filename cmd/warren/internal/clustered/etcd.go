@@ -2,12 +2,14 @@ package clustered
 
 import (
 	"context"
+	"net"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 )
@@ -88,6 +90,7 @@ func (n *Node) embed(ctx context.Context) error {
 			return err
 		}
 	}
+	n.Embed.Guard = sparing
 	etcd, err := etcdmeta.Embed(ctx, *n.Embed)
 	if err != nil {
 		return err
@@ -96,6 +99,9 @@ func (n *Node) embed(ctx context.Context) error {
 	n.undo = append(n.undo, func() error { n.etcd.Close(); return nil })
 	return nil
 }
+
+// sparing keeps a crowd at a port for other nodes from taking the files that are kept for data.
+func sparing(l *net.TCPListener) net.Listener { return &limits.Sparing{TCPListener: l} }
 
 // EtcdURLs are where a node that joins finds etcd.
 func (n *Node) EtcdURLs(ctx context.Context) []string {

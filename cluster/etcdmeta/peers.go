@@ -1,0 +1,119 @@
+//go:build !noetcd
+
+package etcdmeta
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
+)
+
+// peerPort is where other members come in. etcd does not listen there itself: with TLS it stops accepting for good at the first error,
+// such as a moment in which the process has no file left, and it takes as many connections as come.
+type peerPort struct {
+	listeners []net.Listener
+	server    http.Server
+	runs      sync.WaitGroup
+}
+
+// listenForPeers takes the addresses for other members out of a configuration, and listens there.
+func listenForPeers(c *embed.Config, guard func(*net.TCPListener) net.Listener) (*peerPort, error) {
+	p := &peerPort{}
+	for _, u := range c.ListenPeerUrls {
+		l, err := listenAt(&u, c, guard)
+		if err != nil {
+			p.close()
+			return nil, err
+		}
+		p.listeners = append(p.listeners, impatientListener{l})
+	}
+	c.ListenPeerUrls = nil
+	return p, nil
+}
+
+func listenAt(u *url.URL, c *embed.Config, guard func(*net.TCPListener) net.Listener) (net.Listener, error) {
+	l, err := net.Listen("tcp", u.Host)
+	if err != nil {
+		return nil, err
+	}
+	if guard != nil {
+		l = guard(l.(*net.TCPListener))
+	}
+	if u.Scheme != "https" {
+		return l, nil
+	}
+	config, err := c.PeerTLSInfo.ServerConfig()
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("TLS at %s: %w", u.Host, err), l.Close())
+	}
+	config.NextProtos = nil // members speak HTTP/1
+	return tls.NewListener(l, config), nil
+}
+
+// peerReadTime bounds a whole request, which may bring a snapshot. peerCloseTime is how long requests may go on when the member stops.
+const (
+	peerReadTime  = 5 * time.Minute
+	peerCloseTime = time.Second
+)
+
+// serve lets other members talk to one that has started. After an error of Accept that may pass, http.Server tries again.
+func (p *peerPort) serve(e *embed.Etcd) {
+	p.server.Handler, p.server.ReadTimeout = etcdhttp.NewPeerHandler(e.GetLogger(), e.Server), peerReadTime
+	p.server.ErrorLog = log.New(io.Discard, "", 0) // it would write past the broker's log
+	for _, l := range p.listeners {
+		p.runs.Go(func() {
+			if err := p.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+				e.GetLogger().Error("other members cannot connect any more: " + err.Error())
+			}
+		})
+	}
+}
+
+func (p *peerPort) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), peerCloseTime)
+	defer cancel()
+	if p.server.Shutdown(ctx) != nil {
+		_ = p.server.Close()
+	}
+	p.runs.Wait()
+	for _, l := range p.listeners {
+		_ = l.Close() // if it was never served
+	}
+}
+
+// impatientListener gives connections that fail when the other side says or takes nothing for some seconds, as members expect. That
+// bounds the handshake too, which is part of the first Read.
+type impatientListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l impatientListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return impatientConn{conn}, nil
+}
+
+type impatientConn struct{ net.Conn }
+
+func (c impatientConn) Read(into []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(rafthttp.ConnReadTimeout)) // if it is closed, Read says so
+	return c.Conn.Read(into)
+}
+
+func (c impatientConn) Write(data []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(rafthttp.ConnWriteTimeout))
+	return c.Conn.Write(data)
+}
