@@ -89,6 +89,7 @@ func (a *accountant) work(ctx context.Context) {
 		return
 	}
 	a.totals.Keep(a.groups.links.Leading)
+	a.totals.Prune(a.config.Clock(), a.knows)
 	filing, cancel := context.WithTimeout(ctx, filingTime)
 	defer cancel()
 	for _, g := range a.groups.list() {
@@ -98,6 +99,12 @@ func (a *accountant) work(ctx context.Context) {
 		}
 	}
 	a.bill(now)
+}
+
+// knows tells whether the metadata have an account's user and vhost. Some requests are of no vhost.
+func (a *accountant) knows(account queue.Account) bool {
+	c := a.editor.Catalog()
+	return c.User(account.User) != nil && (account.VHost == "" || c.VHost(account.VHost) != nil)
 }
 
 // ask takes from a group what only this node knows of it, and gives the hours that are to be filed.

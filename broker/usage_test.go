@@ -194,3 +194,29 @@ func TestHoursAreKeptForSomeTime(t *testing.T) {
 		t.Errorf("%d hours are kept, %v", filed, err)
 	}
 }
+
+// TestMetricsForgetAccountsThatAreGone a day after their last use.
+func TestMetricsForgetAccountsThatAreGone(t *testing.T) {
+	p := startPayer(t)
+	p.Account()
+	c := connect(t, p.Broker)
+	c.confirming(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	c.publish(1, message{key: "q"})
+	wantAcked(t, c.confirms(1, 1, 1))
+	shownAfter := func(d time.Duration) bool {
+		p.now.Add(d.Milliseconds())
+		p.Account()
+		return len(read(t, "http://"+p.Listeners()[2].Addr.String()+"/metrics")["warren_usage_published_total"].GetMetric()) > 0
+	}
+	if !shownAfter(0) {
+		t.Fatal("what was used is not shown")
+	}
+	if _, err := p.Editor().DeleteUser(context.Background(), "guest"); err != nil {
+		t.Fatal(err)
+	}
+	if !shownAfter(time.Hour) {
+		t.Error("the account has gone with its user, perhaps before anybody has read its last numbers")
+	}
+	eventually(t, "the account goes", func() bool { return !shownAfter(48 * time.Hour) })
+}

@@ -7,11 +7,18 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Totals are what groups have counted while this node led them, for metrics: counters that never go back. It is safe for concurrent use.
+// Totals are what groups have counted while this node led them, for metrics: counters that never go back while their account is there. It is
+// safe for concurrent use.
 type Totals struct {
 	mu   sync.Mutex // guards what follows
-	sums map[queue.Account]queue.Usage
+	sums map[queue.Account]total
 	last map[uint64]map[slot]queue.Usage // what groups had counted at the last Look
+}
+
+// total is the sum of an account, and the last hour in which it has used anything.
+type total struct {
+	queue.Usage
+	hour int64
 }
 
 // Look notes what a group has counted by now. What it had when it was looked at first is another node's, or another life's.
@@ -19,7 +26,7 @@ func (t *Totals) Look(group uint64, hours []queue.HourUsage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.last == nil {
-		t.sums, t.last = map[queue.Account]queue.Usage{}, map[uint64]map[slot]queue.Usage{}
+		t.sums, t.last = map[queue.Account]total{}, map[uint64]map[slot]queue.Usage{}
 	}
 	before, now := t.last[group], map[slot]queue.Usage{}
 	for _, h := range hours {
@@ -31,6 +38,7 @@ func (t *Totals) Look(group uint64, hours []queue.HourUsage) {
 				was, sum := before[s], t.sums[a.Account]
 				more := a.Since(&was)
 				sum.Add(&more)
+				sum.hour = max(sum.hour, h.Hour)
 				t.sums[a.Account] = sum
 			}
 		}
@@ -45,12 +53,22 @@ func (t *Totals) Keep(led func(group uint64) bool) {
 	maps.DeleteFunc(t.last, func(group uint64, _ map[slot]queue.Usage) bool { return !led(group) })
 }
 
+// idleHours is how long the sum of an account that is not known outlasts its last use. It may be of a user whom only an outside service knows.
+const idleHours = 24
+
+// Prune forgets the accounts that are not known, and have used nothing for a day.
+func (t *Totals) Prune(nowMs int64, known func(queue.Account) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.sums, func(a queue.Account, sum total) bool { return nowMs/queue.HourMs-sum.hour > idleHours && !known(a) })
+}
+
 // Each visits the sums, in no order.
 func (t *Totals) Each(visit func(queue.Account, queue.Usage)) {
 	t.mu.Lock()
 	sums := maps.Clone(t.sums)
 	t.mu.Unlock()
 	for account, sum := range sums {
-		visit(account, sum)
+		visit(account, sum.Usage)
 	}
 }

@@ -104,3 +104,15 @@ func TestConnectionsOfANodeThatStoodStill(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTotalsKeepAccountsThatAreKnown(t *testing.T) {
+	var totals Totals
+	totals.Look(1, nil)
+	totals.Look(1, []queue.HourUsage{{Hour: 100, Accounts: []queue.AccountUsage{{Account: ann}, {Account: bob}}}})
+	for _, step := range []struct{ hour, want int64 }{{124, 2}, {125, 1}, {10_000, 1}} {
+		totals.Prune(step.hour*queue.HourMs, func(a queue.Account) bool { return a == ann })
+		if _, stays := totals.sums[ann]; !stays || int64(len(totals.sums)) != step.want {
+			t.Errorf("in hour %d: %v", step.hour, totals.sums)
+		}
+	}
+}
