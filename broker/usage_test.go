@@ -220,3 +220,21 @@ func TestMetricsForgetAccountsThatAreGone(t *testing.T) {
 	}
 	eventually(t, "the account goes", func() bool { return !shownAfter(48 * time.Hour) })
 }
+
+// TestRequestsForAVHostThatIsNotThere open no account of its name.
+func TestRequestsForAVHostThatIsNotThere(t *testing.T) {
+	p := startPayer(t)
+	for _, path := range []string{"vhosts/nowhere", "queues/nowhere", "queues/%2F"} {
+		answer, err := http.Get("http://guest:guest@" + p.Listeners()[1].Addr.String() + "/api/" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+	}
+	p.Account()
+	var bill string
+	eventually(t, "the requests are counted", func() bool { _, bill = p.ask("", ""); return strings.Contains(bill, `"vhost":"/"`) })
+	if strings.Contains(bill, "nowhere") {
+		t.Error(bill)
+	}
+}

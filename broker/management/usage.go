@@ -43,9 +43,15 @@ func (s *Server) usageHere(ctx context.Context, _ struct{}) (list []usage.GroupU
 
 // pay counts the request for its user. Whoever administers the broker from its own machine does not pay.
 func (q *request) pay() {
-	if u := q.Usage; u != nil && q.Principal.Name() != "" && !q.Principal.IsOperator() && u.Tally.Counts() {
-		u.Tally.Add(queue.Account{VHost: q.Values["vhost"], User: q.Principal.Name()}, &queue.Usage{Requests: 1})
+	u := q.Usage
+	if u == nil || q.Principal.Name() == "" || q.Principal.IsOperator() || !u.Tally.Counts() {
+		return
 	}
+	account := queue.Account{User: q.Principal.Name()}
+	if vhost := q.Values["vhost"]; q.Catalog.VHost(vhost) != nil { // else each name that somebody makes up would be kept, for weeks
+		account.VHost = vhost
+	}
+	u.Tally.Add(account, &queue.Usage{Requests: 1})
 }
 
 func (q *request) usage() (*api.Answer, error) {
