@@ -56,6 +56,13 @@ func NewPublisher(door *Door, principal topology.Actor, vhost string, catalog fu
 // Forget has everything found out anew, for a principal whose rights have changed.
 func (p *Publisher) Forget() { p.seen = nil }
 
+// Rest lets go of routes that are out of date, between two messages. They keep their whole Catalog alive, and the next message may be months away.
+func (p *Publisher) Rest() {
+	if p.seen != p.catalog() {
+		p.seen, p.known, p.last = nil, nil, nil
+	}
+}
+
 // Exchange finds the exchange to publish to. name is borrowed.
 func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) {
 	if c := p.catalog(); c != p.seen {

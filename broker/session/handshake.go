@@ -311,6 +311,7 @@ func (r *reader) admit(vhost string) *protocol.Error {
 func (r *reader) controlFrame(f protocol.Frame) error {
 	switch f.Type {
 	case protocol.FrameHeartbeat:
+		r.publisher.Rest()
 		return nil
 	case protocol.FrameMethod:
 	default:

@@ -125,8 +125,8 @@ func (s *Session) passing(channel uint16, m *message.Message) *events.Passing {
 
 // traced tells whether messages of the vhost are to be shown.
 func (w *writer) traced() bool {
-	if c := w.env.Editor.Catalog(); c != w.seen {
-		w.seen, w.tracing = c, w.env.Events.Traced(w.vhost)
+	if c := w.env.Editor.Catalog(); c.Revision != w.seen {
+		w.seen, w.tracing = c.Revision, w.env.Events.Traced(w.vhost)
 	}
 	return w.tracing
 }

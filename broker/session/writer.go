@@ -9,7 +9,6 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/stats"
-	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/scratch"
 )
@@ -30,7 +29,7 @@ type writer struct {
 	counted    []*writerChannel                // with counts to be shown
 	byType     *[stats.QueueTypes]stats.Counts // nil until it has had a consumer
 	typed      uint8                           // the types of byType with counts to be shown, a bit each
-	seen       *topology.Catalog               // what tracing is true of
+	seen       int64                           // revision of the Catalog that tracing is true of
 	tracing    bool
 	creditDue  []*consumer // that are granted more at the end of the round
 	exclusive  map[uint64]struct{}
