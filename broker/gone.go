@@ -35,7 +35,13 @@ const lateEvery = time.Second
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		consumers, known := b.consumers(q)
-		if consumers > 0 || known && b.editor.DeleteQueue(b.running, q.VHost, q.Name, q.ID, nil) == nil {
+		if consumers > 0 {
+			if g := b.groups.at(q.Group); g != nil {
+				g.Stays(queue.ID(q.ID))
+			}
+			return
+		}
+		if known && b.editor.DeleteQueue(b.running, q.VHost, q.Name, q.ID, nil) == nil {
 			return
 		}
 	}

@@ -74,3 +74,86 @@ func TestAnAutoDeleteQueueGoesThoughTheMetadataIsAway(t *testing.T) {
 		t.Error("a queue that is consumed from is gone")
 	}
 }
+
+// ended is a broker whose metadata still have a queue that has ended, and take no changes.
+type ended struct {
+	*broker.Broker
+	store   *awayStore
+	client  *client // with channels 1 and 2, both confirming
+	declare protocol.QueueDeclare
+	id      uint64
+}
+
+// newEnded lets a queue lose its last consumer, or else expire.
+func newEnded(t *testing.T, autoDelete bool) *ended {
+	e, now := &ended{store: &awayStore{Memory: meta.NewMemory(nil, 0)}}, &atomic.Int64{}
+	now.Store(1_800_000_000_000)
+	e.Broker = start(t, func(c *broker.Config) {
+		quiet := zerolog.Nop()
+		c.Meta, c.Logger, c.Clock = e.store, &quiet, now.Load
+	})
+	c := connect(t, e.Broker)
+	c.confirming(1)
+	c.confirming(2)
+	e.client, e.declare = c, protocol.QueueDeclare{Queue: "q", AutoDelete: autoDelete}
+	if !autoDelete {
+		e.declare.Arguments = protocol.Table{{Key: "x-expires", Value: int32(60_000)}}.Raw()
+	}
+	c.queue(1, e.declare)
+	e.id = e.Editor().Catalog().VHost("/").Queue("q").ID
+	tag := c.consume(1, protocol.BasicConsume{Queue: "q"})
+	e.store.away.Store(true)
+	c.send(1, &protocol.BasicCancel{ConsumerTag: tag})
+	expect[*protocol.BasicCancelOk](c, 1)
+	advance(t, e.Broker, now, 60_001)
+	if err := e.AwaitApplied(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+// recover lets the metadata take changes, once the broker has read what the client has sent, and waits until the queue has left them.
+func (e *ended) recover(t *testing.T) {
+	e.client.send(2, &protocol.BasicQos{})
+	expect[*protocol.BasicQosOk](e.client, 2)
+	e.store.away.Store(false)
+	eventually(t, "the queue that has ended is removed", func() bool { return e.Editor().Catalog().QueueByID(e.id) == nil })
+}
+
+// TestWhoDeclaresAQueueThatHasEndedGetsANewOne, which keeps what is published behind the declaration.
+func TestWhoDeclaresAQueueThatHasEndedGetsANewOne(t *testing.T) {
+	for name, how := range map[string]struct{ autoDelete, broughtBack, noWait bool }{
+		"expired":               {},
+		"expired, no-wait":      {noWait: true},
+		"unused":                {autoDelete: true},
+		"unused, and came back": {autoDelete: true, broughtBack: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newEnded(t, how.autoDelete)
+			c := e.client
+			if how.broughtBack {
+				c.publish(2, message{key: "q", body: "before"})
+				expect[*protocol.BasicAck](c, 2)
+			}
+			e.declare.NoWait = how.noWait
+			c.send(1, &e.declare)
+			c.publish(1, message{key: "q", body: "behind"})
+			e.recover(t)
+			if !how.noWait {
+				expect[*protocol.QueueDeclareOk](c, 1)
+			}
+			expect[*protocol.BasicAck](c, 1)
+			if _, body, _ := c.get(1, "q", true); body != "behind" {
+				t.Errorf("the queue has %q", body)
+			}
+		})
+	}
+}
+
+// TestWhoAsksForAQueueThatHasExpiredIsToldSo, and not that it is there for another while.
+func TestWhoAsksForAQueueThatHasExpiredIsToldSo(t *testing.T) {
+	e := newEnded(t, false)
+	e.client.send(1, &protocol.QueueDeclare{Queue: "q", Passive: true})
+	e.recover(t)
+	e.client.wantClose(1, protocol.CodeNotFound, "NOT_FOUND - no queue 'q' in vhost '/'")
+}

@@ -81,13 +81,13 @@ func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool))
 	owner, breaks := ownerOf(id), g.breaks.Load()
 	away := owner != 0 && !g.inTouch(owner)
 	g.links.AskLeader(asked, func(said []byte, err error) {
-		if err != nil || len(said) != 20 { // nobody could be asked, or there is no such queue yet
+		if err != nil || len(said) < 20 { // nobody could be asked, or there is no such queue
 			ended := owner != 0 && (away || g.breaks.Load() != breaks) // or no longer: its node has been away
-			done(queue.Counts{}, err == nil && !ended)
+			done(queue.Counts{Absent: err == nil}, err == nil && !ended)
 			return
 		}
 		le := binary.LittleEndian
-		done(queue.Counts{Ready: le.Uint64(said), Unacked: le.Uint64(said[8:]), Consumers: le.Uint32(said[16:])}, true)
+		done(queue.Counts{Ready: le.Uint64(said), Unacked: le.Uint64(said[8:]), Consumers: le.Uint32(said[16:]), Doomed: len(said) > 20}, true)
 	})
 }
 
@@ -101,21 +101,26 @@ func (g *groups) inTouch(node uint64) bool {
 	return lives && g.cluster.reaches(node)
 }
 
-// answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue.
+// answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue. A byte more says that
+// it is doomed, which the first release takes for no such queue.
 func answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
 	if len(asked) != 8 {
 		done(nil, true)
 		return
 	}
 	id := queue.ID(binary.LittleEndian.Uint64(asked))
-	if g.Ask(func(s *queue.Set) {
-		c, ok := s.Counts(id)
-		if !ok {
+	if g.Ask(func(*queue.Set) {
+		c := g.Counts(id)
+		if c.Absent {
 			done(nil, true)
 			return
 		}
 		le := binary.LittleEndian
-		done(le.AppendUint32(le.AppendUint64(le.AppendUint64(nil, c.Ready), c.Unacked), c.Consumers), true)
+		said := le.AppendUint32(le.AppendUint64(le.AppendUint64(nil, c.Ready), c.Unacked), c.Consumers)
+		if c.Doomed {
+			said = append(said, 1)
+		}
+		done(said, true)
 	}) != nil {
 		done(nil, false)
 	}

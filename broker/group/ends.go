@@ -45,3 +45,41 @@ func (g *Group) completeEnds() {
 	}
 	g.ended = false
 }
+
+// stage is how far the metadata of a queue are behind the end of its machine.
+type stage uint8
+
+const (
+	removing stage = iota + 1 // the first try to remove them is under way
+	overdue                   // that has failed, and is repeated; a message brings the queue back meanwhile
+)
+
+// reach notes the stage of a queue, for as long as the Catalog has it.
+func (g *Group) reach(id queue.ID, s stage) {
+	g.following.Lock()
+	defer g.following.Unlock()
+	if c := g.hooks.Catalog(); c != nil && g.own(c, id) != nil {
+		g.ending[id] = s
+	} else {
+		delete(g.ending, id)
+	}
+}
+
+// Stays tells that the removal of a queue that has come back is given up.
+func (g *Group) Stays(id queue.ID) {
+	g.following.Lock()
+	defer g.following.Unlock()
+	if g.ending[id] == overdue {
+		delete(g.ending, id)
+	}
+}
+
+// Counts gives the counts of a queue, and whether it can be relied on to be there. Only on the goroutine that owns the machine.
+func (g *Group) Counts(id queue.ID) queue.Counts {
+	c, there := g.set.Counts(id)
+	g.following.Lock()
+	defer g.following.Unlock()
+	c.Absent = !there || g.ending[id] == removing
+	c.Doomed = g.ending[id] == overdue && c.Consumers == 0
+	return c
+}

@@ -26,6 +26,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	for _, c := range changes {
 		if c.Before != nil && (c.After == nil || c.After.ID != c.Before.ID) {
 			delete(g.ends, queue.ID(c.Before.ID))
+			delete(g.ending, queue.ID(c.Before.ID))
 		}
 		switch {
 		case c.After == nil:

@@ -88,6 +88,7 @@ type Group struct {
 
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
 	enders map[queue.SessionKey]bool     // who has ended them under an earlier leader
+	ending map[queue.ID]stage            // queues whose metadata are being removed, as this member has seen to; guarded by following
 
 	vhostless map[queue.ID]bool // queues of vhosts that are gone, see letters.go
 }
@@ -105,6 +106,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.Flight.Resize(flightBytes)
 	g.held = map[queue.SessionKey][]Event{}
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
+	g.ending = map[queue.ID]stage{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, debt{index, bytes}) })
 	if hooks.Deaths != nil {
 		g.set.Died = g.died

@@ -6,10 +6,14 @@ import (
 )
 
 // Lease gives the command that lets the time begin anew for which a queue may be unused; nil: there is no such time. It is for whoever declares a queue
-// that is there, or asks for it. For quorum queues that is no use, as in RabbitMQ.
-func Lease(q *topology.Queue) queue.Command {
+// that is there, or asks for it. For quorum queues that is no use, as in RabbitMQ. A queue that has ended stays so, unless the group is old: before
+// format.V3 there is only its declaration.
+func Lease(q *topology.Queue, old bool) queue.Command {
 	if q.Config.Type != queue.Classic || q.Config.ExpiresMs == queue.None {
 		return nil
 	}
-	return declare(q)
+	if old {
+		return declare(q)
+	}
+	return &queue.Extend{Queue: queue.ID(q.ID)}
 }

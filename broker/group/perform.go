@@ -108,7 +108,9 @@ func cancelled(e *queue.Effect) queue.Effect {
 func (g *Group) gone(id queue.ID) {
 	g.leaving++
 	g.ended = true
+	g.reach(id, removing)
 	g.hooks.QueueGone(id, func() {
+		g.reach(id, overdue)
 		_ = g.log.Do(func() { // a closed log has nobody left to answer
 			if g.leaving--; g.leaving == 0 {
 				g.letGo()

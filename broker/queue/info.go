@@ -14,6 +14,10 @@ type Counts struct {
 	Unacked   uint64
 	Kept      uint64 // dead letters that a queue with at-least-once holds until their targets have them
 	Consumers uint32
+
+	// What the group adds, which knows of the metadata too.
+	Absent bool // the queue has ended, or has not begun yet
+	Doomed bool // it has ended, and its metadata are going to be removed, though a message may have brought it back
 }
 
 // Messages is the queue's total, as RabbitMQ counts it.

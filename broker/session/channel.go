@@ -26,8 +26,9 @@ type channel struct {
 	replyName      string // made up for the channel's direct replies, "": none yet
 	replyTag       string // of that consumer
 
-	parked bool   // waits for an answer, or rests
-	frames []byte // that came meanwhile
+	visit  *revisit // the declaration that it is parked for
+	parked bool     // waits for an answer, or rests
+	frames []byte   // that came meanwhile
 	debts  []limits.Debt
 	blocks bool // the client is told when it rests
 
@@ -158,6 +159,7 @@ func (r *reader) resumeChannels() bool {
 // unpark handles the frames that were kept, until one of them parks the channel again. Those behind its closing are for the next channel with its number.
 func (r *reader) unpark(c *channel) {
 	c.parked = false
+	r.endRevisit(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
 		if err != nil || n == 0 || r.frame(f) != nil {

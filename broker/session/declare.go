@@ -194,8 +194,8 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	before := r.catalog().Revision
 	var counted latch
 	q, lasting, err := r.declare(d)
-	if err == nil && r.env.Replicated && !q.Lasting() && r.catalog().QueueByID(q.ID) == nil {
-		q, lasting, err = r.declare(d) // the declaration has waited for the queue's node, and the queue has ended with that
+	if err == nil && r.env.Replicated && (!q.Lasting() || endsByItself(q)) && r.catalog().QueueByID(q.ID) == nil {
+		q, lasting, err = r.declare(d) // the declaration has waited for other nodes, and the queue has ended meanwhile
 	}
 	if err != nil {
 		if !m.NoWait {
@@ -210,8 +210,8 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	r.own(q)
 	known := q.Revision <= before
 	if m.NoWait {
-		if known {
-			r.order(func(w *writer) { w.renewLease(q) })
+		if known && endsByItself(q) {
+			r.revisit(c, q, m, nil, func(queue.Counts, bool) {})
 		}
 		return
 	}
@@ -220,7 +220,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		counted.done(nil) // new: nothing in it
 		return
 	}
-	r.counts(q, func(n queue.Counts, ok bool) {
+	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {
 		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared, whether it can be asked or not
 			r.writer.box.order(func(w *writer) { w.refuseDeclare(c, slot, q.Name) })
 			return
@@ -258,7 +258,7 @@ func (r *reader) counts(q *topology.Queue, done func(n queue.Counts, ok bool)) {
 
 // renewLease tells a queue that may not be unused for ever that it is used.
 func (w *writer) renewLease(q *topology.Queue) {
-	if c := group.Lease(q); c != nil {
+	if c := group.Lease(q, w.env.old()); c != nil {
 		w.propose(q.Group, c)
 	}
 }
@@ -309,7 +309,7 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	}
 	slot := newSlot(c.number)
 	r.order(func(w *writer) { w.promise(slot) })
-	r.counts(q, func(n queue.Counts, ok bool) {
+	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {
 		r.writer.box.order(func(w *writer) {
 			if ok {
 				w.keep(slot, &protocol.QueueDeclareOk{Queue: name, MessageCount: uint32(n.Ready), ConsumerCount: n.Consumers})
@@ -320,9 +320,11 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	})
 }
 
-// refuseDeclare gives up the place of a declare-ok, and closes the channel: the queue cannot be asked.
+// refuseDeclare gives up the place of a declare-ok, if there is one, and closes the channel: the queue cannot be asked.
 func (w *writer) refuseDeclare(c *channel, promised *slot, name string) {
-	w.keep(promised, nil)
+	if promised != nil {
+		w.keep(promised, nil)
+	}
 	if o := w.channels[c.number]; o != nil && o.channel == c {
 		w.refuseMethod(o, w.unavailable(name), protocol.QueueDeclareID)
 	}

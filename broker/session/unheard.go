@@ -26,6 +26,11 @@ func (w *writer) unheard(o *writerChannel, id uint64, e *group.Event, since time
 		e.Outcome = queue.Unavailable
 		return false
 	}
-	time.AfterFunc(min(max(waited/4, unheardPause), unheardPauseMax), func() { w.box.order(ask) })
+	time.AfterFunc(pauseAfter(waited), func() { w.box.order(ask) })
 	return true
+}
+
+// pauseAfter is how long somebody rests before asking again who has waited for so long.
+func pauseAfter(waited time.Duration) time.Duration {
+	return min(max(waited/4, unheardPause), unheardPauseMax)
 }

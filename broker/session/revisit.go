@@ -1,0 +1,84 @@
+package session
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// A queue that expires, or loses its last consumer, leaves its machine first and the metadata a little later. Whoever declares it between the
+// two finds it in the Catalog, and would bind and publish to what is about to be removed. So the machine has the last word: if the queue is not
+// there, the declaration waits until the metadata agree, and begins anew. Its channel waits with it.
+
+// revisit is the declaration of a queue that was there already, and may end by itself.
+type revisit struct {
+	session  *Session
+	channel  *channel
+	queue    *topology.Queue
+	method   protocol.QueueDeclare
+	promised *slot // nil: the client wants no answer
+	since    time.Time
+	done     func(n queue.Counts, ok bool)
+	anew     atomic.Bool // the queue is gone
+}
+
+// endsByItself tells whether a queue may go though nobody deletes it. One that was gone as soon as it was made has no Config.
+func endsByItself(q *topology.Queue) bool {
+	return q.AutoDelete || q.Config != nil && q.Config.ExpiresMs != queue.None
+}
+
+// revisit is counts for a declaration. done is not called if the queue turns out to have ended.
+func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
+	if !endsByItself(q) {
+		r.counts(q, done)
+		return
+	}
+	v := &revisit{session: r.Session, channel: c, queue: q, method: *m, promised: promised, since: time.Now(), done: done}
+	v.method.Arguments = slices.Clone(m.Arguments)
+	c.visit = v
+	r.park(c)
+	r.kept += v.size() // as a frame that is kept: the reader is woken for it
+	r.Session.parked.Store(true)
+	r.counts(q, v.counted)
+}
+
+func (v *revisit) size() int { return len(v.queue.Name) + len(v.method.Arguments) }
+
+// counted takes what the queue's group has said, on any goroutine.
+func (v *revisit) counted(n queue.Counts, ok bool) {
+	s, waited := v.session, time.Since(v.since)
+	switch {
+	case s.env.Editor.Catalog().QueueByID(v.queue.ID) == nil:
+		v.anew.Store(true)
+		if v.promised != nil {
+			s.writer.box.order(func(w *writer) { w.keep(v.promised, nil) })
+		}
+	case !ok || !n.Absent && (!n.Doomed || v.method.Passive):
+		v.done(n, ok)
+	case waited > unheardTime:
+		s.writer.box.order(func(w *writer) { w.refuseDeclare(v.channel, v.promised, v.queue.Name) })
+	default:
+		time.AfterFunc(pauseAfter(waited), func() {
+			s.writer.box.order(func(*writer) { s.env.Groups.Counts(v.queue.Group, queue.ID(v.queue.ID), v.counted) })
+		})
+		return
+	}
+	s.writer.box.order(func(w *writer) { w.resume(v.channel.number) })
+}
+
+// endRevisit repeats the declaration that a channel has waited for, if its queue is gone.
+func (r *reader) endRevisit(c *channel) {
+	v := c.visit
+	if v == nil {
+		return
+	}
+	c.visit = nil
+	r.kept -= v.size()
+	if v.anew.Load() && !c.failed.Load() && !r.closing.Load() {
+		r.queueDeclare(c, &v.method)
+	}
+}
