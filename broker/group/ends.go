@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
 )
@@ -52,27 +53,56 @@ type stage uint8
 const (
 	removing stage = iota + 1 // the first try to remove them is under way
 	overdue                   // that has failed, and is repeated; a message brings the queue back meanwhile
+	deleting                  // a client has deleted it, whose node removes them
 )
 
-// reach notes the stage of a queue, for as long as the Catalog has it.
-func (g *Group) reach(id queue.ID, s stage) {
+// reach notes the stage of a queue, for as long as the Catalog has it, and tells whether it does.
+func (g *Group) reach(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
 	if c := g.hooks.Catalog(); c != nil && g.own(c, id) != nil {
 		g.ending[id] = s
-	} else {
-		delete(g.ending, id)
+		return true
+	}
+	delete(g.ending, id)
+	return false
+}
+
+// deleteTime is longer than a node tries to remove the metadata of a queue that its client has deleted.
+const deleteTime = 6 * time.Second
+
+// deleted keeps a queue from coming back that a client has deleted, perhaps for being empty or unused: what it took would go with its metadata.
+func (g *Group) deleted(id queue.ID) {
+	if g.leading && g.reach(id, deleting) {
+		time.AfterFunc(deleteTime, func() { g.undelete(id) })
 	}
 }
 
-// Stays tells that the removal of a queue that has come back is given up.
-func (g *Group) Stays(id queue.ID) {
+// undelete begins a queue anew whose metadata have stayed: the store took no changes, or the client's node has died.
+func (g *Group) undelete(id queue.ID) {
+	if !g.leave(id, deleting) {
+		return
+	}
+	_ = g.log.Do(func() { // a closed log has no queues
+		if g.leading {
+			g.unknown(id)
+		}
+	})
+}
+
+// leave forgets the stage of a queue if it is that one, and tells whether it was.
+func (g *Group) leave(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
-	if g.ending[id] == overdue {
-		delete(g.ending, id)
+	if g.ending[id] != s {
+		return false
 	}
+	delete(g.ending, id)
+	return true
 }
+
+// Stays tells that the removal of a queue that has come back is given up.
+func (g *Group) Stays(id queue.ID) { g.leave(id, overdue) }
 
 // Counts gives the counts of a queue, and whether it can be relied on to be there. Only on the goroutine that owns the machine.
 func (g *Group) Counts(id queue.ID) queue.Counts {

@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -43,5 +45,53 @@ func TestAQueueThatHasEndedStaysSoWhileItIsRemoved(t *testing.T) {
 	w.group.Stays(queue.ID(q.ID))
 	if c := w.counts(q); c != (queue.Counts{Ready: 1}) {
 		t.Errorf("once its removal is given up: %+v", c)
+	}
+}
+
+// deleteUnused lets a client delete a queue, of which the metadata hear nothing yet.
+func deleteUnused(t *testing.T) (*world, *topology.Queue) {
+	w := newWorld(t)
+	synctest.Wait() // it leads
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	q := w.declare("q")
+	w.propose(&queue.Delete{Queue: queue.ID(q.ID), Request: 1, IfUnused: true, IfEmpty: true})
+	w.want("answer to 1")
+	return w, q
+}
+
+// TestADeletedQueueTakesNothingMore: it was deleted for being empty and unused.
+func TestADeletedQueueTakesNothingMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, q := deleteUnused(t)
+		w.publish(1, q.ID, "a")
+		synctest.Wait()
+		w.want()
+		if _, back := w.known(q); back {
+			t.Error("a message has brought it back")
+		}
+		w.must(w.editor.DeleteQueue(t.Context(), "/", "q", 0, nil))
+		w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
+		time.Sleep(deleteTime)
+		synctest.Wait()
+		if _, back := w.known(q); back {
+			t.Error("it is back without metadata")
+		}
+	})
+}
+
+// TestAQueueWhoseDeletionIsLeftHalfDoneServesAgain, with what was published meanwhile, and also if nothing was.
+func TestAQueueWhoseDeletionIsLeftHalfDoneServesAgain(t *testing.T) {
+	for messages := range uint64(2) {
+		synctest.Test(t, func(t *testing.T) {
+			w, q := deleteUnused(t)
+			for range messages {
+				w.publish(1, q.ID, "a")
+			}
+			time.Sleep(deleteTime)
+			synctest.Wait()
+			if c := w.counts(q); c != (queue.Counts{Ready: messages}) {
+				t.Errorf("%d messages were published: %+v", messages, c)
+			}
+		})
 	}
 }

@@ -97,7 +97,7 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 			return true
 		}
 		config, known := g.set.Config(queue.ID(q.ID))
-		if _, ended := g.ends[queue.ID(q.ID)]; ended && !known {
+		if _, ended := g.ends[queue.ID(q.ID)]; !known && (ended || g.ending[queue.ID(q.ID)] == deleting) {
 			return true
 		}
 		if !known {

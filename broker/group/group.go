@@ -108,6 +108,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
 	g.ending = map[queue.ID]stage{}
 	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, debt{index, bytes}) })
+	g.set.Deleted = g.deleted
 	if hooks.Deaths != nil {
 		g.set.Died = g.died
 	}

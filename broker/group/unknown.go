@@ -16,6 +16,7 @@ func (g *Group) unknown(id queue.ID) {
 	switch q := g.own(c, id); {
 	case g.ending[id] == removing: // it has ended, and does not come back to be removed with what it has taken since
 		b.Add(&queue.Delete{Queue: id})
+	case g.ending[id] == deleting: // they wait for what becomes of its metadata
 	case q != nil:
 		b.Add(declare(q))
 	case !g.sure.Load() || uint64(c.Revision) < g.set.Revision():

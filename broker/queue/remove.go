@@ -80,6 +80,9 @@ func (d *Delete) apply(s *Set) {
 	default:
 		ready := uint64(q.ready)
 		s.remove(q, Done)
+		if d.Request != 0 && s.Deleted != nil {
+			s.Deleted(d.Queue)
+		}
 		s.answer(d.Request, Done, ready)
 	}
 }

@@ -29,6 +29,8 @@ type Set struct {
 	// Died is told, while an entry is applied, of messages that die, and of at-least-once letters that have arrived. It is no part of the
 	// state, and must not touch it. Nil: nobody counts.
 	Died func(c *Config, reason Reason, count uint32, arrived bool)
+	// Deleted is told in the same way of a queue that a client deletes.
+	Deleted func(ID)
 
 	queues   map[ID]*queue
 	sessions map[SessionKey]*session

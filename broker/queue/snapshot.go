@@ -92,7 +92,7 @@ func (s *Set) Restore(from io.Reader) error {
 	if r.Bad || len(r.Data) > 0 {
 		return ErrSnapshot
 	}
-	fresh.Died = s.Died
+	fresh.Died, fresh.Deleted = s.Died, s.Deleted
 	*s = *fresh
 	return nil
 }
