@@ -32,6 +32,7 @@ type groups struct {
 	cluster   *Cluster // nil: this node belongs to none
 	alive     atomic.Pointer[map[uint64]uint64]
 	breaks    atomic.Uint64 // how often the way to another node was lost
+	losses    sync.Map      // the last loss of each node, by its number
 	start     opening
 
 	workers    *jobs.Workers
@@ -139,7 +140,7 @@ func (g *groups) Counts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 		g.askCounts(id, q, done)
 		return
 	}
-	if opened == nil || opened.Ask(func(*queue.Set) { done(opened.Counts(q), true) }) != nil {
+	if opened == nil || opened.Ask(func(s *queue.Set) { done(g.counts(opened, s, q), true) }) != nil {
 		done(queue.Counts{}, g.copies.Refuses(id) == nil)
 	}
 }

@@ -17,7 +17,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 		peers.Waits:   {Answer: b.answerWaits},
 		peers.Relay:   {Answer: b.slowly(b.relayed), Slow: true},
 		peers.API:     {Answer: b.slowly(func(ctx context.Context, asked []byte) ([]byte, bool) { return b.management.Answer(ctx, asked) }), Slow: true},
-		peers.Counts:  {Answer: b.leading(answerCounts)},
+		peers.Counts:  {Answer: b.leading(b.answerCounts)},
 		peers.Release: {Answer: b.leading(b.answerRelease)},
 	}
 }
@@ -103,14 +103,14 @@ func (g *groups) inTouch(node uint64) bool {
 
 // answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue. A byte more says that
 // it is doomed, which the first release takes for no such queue.
-func answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
+func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
 	if len(asked) != 8 {
 		done(nil, true)
 		return
 	}
 	id := queue.ID(binary.LittleEndian.Uint64(asked))
-	if g.Ask(func(*queue.Set) {
-		c := g.Counts(id)
+	if g.Ask(func(s *queue.Set) {
+		c := b.groups.counts(g, s, id)
 		if c.Absent {
 			done(nil, true)
 			return

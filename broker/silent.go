@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -58,4 +60,39 @@ func (g *groups) inDoubt(queues iter.Seq[*topology.Queue], lives map[uint64]uint
 		some = true
 	}
 	return some
+}
+
+// counts gives the counts of a queue, on the goroutine of its group. An auto-delete queue is doomed whose consumers may all have died with their nodes:
+// else it would be declared, and be gone when it is bound.
+func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts {
+	c := of.Counts(id)
+	c.Doomed = c.Doomed || s.EndsWith(id, g.seemsLost)
+	return c
+}
+
+// seemsLost tells whether a session is of a node that cannot be reached, or may be of an earlier life of its node.
+func (g *groups) seemsLost(key queue.SessionKey) bool {
+	alive := g.alive.Load()
+	if alive == nil || key.Node == g.node {
+		return false
+	}
+	life := (*alive)[key.Node]
+	noted, _ := g.losses.Load(key.Node)
+	last, _ := noted.(loss)
+	return !g.inTouch(key.Node) || key.Session < life || last.life == life && time.Since(last.at) < restartTime
+}
+
+// A node that is restarted at once can be reached before its new life is known. One that stays away for longer than restartTime is given up.
+const restartTime = 3 * time.Second
+
+// loss is when the way to a node was lost, and in which of its lives.
+type loss struct {
+	life uint64
+	at   time.Time
+}
+
+func (g *groups) noteLoss(node uint64) {
+	if alive := g.alive.Load(); alive != nil {
+		g.losses.Store(node, loss{(*alive)[node], time.Now()})
+	}
 }

@@ -15,9 +15,9 @@ type Counts struct {
 	Kept      uint64 // dead letters that a queue with at-least-once holds until their targets have them
 	Consumers uint32
 
-	// What the group adds, which knows of the metadata too.
+	// What those add who know of the metadata and of other nodes.
 	Absent bool // the queue has ended, or has not begun yet
-	Doomed bool // it has ended, and its metadata are going to be removed, though a message may have brought it back
+	Doomed bool // its metadata are about to go though a message has brought it back, or it is about to end with consumers that seem lost
 }
 
 // Messages is the queue's total, as RabbitMQ counts it.
@@ -164,4 +164,11 @@ func (s *Set) Holds() bool {
 		}
 	}
 	return false
+}
+
+// EndsWith tells whether a queue is auto-deleted, has consumers, and has none but those of the sessions that are meant.
+func (s *Set) EndsWith(id ID, meant func(SessionKey) bool) bool {
+	q := s.live(id)
+	return q != nil && q.config.AutoDelete && len(q.consumers) > 0 &&
+		!slices.ContainsFunc(q.consumers, func(c *consumer) bool { return !meant(c.session.key) })
 }

@@ -59,6 +59,8 @@ func (v *revisit) counted(n queue.Counts, ok bool) {
 		}
 	case !ok || !n.Absent && (!n.Doomed || v.method.Passive):
 		v.done(n, ok)
+	case waited > unheardTime && n.Consumers > 0: // their node is silent, and has not been given up
+		v.done(n, ok)
 	case waited > unheardTime:
 		s.writer.box.order(func(w *writer) { w.refuseDeclare(v.channel, v.promised, v.queue.Name) })
 	default:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"sync"
 	"syscall"
 	"testing"
@@ -71,6 +72,17 @@ func TestAClientOfADeadNodeIsNotRefusedWhatItHad(t *testing.T) {
 				return err
 			}
 			return ch.QueueBind("bound", "", "events", false, nil)
+		},
+		"a durable auto-delete queue": func(ch *amqp.Channel) error {
+			q, err := ch.QueueDeclare("consumed", true, true, false, false, nil)
+			if err != nil {
+				return err
+			}
+			if q.Consumers > 0 {
+				return errors.New("it is declared, and about to go with the consumer of the dead node")
+			}
+			_, err = ch.Consume("consumed", "", false, false, false, false, nil)
+			return err
 		},
 		"an exclusive consumer": func(ch *amqp.Channel) error {
 			_, err := ch.Consume("durable", "", false, true, false, false, nil)
