@@ -143,7 +143,11 @@ func (g *generator) step(p *player) any {
 	case n < 49:
 		return g.leave(p)
 	case n < 57:
-		return g.get(p)
+		get := g.get(p)
+		if g.model.format >= format.V3 && g.chance(10) {
+			return &Extend{Queue: get.Queue, Ms: pick[uint32](g, 0, 0, 50, 5000)}
+		}
+		return get
 	case n < 58:
 		if g.model.format >= format.V3 && g.chance(50) {
 			return &Keep{Consumer: g.held(p).id}

@@ -60,7 +60,7 @@ func (m *model) play(e *oplog.Entry, batches []batchSteps) sights {
 func (m *model) renewLeases(now int64) {
 	for _, q := range m.queues {
 		if !q.quorum() {
-			q.lastUse = now
+			q.lastUse = max(q.lastUse, now)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (m *model) command(c Command) {
 	case *Configure:
 		if q := m.live(c.Queue); q != nil {
 			if c.Config.ExpiresMs != q.c.ExpiresMs && !q.quorum() {
-				q.lastUse = m.now
+				q.lastUse = max(q.lastUse, m.now)
 			}
 			q.configure(c.Config)
 			m.endSlow(q)
@@ -264,6 +264,10 @@ func (m *model) command(c Command) {
 		m.work(c)
 	case *Leave:
 		m.leaveChannel(c)
+	case *Extend:
+		if q := m.live(c.Queue); q != nil {
+			q.lastUse = max(q.lastUse, m.now+int64(c.Ms))
+		}
 	case *Keep:
 		if con := m.consumer(c.Consumer); con != nil && con.noAck && !con.getter {
 			con.noAck, con.automatic = false, true
@@ -290,7 +294,7 @@ func (m *model) declare(c *Declare) {
 		m.queues[c.Queue] = again
 		m.arrive(again)
 	case !q.quorum():
-		q.lastUse = m.now
+		q.lastUse = max(q.lastUse, m.now)
 	}
 	m.answer(c.Request, Done, 0)
 }

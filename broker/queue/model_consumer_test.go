@@ -93,7 +93,7 @@ func (m *model) leave(c *modelConsumer) {
 	c.attached = false
 	c.q.consumers = slices.DeleteFunc(c.q.consumers, func(o *modelConsumer) bool { return o == c })
 	c.q.standBack(c)
-	c.q.lastUse = m.now
+	c.q.lastUse = max(c.q.lastUse, m.now)
 	c.q.strays = append(c.q.strays, c)
 	m.forget(c)
 }
@@ -125,7 +125,7 @@ func (m *model) get(c *Get) {
 		m.answer(c.Request, InUse, 0)
 		return
 	}
-	q.lastUse = m.now
+	q.lastUse = max(q.lastUse, m.now)
 	m.expire(q)
 	head := q.head()
 	if head == nil {
