@@ -27,6 +27,17 @@ func (w *world) missing(changes func()) Change {
 	w.t.Helper()
 	old := w.Catalog()
 	before, _ := w.pairs()
+	created, there := map[string]int64{}, maps.Clone(before) // as etcd keeps them
+	_, _, err := w.memory.Load(ctx, func(e meta.Event) {
+		for _, kv := range e.Changes {
+			if _, was := there[kv.Key]; kv.Value == nil {
+				delete(there, kv.Key)
+			} else if !was {
+				there[kv.Key], created[kv.Key] = kv, e.Revision
+			}
+		}
+	})
+	w.must(err)
 	changes()
 	after, revision := w.pairs()
 	e := meta.Event{Revision: revision}
@@ -37,6 +48,7 @@ func (w *world) missing(changes func()) Change {
 	}
 	for key, kv := range after {
 		if before[key].Revision != kv.Revision {
+			kv.Created = created[key]
 			e.Changes = append(e.Changes, kv)
 		}
 	}
@@ -77,5 +89,43 @@ func TestWhatWasMadeAnewWhileANodeWasBehind(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// gone names what a change says has gone.
+func gone(c Change) (list []string) {
+	for _, q := range c.Queues {
+		if q.After == nil {
+			list = append(list, fmt.Sprint("queue ", q.Before.ID))
+		}
+	}
+	for _, name := range c.VHosts {
+		list = append(list, "vhost "+name)
+	}
+	for _, name := range c.Users {
+		list = append(list, "user "+name)
+	}
+	return list
+}
+
+// TestANodeThatWasBehindHearsOfDeletions as others did, though the names are there again; and of none where something was only changed.
+func TestANodeThatWasBehindHearsOfDeletions(t *testing.T) {
+	for _, d := range deletions {
+		t.Run(d.name, func(t *testing.T) {
+			w := newWorld(t)
+			d.make(w)
+			var want []string
+			w.Listen(func(c Change) { want = append(want, gone(c)...) })
+			got := gone(w.missing(func() {
+				w.must(d.remove(w.Editor))
+				d.make(w)
+				_, err := w.PutVHost(ctx, "/", func(r *VHostRecord) { r.Description = "changed" })
+				w.must(err)
+			}))
+			slices.Sort(got)
+			if slices.Sort(want); !slices.Equal(got, want) {
+				t.Errorf("it hears of %q, others of %q", got, want)
+			}
+		})
 	}
 }

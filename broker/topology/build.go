@@ -30,8 +30,8 @@ type Change struct {
 	Catalog *Catalog
 	Queues  []QueueChange
 	Bound   []*Edge  // new bindings of exchanges that remember messages for them
-	VHosts  []string // that are gone
-	Users   []string // that are gone
+	VHosts  []string // that are gone; the Catalog may have a new one of the same name
+	Users   []string // likewise
 }
 
 // QueueChange is a queue that came (Before is nil), went (After is nil) or was configured anew.
@@ -50,7 +50,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 		next.Turn = e.Revision
 	}
 	for _, kv := range slices.Backward(parsed) { // what goes, goes before what it refers to
-		if kv.Value == nil {
+		if kv.Value == nil || kv.replaces(c) {
 			b.remove(kv)
 		}
 	}
@@ -85,6 +85,14 @@ type parsedKV struct {
 // limits tells whether it may say how much somebody may do.
 func (kv parsedKV) limits() bool {
 	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
+}
+
+// replaces tells whether it is a user or vhost that was deleted and made again since c: a watch that was behind does not tell the deletion.
+func (kv parsedKV) replaces(c *Catalog) bool {
+	if kv.Created <= c.Revision {
+		return false
+	}
+	return kv.section == sectionUser && c.User(kv.names[0]) != nil || kv.section == sectionVHost && c.VHost(kv.names[0]) != nil
 }
 
 func parseChanges(changes []meta.KV) []parsedKV {
@@ -219,8 +227,8 @@ func (b *builder) putQueue(v *VHost, kv parsedKV) error {
 	case before.ID == q.ID:
 		q.incoming = before.incoming
 	default: // it was deleted and declared anew while the watch was behind
-		b.orphanEdges(v, before.incoming)
-		b.next.byID = b.next.byID.Delete(before.ID)
+		b.removeQueue(v, q.Name)
+		before = nil
 	}
 	b.shareDeclared(q)
 	q.Target = &matching.Target{Name: q.Name, Queue: q.ID, Group: q.Group, Local: q.Owner.Node == 0 || q.Owner.Node == b.node}

@@ -79,7 +79,7 @@ func (s *Store) Since(position []byte) ([]byte, error) {
 	for i, one := range steps {
 		sent[i] = sentStep{Before: one.Before, Revision: one.Event.Revision}
 		for _, kv := range one.Event.Changes {
-			sent[i].Changes = append(sent[i].Changes, sentPair{[]byte(kv.Key), kv.Value, kv.Revision, kv.Life})
+			sent[i].Changes = append(sent[i].Changes, sentPair{[]byte(kv.Key), kv.Value, kv.Revision, kv.Life, kv.Created})
 		}
 	}
 	return json.Marshal(sent)
@@ -93,8 +93,8 @@ type sentStep struct {
 }
 
 type sentPair struct {
-	Key, Value     []byte
-	Revision, Life int64
+	Key, Value              []byte
+	Revision, Life, Created int64
 }
 
 // Learn takes in what Since of another node gave, as if the watch had told it.
@@ -106,7 +106,7 @@ func (s *Store) Learn(events []byte) error {
 	for _, one := range sent {
 		e := meta.Event{Revision: one.Revision}
 		for _, kv := range one.Changes {
-			e.Changes = append(e.Changes, meta.KV{Key: string(kv.Key), Value: kv.Value, Revision: kv.Revision, Life: kv.Life})
+			e.Changes = append(e.Changes, meta.KV{Key: string(kv.Key), Value: kv.Value, Revision: kv.Revision, Life: kv.Life, Created: kv.Created})
 		}
 		s.mirror.learn(step{one.Before, e})
 	}

@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -38,4 +39,27 @@ func TestAWatchBehindCompactionOfMuchMetadata(t *testing.T) {
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	b.runs.Go(b.follow)
 	b.eventually("x=2")
+}
+
+// TestAPairSaysWhenItWasMade, whether the watch tells it, it is read anew, or another node passes it on.
+func TestAPairSaysWhenItWasMade(t *testing.T) {
+	s := newServer(t)
+	a := s.open(Options{})
+	first := a.commit(meta.Txn{Ops: []meta.Op{put("changed", "1"), put("remade", "1")}})
+	reads, learns := s.open(Options{}), s.open(Options{})
+	for _, deaf := range []*node{reads, learns} {
+		deaf.stop()
+		deaf.runs.Wait()
+	}
+	a.commit(meta.Txn{Ops: []meta.Op{remove("remade")}})
+	second := a.commit(meta.Txn{Ops: []meta.Op{put("changed", "2"), put("remade", "1")}})
+	events, err := a.Since(learns.Position())
+	if err = errors.Join(err, learns.Learn(events), reads.fill(t.Context(), time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	for name, n := range map[string]*node{"watched": a, "read": reads, "learnt": learns} {
+		if pairs, _ := n.mirror.load(nil); pairs[0].Created != first || pairs[1].Created != second {
+			t.Errorf("%s: %+v, made at %d and %d", name, pairs, first, second)
+		}
+	}
 }

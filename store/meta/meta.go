@@ -22,12 +22,14 @@ var ErrConflict = errors.New("meta: the metadata changed meanwhile")
 var ErrUnavailable = errors.New("meta: the metadata store cannot be reached")
 
 // KV is one pair. Revision is that of the transaction that last wrote it. Life is, in a store that knows it, whose life an
-// ephemeral pair goes with; 0: it lasts.
+// ephemeral pair goes with; 0: it lasts. Created is, in a store whose watch may tell several transactions as one, the revision of
+// the transaction that made the pair: it shows that a pair was deleted and made again in between.
 type KV struct {
 	Key      string
 	Value    []byte
 	Revision int64
 	Life     int64
+	Created  int64
 }
 
 // Op writes a pair, or deletes it if Delete is set. An ephemeral pair goes with this node; or, if With is not "", as the pair of
