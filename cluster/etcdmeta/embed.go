@@ -42,7 +42,9 @@ type EmbedOptions struct {
 	MaxOps uint
 	// MaxBytes is how many bytes the member takes in one transaction. Default EmbeddedMaxBytes.
 	MaxBytes uint
-	Logger   zerolog.Logger
+	// Quota is how many bytes the member's database may have. Default 8 GiB.
+	Quota  int64
+	Logger zerolog.Logger
 }
 
 // advertised is where others reach the member.

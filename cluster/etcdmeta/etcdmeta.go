@@ -232,5 +232,8 @@ func unavailable(err error) error {
 	if refused(err) {
 		return fmt.Errorf("%w: etcd refuses the credentials it was given: %w", meta.ErrUnavailable, err)
 	}
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		return fmt.Errorf("%w: etcd is full: %w", meta.ErrUnavailable, err)
+	}
 	return fmt.Errorf("%w: etcd does not answer: %w", meta.ErrUnavailable, err)
 }

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
@@ -28,10 +29,15 @@ import (
 // CanEmbed tells whether this build has an etcd of its own.
 const CanEmbed = true
 
+// embeddedQuota is the most that etcd advises.
+const embeddedQuota = 8 << 30
+
 // Embedded is a member of etcd in this process.
 type Embedded struct {
 	server *embed.Etcd
 	peers  *peerPort
+	stop   context.CancelFunc // ends what runs
+	runs   sync.WaitGroup
 }
 
 // Embed starts a member, and waits until it serves, which needs a majority of the members.
@@ -56,6 +62,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	}
 	peers.serve(server)
 	e := &Embedded{server: server, peers: peers}
+	e.keepRoom(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
 	hurried, stop := context.WithCancel(ctx)
 	defer stop()
 	go e.hurry(hurried)
@@ -75,6 +82,13 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 		e.Close()
 		return nil, fmt.Errorf("the embedded etcd finds no majority of its members: %w", ctx.Err())
 	}
+}
+
+// keepRoom keeps the member within its quota until it is closed.
+func (e *Embedded) keepRoom(ctx context.Context, quota int64, logger zerolog.Logger) {
+	ctx, e.stop = context.WithCancel(ctx)
+	r, every := &room{server: e.server.Server, quota: float64(quota), logger: logger}, roomEvery
+	e.runs.Go(func() { r.keep(ctx, every) })
 }
 
 // hurryEvery is how soon a member that is alone is asked again to lead.
@@ -119,7 +133,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 	c.Name, c.Dir = o.Name, o.Dir
 	c.MaxTxnOps, c.MaxRequestBytes = cmp.Or(o.MaxOps, EmbeddedMaxOps), cmp.Or(o.MaxBytes, EmbeddedMaxBytes)
 	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModeRevision, "100000"
-	c.QuotaBackendBytes = 8 << 30
+	c.QuotaBackendBytes = cmp.Or(o.Quota, embeddedQuota)
 	client, err := urls(o.ClientURL)
 	if err != nil {
 		return nil, err
@@ -178,6 +192,8 @@ func (e *Embedded) Learner() (bool, uint64) {
 
 // Close stops the member.
 func (e *Embedded) Close() {
+	e.stop()
+	e.runs.Wait()
 	e.server.Close()
 	e.peers.close()
 }

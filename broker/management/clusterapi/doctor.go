@@ -239,7 +239,8 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isError, "node "+n.Name+" does not reach etcd: "+c.Metadata, "messages go on, declarations do not: see that most members of etcd run and can be reached")
 	}
 	if c.Crowded != "" {
-		say(isError, "node "+n.Name+" says of etcd: "+c.Crowded, "compact and defragment it, and have it compacted from now on: see docs/cluster.md")
+		say(isError, "node "+n.Name+" says of etcd: "+c.Crowded, "an embedded etcd makes room by itself; if this stays, delete queues and bindings, or lower usage.keep. "+
+			"Compact and defragment an external one, and have it compacted from now on: see docs/cluster.md")
 	}
 	for _, alarm := range c.Alarms {
 		say(isError, "node "+n.Name+" has an alarm: "+alarm+" runs low, and publishers are blocked on all nodes", remedies[alarm])

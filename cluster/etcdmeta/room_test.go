@@ -1,0 +1,105 @@
+package etcdmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/warrenmq/warren/store/meta"
+)
+
+const smallQuota = 16 << 20
+
+var largeValue = strings.Repeat("x", 150<<10) // as an hour of usage with a thousand accounts
+
+// smallServer has a small quota. It looks at its size only when the test calls look.
+func smallServer(t *testing.T) (s *server, look func()) {
+	t.Helper()
+	usual := roomEvery
+	t.Cleanup(func() { roomEvery = usual })
+	roomEvery = time.Hour
+	s = newServer(t)
+	s.stop()
+	s.options.Quota = smallQuota
+	s.start()
+	r := &room{server: s.running.server.Server, quota: smallQuota, logger: zerolog.Nop()}
+	return s, func() {
+		t.Helper()
+		if err := r.look(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// fillUp writes pairs of these keys until etcd is full, and gives how many it has written.
+func (n *node) fillUp(key func(int) string) int {
+	n.t.Helper()
+	for i := 0; ; i++ {
+		_, err := n.Commit(n.t.Context(), meta.Txn{Ops: []meta.Op{put(key(i), largeValue)}}, nil)
+		if errors.Is(err, rpctypes.ErrNoSpace) && strings.Contains(err.Error(), "etcd is full") {
+			return i
+		}
+		if err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+// TestHistoryDoesNotFillAMember, though it has far fewer revisions than etcd keeps.
+func TestHistoryDoesNotFillAMember(t *testing.T) {
+	s, look := smallServer(t)
+	a := s.open(Options{})
+	for i := range 3 * smallQuota / len(largeValue) {
+		a.commit(meta.Txn{Ops: []meta.Op{put(fmt.Sprint(i), largeValue), remove(fmt.Sprint(i - 10))}})
+		if i%5 == 0 {
+			look()
+		}
+	}
+}
+
+// TestAMemberThatStartsFullMakesRoom without anybody's help, so that its node gets a lease.
+func TestAMemberThatStartsFullMakesRoom(t *testing.T) {
+	s, _ := smallServer(t)
+	a := s.open(Options{})
+	a.fillUp(func(int) string { return "same" })
+	s.stop()
+	roomEvery = 10 * time.Millisecond
+	s.start()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := again(ctx, roomEvery, "taking a lease", func(ctx context.Context) (bool, error) {
+		err := a.grant(ctx, time.Second)
+		return err == nil, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	a.commit(meta.Txn{Ops: []meta.Op{put("same", largeValue)}})
+}
+
+// TestAMemberFullOfPairsHasRoomOnceSomeAreDeleted. Until then leases are renewed, and nothing new is taken.
+func TestAMemberFullOfPairsHasRoomOnceSomeAreDeleted(t *testing.T) {
+	s, look := smallServer(t)
+	a := s.open(Options{})
+	written := a.fillUp(func(i int) string { return fmt.Sprint(i) })
+	look()
+	look()
+	if err := a.Renew(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if more := a.fillUp(func(i int) string { return fmt.Sprint("more", i) }); more > written/4 {
+		t.Errorf("it took %d pairs, and then %d more", written, more)
+	}
+	for i := range written / 2 {
+		a.commit(meta.Txn{Ops: []meta.Op{remove(fmt.Sprint(i))}})
+	}
+	for range 3 {
+		look()
+	}
+	a.commit(meta.Txn{Ops: []meta.Op{put("new", largeValue)}})
+}
