@@ -32,10 +32,11 @@ type Part struct {
 
 // Bounds of what a node keeps and tells.
 const (
-	wholesMax = 1 << 16 // beyond it others' wholes are passed over: this node keeps its equal part of them
-	reportMax = 1000    // wholes in a report: the rest comes with one of the next
-	idleMax   = 20      // reports after which a whole that nobody needs is told of no more
-	silentMax = 2       // reports after which nothing is given to a node that says nothing
+	wholesMax = 1 << 16       // beyond it others' wholes are passed over: this node keeps its equal part of them
+	reportMax = 1000          // wholes in a report: the rest comes with one of the next
+	idleMax   = 20            // reports after which a whole that nobody needs is told of no more
+	silentMax = 2             // reports after which nothing is given to a node that says nothing
+	staleMax  = wholesMax / 4 // idle wholes with gifts at which another division begins: only that ends gifts
 	giftLeast = 1e-3
 )
 
@@ -206,6 +207,7 @@ func (n *Node) Report(needs map[string]float64) *Report {
 	if n.lives == nil || len(n.stamps) == 1 {
 		return nil
 	}
+	n.tidy()
 	for node := range n.silent {
 		n.silent[node]++
 	}
@@ -232,6 +234,27 @@ func (n *Node) Report(needs map[string]float64) *Report {
 	}
 	n.asked = false
 	return r
+}
+
+// tidy forgets the wholes that nobody needs, such as those of what is deleted. One with gifts has to stay while the division lasts: its name
+// may be needed again, and others remember what they were given.
+func (n *Node) tidy() {
+	if !n.settled() {
+		return
+	}
+	stale := 0
+	for name, w := range n.wholes {
+		switch {
+		case w.idle < idleMax:
+		case len(w.given) == 0:
+			delete(n.wholes, name)
+		default:
+			stale++
+		}
+	}
+	if stale >= staleMax {
+		n.begin(func() { n.stamps[n.id]++ })
+	}
 }
 
 // spare gives what is above this node's fair part to those who are below theirs.

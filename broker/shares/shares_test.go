@@ -186,3 +186,43 @@ func TestDivide(t *testing.T) {
 		}
 	}
 }
+
+// TestWholesThatNobodyNeedsMakeRoom for new ones, however many have come and gone; and no share is counted twice on the way.
+func TestWholesThatNobodyNeedsMakeRoom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	const atOnce = 900 // they fit into a report
+	a, b := New(1, 1<<20), New(2, 2<<20)
+	lives := map[uint64]uint64{1: 1 << 20, 2: 2 << 20}
+	a.Lives(lives)
+	b.Lives(lives)
+	round := func(needs map[string]float64) {
+		if r := a.Report(needs); r != nil {
+			b.Hear(1, r)
+		}
+		if r := b.Report(nil); r != nil {
+			a.Hear(2, r)
+		}
+		if sum := a.Share("0") + b.Share("0"); sum > 1+1e-9 {
+			t.Fatalf("they have %v of the first whole", sum)
+		}
+	}
+	for first := 0; first < wholesMax+atOnce; first += atOnce {
+		needs := map[string]float64{}
+		for i := range atOnce {
+			needs[fmt.Sprint(first+i)] = 1
+		}
+		for range 4 {
+			round(needs)
+		}
+		if share := a.Share(fmt.Sprint(first)); share < 0.99 {
+			t.Fatalf("after %d wholes, who alone needs a new one has %v of it", first, share)
+		}
+		for _, n := range []*Node{a, b} { // as after idleMax reports
+			for _, w := range n.wholes {
+				w.idle = idleMax
+			}
+		}
+	}
+}
