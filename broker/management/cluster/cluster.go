@@ -32,8 +32,8 @@ type Cluster struct {
 	Reach func(context.Context) error
 	// Crowded tells that the store of the metadata is full, or soon will be; "" if it is not.
 	Crowded func(context.Context) string
-	// Expiry is when the certificate for other nodes ends; zero if there is none.
-	Expiry func() time.Time
+	// Expiry is when the certificate for other nodes ends, and when the authority does that has signed it; zero for what is not known.
+	Expiry func() (own, authority time.Time)
 	// Forget takes a node that does not live out of the cluster for good.
 	Forget func(ctx context.Context, node uint64) error
 	// ForgetRest removes what is left of a node that is not among Nodes, and tells whether there was anything. It may be nil.

@@ -35,7 +35,8 @@ type condition struct {
 	Version  string           `json:"version"` // of Warren
 	Metadata string           `json:"metadata,omitempty"`
 	Crowded  string           `json:"crowded,omitempty"`
-	Expiry   map[string]int64 `json:"expiry"` // when certificates end, in milliseconds, by what they are for
+	Expiry   map[string]int64 `json:"expiry"`              // when certificates end, in milliseconds, by what they are for
+	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the authority of the certificate for other nodes ends
 	Damage   []string         `json:"damage"`
 	Closed   []string         `json:"closed,omitempty"` // encrypted vhosts, and why
 	Unfit    []string         `json:"unfit,omitempty"`  // open ones that the master key no longer fits, and why
@@ -51,10 +52,11 @@ type condition struct {
 
 // Bounds of what is well.
 const (
-	reachTime   = 2 * time.Second     // how long etcd has for an answer
-	clocksApart = time.Second         // how much clocks may differ
-	expiresSoon = 14 * 24 * time.Hour // how long certificates should hold
-	nearAlarm   = 1.2                 // how far from an alarm memory and disk should be, as a factor
+	reachTime   = 2 * time.Second      // how long etcd has for an answer
+	clocksApart = time.Second          // how much clocks may differ
+	expiresSoon = 14 * 24 * time.Hour  // how long certificates should hold
+	caEndsSoon  = 180 * 24 * time.Hour // and their authority: a new one takes a stop of all nodes
+	nearAlarm   = 1.2                  // how far from an alarm memory and disk should be, as a factor
 )
 
 // conditionHere is how this node is.
@@ -67,9 +69,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 		}
 	}
 	if !s.Nodes.Single() {
-		if ends := s.Nodes.Expiry(); !ends.IsZero() {
-			c.Expiry["other nodes"] = ends.UnixMilli()
-		}
+		c.noteExpiry(s.Nodes.Expiry())
 		ctx, cancel := context.WithTimeout(ctx, reachTime)
 		defer cancel()
 		if err := s.Nodes.Reach(ctx); err != nil {
@@ -89,6 +89,16 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	c.Held = s.held()
 	c.TimeMs = time.Now().UnixMilli()
 	return c, nil
+}
+
+// noteExpiry notes when the certificate for other nodes ends, and its authority. One that lasts as long as that gains nothing by a renewal.
+func (c *condition) noteExpiry(own, authority time.Time) {
+	if !authority.IsZero() {
+		c.CAEndMs = authority.UnixMilli()
+	}
+	if !own.IsZero() && (authority.IsZero() || own.Before(authority)) {
+		c.Expiry["other nodes"] = own.UnixMilli()
+	}
 }
 
 // held names the limits that hold clients back, and for how long they do.
@@ -283,21 +293,25 @@ var remedies = map[string]string{
 
 // expiring says which certificates of a node end soon.
 func expiring(n cluster.Node, c *condition) (list []complaint) {
+	say := func(what string, endMs int64, soon time.Duration, do string) {
+		ends := time.UnixMilli(endMs).UTC()
+		switch left := time.Until(ends); {
+		case left <= 0:
+			list = append(list, complaint{isError, n.Name, what + " has ended at " + ends.Format(time.RFC3339), do})
+		case left <= soon:
+			list = append(list, complaint{isWarning, n.Name, what + " ends at " + ends.Format(time.RFC3339), do})
+		}
+	}
+	if c.CAEndMs != 0 {
+		say("the cluster's CA on node "+n.Name, c.CAEndMs, caEndsSoon,
+			"nodes cannot connect to each other after that, and it is not renewed: plan a stop of all nodes, and see \"A new CA\" in docs/cluster.md")
+	}
 	for _, what := range slices.Sorted(maps.Keys(c.Expiry)) {
-		ends := time.UnixMilli(c.Expiry[what])
-		left := time.Until(ends)
-		if left > expiresSoon {
-			continue
-		}
-		severity, word := isWarning, "ends"
-		if left <= 0 {
-			severity, word = isError, "has ended"
-		}
 		do := "put a new one in place of its files, and rabbitmqctl rotate_logs, or SIGHUP"
 		if what == "other nodes" {
 			do = "see that a node that can sign is running (warren cluster init); or warren cluster join with a new token"
 		}
-		list = append(list, complaint{severity, n.Name, fmt.Sprintf("the certificate of node %s for %s %s at %s", n.Name, what, word, ends.UTC().Format(time.RFC3339)), do})
+		say("the certificate of node "+n.Name+" for "+what, c.Expiry[what], expiresSoon, do)
 	}
 	return list
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -61,16 +62,21 @@ func (n *Node) crowded(ctx context.Context) string {
 	return ""
 }
 
-// expiry is when the certificate for other nodes ends.
-func (n *Node) expiry() time.Time {
+// expiry is when the certificate for other nodes ends, and when its authority does.
+func (n *Node) expiry() (own, authority time.Time) {
 	if n.TLS == nil || n.TLS.GetCertificate == nil {
-		return time.Time{}
+		return own, authority
 	}
 	c, err := n.TLS.GetCertificate(&tls.ClientHelloInfo{})
 	if err != nil || c.Leaf == nil {
-		return time.Time{}
+		return own, authority
 	}
-	return c.Leaf.NotAfter
+	if len(c.Certificate) > 1 { // Warren's own are followed by the authority's
+		if signer, err := x509.ParseCertificate(c.Certificate[1]); err == nil {
+			authority = signer.NotAfter
+		}
+	}
+	return c.Leaf.NotAfter, authority
 }
 
 // forgetTries is how often forget asks etcd: the way there may have led through the node that was just stopped.
