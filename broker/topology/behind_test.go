@@ -129,3 +129,21 @@ func TestANodeThatWasBehindHearsOfDeletions(t *testing.T) {
 		})
 	}
 }
+
+// TestMetadataThatWereOnlyCopied cost no queue, though all their pairs are new.
+func TestMetadataThatWereOnlyCopied(t *testing.T) {
+	for _, d := range deletions {
+		w := newWorld(t)
+		d.make(w)
+		pairs, revision := w.pairs()
+		e := meta.Event{Revision: revision + 1}
+		for _, key := range slices.Sorted(maps.Keys(pairs)) {
+			e.Changes = append(e.Changes, meta.KV{Key: key, Value: pairs[key].Value, Revision: e.Revision, Created: e.Revision})
+		}
+		change, err := build(w.Catalog(), e, w.Node)
+		w.must(err)
+		if list := gone(Change{Queues: change.Queues}); len(list) > 0 {
+			t.Errorf("%s: %q have gone", d.name, list)
+		}
+	}
+}

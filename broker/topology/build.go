@@ -50,8 +50,10 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 		next.Turn = e.Revision
 	}
 	for _, kv := range slices.Backward(parsed) { // what goes, goes before what it refers to
-		if kv.Value == nil || kv.replaces(c) {
+		if kv.Value == nil {
 			b.remove(kv)
+		} else if kv.Created > c.Revision {
+			b.noteMadeAgain(c, kv)
 		}
 	}
 	for _, kv := range parsed {
@@ -87,12 +89,15 @@ func (kv parsedKV) limits() bool {
 	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
 }
 
-// replaces tells whether it is a user or vhost that was deleted and made again since c: a watch that was behind does not tell the deletion.
-func (kv parsedKV) replaces(c *Catalog) bool {
-	if kv.Created <= c.Revision {
-		return false
+// noteMadeAgain reports a user or vhost of c as gone whose pair is a new one: a watch that was behind does not tell the deletion. What they
+// had goes by its own pairs, so that no queue is lost if the metadata were only copied.
+func (b *builder) noteMadeAgain(c *Catalog, kv parsedKV) {
+	switch name := kv.names[0]; {
+	case kv.section == sectionUser && c.User(name) != nil:
+		b.change.Users = append(b.change.Users, name)
+	case kv.section == sectionVHost && c.VHost(name) != nil:
+		b.change.VHosts = append(b.change.VHosts, name)
 	}
-	return kv.section == sectionUser && c.User(kv.names[0]) != nil || kv.section == sectionVHost && c.VHost(kv.names[0]) != nil
 }
 
 func parseChanges(changes []meta.KV) []parsedKV {
