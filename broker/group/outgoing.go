@@ -13,6 +13,7 @@ type parcel struct {
 	to     queue.SessionKey
 	events []Event
 	bytes  int  // that the events carry
+	mixed  bool // not all of them are deliveries
 	asked  bool // whether the session has room
 	room   bool
 }
@@ -26,6 +27,7 @@ func (o *outgoing) add(e Event) {
 	}
 	o.last.events = append(o.last.events, e)
 	o.last.bytes += len(e.Data)
+	o.last.mixed = o.last.mixed || e.Kind != queue.Deliver
 }
 
 func (o *outgoing) parcel(to queue.SessionKey) *parcel {
@@ -51,13 +53,18 @@ func (o *outgoing) parcel(to queue.SessionKey) *parcel {
 	return p
 }
 
-// send posts every parcel.
+// send posts every parcel. Deliveries go first: as with RabbitMQ, who consumes its own message has it by the time it is confirmed.
 func (o *outgoing) send(x *Inboxes) {
 	for _, p := range o.list {
-		if len(p.events) > 0 {
+		if !p.mixed && len(p.events) > 0 {
 			x.post(p.to, p.events)
-			clear(p.events)
 		}
+	}
+	for _, p := range o.list {
+		if p.mixed {
+			x.post(p.to, p.events)
+		}
+		clear(p.events)
 		delete(o.byTo, p.to)
 	}
 	o.last = nil
