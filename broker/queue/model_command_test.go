@@ -28,6 +28,11 @@ func (m *model) elapse() {
 		switch at, ends := q.outlives(); {
 		case q.deleted:
 		case ends && now >= at:
+			if m.format >= format.V3 {
+				m.now = at
+				m.expire(q)
+				m.now = now
+			}
 			m.remove(q)
 			m.seen.add("gone", "q%d %d", id, Expired)
 		default:

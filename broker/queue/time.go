@@ -11,12 +11,21 @@ func (s *Set) elapse() {
 	for q := s.alarms.first(); q != nil && q.armed <= s.now; q = s.alarms.first() {
 		s.alarms.remove(q)
 		if s.outlived(q) {
-			s.remove(q, Expired)
+			s.endUnused(q)
 			continue
 		}
 		s.endSlow(q)
 		s.settle(q)
 	}
+}
+
+// endUnused ends a queue that has outlived its time. The log may come to that late: from format.V3 on, messages whose time was over by then
+// have died first.
+func (s *Set) endUnused(q *queue) {
+	if s.format >= format.V3 {
+		s.expireBy(q, q.outlives(s.format))
+	}
+	s.remove(q, Expired)
 }
 
 // outlived tells whether nobody has used the queue for as long as it may be unused.
@@ -69,18 +78,20 @@ func (q *queue) outlives(at format.Version) int64 {
 }
 
 // expire takes messages whose time is over off the head; a quorum queue has one for each priority.
-func (s *Set) expire(q *queue) {
+func (s *Set) expire(q *queue) { s.expireBy(q, s.now) }
+
+func (s *Set) expireBy(q *queue, at int64) {
 	if q.config.Type != Quorum {
-		for r, from := q.front(); r != nil && s.over(r); r, from = q.front() {
+		for r, from := q.front(); r != nil && overBy(r, at); r, from = q.front() {
 			s.deadLetter(q, q.takeFront(from, r.Count), ExpiredTTL)
 		}
 		return
 	}
-	for r := q.returned.Front(); r != nil && s.over(r); r = q.returned.Front() {
+	for r := q.returned.Front(); r != nil && overBy(r, at); r = q.returned.Front() {
 		s.deadLetter(q, q.takeFront(fromReturned, r.Count), ExpiredTTL)
 	}
 	for p := q.lanes.Top(); p >= 0; {
-		if r := q.lanes.List[p].Front(); s.over(r) {
+		if r := q.lanes.List[p].Front(); overBy(r, at) {
 			s.deadLetter(q, q.takeFront(p, r.Count), ExpiredTTL)
 			p = q.lanes.Below(p + 1)
 		} else {
@@ -89,7 +100,9 @@ func (s *Set) expire(q *queue) {
 	}
 }
 
-func (s *Set) over(r *runs.Run) bool { return r.Expires != 0 && r.Expires <= s.now }
+func (s *Set) over(r *runs.Run) bool { return overBy(r, s.now) }
+
+func overBy(r *runs.Run, at int64) bool { return r.Expires != 0 && r.Expires <= at }
 
 // limit drops messages off the head until the queue is within its limits again. One that has waited too long behind others
 // expires when it comes to the head.
