@@ -180,17 +180,25 @@ func (s *Set) arrive(q *queue) {
 	s.settle(q)
 }
 
-// turnBack answers for what waits for a queue that does not come, as for messages that were routed nowhere.
+// turnBack answers for what waits for a queue that does not come, as for messages that were routed nowhere; but see reroutes.
 func (s *Set) turnBack(id ID) {
 	waiting := s.parked.take(id)
 	for i := range waiting {
 		e := &waiting[i]
-		if e.number != 0 && !s.passOn(e) {
+		switch {
+		case e.number == 0:
+		case s.reroutes(e.to):
+			s.emit(Effect{Kind: Refuse, To: e.to, Channel: e.channel, Number: e.number, Count: e.Count})
+		case !s.passOn(e):
 			s.emit(Effect{Kind: Confirm, To: e.to, Channel: e.channel, Number: e.number, Count: e.Count})
 		}
 		s.leaves(e)
 	}
 }
+
+// reroutes tells whether a publisher is refused what was for a queue that has ended. From format.V3 on a forwarder is: it finds another way for
+// a letter that has to arrive, or keeps it.
+func (s *Set) reroutes(from SessionKey) bool { return from.Node == Forwarders && s.format >= format.V3 }
 
 // leaves is the end of what has waited and is answered for.
 func (s *Set) leaves(e *parkedRun) {

@@ -215,7 +215,7 @@ func (s *Set) refuses(p *publish) bool {
 // mayRefuse tells whether some target could turn one of count messages away.
 func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	for i := range len(p.targets) / 8 {
-		if q := s.queues[p.target(i)]; q != nil && q.full(h, count) {
+		if q := s.queues[p.target(i)]; q != nil && (q.full(h, count) || q.deleted && s.reroutes(s.from)) {
 			return true
 		}
 	}
@@ -271,7 +271,7 @@ func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.R
 // judge tells whether some target refuses a message.
 func (s *Set) judge(p *publish, h *message.Head) fate {
 	for i := range len(p.targets) / 8 {
-		if q := s.queues[p.target(i)]; q != nil && q.full(h, 1) && !s.passesOn(q, h) {
+		if q := s.queues[p.target(i)]; q != nil && (q.full(h, 1) && !s.passesOn(q, h) || q.deleted && s.reroutes(s.from)) {
 			return refused
 		}
 	}
