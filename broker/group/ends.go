@@ -72,8 +72,9 @@ func (g *Group) reach(id queue.ID, s stage) bool {
 const deleteTime = 6 * time.Second
 
 // deleted keeps a queue from coming back that a client has deleted, perhaps for being empty or unused: what it took would go with its metadata.
+// Where there are other nodes every member notes it, for it may lead before the client's node is done.
 func (g *Group) deleted(id queue.ID) {
-	if g.leading && g.reach(id, deleting) {
+	if (g.leading || g.inboxes.gate != nil) && g.reach(id, deleting) {
 		time.AfterFunc(deleteTime, func() { g.undelete(id) })
 	}
 }

@@ -95,3 +95,41 @@ func TestAQueueWhoseDeletionIsLeftHalfDoneServesAgain(t *testing.T) {
 		})
 	}
 }
+
+// openGate is other nodes that have no sessions.
+type openGate struct{ Gate }
+
+// Pass implements Gate.
+func (openGate) Pass(_ queue.SessionKey, events []Event) []Event { return events }
+
+// Leads implements Gate.
+func (openGate) Leads(*Group, bool) {}
+
+// TestANewLeaderLeavesADeletedQueueDeleted, for as long as the client's node may be removing its metadata.
+func TestANewLeaderLeavesADeletedQueueDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		synctest.Wait() // it leads
+		q := w.declare("q")
+		w.group.Follow([]topology.QueueChange{{After: q}})
+		synctest.Wait()
+		w.onMachine(func(*queue.Set) {
+			w.inboxes.Guard(openGate{})
+			w.host.machine.Lead(false)
+		})
+		w.propose(&queue.Delete{Queue: queue.ID(q.ID), Request: 1, IfEmpty: true})
+		synctest.Wait()
+		w.onMachine(func(*queue.Set) { w.host.machine.Lead(true) })
+		w.publish(1, q.ID, "a")
+		synctest.Wait()
+		w.want()
+		if _, back := w.known(q); back {
+			t.Error("it is back, and about to be removed with what it takes")
+		}
+		time.Sleep(deleteTime)
+		synctest.Wait()
+		if c := w.counts(q); c != (queue.Counts{Ready: 1}) {
+			t.Errorf("nobody has removed it: %+v", c)
+		}
+	})
+}
