@@ -44,16 +44,10 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 		}
 		targets[i], groups[i], list[i].Sealer = queue.ID(q.ID), q.Group, p.Sealer
 	}
-	key := queue.SessionKey{Node: env.Node, Session: env.Numbers.Add(2)}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := &depositor{door: dispatch.NewDoor(key, env.Groups), fail: fail, open: map[uint64]bool{}, answered: make(chan struct{})}
-	for i := range list {
-		d.open[uint64(i+1)] = true
-	}
-	env.Inboxes.Add(key.Session, d)
-	defer env.Inboxes.Remove(key.Session)
-	defer d.leave(key)
+	d, leave := b.newDepositor(len(list), fail)
+	defer leave()
 	for i := range list {
 		backend, err := d.door.Backend(groups[i])
 		if err != nil {
@@ -91,6 +85,21 @@ type depositor struct {
 	mu      sync.Mutex // guards what follows
 	open    map[uint64]bool
 	refused []int // places in the list
+}
+
+// newDepositor begins a session that expects confirms for the numbers from 1 to count. leave ends it.
+func (b *Broker) newDepositor(count int, fail context.CancelCauseFunc) (d *depositor, leave func()) {
+	env := b.env.Load()
+	key := queue.SessionKey{Node: env.Node, Session: env.Numbers.Add(2)}
+	d = &depositor{door: dispatch.NewDoor(key, env.Groups), fail: fail, open: map[uint64]bool{}, answered: make(chan struct{})}
+	for i := range count {
+		d.open[uint64(i+1)] = true
+	}
+	env.Inboxes.Add(key.Session, d)
+	return d, func() {
+		d.leave(key)
+		env.Inboxes.Remove(key.Session)
+	}
 }
 
 // Post implements group.Inbox.

@@ -34,8 +34,8 @@ const lateEvery = time.Second
 // and ends with that consumer.
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
-		consumers, known := b.consumers(q)
-		if consumers > 0 {
+		counts, known := b.askQueue(b.running, q)
+		if counts.Consumers > 0 {
 			if g := b.groups.at(q.Group); g != nil {
 				g.Stays(queue.ID(q.ID))
 			}
@@ -44,21 +44,5 @@ func (b *Broker) removeLate(q *topology.Queue) {
 		if known && b.editor.DeleteQueue(b.running, q.VHost, q.Name, q.ID, nil) == nil {
 			return
 		}
-	}
-}
-
-// consumers asks how many consumers a queue has. known is false if nobody can say.
-func (b *Broker) consumers(q *topology.Queue) (n uint32, known bool) {
-	type answer struct {
-		queue.Counts
-		known bool
-	}
-	said := make(chan answer, 1)
-	b.groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, ok bool) { said <- answer{c, ok} })
-	select {
-	case a := <-said:
-		return a.Consumers, a.known
-	case <-b.running.Done():
-		return 0, false
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -91,6 +92,7 @@ func newEnded(t *testing.T, autoDelete bool) *ended {
 	e.Broker = start(t, func(c *broker.Config) {
 		quiet := zerolog.Nop()
 		c.Meta, c.Logger, c.Clock = e.store, &quiet, now.Load
+		c.Management = []listen.Spec{{Address: "127.0.0.1:0"}}
 	})
 	c := connect(t, e.Broker)
 	c.confirming(1)
@@ -156,4 +158,16 @@ func TestWhoAsksForAQueueThatHasExpiredIsToldSo(t *testing.T) {
 	e.client.send(1, &protocol.QueueDeclare{Queue: "q", Passive: true})
 	e.recover(t)
 	e.client.wantClose(1, protocol.CodeNotFound, "NOT_FOUND - no queue 'q' in vhost '/'")
+}
+
+// TestWhoPutsAQueueThatHasEndedGetsANewOne, as who declares it. Its removal is tried again a second after it has failed.
+func TestWhoPutsAQueueThatHasEndedGetsANewOne(t *testing.T) {
+	for body, autoDelete := range map[string]bool{`{"auto_delete":true}`: true, `{"arguments":{"x-expires":60000}}`: false} {
+		e := newEnded(t, autoDelete)
+		e.store.away.Store(false)
+		(&payer{t: t, Broker: e.Broker}).call("guest", "PUT", "/queues/%2F/q", body)
+		if q := e.Editor().Catalog().VHost("/").Queue("q"); q == nil || q.ID == e.id {
+			t.Errorf("%s: the answer is about the queue that has ended", body)
+		}
+	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/cluster/copies"
-	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -142,13 +141,6 @@ func (g *groups) Counts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 	}
 	if opened == nil || opened.Ask(func(s *queue.Set) { done(g.counts(opened, s, q), true) }) != nil {
 		done(queue.Counts{}, g.copies.Refuses(id) == nil)
-	}
-}
-
-// renewLease tells a queue that may not be unused for ever that it is used. It does not wait.
-func (g *groups) renewLease(q *topology.Queue) {
-	if c := group.Lease(q, g.start.hooks.Upgrade.Format() < format.V3); c != nil {
-		g.sayUsed(q, c)
 	}
 }
 

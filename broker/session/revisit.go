@@ -26,14 +26,9 @@ type revisit struct {
 	anew     atomic.Bool // the queue is gone
 }
 
-// endsByItself tells whether a queue may go though nobody deletes it. One that was gone as soon as it was made has no Config.
-func endsByItself(q *topology.Queue) bool {
-	return q.AutoDelete || q.Config != nil && q.Config.ExpiresMs != queue.None
-}
-
 // revisit is counts for a declaration. done is not called if the queue turns out to have ended.
 func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
-	if !endsByItself(q) {
+	if !q.EndsByItself() {
 		r.counts(q, done)
 		return
 	}

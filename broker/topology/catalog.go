@@ -135,6 +135,11 @@ type Queue struct {
 	incoming edges
 }
 
+// EndsByItself tells whether the queue may go though nobody deletes it. One that was gone as soon as it was made has no Config.
+func (q *Queue) EndsByItself() bool {
+	return q.AutoDelete || q.Config != nil && q.Config.ExpiresMs != queue.None
+}
+
 // QueueRecord is what is stored of a queue.
 type QueueRecord struct {
 	ID         uint64            `json:"id"`

@@ -47,8 +47,8 @@ type Broker struct {
 	Dial func(peer net.Addr) net.Conn
 	// Deposit puts messages into their queues, without routing them again, and tells which were refused.
 	Deposit func(context.Context, []jsonline.Message) (refused []int, err error)
-	// RenewLease tells a queue that may not be unused for ever that it is used. Nil: all may.
-	RenewLease func(*topology.Queue)
+	// Revisit tells a queue that it is declared again. If it had ended by itself, it has left the metadata by the answer. Nil: none ends so.
+	Revisit func(context.Context, *topology.Queue) (ended bool, err error)
 	// Refused gives a letter of a queue's outbox that its targets refuse, 0 if there is none. Nil: none ever does.
 	Refused func(group uint64, id queue.ID) (letter uint64)
 	// MessageMax is how many bytes the largest body may have.

@@ -332,23 +332,29 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 	if d.Arguments, err = fields.Arguments(body); err != nil {
 		return false, err
 	}
-	created = q.Catalog.VHost(vhost).Queue(topology.CleanName(name)) == nil
 	if name == "" {
 		d.Generated = topology.RandomName("amq.gen-")
 	}
-	var declared *topology.Queue
+	created = q.Catalog.VHost(vhost).Queue(topology.CleanName(name)) == nil
+	declared, err := s.declare(q, d)
+	if err == nil && !created && s.Revisit != nil {
+		if created, err = s.Revisit(q.Context(), declared); created {
+			_, err = s.declare(q, d)
+		}
+	}
+	if err == nil {
+		s.Registry.Board.Churn.QueuesDeclared.Add(1)
+	}
+	return created, err
+}
+
+// declare puts a queue into the metadata, or finds it there.
+func (s *API) declare(q *api.Request, d topology.QueueDeclaration) (declared *topology.Queue, err error) {
 	err = q.Act(func(by topology.Actor) (err error) {
 		declared, err = s.Editor.DeclareQueue(q.Context(), d, by, nil)
 		return err
 	})
-	if err != nil {
-		return created, err
-	}
-	s.Registry.Board.Churn.QueuesDeclared.Add(1)
-	if !created && s.RenewLease != nil {
-		s.RenewLease(declared)
-	}
-	return created, nil
+	return declared, err
 }
 
 // actOnQueue knows no action.

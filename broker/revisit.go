@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// A declaration waits revisitTime at most for a queue that has ended to leave the metadata, as one by AMQP does, and looks every revisitPause.
+const (
+	revisitTime  = 10 * time.Second
+	revisitPause = 20 * time.Millisecond
+)
+
+// revisit tells a queue that may end by itself that it is declared again, and tells whether that came too late: it has then left the metadata, and is to
+// be made anew. One whose group cannot be asked counts as there. Sessions do the same in their own way, behind what their connection has done.
+func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, err error) {
+	if !q.EndsByItself() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, revisitTime)
+	defer cancel()
+	b.renewLease(ctx, q)
+	for next := time.Tick(revisitPause); b.editor.Catalog().QueueByID(q.ID) != nil; {
+		c, known := b.askQueue(ctx, q)
+		if !known && ctx.Err() == nil || known && !c.Absent && (!c.Doomed || c.Consumers > 0) {
+			return b.editor.Catalog().QueueByID(q.ID) == nil, nil
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return false, protocol.NotFound("failed to perform operation on queue '%s' in vhost '%s' due to timeout", q.Name, q.VHost)
+		}
+	}
+	return true, nil
+}
+
+// renewLease tells a queue that may not be unused for ever that it is used, and waits until it has heard that or cannot be told.
+func (b *Broker) renewLease(ctx context.Context, q *topology.Queue) {
+	lease := group.Lease(q, b.config.old())
+	if lease == nil {
+		return
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	d, leave := b.newDepositor(0, fail)
+	defer leave()
+	to, err := d.door.Backend(q.Group)
+	if err != nil {
+		return
+	}
+	to.Do(lease)
+	if d.door.Flush() == nil {
+		d.door.Behind(q.Group, func() { fail(nil) })
+		<-ctx.Done()
+	}
+}
+
+// askQueue gives the counts of a queue. known is false if nobody can say, or has said before ctx ends.
+func (b *Broker) askQueue(ctx context.Context, q *topology.Queue) (c queue.Counts, known bool) {
+	type answer struct {
+		queue.Counts
+		known bool
+	}
+	said := make(chan answer, 1)
+	b.groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, ok bool) { said <- answer{c, ok} })
+	select {
+	case a := <-said:
+		return a.Counts, a.known
+	case <-ctx.Done():
+		return queue.Counts{}, false
+	}
+}
