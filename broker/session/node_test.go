@@ -220,7 +220,7 @@ func (n *node) lift() {
 
 // Counts implements Groups.
 func (n *node) Counts(_ uint64, id queue.ID, done func(queue.Counts, bool)) {
-	if n.group.Do(func(s *queue.Set) { c, _ := s.Counts(id); done(c, true) }) != nil {
+	if n.group.Do(func(*queue.Set) { done(n.group.Counts(id), true) }) != nil {
 		done(queue.Counts{}, false)
 	}
 }

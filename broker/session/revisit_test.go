@@ -2,9 +2,12 @@ package session
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -42,4 +45,56 @@ func TestAQueueThatEndsWhileItsDeclarationWaitsForOtherNodes(t *testing.T) {
 			t.Error("the queue is declared, and is not there")
 		}
 	})
+}
+
+// TestAQueueThatExpiredByAPolicyThatIsClearedSince is made anew like any other that has ended.
+func TestAQueueThatExpiredByAPolicyThatIsClearedSince(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, declare := declareExpiring(t, n)
+		old := n.editor.Catalog().VHost("/").Queue("q")
+		time.Sleep(2 * time.Second)
+		if _, err := n.editor.DeletePolicy(t.Context(), "/", "p", false); err != nil {
+			t.Fatal(err)
+		}
+		p.send(1, declare)
+		synctest.Wait()
+		if err := n.editor.DeleteQueue(t.Context(), "/", "q", old.ID, nil); err != nil { // as its leader does
+			t.Fatal(err)
+		}
+		want[*protocol.QueueDeclareOk](p)
+		if n.editor.Catalog().VHost("/").Queue("q") == nil {
+			t.Error("the queue is declared, and is not there")
+		}
+	})
+}
+
+// TestADeclarationComesBeforeAPolicyIsClearedInTheLog, and keeps the queue as it would have under that policy.
+func TestADeclarationComesBeforeAPolicyIsClearedInTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p, declare := declareExpiring(t, n)
+		time.Sleep(900 * time.Millisecond)
+		n.deaf = 200 * time.Millisecond
+		if _, err := n.editor.DeletePolicy(t.Context(), "/", "p", false); err != nil {
+			t.Fatal(err)
+		}
+		p.send(1, declare)
+		want[*protocol.QueueDeclareOk](p)
+		time.Sleep(time.Minute)
+		p.send(1, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.BasicGetEmpty](p)
+	})
+}
+
+// declareExpiring declares a queue that a policy lets expire after a second.
+func declareExpiring(t *testing.T, n *node) (*piped, *protocol.QueueDeclare) {
+	policy := topology.PolicyWish{Pattern: "q", Definition: map[string]any{"expires": json.Number("1000")}}
+	if _, err := n.editor.PutPolicy(t.Context(), "/", "p", false, policy); err != nil {
+		t.Fatal(err)
+	}
+	p, declare := n.pipe(0), &protocol.QueueDeclare{Queue: "q", Durable: true}
+	p.send(1, declare)
+	want[*protocol.QueueDeclareOk](p)
+	return p, declare
 }

@@ -132,12 +132,16 @@ type Queue struct {
 	Target   *matching.Target
 	leader   uint64 // the node that its declaration wants to lead it
 	hidden   bool   // behind an exchange
+	mortal   bool   // it could expire under an earlier policy, and may do so until its group has heard of the change
 	incoming edges
 }
 
-// EndsByItself tells whether the queue may go though nobody deletes it. One that was gone as soon as it was made has no Config.
-func (q *Queue) EndsByItself() bool {
-	return q.AutoDelete || q.Config != nil && q.Config.ExpiresMs != queue.None
+// EndsByItself tells whether the queue may go though nobody deletes it.
+func (q *Queue) EndsByItself() bool { return q.AutoDelete || q.MayExpire() }
+
+// MayExpire tells whether the queue may go, or have gone, for being unused. One that was gone as soon as it was made has no Config.
+func (q *Queue) MayExpire() bool {
+	return q.mortal || q.Config != nil && q.Config.ExpiresMs != queue.None
 }
 
 // QueueRecord is what is stored of a queue.

@@ -212,7 +212,7 @@ func (b *builder) repolicy() {
 			policy, operator := reconsider(q.Policy, v.policies, changes, false, q.fits), reconsider(q.Operator, v.operators, changes, true, q.fits)
 			if policy != q.Policy || operator != q.Operator {
 				after := *q
-				after.Policy, after.Operator = policy, operator
+				after.Policy, after.Operator, after.mortal = policy, operator, q.MayExpire()
 				after.Config = b.share(after.config(v.consumerTimeoutMs))
 				b.setQueue(v, &after)
 				b.change.Queues = append(b.change.Queues, QueueChange{Before: q, After: &after})
