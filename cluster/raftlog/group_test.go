@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -80,6 +82,36 @@ func TestClocksThatDiffer(t *testing.T) {
 		defer m.mu.Unlock()
 		if passed := m.times[len(m.times)-1] - m.times[0]; passed != 70 {
 			t.Errorf("log time has moved by %d ms, the clocks by 70", passed)
+		}
+	})
+}
+
+// TestTheFirstMemberReturnsAsAFollower, though its log begins with it as the only voter. What it took would be proposed whenever it next leads.
+func TestTheFirstMemberReturnsAsAFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, Options{SnapshotBytes: 1 << 40})
+		for id := range c.nodes {
+			c.stop(id)
+		}
+		c.add(1, []uint64{1})
+		c.add(2, nil)
+		c.add(3, nil)
+		c.leader(0)
+		c.reach(1, 2, 3)
+		c.propose(1, 5)
+		synctest.Wait()
+		killed := vfs.NewMem() // without the snapshot that closing takes
+		_, err := vfs.Clone(c.nodes[1].fs, killed, "/", "/")
+		c.must(err)
+		c.stop(1)
+		c.nodes[1].fs = killed
+		leader := c.leader(1)
+		c.propose(leader, 5)
+		c.start(1)
+		c.propose(leader, 5)
+		c.applied(1)
+		if err := c.nodes[1].log.Propose(oplog.Batch{Data: []byte("x")}); err != oplog.ErrNotLeading {
+			t.Errorf("it takes a batch: %v", err)
 		}
 	})
 }

@@ -48,6 +48,9 @@ func (m *member) ready(r *round) {
 func (m *member) follow(r *round, s *raft.SoftState) {
 	leading := s.RaftState == raft.StateLeader
 	m.changed, m.dismissed = true, m.dismissed && s.Lead == raft.None
+	if !leading && s.Lead != raft.None { // also one that has never led: it may have been opened as the only voter, before its log added others
+		m.refuseProposals()
+	}
 	if leading == m.leading {
 		return
 	}
@@ -63,14 +66,19 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 		m.mu.Unlock()
 		return
 	}
-	m.mu.Lock()
-	m.following, m.untold = true, 0
-	m.waiting, m.due, m.flight = nil, false, 0 // whoever proposed finds the new leader
-	m.mu.Unlock()
+	m.refuseProposals()
 	m.applier.do(func() { m.applier.machine.Lead(false) })
 	if s.Lead == raft.None {
 		m.resign(r)
 	}
+}
+
+// refuseProposals drops what waits, and takes no more: whoever proposed finds the new leader.
+func (m *member) refuseProposals() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.following, m.untold = true, 0
+	m.waiting, m.due, m.flight = nil, false, 0
 }
 
 // resign has another member seek to lead at once, when this one has heard nobody for too long and steps down: the others may have heard it all the time, and
