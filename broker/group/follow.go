@@ -20,6 +20,7 @@ import (
 // Follow tells the group what changed in the Catalog. Every member may be told; commands for queues that are as they
 // should be do nothing. It does not wait.
 func (g *Group) Follow(changes []topology.QueueChange) {
+	g.spareLetters(changes)
 	g.following.Lock()
 	defer g.following.Unlock()
 	var b queue.Batch

@@ -91,6 +91,7 @@ type Group struct {
 	ending map[queue.ID]stage            // queues whose metadata are being removed, as this member has seen to; guarded by following
 
 	vhostless map[queue.ID]bool // queues of vhosts that are gone, see letters.go
+	dropping  atomic.Bool       // some vhost has gone
 }
 
 // flightBytes is what all sessions together may have under way to a group before those wait that have most of it. Whoever acknowledges

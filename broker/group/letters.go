@@ -14,6 +14,7 @@ import (
 // Every member notes these queues, for the leader may fail first. It notes them by id: when it comes to lead, perhaps months later, the name
 // may be another vhost's.
 func (g *Group) DropLetters(change topology.Change) {
+	g.dropping.Store(true)
 	_ = g.log.Do(func() { // a closed log forwards nothing
 		g.noteVHostless(change)
 		if g.current {
@@ -28,7 +29,7 @@ func (g *Group) noteVHostless(change topology.Change) {
 		g.vhostless = map[queue.ID]bool{}
 	}
 	for _, c := range change.Queues {
-		if c.Before != nil && slices.Contains(change.VHosts, c.Before.VHost) {
+		if c.After == nil && slices.Contains(change.VHosts, c.Before.VHost) {
 			g.vhostless[queue.ID(c.Before.ID)] = true
 		}
 	}
@@ -38,6 +39,21 @@ func (g *Group) noteVHostless(change topology.Change) {
 		}
 	}
 	maps.DeleteFunc(g.vhostless, func(id queue.ID, _ bool) bool { _, there := g.set.Origin(id); return !there })
+}
+
+// spareLetters takes back the note of queues that are declared after their vhost has gone. They are of the next one: the log was ahead of the
+// Catalog, and they had ended there already.
+func (g *Group) spareLetters(changes []topology.QueueChange) {
+	if !g.dropping.Load() {
+		return
+	}
+	_ = g.log.Do(func() { // a closed log drops nothing
+		for _, c := range changes {
+			if c.After != nil {
+				delete(g.vhostless, queue.ID(c.After.ID))
+			}
+		}
+	})
 }
 
 // dropVHostless empties the outboxes of those that have ended.
