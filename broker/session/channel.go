@@ -28,6 +28,7 @@ type channel struct {
 
 	visit  *revisit // the declaration that it is parked for
 	parked bool     // waits for an answer, or rests
+	undone int      // bytes of the request that it waits for: see parkUndone
 	frames []byte   // that came meanwhile
 	debts  []limits.Debt
 	blocks bool // the client is told when it rests
@@ -137,6 +138,15 @@ const keptMax = 1 << 20
 // park lets a channel wait for an answer: its frames are kept until resume is called for it.
 func (r *reader) park(c *channel) { c.parked = true }
 
+// parkUndone is park for a request that may have more to do behind the answer. It counts as a frame that is kept: the reader is woken for
+// it, and the closing of the connection waits for it.
+func (r *reader) parkUndone(c *channel, bytes int) {
+	r.park(c)
+	c.undone = protocol.FrameOverhead + bytes
+	r.kept += c.undone
+	r.Session.parked.Store(true)
+}
+
 // keep copies a frame of a parked channel.
 func (r *reader) keep(c *channel, f protocol.Frame) {
 	before := len(c.frames)
@@ -158,7 +168,8 @@ func (r *reader) resumeChannels() bool {
 
 // unpark handles the frames that were kept, until one of them parks the channel again. Those behind its closing are for the next channel with its number.
 func (r *reader) unpark(c *channel) {
-	c.parked = false
+	r.kept -= c.undone
+	c.parked, c.undone = false, 0
 	r.endRevisit(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)

@@ -185,6 +185,10 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 		r.fail(c, refusal, m.ID())
 		return
 	}
-	r.park(c)
+	if conditional(q, m) {
+		r.parkUndone(c, len(q.Name))
+	} else {
+		r.park(c)
+	}
 	r.before(func(w *writer) { w.deleteQueue(c, q, m) })
 }

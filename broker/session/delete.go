@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
@@ -14,27 +16,41 @@ func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDe
 	if o == nil {
 		return
 	}
-	conditions := q.Type != "stream" // which knows none
 	s := newSlot(o.number)
 	w.promise(s) // basic.cancel, for consumers of the channel, comes behind the answer
-	if !w.env.Replicated && !m.IfUnused && !m.IfEmpty && len(o.consumers) == 0 {
+	switch {
+	case conditional(q, m):
+		w.whenHeard(o, q, time.Now(), func(heard bool) {
+			if heard {
+				w.askDeletion(o, s, q, m)
+			} else {
+				w.refuseDeletion(o, s, w.unavailable(q.Name))
+			}
+		})
+	case !w.env.Replicated && len(o.consumers) == 0:
 		w.deleteAtOnce(o, s, q, m)
-		return
+	default:
+		w.askDeletion(o, s, q, m)
 	}
-	refuse := func(refusal *protocol.Error) {
-		w.keep(s, nil)
-		w.resume(o.number)
-		w.refuseMethod(o, refusal, m.ID())
-	}
+}
+
+// conditional tells whether a deletion can be refused. A stream knows no conditions.
+func conditional(q *topology.Queue, m *protocol.QueueDelete) bool {
+	return q.Type != "stream" && (m.IfUnused || m.IfEmpty)
+}
+
+// askDeletion has the machine remove a queue, and then removes the metadata.
+func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
+	conditions := conditional(q, m)
 	request := w.request(func(e group.Event) {
 		switch e.Outcome {
 		case queue.NotEmpty:
-			refuse(protocol.PreconditionFailed("queue '%s' in vhost '%s' not empty", q.Name, q.VHost))
+			w.refuseDeletion(o, s, protocol.PreconditionFailed("queue '%s' in vhost '%s' not empty", q.Name, q.VHost))
 		case queue.InUse:
-			refuse(protocol.PreconditionFailed("queue '%s' in vhost '%s' in use", q.Name, q.VHost))
+			w.refuseDeletion(o, s, protocol.PreconditionFailed("queue '%s' in vhost '%s' in use", q.Name, q.VHost))
 		case queue.Unavailable:
-			if conditions && (m.IfUnused || m.IfEmpty) {
-				refuse(w.unavailable(q.Name))
+			if conditions {
+				w.refuseDeletion(o, s, w.unavailable(q.Name))
 				return
 			}
 			w.logger.Warn().Str("queue", q.Name).Str("vhost", q.VHost).Uint64("group", q.Group).Msg("a queue is deleted whose group has no leader: what is in it is not counted")
@@ -46,6 +62,13 @@ func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDe
 	w.propose(q.Group, &queue.Delete{
 		Queue: queue.ID(q.ID), Request: request, IfUnused: conditions && m.IfUnused, IfEmpty: conditions && m.IfEmpty,
 	})
+}
+
+// refuseDeletion gives up the place that was promised for the answer, and lets the channel go on to its end.
+func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Error) {
+	w.keep(s, nil)
+	w.refuseMethod(o, refusal, (*protocol.QueueDelete)(nil).ID())
+	w.resume(o.number)
 }
 
 // forgetQueue removes the metadata of a queue, and answers in the place that was promised. gone says that its machine is; if not, it could not be asked.
@@ -62,11 +85,11 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 		w.box.order(func(w *writer) {
 			switch {
 			case err != nil && !gone:
-				w.keep(s, nil)
-				w.refuseMethod(o, w.unavailable(q.Name), m.ID())
+				w.refuseDeletion(o, s, w.unavailable(q.Name))
+				return
 			case err != nil:
-				w.keep(s, nil)
-				w.refuseMethod(o, asRefusal(err), m.ID())
+				w.refuseDeletion(o, s, asRefusal(err))
+				return
 			case !gone:
 				w.audit("queue.delete", q.Name, 0)
 			}
@@ -89,11 +112,7 @@ func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *p
 	w.flush()
 	go func() {
 		if err := w.env.Editor.DeleteQueue(w.acting(), q.VHost, q.Name, q.ID, lasting.done); err != nil {
-			w.box.order(func(w *writer) {
-				w.keep(s, nil)
-				w.refuseMethod(o, asRefusal(err), m.ID())
-				w.resume(o.number)
-			})
+			w.box.order(func(w *writer) { w.refuseDeletion(o, s, asRefusal(err)) })
 			return
 		}
 		w.resume(o.number)

@@ -35,13 +35,9 @@ func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare
 	v := &revisit{session: r.Session, channel: c, queue: q, method: *m, promised: promised, since: time.Now(), done: done}
 	v.method.Arguments = slices.Clone(m.Arguments)
 	c.visit = v
-	r.park(c)
-	r.kept += v.size() // as a frame that is kept: the reader is woken for it
-	r.Session.parked.Store(true)
+	r.parkUndone(c, len(q.Name)+len(m.Arguments))
 	r.counts(q, v.counted)
 }
-
-func (v *revisit) size() int { return len(v.queue.Name) + len(v.method.Arguments) }
 
 // counted takes what the queue's group has said, on any goroutine.
 func (v *revisit) counted(n queue.Counts, ok bool) {
@@ -74,7 +70,6 @@ func (r *reader) endRevisit(c *channel) {
 		return
 	}
 	c.visit = nil
-	r.kept -= v.size()
 	if v.anew.Load() && !c.failed.Load() && !r.closing.Load() {
 		r.queueDeclare(c, &v.method)
 	}

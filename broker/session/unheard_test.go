@@ -19,6 +19,8 @@ func TestAQueueThatItsGroupHasNotHeardOf(t *testing.T) {
 		"basic.consume": {&protocol.BasicConsume{Queue: "q"}, func(p *piped) { want[*protocol.BasicConsumeOk](p) }},
 		"basic.get":     {&protocol.BasicGet{Queue: "q"}, func(p *piped) { want[*protocol.BasicGetEmpty](p) }},
 		"queue.purge":   {&protocol.QueuePurge{Queue: "q"}, func(p *piped) { want[*protocol.QueuePurgeOk](p) }},
+		"if-empty":      {&protocol.QueueDelete{Queue: "q", IfEmpty: true}, func(p *piped) { want[*protocol.QueueDeleteOk](p) }},
+		"if-unused":     {&protocol.QueueDelete{Queue: "q", IfUnused: true}, func(p *piped) { want[*protocol.QueueDeleteOk](p) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,6 +48,33 @@ func TestAQueueThatItsGroupHasNotHeardOf(t *testing.T) {
 					want[*protocol.QueueDeleteOk](p)
 				}
 			})
+		})
+	}
+}
+
+// TestAQueueThatItsGroupHasNotHeardOfIsNotTakenForEmpty while messages wait for it. The closing of the connection waits for the verdict.
+func TestAQueueThatItsGroupHasNotHeardOfIsNotTakenForEmpty(t *testing.T) {
+	for messages := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			n.deaf = time.Second
+			n.hold() // or the messages would tell it
+			time.AfterFunc(n.deaf/2, n.lift)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true})
+			want[*protocol.QueueDeclareOk](p)
+			if messages > 0 {
+				p.flood(1, messages, 0)
+			}
+			synctest.Wait()
+			p.leave(protocol.AppendMethodFrame(nil, 1, &protocol.QueueDelete{Queue: "q", IfEmpty: true, NoWait: true}), closesAtOnce)
+			time.Sleep(n.deaf)
+			switch there := n.editor.Catalog().VHost("/").Queue("q") != nil; {
+			case there != (messages > 0):
+				t.Errorf("with %d messages, the queue is there: %v", messages, there)
+			case there && n.ready("q") != messages:
+				t.Errorf("it has %d of %d messages", n.ready("q"), messages)
+			}
 		})
 	}
 }
