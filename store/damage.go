@@ -49,9 +49,6 @@ type reports struct {
 const reportsMax = 1000
 
 func (r *reports) say(format string, args ...any) {
-	if r.log == nil {
-		return
-	}
 	text := fmt.Sprintf(format, args...)
 	r.mu.Lock()
 	again := r.seen[text]

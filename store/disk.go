@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,7 @@ import (
 type disk struct {
 	vfs.FS
 	dir     string
-	place   place
+	lock    place
 	failure *failure
 	now     func() time.Time
 	written written
@@ -76,7 +77,7 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	if !d.own(name) {
 		return d.FS.Create(name, category)
 	}
-	if err := d.place.check(); err != nil {
+	if err := d.checkPlace(); err != nil {
 		return nil, d.judge(err)
 	}
 	if err := d.mayCreate(name); err != nil {
@@ -92,6 +93,9 @@ func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.Fil
 		return d.watch(f, err)
 	}
 	log := newLogFile(f, name, d.now())
+	if d.lock.path != "" {
+		log.place, _ = placeOf(name) // what is not there has left its place
+	}
 	d.log.Store(log)
 	return d.watch(log, nil)
 }
@@ -111,10 +115,13 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if err := d.place.check(); err != nil {
+	if err := d.checkPlace(); err != nil {
 		return nil, d.judge(err)
 	}
 	f, err := d.FS.ReuseForWrite(from, to, category)
+	if errors.Is(err, os.ErrNotExist) { // somebody has cleared the spare log away
+		return d.Create(to, category)
+	}
 	return d.forWriting(to, category, f, err)
 }
 

@@ -28,12 +28,14 @@ const (
 // Direct I/O writes whole blocks. The last one is filled up with zeros, which Pebble reads as the end of the log, and is written again
 // with what follows. Where the file system has no direct I/O, the same bytes go through the page cache.
 //
-// owner: Pebble's writer of the log, but for name, began and end
+// owner: Pebble's writer of the log, but for name, place, began, end and lost
 type logFile struct {
 	vfs.File
 	name   string
+	place  place
 	began  time.Time
 	end    atomic.Int64 // the file has all bytes of the log up to here
+	lost   atomic.Bool  // somebody has taken the file away, or emptied it
 	memory []byte       // of buffer, borrowed
 	buffer []byte       // the log from offset on
 	offset int64
@@ -75,6 +77,7 @@ func (f *logFile) flush() error {
 	}
 	blocks := f.buffer[:(length+logBlock-1)/logBlock*logBlock]
 	clear(blocks[length:])
+	f.look()
 	if err := f.writeBlocks(blocks); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ type Store struct {
 	lock      *pebble.Lock
 	disk      *disk
 	failure   *failure
+	say       func(format string, args ...any)
 	readOnly  bool
 	synced    *syncedMark
 	newest    atomic.Uint64 // file of the write-ahead log
@@ -96,6 +97,9 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { bug("%v", err) }
 	}
+	if o.Log == nil {
+		o.Log = func(string, ...any) {}
+	}
 	if err := makeDir(dir, &o); err != nil {
 		return nil, err
 	}
@@ -104,7 +108,7 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, err
 	}
 	if !o.ReadOnly && o.FS == vfs.Default {
-		if err := keepPrivate(dir); err != nil && o.Log != nil {
+		if err := keepPrivate(dir); err != nil {
 			o.Log("%v", err)
 		}
 	}
@@ -179,10 +183,10 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 			promised, err = beforeOpen(o.FS, dir, known)
 		}
 	}
-	s := &Store{dir: dir, lock: lock, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
+	s := &Store{dir: dir, lock: lock, say: o.Log, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
 	if err == nil && o.FS == vfs.Default {
-		d.place, err = placeOf(dir)
+		d.lock, err = placeOf(o.FS.PathJoin(dir, lockFile))
 	}
 	if err == nil {
 		err = d.blobs.lookFor(o.FS, dir, known)
@@ -287,7 +291,7 @@ func (s *Store) sync() {
 		}
 		err := c.batch.SyncWait()
 		if err == nil {
-			err = s.disk.place.check()
+			err = s.keepWritten()
 		}
 		if err == nil {
 			err = s.synced.note(c.promise)
@@ -308,7 +312,11 @@ func (s *Store) sync() {
 // Checkpoint makes a consistent copy of the directory in dir, which must not exist: all that was committed before is in
 // it, and it shares no files with the original.
 func (s *Store) Checkpoint(dir string) error {
-	if err := s.DB.Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {
+	err := s.keepAtRest()
+	if err == nil {
+		err = s.DB.Checkpoint(dir, pebble.WithFlushedWAL())
+	}
+	if err != nil {
 		return fmt.Errorf("copying the data directory %s to %s: %w", s.dir, dir, Explain(err))
 	}
 	return nil
@@ -341,8 +349,11 @@ const replayMax = 4 << 20
 
 // shortenLog writes a long write-ahead log into tables. The next start would do the same, after reading it twice, while clients wait.
 func (s *Store) shortenLog() error {
-	if s.readOnly || s.failure.failed.Load() || s.DB.Metrics().WAL.Size <= replayMax {
+	switch {
+	case s.readOnly || s.failure.failed.Load():
 		return nil
+	case s.DB.Metrics().WAL.Size <= replayMax:
+		return s.keepAtRest()
 	}
 	return s.DB.Flush()
 }
