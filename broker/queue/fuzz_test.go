@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -16,6 +17,8 @@ func FuzzApply(f *testing.F) {
 		f.Add(b.Data, int64(5))
 	}
 	f.Add([]byte{byte(OpPublish), commandVersion, 0xff, 0xff, 0xff, 0xff}, int64(-1))
+	f.Add(Encode(&Raise{Format: format.Newest + 1}), int64(0))
+	f.Add(Encode(&Raise{Format: format.Newest}), int64(0))
 	f.Fuzz(func(t *testing.T, data []byte, later int64) {
 		w := newWorld(t)
 		before, after := fuzzed(w)

@@ -71,12 +71,15 @@ func Publishes(data []byte, visit func(channel uint16, number uint64, count uint
 	})
 }
 
-// Check tells whether a machine could read a batch, which comes from another node: once it is in the log it is too late.
+// Check tells whether a machine could apply a batch, which comes from another node: once it is in the log it is too late.
 func Check(data []byte) error {
 	var s Set
 	return each(data, func(op Op, command []byte) error {
 		if op != OpPublish {
-			_, err := s.open(op, command)
+			c, err := s.open(op, command)
+			if raise, ok := c.(*Raise); ok {
+				return s.raise(raise.Format)
+			}
 			return err
 		}
 		if err := s.publish.decode(command[commandHead:], commandHead); err != nil {
