@@ -11,8 +11,11 @@ import (
 )
 
 // A new leader may have older metadata than the one before: it was cut off from them, or frozen. What it has not heard of is not deleted, and
-// what it has heard of may have been configured anew since. So it declares queues at once, and deletes and configures none before its metadata
+// what it has heard of may have been configured anew since. So it declares queues at once, and deletes none before its metadata
 // have everything that there was when it began to lead.
+//
+// To learn that takes a question to the store, and messages do not wait for the answer: a limit that was lifted while there was no leader would
+// drop them. So leaders note in the log by which revision they have configured, and whoever has that one configures at once.
 //
 // Commands for queues come from two goroutines: Follow's and the log's. Whoever reads the Catalog to make some holds Group.following until
 // they are proposed, so that the commands for a later change are behind them in the log.
@@ -24,6 +27,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	g.following.Lock()
 	defer g.following.Unlock()
 	var b queue.Batch
+	catalog, configures := g.hooks.Catalog(), false
 	for _, c := range changes {
 		if c.Before != nil && (c.After == nil || c.After.ID != c.Before.ID) {
 			delete(g.ends, queue.ID(c.Before.ID))
@@ -43,11 +47,28 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 				b.Add(&queue.Delete{Queue: queue.ID(c.Before.ID)})
 			}
 			b.Add(declare(c.After))
-		case *c.Before.Config != *c.After.Config && g.sure.Load():
+		case *c.Before.Config != *c.After.Config && g.mayConfigure(catalog):
 			b.Add(&queue.Configure{Queue: queue.ID(c.After.ID), Config: *c.After.Config})
+			configures = true
 		}
 	}
+	if configures {
+		g.addConfigured(catalog, &b)
+	}
 	g.proposeOwn(&b)
+}
+
+// mayConfigure tells whether a Catalog is no older than those that earlier leaders have configured by.
+func (g *Group) mayConfigure(c *topology.Catalog) bool {
+	configured := g.configured.Load()
+	return g.sure.Load() || configured != 0 && c.Revision >= configured
+}
+
+// addConfigured tells later leaders, if there can be any, that the queues are configured by a Catalog.
+func (g *Group) addConfigured(c *topology.Catalog, b *queue.Batch) {
+	if g.hooks.CaughtUp != nil && g.hooks.Upgrade.Format() >= format.V3 {
+		b.Add(&queue.Configured{Revision: c.Revision})
+	}
 }
 
 func declare(q *topology.Queue) *queue.Declare {
@@ -73,6 +94,7 @@ func (g *Group) reconcile() {
 	if c == nil {
 		return
 	}
+	g.configured.Store(g.set.Configured())
 	var b queue.Batch
 	if g.set.Format() >= format.V3 {
 		b.Add(&queue.Began{})
@@ -87,7 +109,7 @@ func (g *Group) reconcile() {
 
 // compare adds what makes the machine's queues those of a Catalog.
 func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
-	sure := g.sure.Load()
+	sure, configures := g.sure.Load(), g.mayConfigure(c)
 	for _, id := range g.set.IDs() {
 		if sure && g.own(c, id) == nil {
 			b.Add(&queue.Delete{Queue: id})
@@ -104,11 +126,14 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 		if !known {
 			b.Add(declare(q))
 		}
-		if sure && (!known || config != *q.Config) { // one that is not known may be on its way, declared as it was earlier
+		if configures && (!known || config != *q.Config) { // one that is not known may be on its way, declared as it was earlier
 			b.Add(&queue.Configure{Queue: queue.ID(q.ID), Config: *q.Config})
 		}
 		return true
 	})
+	if configures && c.Revision != g.set.Configured() {
+		g.addConfigured(c, b)
+	}
 }
 
 // catchUp does what a new leader has left until its metadata are sure to be no older than those that its queues were made by.

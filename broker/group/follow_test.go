@@ -1,9 +1,11 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -172,4 +174,84 @@ func changeBehindALook(t *testing.T, look func(*world, *topology.Queue), change 
 	if config, known := w.known(q); known != (want != nil) || known && config != *want.Config {
 		t.Errorf("the machine has it: %v, as %+v; the Catalog has %+v", known, config, want)
 	}
+}
+
+// limitTo has a policy limit the length of all queues.
+func (w *world) limitTo(length int) {
+	w.t.Helper()
+	_, err := w.store.Commit(context.Background(), meta.Txn{Ops: []meta.Op{{
+		Key: "policy/%2F/p", Value: fmt.Appendf(nil, `{"pattern":"","apply-to":"all","definition":{"max-length":%d}}`, length),
+	}}}, nil)
+	w.must(err)
+}
+
+// lead begins or ends the leadership, and waits until what follows from that is applied.
+func (w *world) lead(leading bool) {
+	w.onMachine(func(*queue.Set) { w.host.machine.Lead(leading) })
+	w.onMachine(func(*queue.Set) {})
+}
+
+// limitedWorld has a queue of one message at most, in a cluster whose store answers only the first leader. While stale is set, that is the Catalog.
+func limitedWorld(t *testing.T, stale *atomic.Pointer[topology.Catalog]) (*world, *topology.Queue) {
+	t.Helper()
+	var first sync.Once
+	asked := make(chan func(), 1)
+	w := newWorld(t, func(h *Hooks) {
+		newest := h.Catalog
+		h.Catalog = func() *topology.Catalog { return cmp.Or(stale.Load(), newest()) }
+		h.CaughtUp = func(done func()) { first.Do(func() { asked <- done }) }
+	})
+	(<-asked)()
+	w.onMachine(func(*queue.Set) {})
+	w.editor.Listen(func(c topology.Change) {
+		if !w.host.deposed.Load() {
+			w.group.Follow(c.Queues)
+		}
+	})
+	q := w.declare("q")
+	w.limitTo(1)
+	return w, q
+}
+
+// wantReady checks how many messages a queue holds.
+func (w *world) wantReady(q *topology.Queue, want int) {
+	w.t.Helper()
+	var counts queue.Counts
+	w.onMachine(func(s *queue.Set) { counts, _ = s.Counts(queue.ID(q.ID)) })
+	if int(counts.Ready) != want {
+		w.t.Errorf("%d messages, want %d", counts.Ready, want)
+	}
+}
+
+// TestANewLeaderDropsNothingByALiftedLimit, though the store has not told it yet that its metadata are the newest.
+func TestANewLeaderDropsNothingByALiftedLimit(t *testing.T) {
+	w, q := limitedWorld(t, new(atomic.Pointer[topology.Catalog]))
+	w.lead(false)
+	w.host.deposed.Store(true)
+	w.limitTo(3)
+	w.host.deposed.Store(false)
+	w.lead(true)
+	w.publish(1, q.ID, "a", "b", "c")
+	w.wantReady(q, 3)
+	w.limitTo(5)
+	w.publish(4, q.ID, "d", "e")
+	w.wantReady(q, 5)
+}
+
+// TestANewLeaderBringsNoLiftedLimitBack: its metadata are older than those of the leader before.
+func TestANewLeaderBringsNoLiftedLimitBack(t *testing.T) {
+	var stale atomic.Pointer[topology.Catalog]
+	w, q := limitedWorld(t, &stale)
+	old := w.editor.Catalog()
+	w.limitTo(3)
+	w.publish(1, q.ID, "a", "b", "c")
+	w.lead(false)
+	stale.Store(old)
+	w.lead(true)
+	w.group.Follow([]topology.QueueChange{{Before: q, After: old.QueueByID(q.ID)}})
+	w.wantReady(q, 3)
+	stale.Store(nil)
+	w.limitTo(5)
+	w.publish(4, q.ID, "d", "e")
+	w.wantReady(q, 5)
 }

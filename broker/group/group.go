@@ -66,25 +66,26 @@ type Group struct {
 	log     oplog.Log
 	logger  zerolog.Logger
 
-	set       *queue.Set
-	format    format.Version // of the set, as was told
-	leading   bool
-	current   bool               // leading, and the queues have been reconciled with the Catalog
-	terms     int                // how often it began or ceased to lead
-	sure      atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
-	asking    []func(*queue.Set) // until then
-	following sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
-	verifying verifying
-	found     bool // it had messages when it began to lead, and none has been delivered since
-	effects   []queue.Effect
-	debts     []debt // changes of live bytes, told to the log when the effects have been performed
-	outgo     outgoing
-	backlog   backlog
-	timer     *time.Timer
-	leaving   int                          // queues that ended and whose metadata is not gone yet
-	ended     bool                         // the last command has ended a queue: its answer waits for that
-	doubtful  atomic.Bool                  // messages may wait for queues that the metadata do not have
-	held      map[queue.SessionKey][]Event // what is said behind such answers
+	set        *queue.Set
+	format     format.Version // of the set, as was told
+	leading    bool
+	current    bool               // leading, and the queues have been reconciled with the Catalog
+	terms      int                // how often it began or ceased to lead
+	sure       atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
+	asking     []func(*queue.Set) // until then
+	configured atomic.Int64       // queue.Set.Configured when it began to lead; 0 while it does not
+	following  sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
+	verifying  verifying
+	found      bool // it had messages when it began to lead, and none has been delivered since
+	effects    []queue.Effect
+	debts      []debt // changes of live bytes, told to the log when the effects have been performed
+	outgo      outgoing
+	backlog    backlog
+	timer      *time.Timer
+	leaving    int                          // queues that ended and whose metadata is not gone yet
+	ended      bool                         // the last command has ended a queue: its answer waits for that
+	doubtful   atomic.Bool                  // messages may wait for queues that the metadata do not have
+	held       map[queue.SessionKey][]Event // what is said behind such answers
 
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
 	enders map[queue.SessionKey]bool     // who has ended them under an earlier leader
@@ -254,6 +255,7 @@ func (g *Group) lead(leading bool) {
 	g.leading, g.current = leading, false
 	g.terms++
 	g.verifying.waiting = nil
+	g.configured.Store(0)
 	g.sure.Store(leading && g.hooks.CaughtUp == nil)
 	g.logger.Debug().Bool("leading", leading).Msg("leadership")
 	if leading {

@@ -15,6 +15,9 @@ func (g *Group) Raise() {
 		g.addRaise(&b)
 		g.addMeter(&b)
 		g.proposeOwn(&b)
+		if g.sure.Load() && g.set.Configured() == 0 {
+			g.becomeSure() // again: until now the machine could not note by which metadata it is configured
+		}
 	})
 }
 

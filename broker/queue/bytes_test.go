@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -74,6 +75,23 @@ func fillFields(v reflect.Value, n *int) {
 		v.Set(reflect.ValueOf(*n + 1).Convert(v.Type()))
 	}
 	*n++
+}
+
+// TestASnapshotSaysByWhichMetadataQueuesAreConfigured from format 3 on.
+func TestASnapshotSaysByWhichMetadataQueuesAreConfigured(t *testing.T) {
+	for at, want := range map[format.Version]int64{format.V2: 0, format.V3: 7} {
+		s, restored := NewSet(func(uint64, int64) {}), NewSet(func(uint64, int64) {})
+		var b Batch
+		b.Add(&Raise{Format: at})
+		b.Add(&Configured{Revision: 9})
+		b.Add(&Configured{Revision: 7}) // a store that was restored counts anew
+		if _, err := s.Apply(&oplog.Entry{Index: 1, Batches: []oplog.Batch{{Data: b.Bytes()}}}, nil); err != nil {
+			t.Fatal(err)
+		}
+		if err := restored.Restore(bytes.NewReader(snapshot(t, s))); err != nil || restored.Configured() != want {
+			t.Errorf("format %d: revision %d, %v", at, restored.Configured(), err)
+		}
+	}
 }
 
 // TestSnapshotsKeepTheirBytes applies a stored log, which begins in format 2 and goes over to 3. It has the form that testdata/replay

@@ -48,6 +48,7 @@ const (
 	OpSettleEarly
 	OpKeep
 	OpExtend
+	OpConfigured
 )
 
 // commandVersion is the form in which commands are written. Older forms stay readable.
@@ -77,6 +78,9 @@ type Configure struct {
 	Queue  ID
 	Config Config
 }
+
+// Configured says that the queues are now configured as the metadata of a revision say. From format.V3 on.
+type Configured struct{ Revision int64 }
 
 // Delete removes a queue and what it holds; nothing is dead-lettered.
 type Delete struct {

@@ -32,17 +32,18 @@ type Set struct {
 	// Deleted is told in the same way of a queue that a client deletes.
 	Deleted func(ID)
 
-	queues   map[ID]*queue
-	sessions map[SessionKey]*session
-	recent   *session
-	parked   parkedRuns
-	revision uint64         // of the newest metadata that the leader may not have had; see Knows
-	format   format.Version // what it computes, and writes in snapshots; see Raise
-	alarms   alarms
-	meter    meter // of what is used
-	jobs     map[ID][]*Job
-	account  func(index uint64, bytes int64)
-	shared   *Config // of the queue that was configured last: most are configured alike
+	queues     map[ID]*queue
+	sessions   map[SessionKey]*session
+	recent     *session
+	parked     parkedRuns
+	revision   uint64         // of the newest metadata that the leader may not have had; see Knows
+	configured int64          // revision of the metadata that the queues are configured by; see Configured
+	format     format.Version // what it computes, and writes in snapshots; see Raise
+	alarms     alarms
+	meter      meter // of what is used
+	jobs       map[ID][]*Job
+	account    func(index uint64, bytes int64)
+	shared     *Config // of the queue that was configured last: most are configured alike
 
 	// of the entry being applied
 	index      uint64
@@ -154,6 +155,15 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 }
 
 func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
+
+func (c *Configured) apply(s *Set) {
+	if s.format >= format.V3 {
+		s.configured = c.Revision
+	}
+}
+
+// Configured gives the revision of the metadata that the queues are configured by, 0 if nobody has said it.
+func (s *Set) Configured() int64 { return s.configured }
 
 func (s *Set) emit(e Effect) { s.out = append(s.out, e) }
 

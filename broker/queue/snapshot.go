@@ -45,6 +45,7 @@ func (s *Set) Snapshot(to io.Writer) error {
 			w.Data = w.Data[:0]
 		}
 	}
+	s.codeLast(w)
 	if _, err := summed.Write(w.Data); err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (s *Set) Restore(from io.Reader) error {
 			fresh.adopt(q)
 		}
 	}
-	if r.Bad || len(r.Data) > 0 {
+	if fresh.codeLast(r); r.Bad || len(r.Data) > 0 {
 		return ErrSnapshot
 	}
 	fresh.Died, fresh.Deleted = s.Died, s.Deleted

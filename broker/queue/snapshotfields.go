@@ -36,6 +36,13 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 	}
 }
 
+// codeLast codes what stands behind the queues, if there is any of it.
+func (s *Set) codeLast(w *codec.Codec) {
+	if s.format >= format.V3 && (s.configured != 0 || w.Reading && len(w.Data) > 0) {
+		codec.Int64(w, &s.configured)
+	}
+}
+
 // codeSessionKey codes which session is meant. One that is read for the first time is made.
 func (s *Set) codeSessionKey(w *codec.Codec, ses **session) {
 	if !w.Reading {

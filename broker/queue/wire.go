@@ -29,6 +29,7 @@ var commands = [...]func(*Set) Command{
 	OpDown:        func(*Set) Command { return new(Down) },
 	OpTick:        func(*Set) Command { return new(Tick) },
 	OpConfigure:   func(*Set) Command { return new(Configure) },
+	OpConfigured:  func(*Set) Command { return new(Configured) },
 	OpForwarded:   func(*Set) Command { return new(Forwarded) },
 	OpLeave:       func(*Set) Command { return new(Leave) },
 	OpAdjust:      func(*Set) Command { return new(Adjust) },
@@ -102,6 +103,7 @@ func (*Get) op() Op         { return OpGet }
 func (*Down) op() Op        { return OpDown }
 func (*Tick) op() Op        { return OpTick }
 func (*Configure) op() Op   { return OpConfigure }
+func (*Configured) op() Op  { return OpConfigured }
 func (*Forwarded) op() Op   { return OpForwarded }
 func (*Leave) op() Op       { return OpLeave }
 func (*Adjust) op() Op      { return OpAdjust }
@@ -138,6 +140,8 @@ func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
 func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
 func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
 func (*Began) code(*codec.Codec)        {}
+
+func (c *Configured) code(w *codec.Codec) { codec.Int64(w, &c.Revision) }
 
 func (c *Extend) code(w *codec.Codec) {
 	codec.Int64(w, &c.Queue)
