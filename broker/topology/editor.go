@@ -217,6 +217,7 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	if e.Others == nil {
 		return false, nil
 	}
+	revision = e.sweepBehind(ctx, revision)
 	leave()
 	if err = e.Others.Spread(ctx, revision, adds(txn.Ops)); err != nil {
 		e.commits.end(ticket, nil) // and nobody is told that it is done

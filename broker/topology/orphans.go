@@ -106,15 +106,31 @@ func (v *VHost) pairs(visit func(key string, revision int64)) {
 }
 
 // sweep removes all orphans. Others may do the same meanwhile: then it is a conflict.
-func (e *Editor) sweep(ctx context.Context, c *Catalog) error {
+func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err error) {
 	var txn meta.Txn
 	for it := c.orphans.Iterator(); !it.Done(); {
 		k, revision, _ := it.Next()
 		txn.Guards = append(txn.Guards, c.unused(k, revision))
 		txn.Ops = append(txn.Ops, drop(k))
 	}
-	_, err := e.store.Commit(ctx, txn, nil)
-	return err
+	return e.store.Commit(ctx, txn, nil)
+}
+
+// sweepBehind removes what a change has left together with one of another node: each may have taken away one of the last two bindings of an
+// auto-delete exchange. It gives the revision of the last that it did. What it fails to remove is left to the next change.
+func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
+	for c := e.Catalog(); c.orphans.Len() > 0; c = e.Catalog() {
+		swept, err := e.sweep(ctx, c)
+		if errors.Is(err, meta.ErrConflict) {
+			err = e.waitBeyond(ctx, c.Revision)
+			swept = e.Catalog().Revision
+		}
+		if err != nil {
+			break
+		}
+		revision = swept
+	}
+	return revision
 }
 
 // decidingFirst gives a transaction with what makes the rest orphans in front.
@@ -141,7 +157,7 @@ func weight(key string) int {
 // has to be looked at once more.
 func (e *Editor) commit(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error)) (revision int64, again bool, err error) {
 	if c.orphans.Len() > 0 {
-		if err = e.sweep(ctx, c); err == nil {
+		if _, err = e.sweep(ctx, c); err == nil {
 			return 0, true, nil
 		}
 	} else {

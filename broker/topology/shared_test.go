@@ -168,3 +168,42 @@ func (s *silent) Spread(context.Context, int64, bool) error {
 	<-s.over
 	return nil
 }
+
+// overtaken is a node whose change comes right behind one of another node, of which it has not heard.
+type overtaken struct {
+	elsewhere
+	first func()
+}
+
+// Commit implements meta.Store.
+func (s *overtaken) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
+	if first := s.first; first != nil {
+		s.first = nil
+		first()
+	}
+	return s.elsewhere.Commit(ctx, t, durable)
+}
+
+// TestTwoNodesTakeTheLastBindingsAtOnce: each has seen one that stays. The auto-delete exchange is gone when both are answered, with those that
+// were there only for it.
+func TestTwoNodesTakeTheLastBindingsAtOnce(t *testing.T) {
+	for what, take := range map[string]func(w *world, queue string){
+		"unbind": func(w *world, queue string) { w.unbind(to("x", queue, "")) },
+		"delete": func(w *world, queue string) { w.must(w.DeleteQueue(ctx, "/", queue, 0, nil)) },
+	} {
+		t.Run(what, func(t *testing.T) {
+			w := newWorld(t)
+			for _, name := range []string{"before", "x"} {
+				w.exchange(name, "fanout", func(d *ExchangeDeclaration) { d.AutoDelete = true })
+			}
+			w.queue("a")
+			w.queue("b")
+			w.bind(toX("before", "x", ""), to("x", "a", ""), to("x", "b", ""))
+			node := &overtaken{elsewhere: elsewhere{Memory: w.memory}, first: func() { take(w, "a") }}
+			take(&world{t: t, memory: w.memory, Editor: openBeside(t, node)}, "b")
+			if v := w.vhost(); v.Exchange("x") != nil || v.Exchange("before") != nil {
+				t.Errorf("an exchange has stayed: %s", names(w.Catalog()))
+			}
+		})
+	}
+}
