@@ -59,7 +59,7 @@ func Revive(m *message.Message) {
 	if h, died := HomeOf(m); died {
 		m.Exchange, m.RoutingKey = []byte(h.Exchange), []byte(h.Key)
 	}
-	m.Flags &^= message.FlagCounts | message.FlagExpiration
+	m.Flags &^= message.FlagCounts | message.FlagExpiration | message.FlagRekeyed
 	properties := protocol.Properties(m.Props)
 	if raw, has := properties.Headers(); has {
 		headers := drop(raw.Decode(), deathMarks...)

@@ -15,7 +15,7 @@ import (
 )
 
 // inherited is what a dead letter keeps of what was said of the message: all that it still has in its properties.
-const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter
+const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter | message.FlagRekeyed
 
 // publish rewrites a dead letter, routes it, and proposes it to every group on its route. Those of a queue that was deleted need not
 // arrive: where nobody takes them, they would be tried for ever.
@@ -63,7 +63,9 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if l.Flagged {
 		copied.Flags |= message.FlagRedelivered
 	}
-	if len(m.Hidden) > 0 && !from.Config.DeadLetterKeySet {
+	if from.Config.DeadLetterKeySet {
+		copied.Flags |= message.FlagRekeyed
+	} else if len(m.Hidden) > 0 {
 		copied.Flags |= message.FlagHidden
 		copied.Hidden = m.Hidden
 	}
@@ -128,8 +130,13 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	return routing.Find(v, x, want)
 }
 
-// publicKeys are the routing keys that everybody may see: the message's own and CC.
-func publicKeys(m *message.Message) []string { return routing.Keys(m.RoutingKey, m.Props, "CC") }
+// publicKeys are the routing keys that everybody may see: the message's own and CC, unless a queue has given it one key for all.
+func publicKeys(m *message.Message) []string {
+	if m.Flags&message.FlagRekeyed != 0 {
+		return []string{string(m.RoutingKey)}
+	}
+	return routing.Keys(m.RoutingKey, m.Props, "CC")
+}
 
 // withoutCycles takes the queues off a route to which the message would return without anybody having rejected it on the
 // way. The memory of an exchange is none of them, though it may have the name of one.

@@ -140,6 +140,26 @@ func TestDeadLetterHidesBlindCopiesAndUsesThem(t *testing.T) {
 	c.staysEmpty(copied)
 }
 
+// A dead-letter routing key replaces all keys for good: at a later death the header CC is still there, and makes no copies.
+func TestDeadLetterKeyEndsCopiesForLaterDeathsToo(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	c := connect(t)
+	in, x, y := c.exchange("direct", nil), c.exchange("direct", nil), c.exchange("direct", nil)
+	first := c.queue(amqp.Table{"x-dead-letter-exchange": x, "x-dead-letter-routing-key": "to"})
+	second := c.queue(amqp.Table{"x-dead-letter-exchange": y})
+	c.bind(first, "key", in, nil)
+	c.bind(second, "to", x, nil)
+	last, copied := c.boundQueue(y, "to"), c.boundQueue(y, "copy")
+	c.send(in, "key", amqp.Publishing{Headers: amqp.Table{"CC": []any{"copy"}}, Body: []byte("m")})
+	c.must(c.get(first).Nack(false, false), "basic.nack")
+	c.must(c.get(second).Nack(false, false), "basic.nack")
+	d := c.get(last)
+	c.staysEmpty(copied)
+	c.wantDeath(c.deaths(d)[0], 1, "rejected", second, x, "to")
+	equal(t, "CC", fmt.Sprint(d.Headers["CC"]), "[copy]")
+}
+
 // Whether a dead letter was delivered before: after basic.reject yes, after basic.nack and by itself no.
 func TestDeadLettersThatAreRedelivered(t *testing.T) {
 	t.Parallel()
