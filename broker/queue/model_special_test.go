@@ -132,7 +132,12 @@ func (m *model) takeIn(q *modelQueue, msg *message.Message) {
 		if q.c.Dedup && msg.Flags&message.FlagDedup != 0 {
 			r.key = "key " + string(msg.Dedup)
 		}
+		head := q.head()
 		q.put(r)
+		drops := q.c.Type == Classic && q.c.MessageTTLMs == 0 && !q.c.DeadLetter && (q.c.MaxLength != None || q.c.MaxLengthBytes != None)
+		if m.format >= format.V3 && drops && head != nil && !expired(head, m.now) {
+			m.die(q, r, ExpiredTTL)
+		}
 	}
 }
 

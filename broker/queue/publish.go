@@ -176,7 +176,22 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	}
 	r.Expires = s.deadline(q, h)
 	s.retainBytes(&r)
+	if s.keepsNothingNew(q) {
+		s.deadLetter(q, r, ExpiredTTL)
+		return
+	}
 	q.add(r)
+}
+
+// keepsNothingNew tells whether a classic queue with a length limit drops what comes: its time to live is zero, and messages from before that
+// still wait for a consumer. Behind them the new ones would count for the limit, and push them out. From format.V3 on.
+func (s *Set) keepsNothingNew(q *queue) bool {
+	c := q.config
+	if c.MessageTTLMs != 0 || c.DeadLetter || c.Type != Classic || c.MaxLength == None && c.MaxLengthBytes == None || s.format < format.V3 {
+		return false
+	}
+	r, _ := q.front()
+	return r != nil && !s.over(r)
 }
 
 // size is the bytes a message counts for: in a quorum queue its properties as well.

@@ -193,6 +193,17 @@ func TestPolicyGivesMessagesATimeToLive(t *testing.T) {
 	}
 }
 
+// What a classic queue drops at once takes no room from what it had before the policy.
+func TestPolicyWithNoTimeToLiveSparesOlderMessages(t *testing.T) {
+	t.Parallel()
+	m, c := manage(t), connect(t)
+	q := c.queue(nil)
+	c.fill(q, "a", "b", "c")
+	m.setPolicy("policies", q, policy{definition: object{"message-ttl": 0, "max-length": 2}})
+	c.fill(q, "d", "e")
+	equal(t, "messages", c.drain(q), []string{"b", "c"})
+}
+
 // The queue is told after the metadata: what shows that the policy holds of it, or no longer does, is a limit beside it.
 func TestPolicyDeadLettersUntilItIsTakenAway(t *testing.T) {
 	t.Parallel()
