@@ -219,7 +219,7 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	}
 	revision = e.sweepBehind(ctx, revision)
 	leave()
-	if err = e.Others.Spread(ctx, revision, adds(txn.Ops)); err != nil {
+	if err = e.Others.Spread(ctx, revision, savesMessages(txn.Ops)); err != nil {
 		e.commits.end(ticket, nil) // and nobody is told that it is done
 		return false, err
 	}

@@ -40,7 +40,11 @@ func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) {
 	}
 }
 
-// adds tells whether a change adds something: a message may be lost that is for it. None is for what is only removed.
-func adds(ops []meta.Op) bool {
+// savesMessages tells whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
+// policy drops. None is for anything else that is removed.
+func savesMessages(ops []meta.Op) bool {
+	if section, _ := splitKey(ops[0].Key); len(ops) == 1 && (section == sectionPolicy || section == sectionOperator) {
+		return true
+	}
 	return slices.ContainsFunc(ops, func(o meta.Op) bool { return !o.Delete })
 }

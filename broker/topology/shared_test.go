@@ -207,3 +207,16 @@ func TestTwoNodesTakeTheLastBindingsAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// TestAClearedPolicyHasToReachAllNodes, as one that is set has: a node without the change drops messages by it.
+func TestAClearedPolicyHasToReachAllNodes(t *testing.T) {
+	for _, operator := range []bool{false, true} {
+		w := newWorld(t)
+		w.write(key(policySection(operator), "/", "p"), `{"pattern":"","apply-to":"queues","definition":{"max-length":1}}`)
+		node := &elsewhere{Memory: w.memory}
+		existed, err := openBeside(t, node).DeletePolicy(ctx, "/", "p", operator)
+		if w.must(err); !existed || len(node.spread) > 0 {
+			t.Errorf("operator %v: it existed %v, and was answered without certainty at %v", operator, existed, node.spread)
+		}
+	}
+}
