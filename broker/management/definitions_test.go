@@ -104,6 +104,26 @@ func TestDefinitionsOfAVHost(t *testing.T) {
 	}
 }
 
+// TestAnImportDropsNothingByAPolicyThatAnotherOverrules, though it stands first in the file.
+func TestAnImportDropsNothingByAPolicyThatAnotherOverrules(t *testing.T) {
+	const all, one = `"pattern":".","definition":{"max-length":1}`, `"pattern":"q","priority":1,"definition":{"max-length":9}`
+	for _, file := range []string{
+		`{"policies":[{"name":"all",` + all + `},{"name":"one",` + one + `}]}`,
+		`{"parameters":[{"component":"operator_policy","name":"all","value":{` + all + `}},{"component":"operator_policy","name":"one","value":{` + one + `}}]}`,
+	} {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+		for range 3 {
+			w.do(200, "POST", "/exchanges/%2F/amq.default/publish", `{"routing_key":"q","properties":{},"payload":"x","payload_encoding":"string"}`)
+		}
+		w.do(204, "POST", "/definitions/%2F", file)
+		got := w.do(200, "POST", "/queues/%2F/q/get", `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`).body
+		if n := strings.Count(got, `"payload"`); n != 3 {
+			t.Errorf("%d of 3 messages are left by %s", n, file)
+		}
+	}
+}
+
 // TestWhatIsWrongWithDefinitions is said in RabbitMQ's words with its place, and is never a failure of the server.
 func TestWhatIsWrongWithDefinitions(t *testing.T) {
 	w := newWorld(t)

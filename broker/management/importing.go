@@ -2,6 +2,7 @@ package management
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -114,7 +115,8 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 		if err != nil {
 			return nil, err
 		}
-		for i, o := range objects {
+		for _, i := range byPriority(objects) {
+			o := objects[i]
 			if vhost != "" {
 				o["vhost"] = vhost
 			}
@@ -128,6 +130,22 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 		}
 	}
 	return api.Done(nil)
+}
+
+// byPriority gives the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Each holds
+// at once, and would drop messages of a queue that a later one is meant for.
+func byPriority(objects []api.Object) []int {
+	order, priorities := make([]int, len(objects)), make([]float64, len(objects))
+	for i, o := range objects {
+		if o["component"] == topology.ComponentOperator {
+			o, _ = o["value"].(api.Object)
+		}
+		number, _ := o["priority"].(json.Number)
+		order[i] = i
+		priorities[i], _ = number.Float64() // none is 0
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(priorities[b], priorities[a]) })
+	return order
 }
 
 // nameUnknown says which lists of a file nothing here takes. RabbitMQ passes over them, too; their names may be misspelt.
