@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -63,9 +64,10 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if l.Flagged {
 		copied.Flags |= message.FlagRedelivered
 	}
-	if from.Config.DeadLetterKeySet {
+	if from.Config.DeadLetterKeySet && from.Format >= format.V3 {
 		copied.Flags |= message.FlagRekeyed
-	} else if len(m.Hidden) > 0 {
+	}
+	if len(m.Hidden) > 0 && !from.Config.DeadLetterKeySet {
 		copied.Flags |= message.FlagHidden
 		copied.Hidden = m.Hidden
 	}

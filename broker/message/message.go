@@ -45,7 +45,7 @@ const (
 	FlagLetter                  // comes out of a queue's outbox: carries which letter of which queue it is
 	FlagHighest                 // has priority 255, which else stands for none; from format.V3 on
 	FlagSealed                  // can only be read with the keys of its vhost; from format.V3 on
-	FlagRekeyed                 // was dead-lettered with a key of its queue's: its header CC routes no more
+	FlagRekeyed                 // was dead-lettered with a key of its queue's: its header CC routes no more; from format.V3 on
 )
 
 // NoPriority stands for an absent priority property, unless FlagHighest is set.

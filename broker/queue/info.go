@@ -55,6 +55,7 @@ type Origin struct {
 	Config Config // says where its letters go, also if it has no dead-letter exchange any more
 	Floor  uint64 // the lowest number in its outbox, 0 if that is empty
 	Ended  bool   // it is no more, but for its outbox
+	Format format.Version
 }
 
 // Origin gives where dead letters come from; ok is false if nothing is left of the queue.
@@ -64,7 +65,7 @@ func (s *Set) Origin(id ID) (o Origin, ok bool) {
 		return Origin{ID: id}, false
 	}
 	floor, _ := q.outbox.First()
-	return Origin{ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Floor: floor, Ended: q.deleted}, true
+	return Origin{ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Floor: floor, Ended: q.deleted, Format: s.format}, true
 }
 
 // Config gives a queue's configuration; ok is false if it is not here.
