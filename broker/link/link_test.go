@@ -142,8 +142,8 @@ func newWorld(t *testing.T, change ...func(*Env)) *world {
 		}
 		w.groups[node], err = group.Open(1, member{w.log, node}, members, w.inboxes[node], group.Hooks{
 			Catalog: func() *topology.Catalog { return w.catalog(node) }, CaughtUp: func(done func()) { w.caughtUp(node, done) }, FirstSession: 50,
-			DeadLetters: func(*group.Group, queue.ID) {},
-			QueueGone:   func(id queue.ID, done func()) { w.queueGone(removal{node, id, done}) }, Fatal: func(err error) { t.Error(err) },
+			DeadLetters: func(*group.Group, queue.ID) {}, Upgrade: env.Upgrade,
+			QueueGone: func(id queue.ID, done func()) { w.queueGone(removal{node, id, done}) }, Fatal: func(err error) { t.Error(err) },
 		}, zerolog.Nop())
 		w.must(err)
 	}

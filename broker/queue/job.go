@@ -7,7 +7,6 @@ import (
 
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/queue/runs"
-	"github.com/warrenmq/warren/store/format"
 )
 
 // A job moves messages of a queue elsewhere, those that were in it when the job began. Whoever leads the group finds out which, and where they
@@ -96,7 +95,6 @@ type move struct {
 }
 
 func (c *StartJob) apply(s *Set) {
-	s.atLeast(format.V3)
 	q := s.live(c.Queue)
 	if q == nil || q.config.Type == Stream || q.config.Type == Relay {
 		return

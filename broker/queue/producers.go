@@ -86,9 +86,7 @@ func (s *Set) unsent(p *publish, h *message.Head) Numbers {
 
 // apply notes what a session has refused itself. What waits for its queue shares the set: it is replaced, never changed.
 func (u *Unsent) apply(s *Set) {
-	if s.format >= format.V3 {
-		s.session(s.from).unsent = u.Numbers
-	}
+	s.session(s.from).unsent = u.Numbers
 }
 
 // producer finds a producer, or begins to remember it.

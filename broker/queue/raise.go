@@ -34,6 +34,22 @@ func (s *Set) raise(to format.Version) error {
 	return nil
 }
 
+// since is the format that has brought a command.
+func (op Op) since() format.Version {
+	if op > OpRaise {
+		return format.V3
+	}
+	return format.V2
+}
+
+// atLeast brings the machine to a format that all members know, as who wrote the command has made sure: the leader may not have said so
+// yet, and snapshots of the format before would forget what the command says.
+func (s *Set) atLeast(needed format.Version) {
+	if s.format < needed {
+		_ = s.raise(needed) // it refuses only what this program does not know
+	}
+}
+
 // forgetReach forgets what snapshots did not have before: members that were restored from one have to compute the same.
 func (s *Set) forgetReach() {
 	for _, q := range s.queues {

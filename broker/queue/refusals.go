@@ -1,10 +1,6 @@
 package queue
 
-import (
-	"slices"
-
-	"github.com/warrenmq/warren/store/format"
-)
+import "slices"
 
 // A session of a cluster may hand in a batch again, because it has not heard how it went. What was taken is in the queue, or was;
 // what was refused left no trace. So the machine remembers refusals until the session has heard of them.
@@ -30,7 +26,7 @@ func (h *Heard) apply(s *Set) {
 // remember notes that messages of the session at hand were refused.
 func (s *Set) remember(channel uint16, number uint64, count uint32) {
 	ses := s.sessions[s.from]
-	if ses == nil || !ses.asksAgain || s.format < format.V3 {
+	if ses == nil || !ses.asksAgain {
 		return
 	}
 	if n := len(ses.refusals); n > 0 {
@@ -55,7 +51,7 @@ func (ses *session) wasRefused(seq uint64, channel uint16, number uint64) bool {
 // publishedAgain answers for a run of a batch that was applied before, but for messages that wait.
 func (s *Set) publishedAgain(p *publish, number uint64, count uint32) uint64 {
 	ses := s.sessions[s.from]
-	knows := s.format >= format.V3 && ses != nil && ses.asksAgain
+	knows := ses != nil && ses.asksAgain
 	waiting := s.parked.batches[batchKey{s.from, s.seq}] > 0
 	all := taken
 	if !knows && s.refuses(p) { // nobody knows how it went: refused promises nothing

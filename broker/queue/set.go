@@ -146,6 +146,7 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 	if raise, ok := c.(*Raise); ok {
 		return s.raise(raise.Format)
 	}
+	s.atLeast(op.since())
 	if again {
 		s.answerAgain(c)
 	} else {

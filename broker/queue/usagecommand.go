@@ -1,10 +1,6 @@
 package queue
 
-import (
-	"slices"
-
-	"github.com/warrenmq/warren/store/format"
-)
+import "slices"
 
 // Identify says whose the session is: for whom it counts what it does. From format.V3 on.
 type Identify struct{ Account Account }
@@ -22,12 +18,10 @@ type Filed struct {
 }
 
 func (c *Identify) apply(s *Set) {
-	s.atLeast(format.V3)
 	s.session(s.from).payer = &payer{account: c.Account}
 }
 
 func (c *Meter) apply(s *Set) {
-	s.atLeast(format.V3)
 	s.meter.turn(s.now)
 	s.meter.on = c.On
 }
@@ -43,12 +37,4 @@ func (c *Charge) apply(s *Set) {
 func (c *Filed) apply(s *Set) {
 	s.meter.filed = max(s.meter.filed, c.Revision)
 	s.meter.closed = slices.DeleteFunc(slices.Clone(s.meter.closed), func(h HourUsage) bool { return h.Hour <= c.Hour })
-}
-
-// atLeast brings the machine to a format that all members know, as who wrote the command has made sure: the leader may not have said so
-// yet, and snapshots of the format before would forget what the command says.
-func (s *Set) atLeast(needed format.Version) {
-	if s.format < needed {
-		_ = s.raise(needed) // it refuses only what this program does not know
-	}
 }
