@@ -80,3 +80,12 @@ func TestARefusalBeforeTheLeaderKnowsOfTheUpgrade(t *testing.T) {
 	f.learn(2, 3)
 	f.askAgain(2)
 }
+
+// TestARefusalFromBeforeTheUpgrade: the group remembers refusals from the upgrade on. That it knows of none before says nothing.
+func TestARefusalFromBeforeTheUpgrade(t *testing.T) {
+	f := newFinalising(t)
+	f.refuse(2)
+	f.learn(1, 2, 3, 4)
+	f.refuse(3)
+	f.askAgain(3)
+}
