@@ -76,6 +76,16 @@ func (r *Registry) Leave(ctx context.Context, id uint64) error {
 	return r.commit(ctx, nil, meta.Op{Key: numbered(leavingPrefix, id), Value: []byte("1"), Ephemeral: true})
 }
 
+// DrainUntilGone lets the note that a node is drained go with its lease, if there is one. That is for a node that is about to end: the
+// first release does not remove the note when it starts.
+func (r *Registry) DrainUntilGone(ctx context.Context, id uint64) error {
+	drained := r.View().guard(numbered(drainedPrefix, id))
+	if drained.Revision == 0 {
+		return nil
+	}
+	return r.commit(ctx, []meta.Guard{drained}, meta.Op{Key: drained.Key, Value: []byte("1"), Ephemeral: true})
+}
+
 // AliveKey is the key that is there while a node counts as View.Alive.
 func AliveKey(id uint64) string { return numbered(alivePrefix, id) }
 

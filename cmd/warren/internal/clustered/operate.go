@@ -18,6 +18,7 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/placement"
 	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -316,6 +317,11 @@ func (n *Node) leave() {
 	defer cancel()
 	if err := n.registry.Leave(ctx, n.Self.ID); err != nil {
 		n.Logger.Debug().Err(err).Msg("the others are not told that this node ends")
+	}
+	if n.upgrade.Format() < format.V3 { // it may come back as the first release
+		if err := n.registry.DrainUntilGone(ctx, n.Self.ID); err != nil {
+			n.Logger.Warn().Err(err).Msg("the node stays drained if it is rolled back: run rabbitmq-upgrade revive then")
+		}
 	}
 	n.handOver(context.Background())
 	ctx, cancel = context.WithTimeout(context.Background(), leaveTime)
