@@ -1,6 +1,8 @@
 package main
 
 import (
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -12,6 +14,7 @@ func TestUpgradeHalfDone(t *testing.T) {
 	r.start()
 	r.swap(0, binary)
 	r.swap(1, binary)
+	t.Run("backup", r.restoreForTheRelease)
 	t.Run("drain", r.drainAndRollBack)
 }
 
@@ -23,6 +26,25 @@ func (r *rolling) swap(node int, binary string) {
 	r.begin(node)
 	r.nodes[node].ready()
 	r.strong()
+}
+
+// restoreForTheRelease: the released version cannot serve the groups of a cluster alone, so it refuses what was restored from one.
+func (r *rolling) restoreForTheRelease(t *testing.T) {
+	dir := t.TempDir()
+	file, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
+	ch := r.at(t, 0)
+	_, err := ch.QueueDeclare("kept", true, false, false, false, nil)
+	ch.must(err)
+	publish(t, ch.Channel, "kept", "a")
+	command(t, "backup", "--data-dir", filepath.Join(r.dir, "n1"), file)
+	command(t, "restore", file, data)
+	p := launchCommand(t, dir, []string{*released, "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", "", "--data-dir", data})
+	if code, said := p.ends(), p.stderr.String(); code != 1 || !strings.Contains(said, "a newer Warren has written") {
+		t.Errorf("the released version ends with %d: %s", code, said)
+	}
+	if got := drain(t, run(t, dir, "--data-dir", data), "kept"); len(got) != 1 {
+		t.Errorf("the restored queue has %q", got)
+	}
 }
 
 // drainAndRollBack: a node that was drained serves clients after its restart, also with the released version.

@@ -131,6 +131,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 		if s.Cluster == nil {
 			return s.showAll(t, &shown)
 		}
+		shown.Format = max(shown.Format, format.V3) // the first release cannot serve the groups of a cluster alone
 		if shown.Known, t.pairs, err = s.Cluster(); err != nil {
 			return err
 		}
