@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ func TestUpgradeHalfDone(t *testing.T) {
 	r.start()
 	r.swap(0, binary)
 	r.swap(1, binary)
+	t.Run("search", r.searchAtTheRelease)
 	t.Run("backup", r.restoreForTheRelease)
 	t.Run("drain", r.drainAndRollBack)
 }
@@ -26,6 +28,19 @@ func (r *rolling) swap(node int, binary string) {
 	r.begin(node)
 	r.nodes[node].ready()
 	r.strong()
+}
+
+// searchAtTheRelease: who looks into a queue that the released version leads is told which node to upgrade.
+func (r *rolling) searchAtTheRelease(t *testing.T) {
+	old := r.at(t, 2)
+	_, err := old.QueueDeclare("old", false, false, true, false, nil) // an exclusive one stays on its node
+	old.must(err)
+	for _, path := range []string{"messages", "messages?match=body+~+a", "messages/export", "deaths"} {
+		status, said := r.api(t, 0, "GET", "queues/%2F/old/"+path, nil)
+		if status != 503 || !strings.Contains(fmt.Sprint(said), "upgrade node n3") {
+			t.Errorf("%s: %d %v", path, status, said)
+		}
+	}
 }
 
 // restoreForTheRelease: the released version cannot serve the groups of a cluster alone, so it refuses what was restored from one.

@@ -63,6 +63,7 @@ type Node struct {
 	Drained       bool   // it is to lead nothing, and to have no clients
 	Holds         bool   // it holds groups
 	Protocol      uint64 // that it speaks with other nodes
+	FirstRelease  bool   // that is what it runs, or ran last
 }
 
 // Alone is a cluster of one node.

@@ -21,9 +21,19 @@ func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, arg
 		return said, api.ErrSilent
 	}
 	if said, err = ask.Of(ctx, leader, args); err != nil {
-		return said, api.ErrSilent
+		return said, s.unanswered(leader)
 	}
 	return said, nil
+}
+
+// unanswered says why a leader has not answered. The first release knows none of the questions about messages.
+func (s *Self) unanswered(leader uint64) error {
+	for _, n := range s.Nodes.Nodes() {
+		if n.ID == leader && n.FirstRelease {
+			return &api.Failure{Status: api.ErrSilent.Status, Kind: api.ErrSilent.Kind, Reason: "the queue is led by a version that cannot do this: upgrade node " + n.Name}
+		}
+	}
+	return api.ErrSilent
 }
 
 // Group gives a group that is led here, nil if it is not.

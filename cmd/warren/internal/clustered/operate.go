@@ -344,7 +344,7 @@ func (n *Node) nodes() []cluster.Node {
 		of := v.Nodes[id]
 		list = append(list, cluster.Node{
 			ID: id, Name: of.Name, Address: of.Address, Zone: of.Zone, Holds: of.Backend, Alive: v.Alive[id] || id == n.Self.ID,
-			Drained: v.Drained[id], Protocol: of.Protocol,
+			Drained: v.Drained[id], Protocol: of.Protocol, FirstRelease: of.Knows < format.V3,
 		})
 	}
 	slices.SortStableFunc(list, func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) })
