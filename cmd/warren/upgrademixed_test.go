@@ -18,6 +18,7 @@ func TestUpgradeHalfDone(t *testing.T) {
 	t.Run("search", r.searchAtTheRelease)
 	t.Run("backup", r.restoreForTheRelease)
 	t.Run("drain", r.drainAndRollBack)
+	t.Run("too late", r.rollBackTooLate)
 }
 
 // swap stops a node, and starts it with another binary.
@@ -69,4 +70,19 @@ func (r *rolling) drainAndRollBack(t *testing.T) {
 	}
 	r.swap(1, *released)
 	r.at(t, 1)
+}
+
+// rollBackTooLate: a node that was down when the upgrade was finalised starts with the released version. The doctor says why nobody hears it.
+func (r *rolling) rollBackTooLate(t *testing.T) {
+	r.swap(1, binary)
+	r.swap(2, binary)
+	r.nodes[2].stop()
+	r.does(t, 0, "PUT", "feature-flags/all/enable", nil)
+	r.runs[2] = *released
+	r.begin(2)
+	r.nodes[2].ready()
+	within(t, patience, "the doctor names the node's version", func() bool {
+		return strings.Contains(fmt.Sprint(r.does(t, 0, "GET", "warren/doctor", nil)), "node n3 runs the first release")
+	})
+	r.swap(2, binary)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // complaint is something that is wrong, and what to do about it.
@@ -176,6 +177,10 @@ func (q *request) examine() (*api.Answer, error) {
 		c := all[n.ID]
 		if of := strange(n, nodes, s.Nodes.Self); len(of) > 0 {
 			list = append(list, of...)
+			continue
+		}
+		if n.Alive && n.FirstRelease && s.Upgrade.Format() >= format.V3 {
+			list = append(list, complaint{isError, n.Name, "node " + n.Name + " runs the first release, and the upgrade is finalised: the others refuse it", "upgrade it"})
 			continue
 		}
 		list = append(list, complaintsOf(n, c)...)
