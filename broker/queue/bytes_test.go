@@ -77,9 +77,9 @@ func fillFields(v reflect.Value, n *int) {
 	*n++
 }
 
-// TestASnapshotSaysByWhichMetadataQueuesAreConfigured from format 3 on.
+// TestASnapshotSaysByWhichMetadataQueuesAreConfigured, also if that was said before the group was raised.
 func TestASnapshotSaysByWhichMetadataQueuesAreConfigured(t *testing.T) {
-	for at, want := range map[format.Version]int64{format.V2: 0, format.V3: 7} {
+	for _, at := range []format.Version{format.V2, format.V3} {
 		s, restored := NewSet(func(uint64, int64) {}), NewSet(func(uint64, int64) {})
 		var b Batch
 		b.Add(&Raise{Format: at})
@@ -88,7 +88,7 @@ func TestASnapshotSaysByWhichMetadataQueuesAreConfigured(t *testing.T) {
 		if _, err := s.Apply(&oplog.Entry{Index: 1, Batches: []oplog.Batch{{Data: b.Bytes()}}}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := restored.Restore(bytes.NewReader(snapshot(t, s))); err != nil || restored.Configured() != want {
+		if err := restored.Restore(bytes.NewReader(snapshot(t, s))); err != nil || restored.Configured() != 7 {
 			t.Errorf("format %d: revision %d, %v", at, restored.Configured(), err)
 		}
 	}

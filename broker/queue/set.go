@@ -157,11 +157,7 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 
 func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 
-func (c *Configured) apply(s *Set) {
-	if s.format >= format.V3 {
-		s.configured = c.Revision
-	}
-}
+func (c *Configured) apply(s *Set) { s.configured = c.Revision }
 
 // Configured gives the revision of the metadata that the queues are configured by, 0 if nobody has said it.
 func (s *Set) Configured() int64 { return s.configured }
