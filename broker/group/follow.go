@@ -101,9 +101,9 @@ func (g *Group) reconcile() {
 	}
 	g.addRaise(&b)
 	g.addMeter(&b)
+	g.compare(c, &b) // first: what comes back from those who are gone meets the limits as they are now
 	b.Add(&queue.Down{Node: g.inboxes.Node(), Last: g.hooks.FirstSession - 1, Lost: true})
 	g.endStrangers(&b)
-	g.compare(c, &b)
 	g.proposeOwn(&b)
 }
 

@@ -255,3 +255,18 @@ func TestANewLeaderBringsNoLiftedLimitBack(t *testing.T) {
 	w.publish(4, q.ID, "d", "e")
 	w.wantReady(q, 5)
 }
+
+// TestWhatComesBackToANewLeaderMeetsNoLiftedLimit: a session of the node's earlier life had it in its hands.
+func TestWhatComesBackToANewLeaderMeetsNoLiftedLimit(t *testing.T) {
+	w, q := limitedWorld(t, new(atomic.Pointer[topology.Catalog]))
+	w.propose(&queue.Attach{Queue: queue.ID(q.ID), Consumer: 1, Window: 1 << 20})
+	w.publish(1, q.ID, "a", "b", "c")
+	w.wantReady(q, 0)
+	w.lead(false)
+	w.host.deposed.Store(true)
+	w.limitTo(3)
+	w.host.deposed.Store(false)
+	w.onMachine(func(*queue.Set) { w.group.hooks.FirstSession = me.Session + 1 })
+	w.lead(true)
+	w.wantReady(q, 3)
+}

@@ -48,7 +48,9 @@ func (m *model) play(e *oplog.Entry, batches []batchSteps) sights {
 	_, begins := batches[0].steps[0].(*Began)
 	if begins { // first it says who is gone
 		m.renewLeases(e.Time)
+		m.beginning = true
 		m.batch(batches[0].from, batches[0].seq, batches[0].steps)
+		m.beginning = false
 		batches = batches[1:]
 	}
 	other := func(step any) bool { _, early := step.(*SettleEarly); return !early }
@@ -216,8 +218,10 @@ func (m *model) command(c Command) {
 				q.lastUse = max(q.lastUse, m.now)
 			}
 			q.configure(c.Config)
-			m.endSlow(q)
-			m.settle(q)
+			if !m.beginning {
+				m.endSlow(q)
+				m.settle(q)
+			}
 		}
 	case *Delete:
 		m.delete(c)
@@ -365,4 +369,32 @@ func (m *model) afterOutbox(q *modelQueue) {
 		delete(m.queues, q.id)
 	}
 	m.settle(q)
+}
+
+// alive adds up the bytes of each entry that are still needed.
+func (m *model) alive() map[uint64]int64 {
+	alive := map[uint64]int64{}
+	for _, waiting := range m.early {
+		for i := range waiting {
+			alive[waiting[i].entry] += int64(waiting[i].msg.Length()) + 4
+		}
+	}
+	for _, q := range m.queues {
+		for _, msg := range slices.Concat(q.returned, q.ready, q.waiting, q.stream) {
+			alive[msg.entry] += msg.cost
+		}
+		for _, d := range q.outbox {
+			alive[d.m.entry] += d.m.cost
+		}
+	}
+	for _, s := range m.sessions {
+		for _, c := range s.consumers {
+			for _, u := range c.unacked {
+				if c.q.c.Type != Stream || m.format >= format.V3 {
+					alive[u.m.entry] += u.m.cost
+				}
+			}
+		}
+	}
+	return alive
 }

@@ -26,6 +26,8 @@ type model struct {
 	at       func(p *runs.Part) []string // the messages that lie there
 	seen     sights
 	bill     modelBill
+
+	beginning bool // in the first batch of a new leader
 }
 
 // sights is what happened in an entry, told apart by who sees it.
@@ -469,32 +471,4 @@ func (m *model) due() (at int64, ok bool) {
 		}
 	}
 	return at, ok
-}
-
-// alive adds up the bytes of each entry that are still needed.
-func (m *model) alive() map[uint64]int64 {
-	alive := map[uint64]int64{}
-	for _, waiting := range m.early {
-		for i := range waiting {
-			alive[waiting[i].entry] += int64(waiting[i].msg.Length()) + 4
-		}
-	}
-	for _, q := range m.queues {
-		for _, msg := range slices.Concat(q.returned, q.ready, q.waiting, q.stream) {
-			alive[msg.entry] += msg.cost
-		}
-		for _, d := range q.outbox {
-			alive[d.m.entry] += d.m.cost
-		}
-	}
-	for _, s := range m.sessions {
-		for _, c := range s.consumers {
-			for _, u := range c.unacked {
-				if c.q.c.Type != Stream || m.format >= format.V3 {
-					alive[u.m.entry] += u.m.cost
-				}
-			}
-		}
-	}
-	return alive
 }

@@ -62,6 +62,12 @@ func (c *Configure) apply(s *Set) {
 	s.configure(q, c.Config)
 	if q.config.ConsumerTimeoutMs != slower {
 		q.overdue = s.now
+	}
+	if s.beginning { // it comes to rest behind the batch
+		s.armAt(q, s.now)
+		return
+	}
+	if q.config.ConsumerTimeoutMs != slower {
 		s.endSlow(q)
 	}
 	s.settle(q)

@@ -41,7 +41,7 @@ import (
 //	meter      +on
 //	charge     vhost= user= requests=
 //	filed      hour= revision=
-//	tick       ms=0, which pass before it; +began: nobody led meanwhile, and the sessions gone=FROM-TO have ended
+//	tick       ms=0, which pass before it; +began: nobody led meanwhile, the sessions gone=FROM-TO have ended, and q= is configured anew
 //	batch      seq=, with commands on the lines below
 //	resume     seen=CONSUMER:NUMBER,..
 //	counts q=1, outbox q=1 from=, pending, queues, sessions, live, usage, snapshot (the script goes on with a restored set)
@@ -142,6 +142,9 @@ func (a args) from() SessionKey {
 // beginning is what a new leader says first.
 func (a args) beginning() []Command {
 	list := []Command{&Began{}}
+	if a.has("q") {
+		list = append(list, &Configure{Queue: ID(a.number("q", 1)), Config: a.config()})
+	}
 	if a.has("gone") {
 		first, last := a.span("gone")
 		list = append(list, &Down{Node: 1, First: first, Last: last, Lost: true})

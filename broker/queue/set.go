@@ -52,6 +52,7 @@ type Set struct {
 	out        []Effect
 	from       SessionKey
 	seq        uint64
+	beginning  bool // the first batch of a new leader is applied: who is gone may not be known yet
 	liveChange oplogDebt
 
 	reader  codec.Codec // scratch, as are these
@@ -81,8 +82,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	if s.meter.on {
 		s.meter.turn(s.now)
 	}
-	begun := begins(e)
-	if begun {
+	if s.beginning = begins(e); s.beginning {
 		s.renewLeases()
 	} else if !onlyEarly(e) {
 		s.elapse()
@@ -91,7 +91,8 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 		if err := s.applyBatch(&e.Batches[i]); err != nil {
 			return s.out, err
 		}
-		if begun && i == 0 { // nobody is given anything before it has said who is gone
+		if s.beginning { // nobody is given anything before it has said who is gone
+			s.beginning = false
 			s.elapse()
 		}
 	}

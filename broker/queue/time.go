@@ -156,6 +156,11 @@ func (s *Set) arm(q *queue) {
 	if q.scanning {
 		at = s.now + 1
 	}
+	s.armAt(q, at)
+}
+
+// armAt sees to it that the queue is looked at no later than at a moment; 0: there is none.
+func (s *Set) armAt(q *queue, at int64) {
 	if at != 0 && (q.armed == 0 || at < q.armed) {
 		s.alarms.set(q, at)
 	}
