@@ -271,9 +271,3 @@ func (q *request) importVHostLimits(o api.Object, w []string) error {
 	}
 	return nil
 }
-
-func (q *request) importOwnPolicy(o api.Object, w []string) error {
-	operator, _ := o["operator"].(bool)
-	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], operator, policyWish(o))
-	return err
-}

@@ -124,6 +124,49 @@ func TestAnImportDropsNothingByAPolicyThatAnotherOverrules(t *testing.T) {
 	}
 }
 
+// TestAnImportDropsNothingThatTheWholeFileKeeps, in whichever lists the limit and its remedy stand.
+func TestAnImportDropsNothingThatTheWholeFileKeeps(t *testing.T) {
+	policy := func(definition string) string {
+		return `"policies":[{"name":"p","pattern":"^q$","definition":{` + definition + `}}]`
+	}
+	operator := func(definition string) string {
+		return `"parameters":[{"component":"operator_policy","name":"p","value":{"pattern":"^q$","definition":{` + definition + `}}}]`
+	}
+	const limit, refuse = `"max-length":1`, `"overflow":"reject-publish"`
+	for _, file := range []string{
+		operator(limit) + "," + policy(refuse),
+		operator(refuse) + "," + policy(limit),
+		policy(limit) + `,"warren_policies":[{"name":"own","pattern":"^q$","priority":1,"definition":{"max-publish-rate":1000}}]`,
+		policy(limit) + `,"warren_policies":[{"name":"p","pattern":"^q$","definition":{"max-publish-rate":1000}}]`,
+		operator(limit) + "," + policy(refuse) + `,"warren_policies":[{"name":"wide","pattern":"^w$","definition":{"target-group-size":5}}]`,
+	} {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+		for range 3 {
+			w.do(200, "POST", "/exchanges/%2F/amq.default/publish", `{"routing_key":"q","properties":{},"payload":"x","payload_encoding":"string"}`)
+		}
+		w.do(204, "POST", "/definitions/%2F", "{"+file+"}")
+		got := w.do(200, "POST", "/queues/%2F/q/get", `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`).body
+		if n := strings.Count(got, `"payload"`); n != 3 {
+			t.Errorf("%d of 3 messages are left by %s", n, file)
+		}
+	}
+}
+
+// TestImportedPoliciesWaitForTheBindings, which their dead letters need; those that place queues do not.
+func TestImportedPoliciesWaitForTheBindings(t *testing.T) {
+	for definition, status := range map[string]int{
+		`"max-length":1,"dead-letter-exchange":"x"`: 404, `"queue-leader-locator":"balanced"`: 404,
+		`"target-group-size":5`: 200, `"initial-cluster-size":5`: 200, `"queue-leader-locator":"client-local"`: 200,
+	} {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+		w.do(400, "POST", "/definitions/%2F", `{"policies":[{"name":"p","pattern":"^q$","definition":{`+definition+`}}],
+			"bindings":[{"source":"x","destination":"missing","destination_type":"queue"}]}`)
+		w.do(status, "GET", "/policies/%2F/p", "")
+	}
+}
+
 // TestWhatIsWrongWithDefinitions is said in RabbitMQ's words with its place, and is never a failure of the server.
 func TestWhatIsWrongWithDefinitions(t *testing.T) {
 	w := newWorld(t)

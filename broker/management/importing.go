@@ -69,24 +69,24 @@ type imported struct {
 	list    string
 	inVHost bool // its objects are in a vhost, and may be imported into a single one
 	needed  []string
-	take    func(q *request, o api.Object, needed []string) error
+	take    func(q *importing, o api.Object, needed []string) error
 }
 
 // allImported are the lists in the order in which they are taken: what is named in an object has to be there.
 var allImported = []imported{
-	{"users", false, []string{"name"}, (*request).importUser},
-	{"vhosts", false, []string{"name"}, (*request).importOneVHost},
-	{"permissions", false, []string{"vhost", "user", "configure", "write", "read"}, (*request).importPermission},
-	{"parameters", true, []string{"vhost", "component", "name"}, (*request).importParameter},
-	{"global_parameters", false, []string{"name"}, (*request).importGlobal},
-	{"policies", true, []string{"vhost", "name"}, (*request).importPolicy},
-	{"queues", true, []string{"vhost", "name"}, (*request).importQueue},
-	{"exchanges", true, []string{"vhost", "name"}, (*request).importExchange},
-	{"topic_permissions", false, []string{"vhost", "user", "exchange", "write", "read"}, (*request).importTopicPermission},
-	{ownUserLimits, false, []string{"user"}, (*request).importUserLimits},
-	{ownVHostLimits, true, []string{"vhost"}, (*request).importVHostLimits},
-	{ownPolicies, true, []string{"vhost", "name"}, (*request).importOwnPolicy},
-	{"bindings", true, []string{"vhost", "source", "destination", "destination_type"}, (*request).importBinding},
+	{"users", false, []string{"name"}, (*importing).importUser},
+	{"vhosts", false, []string{"name"}, (*importing).importOneVHost},
+	{"permissions", false, []string{"vhost", "user", "configure", "write", "read"}, (*importing).importPermission},
+	{"parameters", true, []string{"vhost", "component", "name"}, (*importing).importParameter},
+	{"global_parameters", false, []string{"name"}, (*importing).importGlobal},
+	{"policies", true, []string{"vhost", "name"}, (*importing).importPolicy},
+	{ownPolicies, true, []string{"vhost", "name"}, (*importing).importOwnPolicy},
+	{"queues", true, []string{"vhost", "name"}, (*importing).importQueue},
+	{"exchanges", true, []string{"vhost", "name"}, (*importing).importExchange},
+	{"topic_permissions", false, []string{"vhost", "user", "exchange", "write", "read"}, (*importing).importTopicPermission},
+	{ownUserLimits, false, []string{"user"}, (*importing).importUserLimits},
+	{ownVHostLimits, true, []string{"vhost"}, (*importing).importVHostLimits},
+	{"bindings", true, []string{"vhost", "source", "destination", "destination_type"}, (*importing).importBinding},
 }
 
 func (q *request) importAll() (*api.Answer, error) { return q.take("") }
@@ -107,33 +107,47 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 		return nil, err
 	}
 	q.nameUnknown(d)
+	work := &importing{request: q}
 	for _, of := range allImported {
 		if vhost != "" && !of.inVHost {
 			continue
 		}
-		objects, err := d.objects(of.list)
-		if err != nil {
+		if of.list == "queues" {
+			if err := work.putEarlyPolicies(); err != nil {
+				return nil, err
+			}
+		}
+		if err := work.takeList(d, of, vhost); err != nil {
 			return nil, err
 		}
-		for _, i := range byPriority(objects) {
-			o := objects[i]
-			if vhost != "" {
-				o["vhost"] = vhost
-			}
-			words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
-			if err == nil {
-				err = of.take(q, o, words)
-			}
-			if err != nil {
-				return nil, located(inTerms(err, o), d, of.list, i)
-			}
-		}
 	}
-	return api.Done(nil)
+	return api.Done(q.Editor.PutPolicies(q.Context(), work.policies))
 }
 
-// byPriority gives the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Each holds
-// at once, and would drop messages of a queue that a later one is meant for.
+// takeList takes the objects of one list.
+func (q *importing) takeList(d definitions, of imported, vhost string) error {
+	objects, err := d.objects(of.list)
+	if err != nil {
+		return err
+	}
+	for _, i := range byPriority(objects) {
+		o := objects[i]
+		if vhost != "" {
+			o["vhost"] = vhost
+		}
+		words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
+		if err == nil {
+			err = of.take(q, o, words)
+		}
+		if err != nil {
+			return located(inTerms(err, o), d, of.list, i)
+		}
+	}
+	return nil
+}
+
+// byPriority gives the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Where they
+// are too many for one transaction, an early one would drop messages of a queue that a later one is meant for.
 func byPriority(objects []api.Object) []int {
 	order, priorities := make([]int, len(objects)), make([]float64, len(objects))
 	for i, o := range objects {
@@ -254,7 +268,10 @@ func (q *request) importTopicPermission(_ api.Object, w []string) error {
 	return err
 }
 
-func (q *request) importParameter(o api.Object, w []string) error {
+func (q *importing) importParameter(o api.Object, w []string) error {
+	if wish, isObject := o["value"].(api.Object); isObject && w[1] == topology.ComponentOperator {
+		return q.planPolicy(w[0], w[2], true, wish)
+	}
 	if check.Moves(w[1]) {
 		q.Logger.Warn().Str("vhost", w[0]).Str("component", w[1]).Str("name", w[2]).Msg("the definitions have a parameter that is kept and moves nothing: Warren has no shovels and no federation")
 	}
@@ -280,12 +297,6 @@ func (q *request) cutKey(settings any, name string) {
 		of[name] = short
 		q.Logger.Warn().Str("setting", name).Str("key", short).Msg("a routing key in the definitions has more than 255 octets, and is cut")
 	}
-}
-
-func (q *request) importPolicy(o api.Object, w []string) error {
-	q.cutKey(o["definition"], "dead-letter-routing-key")
-	_, err := q.Editor.PutPolicy(q.Context(), w[0], w[1], false, policyWish(o))
-	return err
 }
 
 // importQueue leaves a queue that is there as it is, and those alone that only the broker names.

@@ -10,6 +10,12 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
+// What policies say of the copies of quorum queues, and of streams.
+const (
+	targetGroupSize    = "target-group-size"
+	initialClusterSize = "initial-cluster-size"
+)
+
 // Copies is on how many nodes a queue is to lie that is about to be declared; 0 if nothing says so. As in RabbitMQ, a quorum queue's argument
 // goes before its policies, and a stream's policies before its argument.
 func (q *Queue) Copies(c *Catalog) int64 {
@@ -21,14 +27,14 @@ func (q *Queue) Copies(c *Catalog) int64 {
 		return q.targetCopies(c)
 	case "stream":
 		n, _ := check.ArgumentInteger(q.Table, "x-initial-cluster-size")
-		return cmp.Or(q.copiesByPolicy(c, "initial-cluster-size"), n)
+		return cmp.Or(q.copiesByPolicy(c, initialClusterSize), n)
 	}
 	return 0
 }
 
 func (q *Queue) targetCopies(c *Catalog) int64 {
 	target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
-	return max(target, q.copiesByPolicy(c, "target-group-size"))
+	return max(target, q.copiesByPolicy(c, targetGroupSize))
 }
 
 // TargetCopies gives, for each group with quorum queues, the most replicas that one of these is to grow to; 0 if nothing says so.

@@ -2,9 +2,13 @@ package topology
 
 import (
 	"context"
+	"maps"
+	"slices"
 
+	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // ErrNoVHost is returned for a change of something in a vhost that is not there.
@@ -34,6 +38,85 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	defer foreseen.forget()
 	isThere := func(v *VHost) bool { return v.policy(operator, name) != nil }
 	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, isThere)
+}
+
+// PlannedPolicy is a policy that was checked, and is not written yet.
+type PlannedPolicy struct {
+	VHost    string
+	name     string
+	operator bool
+	record   PolicyRecord
+}
+
+// PlanPolicy refuses what PutPolicy would, and changes nothing.
+func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (PlannedPolicy, error) {
+	record, refusal := w.check(operator)
+	p := PlannedPolicy{vhost, name, operator, record}
+	if refusal != nil {
+		return p, refusal
+	}
+	v := e.Catalog().VHost(vhost)
+	if v == nil {
+		return p, ErrNoVHost
+	}
+	foreseen, err := v.foreseeSlow(nil, pattern.Stored(record.Pattern))
+	if err != nil {
+		return p, check.ValidationError(err.Error())
+	}
+	foreseen.forget()
+	return p, e.checkReleased([]meta.Op{p.op()})
+}
+
+func (p PlannedPolicy) key() string { return key(policySection(p.operator), p.VHost, p.name) }
+func (p PlannedPolicy) op() meta.Op { return put(p.key(), &p.record, false) }
+
+// Places tells whether the policy says where new queues are to lie; see Queue.Copies and Queue.LeaderLocator.
+func (p PlannedPolicy) Places() bool {
+	definition := record[map[string]any](p.record.Definition)
+	return definition[targetGroupSize] != nil || definition[initialClusterSize] != nil || definition["queue-leader-locator"] == "client-local"
+}
+
+// PutPolicies makes or replaces policies, those of a vhost in one transaction: its queues never go by only some of them. A store that takes
+// none so large writes them in their order. Of two with the same name the later one counts; one that is as it should be is not written.
+func (e *Editor) PutPolicies(ctx context.Context, planned []PlannedPolicy) error {
+	byVHost := map[string][]PlannedPolicy{}
+	for _, p := range planned {
+		byVHost[p.VHost] = append(byVHost[p.VHost], p)
+	}
+	for _, vhost := range slices.Sorted(maps.Keys(byVHost)) {
+		if err := e.putPoliciesOf(ctx, vhost, byVHost[vhost]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []PlannedPolicy) error {
+	defer e.foreseePolicies(vhost, planned).forget()
+	last := map[string]int{} // in planned, by key
+	for i, p := range planned {
+		last[p.key()] = i
+	}
+	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
+		v := c.VHost(vhost)
+		if v == nil {
+			return meta.Txn{}, ErrNoVHost
+		}
+		txn, newest := meta.Txn{Guards: []meta.Guard{v.guard()}}, int64(0)
+		for i, p := range planned {
+			switch have := v.policy(p.operator, p.name); {
+			case last[p.key()] != i:
+			case have.says(&p.record):
+				newest = max(newest, have.Revision)
+			default:
+				txn.Ops = append(txn.Ops, p.op())
+			}
+		}
+		if len(txn.Ops) == 0 {
+			return there(newest), nil
+		}
+		return txn, nil
+	})
 }
 
 // DeletePolicy removes a policy. existed tells whether there was one.

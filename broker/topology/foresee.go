@@ -64,6 +64,31 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 	return all, nil
 }
 
+// foreseePolicies asks what a change of many policies may make the Editor ask, of the patterns that are not quick: the answers of all would
+// fill the memory. What was planned is not refused for names that have come since.
+func (e *Editor) foreseePolicies(vhost string, planned []PlannedPolicy) (all answers) {
+	v := e.Catalog().VHost(vhost)
+	if v == nil {
+		return nil
+	}
+	for _, p := range planned {
+		all, _ = v.foreseeSlow(all, pattern.Stored(p.record.Pattern))
+	}
+	for _, p := range slices.Concat(v.policies, v.operators) {
+		all, _ = v.foreseeSlow(all, p.pattern)
+	}
+	return all
+}
+
+// foreseeSlow adds what a pattern answers for all names of the vhost, unless it is a quick one.
+func (v *VHost) foreseeSlow(all answers, p *pattern.Pattern) (answers, error) {
+	if p.Quick() {
+		return all, nil
+	}
+	forget, err := p.Foresee(v.names(nil))
+	return append(all, forget), err
+}
+
 // foreseeName asks the policies of a vhost for one name that is about to be there. Most answer so fast that they are not asked.
 func (e *Editor) foreseeName(vhost, name string) (all answers) {
 	v := e.Catalog().VHost(vhost)

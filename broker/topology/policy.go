@@ -194,7 +194,7 @@ func reconsider(has *Policy, list []*Policy, changes []policyChange, operator bo
 		return first(list, suits)
 	}
 	for _, c := range changes {
-		if c.operator == operator && c.after != nil && (has == nil || c.after.compare(has) < 0) && slices.Contains(list, c.after) && suits(c.after) {
+		if c.operator == operator && c.after != nil && (has == nil || c.after.compare(has) < 0) && suits(c.after) && slices.Contains(list, c.after) {
 			has = c.after
 		}
 	}
