@@ -78,6 +78,7 @@ func NewSet(account func(index uint64, bytes int64)) *Set {
 // something this version does not know: the state is then of no use.
 func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	s.index, s.out = e.Index, out
+	before := s.now
 	s.now = max(s.now, e.Time)
 	if s.meter.on {
 		s.meter.turn(s.now)
@@ -85,7 +86,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	if s.beginning = begins(e); s.beginning {
 		s.renewLeases()
 	} else if !onlyEarly(e) {
-		s.elapse()
+		s.elapse(before)
 	}
 	for i := range e.Batches {
 		if err := s.applyBatch(&e.Batches[i]); err != nil {
@@ -93,7 +94,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 		}
 		if s.beginning { // nobody is given anything before it has said who is gone
 			s.beginning = false
-			s.elapse()
+			s.elapse(before)
 		}
 	}
 	s.wake()

@@ -6,10 +6,15 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// elapse lets the log's time reach the queues whose moment has come.
-func (s *Set) elapse() {
+// elapse lets the log's time reach the queues whose moment has come. before is the time of the entry before.
+func (s *Set) elapse(before int64) {
 	for q := s.alarms.first(); q != nil && q.armed <= s.now; q = s.alarms.first() {
+		missed := q.armed > before && s.now-q.armed > lateMs
 		s.alarms.remove(q)
+		if missed && s.awaitsMetadata(q) {
+			s.alarms.set(q, s.now+graceMs)
+			continue
+		}
 		if s.outlived(q) {
 			s.endUnused(q)
 			continue
@@ -17,6 +22,20 @@ func (s *Set) elapse() {
 		s.endSlow(q)
 		s.settle(q)
 	}
+}
+
+// A leader that comes more than lateMs behind a queue's moment was frozen or cut off, or there was none. A policy may have changed meanwhile, and its
+// node has graceMs to hear of that. Whoever uses the queue does not wait, and is given nothing that has expired.
+const (
+	lateMs  = 200
+	graceMs = 3000
+)
+
+// awaitsMetadata tells whether a queue whose moment was missed gets that grace: other nodes change the metadata too, as Configured shows, and it
+// would end, or may drop messages for good. Not so where expired messages would turn new ones away.
+func (s *Set) awaitsMetadata(q *queue) bool {
+	c := q.config
+	return s.configured != 0 && (s.outlived(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
 }
 
 // endUnused ends a queue that has outlived its time. The log may come to that late: from format.V3 on, messages whose time was over by then

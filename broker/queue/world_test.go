@@ -200,7 +200,8 @@ func (q *queue) consistent(s *Set) error {
 		return fmt.Errorf("%d in the stream (%d bytes), says %d (%d)", streamed, streamedBytes, q.stream.Count(), q.stream.Bytes)
 	}
 	due := q.due(s.format)
-	if !q.deleted && due != 0 && (q.armed == 0 || q.armed > due) {
+	inGrace := s.configured != 0 && q.armed > s.now && q.armed <= s.now+graceMs
+	if !q.deleted && due != 0 && (q.armed == 0 || q.armed > due && !inGrace) {
 		return fmt.Errorf("is due at %d, its alarm is at %d", due, q.armed)
 	}
 	if q.armed != 0 && s.alarms.items[q.place] != q {
