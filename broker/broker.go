@@ -125,6 +125,7 @@ func (b *Broker) start(ctx context.Context) error {
 		return err
 	}
 	editor.Listen(b.groups.follow)
+	b.groups.followed.CompareAndSwap(0, editor.Catalog().Revision)
 	editor.Listen(func(topology.Change) { b.groups.links.Advanced() })
 	editor.Listen(b.registry.Follow)
 	b.sessions.Go(b.watchStored)

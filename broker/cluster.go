@@ -198,7 +198,7 @@ func (c *Cluster) reaches(node uint64) bool {
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
 		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf, Leader: ownerOf,
-		Revision: func() int64 { return b.editor.Catalog().Revision }, Newest: func() int64 { return b.editor.Catalog().Newest },
+		Revision: b.groups.followed.Load, Newest: func() int64 { return b.editor.Catalog().Newest },
 		Upgrade: b.config.Upgrade, Describe: b.describe, Owner: ownerOf, Leads: b.groups.led, Logger: b.config.area("queue"),
 	}
 	if c := b.config.Cluster; c != nil {

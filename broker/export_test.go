@@ -12,6 +12,9 @@ import (
 // Editor lets tests change what AMQP cannot: vhosts, users, permissions.
 func (b *Broker) Editor() *topology.Editor { return b.editor }
 
+// Admits gives the newest revision of other nodes whose batches do not wait here.
+func (b *Broker) Admits() int64 { return b.groups.links.Revision() }
+
 // Account does at once what the broker does every ten seconds about what users pay for.
 func (b *Broker) Account() { b.accountant.work(context.Background()) }
 

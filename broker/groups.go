@@ -33,6 +33,7 @@ type groups struct {
 	breaks    atomic.Uint64 // how often the way to another node was lost
 	losses    sync.Map      // the last loss of each node, by its number
 	start     opening
+	followed  atomic.Int64 // revision of the last change that the groups were told. The Catalog shows it before its commands are proposed
 
 	workers    *jobs.Workers
 	env        *forward.Env
@@ -157,6 +158,7 @@ func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
 
 // follow tells the groups what became of their queues.
 func (g *groups) follow(change topology.Change) {
+	defer g.followed.Store(change.Catalog.Revision)
 	g.replay(change)
 	for _, opened := range *g.open.Load() {
 		opened.Advanced()

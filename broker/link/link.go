@@ -42,7 +42,7 @@ type Env struct {
 	Owner func(id uint64) uint64
 	// Era gives which era of a group is known of, and which one this node's part of it is of. Nil: there is only one.
 	Era func(id uint64) (known, here uint64)
-	// Revision gives up to which revision this node's Catalog has everything, and Newest that of the newest thing in it.
+	// Revision gives up to which revision this node's groups were told everything, and Newest that of the newest thing in its Catalog.
 	Revision, Newest func() int64
 	// Patience is how long a group may have no leader until what is new is refused. Backlog is how many bytes may wait for one
 	// group.
