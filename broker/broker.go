@@ -107,7 +107,7 @@ func (b *Broker) start(ctx context.Context) error {
 	editor, err := topology.Open(ctx, c.Meta, topology.Options{
 		Node: c.Node, Place: b.groups.place, Copies: b.groups.copiesOf, Prepare: b.groups.prepare,
 		DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
-		Shared: c.Cluster != nil, Others: others, Old: c.old, Churned: b.countQueues,
+		Shared: c.Cluster != nil, Others: others, Old: c.old, Churned: b.countQueues, AwaitRouted: b.awaitRouted,
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},
 		VHostLimit: c.Caps.VHosts, ExchangeLimit: c.Caps.Exchanges, QueueLimit: c.Caps.Queues,

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -113,5 +114,32 @@ func TestAMessageWithoutAKeyGoesRoundOnce(t *testing.T) {
 	}
 	if got != "ak" {
 		t.Errorf("%q arrives", got)
+	}
+}
+
+// TestDeduplicatedMessagesPassBeforeTheirWayGoes, also those that were not confirmed yet when it was asked for.
+func TestDeduplicatedMessagesPassBeforeTheirWayGoes(t *testing.T) {
+	const count = 3000 // more than are forwarded at a time
+	for name, removal := range map[string]struct {
+		ask    protocol.Method
+		answer protocol.Method
+	}{
+		"the exchange":        {&protocol.ExchangeDelete{Exchange: "once"}, &protocol.ExchangeDeleteOk{}},
+		"its binding":         {&protocol.ExchangeUnbind{Source: "once", Destination: "second"}, &protocol.ExchangeUnbindOk{}},
+		"an exchange further": {&protocol.ExchangeDelete{Exchange: "later"}, &protocol.ExchangeDeleteOk{}},
+		"a binding further":   {&protocol.QueueUnbind{Exchange: "later", Queue: "q"}, &protocol.QueueUnbindOk{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, _ := onceAndLater(t, "later")
+			arguments := protocol.Table{{Key: "x-cache-size", Value: int32(100)}, {Key: "alternate-exchange", Value: "later"}}
+			c.send(1, &protocol.ExchangeDeclare{Exchange: "second", Type: "x-message-deduplication", Arguments: arguments.Raw()})
+			expect[*protocol.ExchangeDeclareOk](c, 1)
+			c.send(1, &protocol.ExchangeBind{Source: "once", Destination: "second"})
+			expect[*protocol.ExchangeBindOk](c, 1)
+			c.publish(1, slices.Repeat([]message{{exchange: "once", body: "m"}}, count)...)
+			c.send(1, removal.ask)
+			c.until(removal.answer.ID())
+			eventually(t, "all arrive", func() bool { ready, _ := c.count(1, "q"); return ready == count })
+		})
 	}
 }

@@ -19,6 +19,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 		peers.API:     {Answer: b.slowly(func(ctx context.Context, asked []byte) ([]byte, bool) { return b.management.Answer(ctx, asked) }), Slow: true},
 		peers.Counts:  {Answer: b.leading(b.answerCounts)},
 		peers.Release: {Answer: b.leading(b.answerRelease)},
+		peers.Outbox:  {Answer: b.leading(answerOutbox)},
 	}
 }
 

@@ -22,6 +22,7 @@ const (
 	API                     // what one HTTP API asks another
 	Counts                  // of the leader of a group: how many messages and consumers a queue has
 	Release                 // of the leader of a group: whether it does without a member
+	Outbox                  // of the leader of a group, from format.V3 on: how far the outbox of a queue has come
 )
 
 // Request is what one broker asks another.

@@ -68,6 +68,19 @@ func (s *Set) Origin(id ID) (o Origin, ok bool) {
 	return Origin{ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Floor: floor, Ended: q.deleted, Format: s.format}, true
 }
 
+// OutboxNumbers gives the lowest number in a queue's outbox, and the one that its next letter will have. They are equal if it is empty.
+func (s *Set) OutboxNumbers(id ID) (first, next uint64) {
+	q := s.queues[id]
+	if q == nil {
+		return 0, 0
+	}
+	if q.outbox.Len() == 0 {
+		return q.outboxNext, q.outboxNext
+	}
+	first, _ = q.outbox.First()
+	return first, q.outboxNext
+}
+
 // Config gives a queue's configuration; ok is false if it is not here.
 func (s *Set) Config(id ID) (config Config, ok bool) {
 	q := s.live(id)

@@ -54,22 +54,7 @@ func (w *walk) circles(x *topology.Exchange) bool {
 	if value, ok := w.m.Headers.Lookup(headerKey); ok && dedupKey(value) != nil {
 		return false
 	}
-	return w.leads(x.Name, w.m.Released, map[string]bool{})
-}
-
-// leads tells whether bindings and alternate exchanges make a way from one exchange to another.
-func (w *walk) leads(from, to string, seen map[string]bool) bool {
-	x := w.v.Exchange(from)
-	if x == nil || seen[from] || from == to {
-		return from == to
-	}
-	seen[from] = true
-	for e := range x.Outgoing {
-		if e.ToExchange && w.leads(e.Destination, to, seen) {
-			return true
-		}
-	}
-	return w.leads(x.Alternate, to, seen)
+	return w.v.Downstream(x.Name)[w.m.Released]
 }
 
 // delayMax is the longest x-delay, in milliseconds: a hundred years.

@@ -85,6 +85,7 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 
 func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
 	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
+		r.outwaitPublishes(m.Exchange)
 		err := r.principal.Act(func(by topology.Actor) error {
 			return r.env.Editor.DeleteExchange(r.acting(), r.vhost, m.Exchange, m.IfUnused, by, durable)
 		})
@@ -104,6 +105,7 @@ func (r *reader) exchangeBind(c *channel, m *protocol.ExchangeBind) {
 func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
+	r.outwaitPublishes(w.Source)
 	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), r.env.Editor.Unbind, w)
 }
 
@@ -165,6 +167,7 @@ func (r *reader) queueUnbind(c *channel, m *protocol.QueueUnbind) {
 		return
 	}
 	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
+	r.outwaitPublishes(w.Source)
 	r.rebind(c, m.ID(), &protocol.QueueUnbindOk{}, r.env.Editor.Unbind, w)
 }
 

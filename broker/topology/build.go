@@ -215,7 +215,7 @@ func (b *builder) putExchange(v *VHost, kv parsedKV) error {
 	x.setPolicy(first(v.policies, x.fits))
 	b.removeExchange(v, x.Name)
 	if x.Behind != nil {
-		b.remember(x)
+		b.remember(v, x)
 	}
 	v.exchanges = v.exchanges.Set(x.Name, x)
 	return nil
@@ -309,7 +309,7 @@ func (b *builder) remove(kv parsedKV) {
 func (b *builder) removeExchange(v *VHost, name string) {
 	if x := v.Exchange(name); x != nil {
 		b.orphanEdges(v, x.outgoing, x.incoming)
-		b.forgetMemory(x)
+		b.forgetMemory(v, x)
 		v.exchanges = v.exchanges.Delete(name)
 	}
 }
@@ -333,7 +333,7 @@ func (b *builder) removeVHost(name string) {
 		b.next.byID = b.next.byID.Delete(q.ID)
 		b.change.Queues = append(b.change.Queues, QueueChange{Before: q})
 	}
-	v.Exchanges(func(x *Exchange) bool { b.forgetMemory(x); return true })
+	v.Exchanges(func(x *Exchange) bool { b.forgetMemory(v, x); return true })
 	v.pairs(b.orphan)
 	b.vhosts[name] = nil
 	b.change.VHosts = append(b.change.VHosts, name)

@@ -43,14 +43,15 @@ type VHost struct {
 	Name     string
 	Revision int64
 	VHostRecord
-	exchanges   *immutable.SortedMap[string, *Exchange]
-	queues      *immutable.SortedMap[string, *Queue]
-	permissions *immutable.SortedMap[string, *Permission]
-	topics      *immutable.SortedMap[string, *TopicPermission] // by user and exchange
-	parameters  *immutable.SortedMap[string, *Parameter]       // by component and name
-	policies    []*Policy                                      // highest priority first
-	operators   []*Policy
-	paces       bool // some policy limits rates
+	exchanges     *immutable.SortedMap[string, *Exchange]
+	queues        *immutable.SortedMap[string, *Queue]
+	permissions   *immutable.SortedMap[string, *Permission]
+	topics        *immutable.SortedMap[string, *TopicPermission] // by user and exchange
+	parameters    *immutable.SortedMap[string, *Parameter]       // by component and name
+	policies      []*Policy                                      // highest priority first
+	operators     []*Policy
+	paces         bool     // some policy limits rates
+	deduplicating []string // exchanges that do; never changed in place
 
 	consumerTimeoutMs int64 // as the Catalog's
 }

@@ -140,6 +140,7 @@ func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
 // Unbind removes a binding. If it, or an end of it, is not there, that is fine.
 func (e *Editor) Unbind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
+	e.letPass(ctx, w.VHost, w.Source)
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v, refusal := e.allowBinding(c, w, by)
 		if refusal != nil {

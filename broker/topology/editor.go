@@ -60,6 +60,8 @@ type Options struct {
 	Changed func(by string, done func() []Event)
 	// Churned is told how many queues a change of this Editor has made and removed. It must not wait; nil if nobody counts.
 	Churned func(created, deleted uint64)
+	// AwaitRouted waits until the memory of a deduplicating exchange has routed what it holds now, or makes no progress. Nil: nobody waits.
+	AwaitRouted func(ctx context.Context, memory *Queue)
 	// Newcomers are the users that new vhosts bring with them.
 	Newcomers []Newcomer
 	// VHostLimits and VHostPolicies are what else new vhosts begin with.

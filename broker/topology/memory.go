@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"slices"
+
 	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/queue"
 )
@@ -12,13 +14,16 @@ func (x *Exchange) Remembering() matching.Memory { return x.kind.Memory }
 func (x *Exchange) Unbound() bool { return x.outgoing.Len() == 0 }
 
 // remember gives an exchange the hidden queue behind it. The groups follow it like any other; nobody can name it.
-func (b *builder) remember(x *Exchange) {
+func (b *builder) remember(v *VHost, x *Exchange) {
 	record := x.Behind
 	q := &Queue{Name: x.Name, VHost: x.VHost, Revision: x.Revision, incoming: noEdges, hidden: true}
 	q.ID, q.Group, q.Durable, q.Type = record.ID, record.Group, x.stored(), "classic"
 	q.Config = b.share(x.memoryConfig())
 	q.Target = &matching.Target{Name: x.Name, Queue: q.ID, Group: q.Group, Local: true}
 	x.Memory = q
+	if x.kind.Memory == matching.Deduplicates {
+		v.deduplicating = append(slices.Clip(v.deduplicating), x.Name)
+	}
 	b.next.byID = b.next.byID.Set(q.ID, q)
 	b.change.Queues = append(b.change.Queues, QueueChange{After: q})
 }
@@ -43,9 +48,12 @@ func (x *Exchange) memoryConfig() queue.Config {
 }
 
 // forgetMemory drops the queue behind an exchange that goes.
-func (b *builder) forgetMemory(x *Exchange) {
+func (b *builder) forgetMemory(v *VHost, x *Exchange) {
 	if x.Memory == nil {
 		return
+	}
+	if at := slices.Index(v.deduplicating, x.Name); at >= 0 {
+		v.deduplicating = slices.Concat(v.deduplicating[:at], v.deduplicating[at+1:])
 	}
 	b.next.byID = b.next.byID.Delete(x.Memory.ID)
 	b.change.Queues = append(b.change.Queues, QueueChange{Before: x.Memory})

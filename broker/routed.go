@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/peers"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+)
+
+// An outbox is looked at every routedPause. One whose oldest message stays for routedPatience waits for a queue that is full, or for a group
+// without a leader: taking that queue's binding away has to remain possible.
+const (
+	routedPause    = 5 * time.Millisecond
+	routedPatience = 5 * time.Second
+)
+
+// awaitRouted is topology.Options.AwaitRouted.
+func (b *Broker) awaitRouted(ctx context.Context, memory *topology.Queue) {
+	if b.config.old() && !b.groups.links.Stays(memory.Group) { // the first release cannot be asked
+		return
+	}
+	oldest, end, known := b.askOutbox(ctx, memory)
+	since := time.Now()
+	for next := time.Tick(routedPause); known && oldest < end; {
+		if time.Since(since) > routedPatience {
+			b.config.Logger.Warn().Str("vhost", memory.VHost).Str("exchange", memory.Name).
+				Msg("messages still wait in a deduplicating exchange, and will go by the bindings that are left")
+			return
+		}
+		if !b.await(next) {
+			return
+		}
+		var first, after uint64
+		if first, after, known = b.askOutbox(ctx, memory); first == after {
+			return
+		}
+		if first > oldest {
+			oldest, since = first, time.Now()
+		}
+	}
+}
+
+// askOutbox gives queue.Set.OutboxNumbers of the leader. known is false if that has not answered in time.
+func (b *Broker) askOutbox(ctx context.Context, q *topology.Queue) (first, next uint64, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, routedPatience)
+	defer cancel()
+	le := binary.LittleEndian
+	asked, answer := le.AppendUint64(nil, q.ID), make(chan []byte, 1)
+	if !b.groups.links.Stays(q.Group) {
+		b.groups.links.AskLeader(peers.Request{Kind: peers.Outbox, Group: q.Group, Body: asked}, func(said []byte, _ error) { answer <- said })
+	} else if g := b.groups.at(q.Group); g != nil {
+		answerOutbox(g, asked, func(said []byte, _ bool) { answer <- said })
+	} else {
+		return 0, 0, false
+	}
+	select {
+	case said := <-answer:
+		if len(said) >= 16 {
+			return le.Uint64(said), le.Uint64(said[8:]), true
+		}
+	case <-ctx.Done():
+	}
+	return 0, 0, false
+}
+
+// answerOutbox answers askOutbox, which names a queue in 8 bytes: 8 bytes for each number.
+func answerOutbox(g *group.Group, asked []byte, done func([]byte, bool)) {
+	le := binary.LittleEndian
+	if len(asked) != 8 {
+		done(nil, true)
+		return
+	}
+	id := queue.ID(le.Uint64(asked))
+	if g.Ask(func(s *queue.Set) {
+		first, next := s.OutboxNumbers(id)
+		done(le.AppendUint64(le.AppendUint64(nil, first), next), true)
+	}) != nil {
+		done(nil, false)
+	}
+}
