@@ -143,3 +143,21 @@ func TestDeduplicatedMessagesPassBeforeTheirWayGoes(t *testing.T) {
 		})
 	}
 }
+
+// TestADeadLetterDoesNotCircleThroughADeduplicatingExchange: it is not given back to the queue that has pushed it out, and others get it once.
+func TestADeadLetterDoesNotCircleThroughADeduplicatingExchange(t *testing.T) {
+	c, _ := onceAndLater(t, "once")
+	arguments := protocol.Table{{Key: "x-max-length", Value: int32(1)}, {Key: "x-dead-letter-exchange", Value: "once"}}
+	c.queue(1, protocol.QueueDeclare{Queue: "short", Arguments: arguments.Raw()})
+	c.bind(1, "once", "short")
+	c.publish(1, message{key: "short", body: "a"}, message{key: "short", body: "b"})
+	eventually(t, "the dead letter arrives", func() bool { ready, _ := c.count(1, "q"); return ready > 0 })
+	c.send(1, &protocol.QueueUnbind{Queue: "short", Exchange: "once"})
+	expect[*protocol.QueueUnbindOk](c, 1)
+	if got := c.arrivals(); got != "a" {
+		t.Errorf("the other queue gets %q", got)
+	}
+	if _, body, _ := c.get(1, "short", true); body != "b" {
+		t.Errorf("the queue of the cycle has %q", body)
+	}
+}

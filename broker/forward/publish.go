@@ -41,10 +41,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		time: uint64(f.env.Clock() / 1000),
 	}
 	deaths, props := d.record(&m)
-	route := f.route(c, from, &m, props)
-	if l.Reason != queue.Rejected {
-		route = withoutCycles(c, route, deaths)
-	}
+	route := f.route(c, from, &m, props, deaths)
 	key := m.RoutingKey
 	if from.Config.DeadLetterKeySet {
 		key = []byte(from.Config.DeadLetterKey)
@@ -113,8 +110,8 @@ func (f *Forwarder) notTaken(err error, group uint64) {
 }
 
 // route finds where a dead letter goes: the dead-letter exchange, by the key it is given or else by all keys it was
-// published with.
-func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte) *routing.Route {
+// published with. If a cycle leads through a deduplicating exchange, that does not hold the letter: it would release it into the cycle.
+func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte, deaths protocol.Array) *routing.Route {
 	v := c.VHost(from.VHost)
 	if v == nil {
 		return &routing.Route{}
@@ -129,7 +126,14 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	} else {
 		want.More = append(publicKeys(m)[1:], m.HiddenKeys()...)
 	}
-	return routing.Find(v, x, want)
+	route, _ := withoutCycles(c, routing.Find(v, x, want), deaths)
+	if route.Held {
+		want.Through = true
+		if through, cut := withoutCycles(c, routing.Find(v, x, want), deaths); cut {
+			return through
+		}
+	}
+	return route
 }
 
 // publicKeys are the routing keys that everybody may see: the message's own and CC, unless a queue has given it one key for all.
@@ -141,8 +145,8 @@ func publicKeys(m *message.Message) []string {
 }
 
 // withoutCycles takes the queues off a route to which the message would return without anybody having rejected it on the
-// way. The memory of an exchange is none of them, though it may have the name of one.
-func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Array) *routing.Route {
+// way. The memory of an exchange is none of them, though it may have the name of one. cut tells that there were any.
+func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Array) (kept *routing.Route, cut bool) {
 	cycle := map[string]bool{}
 	for _, value := range deaths {
 		entry, _ := value.(protocol.Table)
@@ -154,15 +158,20 @@ func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Ar
 			cycle[text] = true
 		}
 	}
-	kept := &routing.Route{Held: route.Held, Delays: route.Delays}
+	if len(cycle) == 0 {
+		return route, false
+	}
+	kept = &routing.Route{Held: route.Held, Delays: route.Delays}
 	for _, g := range route.Groups {
+		all := len(g.Queues)
 		g.Queues = slices.DeleteFunc(slices.Clone(g.Queues), func(id queue.ID) bool {
 			q := c.QueueByID(uint64(id))
 			return q != nil && !q.Hidden() && cycle[q.Name]
 		})
+		cut = cut || len(g.Queues) < all
 		if len(g.Queues) > 0 {
 			kept.Groups = append(kept.Groups, g)
 		}
 	}
-	return kept
+	return kept, cut
 }

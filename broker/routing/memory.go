@@ -28,7 +28,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		}
 		w.route.Delays = true
 	case matching.Deduplicates: // what has no key passes too: it must not overtake what has one
-		if w.circles(x) {
+		if w.m.Through || w.circles(x) {
 			return false
 		}
 		w.route.Unroutable = w.route.Unroutable && x.Unbound() && x.Alternate == ""

@@ -45,6 +45,8 @@ type Message struct {
 	More []string
 	// Released is the exchange whose memory has let the message go, if any: it does not hold it again.
 	Released string
+	// Through tells that no deduplicating exchange holds the message: the route is where they would send it.
+	Through bool
 }
 
 // NewMessage is a message with a routing key and properties, which are borrowed.
