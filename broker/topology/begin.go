@@ -26,7 +26,7 @@ func OperatorPolicy(w PolicyWish) (PolicyRecord, error) {
 }
 
 // createVHost makes a vhost with the exchanges, limits and operator policies it begins with.
-func (e *Editor) createVHost(name string, record *VHostRecord) meta.Txn {
+func (e *Editor) createVHost(c *Catalog, name string, record *VHostRecord) meta.Txn {
 	for _, l := range e.VHostLimits {
 		if l.VHosts.Match(name) {
 			record.Limits = l.Limits
@@ -34,7 +34,11 @@ func (e *Editor) createVHost(name string, record *VHostRecord) meta.Txn {
 		}
 	}
 	k := key(sectionVHost, name)
-	txn := meta.Txn{Guards: []meta.Guard{{Key: k}}, Ops: []meta.Op{put(k, record, false)}}
+	absent := meta.Guard{Key: k}
+	if e.VHostLimit > 0 {
+		absent = e.counted(absent, c, e.VHostLimit-int64(c.vhosts.Len()), sectionVHost)
+	}
+	txn := meta.Txn{Guards: []meta.Guard{absent}, Ops: []meta.Op{put(k, record, false)}}
 	for _, x := range predeclared {
 		record := ExchangeRecord{Type: x.kind, Durable: true, Internal: x.internal, User: internalUser}
 		txn.Ops = append(txn.Ops, put(key(sectionExchange, name, x.name), &record, false))

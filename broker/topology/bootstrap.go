@@ -54,7 +54,7 @@ func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 		if !c.Empty() {
 			return meta.Txn{}, nil
 		}
-		txn := e.createVHost(d.VHost, &VHostRecord{Description: "Default virtual host", Keys: keys})
+		txn := e.createVHost(c, d.VHost, &VHostRecord{Description: "Default virtual host", Keys: keys})
 		txn.Ops = append(txn.Ops, put(key(sectionGlobal, ClusterID), RandomName("rabbitmq-cluster-id-"), false),
 			put(key(sectionGlobal, "cluster_tags"), []string{}, false))
 		bring(&txn, c, d.VHost, brought, records)

@@ -78,7 +78,11 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 		}
 		record.Behind = &MemoryRecord{ID: q.ID, Group: group}
 	}
-	return meta.Txn{Guards: []meta.Guard{v.guard(), {Key: k}}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
+	absent := meta.Guard{Key: k}
+	if e.ExchangeLimit > 0 {
+		absent = e.counted(absent, c, e.ExchangeLimit-c.exchangeCount(), sectionExchange)
+	}
+	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
 }
 
 // endures tells whether an exchange outlives the node that it is declared on.
@@ -107,14 +111,18 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 	if refusal := v.admits(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits); refusal != nil {
 		return refusal
 	}
-	if e.ExchangeLimit > 0 {
-		count := int64(0)
-		c.VHosts(func(v *VHost) bool { count += int64(v.ExchangeCount()); return true })
-		if count >= e.ExchangeLimit {
-			return protocol.PreconditionFailed("cannot declare %s: exchange limit of %d is reached", check.ExchangeName(v.Name, d.Name), e.ExchangeLimit)
-		}
+	if e.ExchangeLimit > 0 && c.exchangeCount() >= e.ExchangeLimit {
+		return protocol.PreconditionFailed("cannot declare %s: exchange limit of %d is reached", check.ExchangeName(v.Name, d.Name), e.ExchangeLimit)
 	}
 	return nil
+}
+
+// exchangeCount is how many exchanges all vhosts have.
+func (c *Catalog) exchangeCount() (count int64) {
+	for v := range c.VHosts {
+		count += int64(v.ExchangeCount())
+	}
+	return count
 }
 
 // atom shows a name as Erlang shows an atom: within quotes unless it is a plain word.

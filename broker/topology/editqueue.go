@@ -188,7 +188,14 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 		return meta.Txn{}, err
 	}
 	k := key(sectionQueue, v.Name, q.Name)
-	return meta.Txn{Guards: []meta.Guard{v.guard(), {Key: k}}, Ops: []meta.Op{put(k, &q.QueueRecord, !q.Lasting())}}, nil
+	absent := meta.Guard{Key: k}
+	if limit, ok := v.Limit("max-queues"); ok {
+		absent = e.counted(absent, c, limit-int64(v.QueueCount()), key(sectionQueue, v.Name))
+	}
+	if e.QueueLimit > 0 {
+		absent = e.counted(absent, c, e.QueueLimit-int64(c.byID.Len()), sectionQueue)
+	}
+	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &q.QueueRecord, !q.Lasting())}}, nil
 }
 
 func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.Error {

@@ -64,7 +64,7 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 		}
 		if created {
 			record.Keys = keys
-			txn := e.createVHost(name, &record)
+			txn := e.createVHost(c, name, &record)
 			bring(&txn, c, name, brought, records)
 			return txn, nil
 		}

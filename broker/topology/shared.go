@@ -48,3 +48,15 @@ func savesMessages(ops []meta.Op) bool {
 	}
 	return slices.ContainsFunc(ops, func(o meta.Op) bool { return !o.Delete })
 }
+
+// nearLimit is how close to a limit a count has to be for its guard. Further away nodes do not hold each other up, and etcd looks at no range of keys.
+const nearLimit = 16
+
+// counted extends the guard of something new whose limit lets in room more, this one included: no other node has made one since they were
+// counted. Their keys begin with below and a slash.
+func (e *Editor) counted(g meta.Guard, c *Catalog, room int64, below string) meta.Guard {
+	if e.Others != nil && room <= nearLimit {
+		g.Below, g.Read = below+"/", c.Revision
+	}
+	return g
+}

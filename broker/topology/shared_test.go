@@ -2,8 +2,10 @@ package topology
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/store/meta"
@@ -218,5 +220,34 @@ func TestAClearedPolicyHasToReachAllNodes(t *testing.T) {
 		if w.must(err); !existed || len(node.spread) > 0 {
 			t.Errorf("operator %v: it existed %v, and was answered without certainty at %v", operator, existed, node.spread)
 		}
+	}
+}
+
+// TestTwoNodesTakeTheLastPlaceAtOnce under a limit: the later one is refused.
+func TestTwoNodesTakeTheLastPlaceAtOnce(t *testing.T) {
+	queue := func(w *world, name string) error { _, err := w.declareQueue(name); return err }
+	exchange := func(w *world, name string) error {
+		return w.DeclareExchange(ctx, ExchangeDeclaration{VHost: "/", Name: name, Type: "fanout", Durable: true}, Unlimited("u"), nil)
+	}
+	vhost := func(w *world, name string) error { _, err := w.PutVHost(ctx, name, nil); return err }
+	for what, scene := range map[string]struct {
+		limit func(*world)
+		make  func(w *world, name string) error
+	}{
+		"queues of a vhost": {func(w *world) { w.must(w.SetVHostLimit(ctx, "/", "max-queues", json.Number("1"))) }, queue},
+		"all queues":        {func(w *world) { w.QueueLimit = 1 }, queue},
+		"exchanges":         {func(w *world) { w.ExchangeLimit = int64(w.vhost().ExchangeCount()) + 1 }, exchange},
+		"vhosts":            {func(w *world) { w.VHostLimit = 2 }, vhost},
+	} {
+		t.Run(what, func(t *testing.T) {
+			w := newWorld(t)
+			node := &overtaken{elsewhere: elsewhere{Memory: w.memory}}
+			later := &world{t: t, memory: w.memory, Editor: openBeside(t, node)}
+			scene.limit(later)
+			node.first = func() { w.must(scene.make(w, "a")) }
+			if err := scene.make(later, "b"); err == nil || !strings.Contains(err.Error(), "is reached") {
+				t.Errorf("the later one hears %v", err)
+			}
+		})
 	}
 }
