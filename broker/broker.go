@@ -107,7 +107,8 @@ func (b *Broker) start(ctx context.Context) error {
 	editor, err := topology.Open(ctx, c.Meta, topology.Options{
 		Node: c.Node, Place: b.groups.place, Copies: b.groups.copiesOf, Prepare: b.groups.prepare,
 		DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
-		Shared: c.Cluster != nil, Others: others, Old: c.old, Churned: b.countQueues, AwaitRouted: b.awaitRouted,
+		Shared: c.Cluster != nil, Others: others, Old: c.old, Churned: b.countQueues,
+		AwaitRouted: b.awaitRouted, AwaitReplay: b.awaitReplay,
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},
 		VHostLimit: c.Caps.VHosts, ExchangeLimit: c.Caps.Exchanges, QueueLimit: c.Caps.Queues,
@@ -124,6 +125,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.startGroups(); err != nil {
 		return err
 	}
+	editor.Listen(b.replay)
 	editor.Listen(b.groups.follow)
 	b.groups.followed.CompareAndSwap(0, editor.Catalog().Revision)
 	editor.Listen(func(topology.Change) { b.groups.links.Advanced() })

@@ -32,6 +32,7 @@ type groups struct {
 	alive     atomic.Pointer[map[uint64]uint64]
 	breaks    atomic.Uint64 // how often the way to another node was lost
 	losses    sync.Map      // the last loss of each node, by its number
+	replayed  sync.Map      // the replays that this node has made lately, by replayKey
 	start     opening
 	followed  atomic.Int64 // revision of the last change that the groups were told. The Catalog shows it before its commands are proposed
 
@@ -159,7 +160,6 @@ func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
 // follow tells the groups what became of their queues.
 func (g *groups) follow(change topology.Change) {
 	defer g.followed.Store(change.Catalog.Revision)
-	g.replay(change)
 	for _, opened := range *g.open.Load() {
 		opened.Advanced()
 	}
@@ -179,21 +179,6 @@ func (g *groups) follow(change topology.Change) {
 	if len(change.VHosts) > 0 {
 		for _, opened := range *g.open.Load() {
 			opened.DropLetters(change)
-		}
-	}
-}
-
-// replay gives new bindings of recent-history exchanges what these remember.
-func (g *groups) replay(change topology.Change) {
-	for _, e := range change.Bound {
-		v := change.Catalog.VHost(e.VHost)
-		if v == nil {
-			continue
-		}
-		if x := v.Exchange(e.Source); x != nil && x.Memory != nil {
-			if opened := g.at(x.Memory.Group); opened != nil && g.links.Leading(x.Memory.Group) {
-				forward.Replay(g.env, opened, x, e)
-			}
 		}
 	}
 }

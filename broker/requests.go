@@ -20,6 +20,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 		peers.Counts:  {Answer: b.leading(b.answerCounts)},
 		peers.Release: {Answer: b.leading(b.answerRelease)},
 		peers.Outbox:  {Answer: b.leading(answerOutbox)},
+		peers.Replay:  {Answer: b.leading(b.answerReplay)},
 	}
 }
 

@@ -51,39 +51,33 @@ func spent(props []byte) []byte {
 	return protocol.AppendWithHeaders(nil, properties, set(headers.Decode(), "x-delay", -int64(ms)).Raw())
 }
 
-// Replay gives the destination of a new binding the messages that its exchange remembers. g holds them.
-func Replay(env *Env, g *group.Group, x *topology.Exchange, e *topology.Edge) {
+// Replay gives the destination of a new binding the messages that its exchange remembers, with further flags. It runs on the goroutine of g,
+// which holds them in s. They go through a door, so that they outlast a change of their queues' leaders.
+func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16, door *dispatch.Door) {
 	p, err := env.Keys.Pairs().Of(x.VHost)
 	if err != nil {
 		env.Logger.Error().Err(err).Str("exchange", x.Name).Msg("nothing is replayed")
 		return
 	}
-	err = g.Do(func(s *queue.Set) {
-		if !g.Leading() {
-			return
+	s.Ready(queue.ID(x.Memory.ID), func(span oplog.Span) bool {
+		data, err := g.Read(span)
+		var m message.Message
+		if err == nil {
+			err = p.Parse(data, x.Memory.ID, &m)
+			m.Sealer = p.Sealer
 		}
-		s.Ready(queue.ID(x.Memory.ID), func(span oplog.Span) bool {
-			data, err := g.Read(span)
-			var m message.Message
-			if err == nil {
-				err = p.Parse(data, x.Memory.ID, &m)
-				m.Sealer = p.Sealer
-			}
-			if err != nil {
-				env.Logger.Error().Err(err).Str("exchange", x.Name).Msg("a remembered message cannot be read")
-				return true
-			}
-			env.deliver(e, &m)
+		if err != nil {
+			env.Logger.Error().Err(err).Str("exchange", x.Name).Msg("a remembered message cannot be read")
 			return true
-		})
+		}
+		m.Flags |= flags
+		env.deliver(e, &m, door)
+		return true
 	})
-	if err != nil {
-		env.Logger.Debug().Err(err).Str("exchange", x.Name).Msg("nothing is replayed")
-	}
 }
 
 // deliver gives one message to the destination of a binding.
-func (env *Env) deliver(e *topology.Edge, m *message.Message) {
+func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Door) {
 	m.Flags &^= message.FlagProducer | message.FlagLetter
 	v := env.Catalog().VHost(e.VHost)
 	if v == nil {
@@ -99,11 +93,10 @@ func (env *Env) deliver(e *topology.Edge, m *message.Message) {
 	}
 	route.Hold(m)
 	for _, to := range route.Groups {
-		var b queue.Batch
-		b.Publish(0, 0, to.Queues, m)
-		handle, err := env.Groups.Handle(to.Group)
+		backend, err := door.Backend(to.Group)
 		if err == nil {
-			err = handle.Propose(oplog.Batch{Data: b.Bytes()})
+			backend.SendMessage(1, 0, to.Queues, m)
+			err = door.Flush()
 		}
 		if err != nil && !errors.Is(err, dispatch.ErrRefused) { // which is counted
 			env.Logger.Warn().Err(err).Str("destination", e.Destination).Msg("a remembered message was not taken")

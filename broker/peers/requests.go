@@ -23,6 +23,7 @@ const (
 	Counts                  // of the leader of a group: how many messages and consumers a queue has
 	Release                 // of the leader of a group: whether it does without a member
 	Outbox                  // of the leader of a group, from format.V3 on: how far the outbox of a queue has come
+	Replay                  // of the leader of a group, from format.V3 on: that a new binding has been given the recent history of its exchange
 )
 
 // Request is what one broker asks another.

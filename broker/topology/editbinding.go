@@ -24,7 +24,9 @@ type BindingRequest struct {
 // Bind makes a binding. One that is there already is fine.
 func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
-	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	made := "" // the key of the binding, if it is new
+	err := e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+		made = ""
 		v, refusal := e.allowBinding(c, w, by)
 		if refusal != nil {
 			return meta.Txn{}, refusal
@@ -56,9 +58,23 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 			with = source.key()
 		}
 		op := put(edge.key, e.nextBinding(source), !e.endures(&source.ExchangeRecord) || !lasting)
-		op.With = with
+		op.With, made = with, edge.key
 		return meta.Txn{Guards: []meta.Guard{guard, {Key: source.key(), Revision: source.Revision}, {Key: edge.key}}, Ops: []meta.Op{op}}, nil
 	})
+	if err == nil && made != "" {
+		e.replayed(ctx, e.Catalog().VHost(w.VHost).Exchange(w.Source), made)
+	}
+	return err
+}
+
+// replayed waits until a new binding has been given what its exchange remembers.
+func (e *Editor) replayed(ctx context.Context, source *Exchange, key string) {
+	if e.AwaitReplay == nil || source == nil || source.Remembering() != matching.Remembers {
+		return
+	}
+	if edge, exists := source.outgoing.Get(key); exists {
+		e.AwaitReplay(ctx, source.Memory, edge.Revision)
+	}
 }
 
 // nextBinding gives the record of a new binding: behind all others, where their order counts.

@@ -62,6 +62,8 @@ type Options struct {
 	Churned func(created, deleted uint64)
 	// AwaitRouted waits until the memory of a deduplicating exchange has routed what it holds now, or makes no progress. Nil: nobody waits.
 	AwaitRouted func(ctx context.Context, memory *Queue)
+	// AwaitReplay waits until the memory of a recent-history exchange has been given to the binding that a revision has made. Nil: nobody waits.
+	AwaitReplay func(ctx context.Context, memory *Queue, revision int64)
 	// Newcomers are the users that new vhosts bring with them.
 	Newcomers []Newcomer
 	// VHostLimits and VHostPolicies are what else new vhosts begin with.

@@ -1,0 +1,128 @@
+package broker
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/warrenmq/warren/broker/dispatch"
+	"github.com/warrenmq/warren/broker/forward"
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/broker/peers"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+)
+
+// A new binding of a recent-history exchange is given what that remembers by whoever leads the memory on hearing of the binding. At a change
+// of leader that may be nobody. So the node that has made the binding then asks the leader, which makes up for it unless it has replayed already.
+// It cannot know whether a leader before it has, and marks the messages as redelivered.
+
+// replayKey names the replay for a binding: the memory of its exchange, and the binding's revision.
+type replayKey struct {
+	memory   uint64
+	revision int64
+}
+
+// replayedTime is how long a replay is remembered: longer than anybody asks for it.
+const replayedTime = time.Minute
+
+// replay gives new bindings of recent-history exchanges what these remember.
+func (b *Broker) replay(change topology.Change) {
+	g := &b.groups
+	for _, e := range change.Bound {
+		x := change.Catalog.VHost(e.VHost).Exchange(e.Source)
+		if x == nil || x.Memory == nil {
+			continue
+		}
+		opened := g.at(x.Memory.Group)
+		if opened == nil || !g.links.Leading(x.Memory.Group) {
+			continue
+		}
+		if err := opened.Do(func(s *queue.Set) { b.replayOnce(opened, s, x, e, 0) }); err != nil {
+			g.env.Logger.Debug().Err(err).Str("exchange", x.Name).Msg("nothing is replayed")
+		}
+	}
+}
+
+// replayOnce runs on the goroutine of a group. It does nothing unless this node replays for it.
+func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16) {
+	if !b.replays(of) {
+		return
+	}
+	if g := &b.groups; !g.links.Stays(of.ID) {
+		key := replayKey{x.Memory.ID, e.Revision}
+		if _, done := g.replayed.LoadOrStore(key, true); done {
+			return
+		}
+		time.AfterFunc(replayedTime, func() { g.replayed.Delete(key) })
+	}
+	ctx, end := context.WithCancelCause(b.running)
+	d, leave := b.newDepositor(0, end)
+	forward.Replay(b.groups.env, of, s, x, e, flags, d.door)
+	context.AfterFunc(ctx, leave)
+	behindAll(d.door, d.door.Visited(), func() { end(nil) })
+}
+
+// replays tells, on the goroutine of a group, that it is led here by a broker that has sessions.
+func (b *Broker) replays(of *group.Group) bool { return of.Leading() && b.env.Load() != nil }
+
+// behindAll is dispatch.Door.Behind for several groups.
+func behindAll(door *dispatch.Door, groups []uint64, do func()) {
+	if len(groups) == 0 {
+		do()
+		return
+	}
+	door.Behind(groups[0], func() { behindAll(door, groups[1:], do) })
+}
+
+// awaitReplay is topology.Options.AwaitReplay.
+func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revision int64) {
+	if b.config.old() || b.groups.links.Stays(memory.Group) { // the first release cannot be asked
+		return
+	}
+	le := binary.LittleEndian
+	asked := peers.Request{Kind: peers.Replay, Group: memory.Group, Body: le.AppendUint64(le.AppendUint64(nil, memory.ID), uint64(revision))}
+	answer := make(chan error, 1)
+	b.groups.links.AskLeader(asked, func(_ []byte, err error) { answer <- err })
+	select {
+	case err := <-answer:
+		if err != nil {
+			b.config.Logger.Warn().Err(err).Str("vhost", memory.VHost).Str("exchange", memory.Name).Msg("a new binding may not get the recent history")
+		}
+	case <-ctx.Done():
+	}
+}
+
+// answerReplay answers awaitReplay, which sends a replayKey as twice 8 bytes. A leader that has not heard of the binding is asked again.
+func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, bool)) {
+	if len(asked) != 16 {
+		done(nil, true)
+		return
+	}
+	key := replayKey{binary.LittleEndian.Uint64(asked), int64(binary.LittleEndian.Uint64(asked[8:]))}
+	if of.Ask(func(s *queue.Set) {
+		c := b.editor.Catalog()
+		if x, e := key.find(c); e != nil {
+			b.replayOnce(of, s, x, e, message.FlagRedelivered)
+		}
+		done(nil, b.replays(of) && c.Revision >= key.revision)
+	}) != nil {
+		done(nil, false)
+	}
+}
+
+// find gives the exchange and the binding, nil if that is not there.
+func (k replayKey) find(c *topology.Catalog) (*topology.Exchange, *topology.Edge) {
+	memory := c.QueueByID(k.memory)
+	if memory == nil || !memory.Hidden() {
+		return nil, nil
+	}
+	x := c.VHost(memory.VHost).Exchange(memory.Name)
+	for e := range x.Outgoing {
+		if e.Revision == k.revision {
+			return x, e
+		}
+	}
+	return nil, nil
+}
