@@ -122,12 +122,12 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.account(ctx); err != nil {
 		return err
 	}
+	editor.Listen(b.groups.follow) // first: a group that is led as soon as it is open misses no change
+	b.groups.followed.CompareAndSwap(0, editor.Catalog().Revision)
 	if err := b.startGroups(); err != nil {
 		return err
 	}
 	editor.Listen(b.replay)
-	editor.Listen(b.groups.follow)
-	b.groups.followed.CompareAndSwap(0, editor.Catalog().Revision)
 	editor.Listen(func(topology.Change) { b.groups.links.Advanced() })
 	editor.Listen(b.registry.Follow)
 	b.sessions.Go(b.watchStored)
