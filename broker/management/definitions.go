@@ -50,7 +50,7 @@ func (q *request) exportAll() (*api.Answer, error) {
 	for v := range q.Catalog.VHosts {
 		e.add("vhosts", q.vhostDefinition(v))
 		e.add("permissions", permissionsOf(v)...)
-		e.add("topic_permissions", topicPermissionsOf(v)...)
+		e.topicPermissions(v)
 		e.contents(v, true)
 	}
 	e.into(o, "users", "vhosts", "permissions", "topic_permissions", "parameters", "global_parameters", "policies", "queues", "exchanges", "bindings")
@@ -113,13 +113,24 @@ func (e exported) add(list string, o ...api.Object) { e[list] = append(e[list], 
 
 // into puts lists into an object, empty ones too, but for those that only Warren knows.
 func (e exported) into(o api.Object, lists ...string) {
-	for _, name := range []string{ownUserLimits, ownVHostLimits, ownPolicies} {
+	for _, name := range []string{ownUserLimits, ownVHostLimits, ownPolicies, ownTopicPermissions} {
 		if len(e[name]) > 0 {
 			o[name] = e[name]
 		}
 	}
 	for _, name := range lists {
 		o[name] = notNil(e[name])
+	}
+}
+
+// topicPermissions adds those of a vhost. One that has outlived its exchange would have RabbitMQ refuse the file.
+func (e exported) topicPermissions(v *topology.VHost) {
+	for _, o := range topicPermissionsOf(v) {
+		list := "topic_permissions"
+		if name, _ := o["exchange"].(string); v.Exchange(name) == nil {
+			list = ownTopicPermissions
+		}
+		e.add(list, o)
 	}
 }
 
@@ -211,9 +222,10 @@ var errUnreadable = api.BadRequest("failed_to_parse_json")
 // Definitions are for RabbitMQ too, which refuses limits and settings that it does not know, and passes over lists that it does not
 // know. So what is Warren's own stands in lists of its own.
 const (
-	ownUserLimits  = "warren_user_limits"
-	ownVHostLimits = "warren_vhost_limits"
-	ownPolicies    = "warren_policies"
+	ownUserLimits       = "warren_user_limits"
+	ownVHostLimits      = "warren_vhost_limits"
+	ownPolicies         = "warren_policies"
+	ownTopicPermissions = "warren_topic_permissions"
 )
 
 // knownLimits are the limits that RabbitMQ knows too, or the others.
@@ -253,6 +265,10 @@ func addPolicy(p *topology.Policy, add func(list string, o api.Object)) {
 	}
 	value["vhost"], value["name"] = p.VHost, p.Name
 	add("policies", value)
+}
+
+func (q *request) importOwnTopicPermission(_ api.Object, w []string) error {
+	return q.Editor.RestoreTopicPermission(q.Context(), w[0], w[1], w[2], w[3], w[4])
 }
 
 func (q *request) importUserLimits(o api.Object, w []string) error {

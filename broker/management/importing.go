@@ -84,6 +84,7 @@ var allImported = []imported{
 	{"queues", true, []string{"vhost", "name"}, (*importing).importQueue},
 	{"exchanges", true, []string{"vhost", "name"}, (*importing).importExchange},
 	{"topic_permissions", false, []string{"vhost", "user", "exchange", "write", "read"}, (*importing).importTopicPermission},
+	{ownTopicPermissions, false, []string{"vhost", "user", "exchange", "write", "read"}, (*importing).importOwnTopicPermission},
 	{ownUserLimits, false, []string{"user"}, (*importing).importUserLimits},
 	{ownVHostLimits, true, []string{"vhost"}, (*importing).importVHostLimits},
 	{"bindings", true, []string{"vhost", "source", "destination", "destination_type"}, (*importing).importBinding},

@@ -89,8 +89,18 @@ func (e *Editor) DeletePermission(ctx context.Context, vhost, user string) (exis
 
 // PutTopicPermission narrows the routing keys that a user may use with an exchange of a vhost.
 func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, write, read string) (created bool, err error) {
+	return e.putTopicPermission(ctx, vhost, user, exchange, topicRecord{write, read}, true)
+}
+
+// RestoreTopicPermission does the same whether the exchange is there or not: a topic permission outlives its exchange.
+func (e *Editor) RestoreTopicPermission(ctx context.Context, vhost, user, exchange, write, read string) error {
+	_, err := e.putTopicPermission(ctx, vhost, user, exchange, topicRecord{write, read}, false)
+	return err
+}
+
+func (e *Editor) putTopicPermission(ctx context.Context, vhost, user, exchange string, r topicRecord, needsExchange bool) (created bool, err error) {
 	names := TopicPermission{VHost: vhost, User: user}
-	for _, text := range []string{write, read} {
+	for _, text := range []string{r.Write, r.Read} {
 		if _, err := pattern.Compile(names.filled(text)); err != nil { // as it will be used, with the names in their places
 			return false, &pattern.Error{Pattern: text, Err: err}
 		}
@@ -100,11 +110,11 @@ func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, 
 		if v == nil || u == nil {
 			return meta.Txn{}, ErrNoVHostOrUser
 		}
-		if v.Exchange(exchange) == nil {
+		if needsExchange && v.Exchange(exchange) == nil {
 			return meta.Txn{}, ErrNoExchange
 		}
 		created = v.TopicPermission(user, exchange) == nil
-		return putIf(key(sectionTopic, vhost, user, exchange), &topicRecord{write, read}, v.guard(), u.guard()), nil
+		return putIf(key(sectionTopic, vhost, user, exchange), &r, v.guard(), u.guard()), nil
 	})
 	return created, err
 }

@@ -1,0 +1,30 @@
+package management
+
+import (
+	"strings"
+	"testing"
+)
+
+// restored is an empty broker that has imported the definitions of another.
+func (w *world) restored() *world {
+	w.t.Helper()
+	again := newWorld(w.t)
+	again.do(204, "POST", "/definitions", w.do(200, "GET", "/definitions", "").body)
+	return again
+}
+
+// TestATopicPermissionWithoutItsExchangeComesBack, and stands in no list that RabbitMQ would refuse for it.
+func TestATopicPermissionWithoutItsExchangeComesBack(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/exchanges/%2F/gone", `{"type":"topic"}`)
+	w.do(201, "PUT", "/topic-permissions/%2F/guest", `{"exchange":"gone","write":"^a","read":"^b"}`)
+	w.do(204, "PUT", "/topic-permissions/%2F/guest", `{"exchange":"amq.topic","write":"^c","read":"^d"}`)
+	w.do(204, "DELETE", "/exchanges/%2F/gone", "")
+	if list := sortedObjects(t, at(w.get("/definitions"), "topic_permissions")); len(list) != 1 || !strings.Contains(list[0], "amq.topic") {
+		t.Errorf("RabbitMQ is given %v", list)
+	}
+	if got, want := w.restored().do(200, "GET", "/topic-permissions", "").body, w.do(200, "GET", "/topic-permissions", "").body; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	w.do(400, "POST", "/definitions", `{"topic_permissions":[{"vhost":"/","user":"guest","exchange":"gone","write":"","read":""}]}`)
+}
