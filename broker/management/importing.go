@@ -351,7 +351,12 @@ func (q *request) importBinding(o api.Object, w []string) error {
 	if w[1] == "" {
 		return nil
 	}
-	if err := ends(q.Editor.Catalog().VHost(w[0]), w); err != nil {
+	v := q.Editor.Catalog().VHost(w[0])
+	if v != nil && w[3] == "queue" && strings.HasPrefix(w[2], "amq.") && v.Queue(w[2]) == nil {
+		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[2]).Msg("a binding of the definitions leads to a queue that a broker has named, and is left out")
+		return nil
+	}
+	if err := ends(v, w); err != nil {
 		return err
 	}
 	_, err := q.makeBinding(w[0], o)

@@ -3,6 +3,8 @@ package management
 import (
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/protocol"
 )
 
 // restored is an empty broker that has imported the definitions of another.
@@ -27,4 +29,19 @@ func TestATopicPermissionWithoutItsExchangeComesBack(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	w.do(400, "POST", "/definitions", `{"topic_permissions":[{"vhost":"/","user":"guest","exchange":"gone","write":"","read":""}]}`)
+}
+
+// TestBindingsOfAQueueThatTheBrokerNamedAreLeftOut with their queue, and do not keep other bindings out.
+func TestBindingsOfAQueueThatTheBrokerNamedAreLeftOut(t *testing.T) {
+	w := newWorld(t)
+	c := w.client("guest", "/")
+	for _, m := range []protocol.Method{&protocol.QueueDeclare{AutoDelete: true}, &protocol.QueueBind{Exchange: "amq.direct"}} {
+		_, err := c.Call(1, m)
+		w.must(err)
+	}
+	w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+	w.do(201, "POST", "/bindings/%2F/e/amq.topic/q/q", `{"routing_key":"k"}`)
+	if list := sortedObjects(t, at(w.restored().get("/definitions"), "bindings")); len(list) != 1 || !strings.Contains(list[0], "amq.topic") {
+		t.Errorf("the bindings are %v", list)
+	}
 }
