@@ -282,7 +282,7 @@ func (q *importing) importParameter(o api.Object, w []string) error {
 
 // importGlobal skips what belongs to the cluster that the file comes from.
 func (q *request) importGlobal(o api.Object, w []string) error {
-	if w[0] == topology.ClusterNameParameter || w[0] == topology.ClusterID || w[0] == topology.ImportedMark {
+	if w[0] == topology.ClusterID || w[0] == topology.ImportedMark {
 		return nil
 	}
 	_, err := q.Editor.PutGlobal(q.Context(), w[0], o["value"])

@@ -45,3 +45,11 @@ func TestBindingsOfAQueueThatTheBrokerNamedAreLeftOut(t *testing.T) {
 		t.Errorf("the bindings are %v", list)
 	}
 }
+
+func TestDefinitionsNameTheCluster(t *testing.T) {
+	w := newWorld(t)
+	w.do(204, "PUT", "/cluster-name", `{"name":"ours"}`)
+	if name := at(w.restored().get("/cluster-name"), "name"); name != "ours" {
+		t.Errorf("it is called %v", name)
+	}
+}
