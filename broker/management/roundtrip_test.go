@@ -53,3 +53,20 @@ func TestDefinitionsNameTheCluster(t *testing.T) {
 		t.Errorf("it is called %v", name)
 	}
 }
+
+// TestWhereTheDefaultQueueTypeMayStand: under its old name too, and in definitions the metadata count first.
+func TestWhereTheDefaultQueueTypeMayStand(t *testing.T) {
+	for _, c := range []struct{ method, path, body string }{
+		{"PUT", "/vhosts/%2F", `{"defaultqueuetype":"quorum"}`},
+		{"PUT", "/vhosts/%2F", `{"defaultqueuetype":"stream","default_queue_type":"quorum"}`},
+		{"POST", "/definitions", `{"vhosts":[{"name":"/","default_queue_type":"undefined","metadata":{"default_queue_type":"quorum"}}]}`},
+	} {
+		w := newWorld(t)
+		w.do(204, c.method, c.path, c.body)
+		w.do(400, "PUT", "/vhosts/%2F", `{"default_queue_type":{}}`)
+		w.do(201, "PUT", "/queues/%2F/q", `{"durable":true}`)
+		if got := at(w.get("/queues/%2F/q"), "type"); got != "quorum" {
+			t.Errorf("%s: a queue is %v", c.body, got)
+		}
+	}
+}

@@ -69,6 +69,9 @@ func (q *request) vhostObject(v *topology.VHost) api.Object {
 
 func (q *request) putVHost(body api.Object) (*api.Answer, error) {
 	delete(body, "metadata") // that is how definitions say it
+	if body["default_queue_type"] == nil {
+		body["default_queue_type"] = body["defaultqueuetype"] // its old name
+	}
 	return api.Created(q.setVHost(q.Values["vhost"], body))
 }
 
@@ -85,24 +88,21 @@ func (q *request) setVHost(name string, body api.Object) (created bool, err erro
 	return created, err
 }
 
-// readVHost reads what a vhost is to be like, from itself or its metadata. What is not mentioned is as in a new one, but
+// readVHost reads what a vhost is to be like, from its metadata or else itself. What is not mentioned is as in a new one, but
 // for tracing.
 func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) {
 	inner, _ := body["metadata"].(api.Object)
 	field := func(key string) any {
-		if value, given := body[key]; given {
+		if value, given := inner[key]; given {
 			return value
 		}
-		return inner[key]
+		return body[key]
 	}
-	if field("default_queue_type") == "" {
-		return nil, api.BadRequest("default_queue_type must not be an empty string")
+	queueType, err := readQueueType(field("default_queue_type"))
+	if err != nil {
+		return nil, err
 	}
 	description, _ := field("description").(string)
-	queueType, _ := field("default_queue_type").(string)
-	if queueType == "undefined" {
-		queueType = ""
-	}
 	tags, err := readTags(field("tags"))
 	if err != nil {
 		return nil, err
@@ -129,6 +129,20 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 			r.Encrypt = &encrypted
 		}
 	}, nil
+}
+
+// readQueueType reads the default queue type of a vhost; "" is none.
+func readQueueType(value any) (string, error) {
+	name, isText := value.(string)
+	switch {
+	case value == nil, name == "undefined":
+		return "", nil
+	case !isText:
+		return "", api.BadRequest(erlang.Term(value) + " is not a valid default_queue_type value")
+	case name == "":
+		return "", api.BadRequest("default_queue_type must not be an empty string")
+	}
+	return name, nil
 }
 
 // readTags reads tags: a list, or words between commas.
