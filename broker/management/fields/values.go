@@ -6,11 +6,13 @@
 package fields
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"maps"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/management/api"
@@ -42,14 +44,33 @@ func Value(value any) any {
 		return json.Number(strconv.Itoa(int(v.Scale)) + "." + strconv.FormatUint(uint64(v.Value), 10))
 	case protocol.Timestamp:
 		return uint64(v)
+	case string:
+		return text(v)
 	case []byte:
-		return string(v)
+		return text(string(v))
 	case float32:
 		return jsonFloat(float64(v))
 	case float64:
 		return jsonFloat(v)
 	}
 	return value
+}
+
+// base64Line is how long a line of base64 is.
+const base64Line = 76
+
+// text shows octets as they are if JSON can hold them, and otherwise in base64.
+func text(octets string) string {
+	if utf8.ValidString(octets) {
+		return octets
+	}
+	var b strings.Builder
+	b.WriteString("Not UTF-8, base64 is: ")
+	rest := base64.StdEncoding.EncodeToString([]byte(octets))
+	for ; len(rest) >= base64Line; rest = rest[base64Line:] {
+		b.WriteString(rest[:base64Line] + "\n")
+	}
+	return b.String() + rest
 }
 
 func jsonFloat(f float64) any {
