@@ -34,3 +34,28 @@ func TestAHeaderThatIsNoTextIsShownInBase64(t *testing.T) {
 		}
 	}
 }
+
+// publishing is the body of a request that publishes to the queue q.
+func publishing(properties, payload, encoding string) string {
+	return `{"routing_key":"q","properties":` + properties + `,"payload":"` + payload + `","payload_encoding":"` + encoding + `"}`
+}
+
+const publishPath = "/exchanges/%2F/amq.default/publish"
+
+// TestHalfASurrogatePairIsRefused: no octets stand for it, so the message would not be the one that was sent.
+func TestHalfASurrogatePairIsRefused(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for _, payload := range []string{`\ud800`, `a\udc80b`, `\ud800\u0041`, `\ud83d\ud83d\ude00`, `\ude00\ud83d`, `\\\uD800`, `\ud83d\ude00\ude00`} {
+		if got := w.do(400, "POST", publishPath, publishing("{}", payload, "string")).body; got != `{"error":"bad_request","reason":"not_json"}` {
+			t.Errorf("%s: %s", payload, got)
+		}
+	}
+	w.do(400, "POST", "/definitions", `{"queues":[{"vhost":"/","name":"a\ud800"}]}`)
+	for payload, want := range map[string]string{`\ud83d\uDE00`: "\U0001F600", `\\ud800`: `\ud800`, `\ufffd\n`: "\ufffd\n"} {
+		w.do(200, "POST", publishPath, publishing("{}", payload, "string"))
+		if got := at(w.takeOne(), "payload"); got != want {
+			t.Errorf("%s arrives as %q", payload, got)
+		}
+	}
+}

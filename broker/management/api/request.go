@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/auth"
@@ -96,7 +97,35 @@ func Decode(data []byte) (value any, err error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one value")
 	}
+	if hasHalfPair(data) {
+		return nil, errNotUTF8
+	}
 	return value, nil
+}
+
+// hasHalfPair tells whether well-formed JSON escapes half of a surrogate pair without the other, of which the decoder makes U+FFFD.
+func hasHalfPair(data []byte) bool {
+	for at := bytes.IndexByte(data, '\\'); at >= 0; at = bytes.IndexByte(data, '\\') {
+		first, rest := escaped(data[at:])
+		if utf16.IsSurrogate(first) {
+			var second rune
+			if second, rest = escaped(rest); utf16.DecodeRune(first, second) == utf8.RuneError {
+				return true
+			}
+		}
+		data = rest
+	}
+	return false
+}
+
+// escaped gives the number of an escape \uXXXX that a text begins with, and what follows. Anything else is 0, and two octets long.
+func escaped(data []byte) (code rune, rest []byte) {
+	digits, is := bytes.CutPrefix(data, []byte(`\u`))
+	if !is {
+		return 0, data[min(2, len(data)):]
+	}
+	n, _ := strconv.ParseUint(string(digits[:4]), 16, 16) // the decoder has checked them
+	return rune(n), digits[4:]
 }
 
 // Body reads the object in the body; nothing and null stand for an empty one. needed keys must be there.
