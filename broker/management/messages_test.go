@@ -59,3 +59,15 @@ func TestHalfASurrogatePairIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// TestPublishTakesWhatScriptsWrite: PHP writes no headers as an empty list, and a shell makes blanks of the line breaks in base64.
+func TestPublishTakesWhatScriptsWrite(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for _, body := range []string{publishing(`{"headers":[]}`, "hi", "string"), publishing("{}", `aG k=\t\r\n`, "base64")} {
+		if r := w.as("guest", "POST", publishPath, body); r.status != 200 || at(w.takeOne(), "payload") != "hi" {
+			t.Errorf("%s: %d %s", body, r.status, r.body)
+		}
+	}
+	w.do(400, "POST", publishPath, publishing(`{"headers":null}`, "hi", "string"))
+}

@@ -179,8 +179,8 @@ func readProperty(p property.Property, l *protocol.PropertyList, value any) erro
 	n, isInteger := api.Integer(value)
 	switch into := p.In(l).(type) {
 	case *protocol.RawTable:
-		o, isObject := value.(api.Object)
-		if !isObject {
+		o, isObject := api.OrNone(value)
+		if !isObject || value == nil {
 			return api.BadRequest([]any{"not_object", p.Name})
 		}
 		t, err := readTable(o)

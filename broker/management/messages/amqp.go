@@ -71,7 +71,7 @@ func readPayload(body api.Object) ([]byte, error) {
 	case "string":
 		return []byte(payload), nil
 	case "base64":
-		data, err := base64.StdEncoding.DecodeString(payload)
+		data, err := base64.StdEncoding.DecodeString(blanks.Replace(payload))
 		if err != nil {
 			return nil, api.BadRequest([]any{"not_base64", payload})
 		}
@@ -79,6 +79,9 @@ func readPayload(body api.Object) ([]byte, error) {
 	}
 	return nil, api.BadRequest([]any{"unsupported_encoding", body["payload_encoding"]})
 }
+
+// blanks drops what may stand in base64 beside line breaks.
+var blanks = strings.NewReplacer(" ", "", "\t", "")
 
 var errRejected = api.BadRequest("rejected Unable to publish message. Check queue limits.")
 
