@@ -26,7 +26,7 @@ func lets(n api.Need, tag string, entered, self bool) bool {
 		return false
 	case n == api.AnyUser:
 		return true
-	case n == api.VHostUser:
+	case n == api.VHostUser, n == api.VHostUserIfAny:
 		return admin || entered
 	case n == api.VHostMonitor:
 		return mon || entered

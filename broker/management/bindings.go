@@ -15,10 +15,10 @@ import (
 
 func bindingRoutes() []route {
 	return []route{
-		api.Get("/queues/{vhost}/{name}/bindings", api.VHostUser, (*request).listQueueBindings, "The bindings that lead to a queue"),
+		api.Get("/queues/{vhost}/{name}/bindings", api.VHostUserIfAny, (*request).listQueueBindings, "The bindings that lead to a queue"),
 		api.Get("/bindings", api.AnyUser, api.InVHosts(api.VHostUser, (*request).listBindings), "The bindings"),
 		api.Get("/bindings/{vhost}", api.VHostUser, api.InVHosts(api.VHostUser, (*request).listBindings), "The bindings of a vhost"),
-		api.Get("/bindings/{vhost}/e/{source}/{kind}/{destination}", api.VHostUser, api.Of((*request).between, (*request).listBindingsBetween), "The bindings between two ends; kind is q or e"),
+		api.Get("/bindings/{vhost}/e/{source}/{kind}/{destination}", api.VHostUserIfAny, api.Of((*request).between, (*request).listBindingsBetween), "The bindings between two ends; kind is q or e"),
 		api.Post("/bindings/{vhost}/e/{source}/{kind}/{destination}", api.VHostUser, api.WithBody((*request).bind), "Make a binding"),
 		api.Get("/bindings/{vhost}/e/{source}/{kind}/{destination}/{properties}", api.VHostUser, api.Of((*request).binding, (*request).getBinding), "A binding"),
 		api.Delete("/bindings/{vhost}/e/{source}/{kind}/{destination}/{properties}", api.VHostUser, api.Of((*request).binding, (*request).unbind), "Delete a binding"),

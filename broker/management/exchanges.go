@@ -17,8 +17,8 @@ func exchangeRoutes() []route {
 		api.Get("/exchanges/{vhost}/{name}", api.VHostUser, api.Of((*request).Exchange, (*request).getExchange), "An exchange; the default exchange is amq.default"),
 		api.Put("/exchanges/{vhost}/{name}", api.VHostUser, api.WithBody((*request).putExchange), "Declare an exchange"),
 		api.Delete("/exchanges/{vhost}/{name}", api.VHostUser, api.Of((*request).Exchange, (*request).deleteExchange), "Delete an exchange; if-unused=true is a condition"),
-		api.Get("/exchanges/{vhost}/{name}/bindings/source", api.VHostUser, (*request).listBindingsFrom, "The bindings that begin at an exchange"),
-		api.Get("/exchanges/{vhost}/{name}/bindings/destination", api.VHostUser, (*request).listBindingsTo, "The bindings that lead to an exchange"),
+		api.Get("/exchanges/{vhost}/{name}/bindings/source", api.VHostUserIfAny, (*request).listBindingsFrom, "The bindings that begin at an exchange"),
+		api.Get("/exchanges/{vhost}/{name}/bindings/destination", api.VHostUserIfAny, (*request).listBindingsTo, "The bindings that lead to an exchange"),
 	}
 }
 

@@ -22,6 +22,7 @@ const (
 	Administrator             // who administrates
 	OwnUser                   // the user of the path, or who monitors
 	OwnUserOrAdmin
+	VHostUserIfAny // as VHostUser, but there need be no such vhost
 )
 
 // String is the need in the API's description.
@@ -29,7 +30,7 @@ func (n Need) String() string {
 	return [...]string{
 		"none", "management", "management with access to the vhost", "management with access to the vhost, or monitoring",
 		"monitoring", "policymaker with access to the vhost", "administrator", "the user itself, or monitoring",
-		"the user itself, or administrator",
+		"the user itself, or administrator", "management with access to the vhost",
 	}[n]
 }
 
@@ -80,6 +81,9 @@ func (q *Request) Authorise(authority *auth.Authority, n Need) *Failure {
 	}
 	if name, given := q.Values["vhost"]; given && n != Administrator && n != Monitor {
 		_, f := q.vhost(name, n)
+		if f == ErrNotFound && n == VHostUserIfAny {
+			return nil
+		}
 		if m := q.HTTP.Method; f == ErrNotFound && (m == http.MethodPut || m == http.MethodPost) {
 			return ErrNoVHost
 		}
