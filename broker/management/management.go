@@ -147,6 +147,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 		return
 	}
+	r.URL.RawQuery = api.Escaped(r.URL.RawQuery)
 	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax}, s}
 	if f := q.authorise(route); f != nil {
 		f.Send(w)

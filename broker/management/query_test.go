@@ -1,6 +1,7 @@
 package management
 
 import (
+	"net/url"
 	"testing"
 )
 
@@ -18,4 +19,17 @@ func TestAVHostThatIsGoneHasNoBindings(t *testing.T) {
 	}
 	w.do(404, "GET", "/bindings/gone", "")
 	w.do(404, "GET", "/bindings/gone/e/x/q/q/~", "")
+}
+
+// TestAFilterThatIsNotEscapedStillFilters: whoever deletes what the list shows must not be shown all queues.
+func TestAFilterThatIsNotEscapedStillFilters(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"a;b c", "100%", "other"} {
+		w.do(201, "PUT", "/queues/%2F/"+url.PathEscape(name), "")
+	}
+	for filter, want := range map[string]string{"a;b%20c": "a;b c", "100%": "100%", "100%25": "100%"} {
+		if page := w.get("/queues?page=1&columns=name&name=" + filter); at(page, "filtered_count") != 1.0 || at(page, "items", 0, "name") != want {
+			t.Errorf("%s: %v", filter, page)
+		}
+	}
 }

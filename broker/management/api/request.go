@@ -14,6 +14,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strconv"
 	"time"
 	"unicode/utf16"
@@ -190,6 +192,19 @@ func OrNone(value any) (o Object, ok bool) {
 	}
 	o, ok = value.(Object)
 	return o, ok || value == nil
+}
+
+// escapes finds the escapes in a query, and the characters that should have been one.
+var escapes = regexp.MustCompile(`%[[:xdigit:]]{2}|[%;]`)
+
+// Escaped lets a semicolon or a stray percent sign in a query stand for itself. Go would drop the parameter, and a list its filter.
+func Escaped(query string) string {
+	return escapes.ReplaceAllStringFunc(query, func(found string) string {
+		if len(found) == 1 {
+			return url.QueryEscape(found)
+		}
+		return found
+	})
 }
 
 // Asked tells whether a question in the query is answered with true.
