@@ -230,7 +230,7 @@ func TestPagesSortingAndColumns(t *testing.T) {
 	if page["filtered_count"] != 25.0 || page["total_count"] != 26.0 || page["page_count"] != 3.0 || page["item_count"] != 5.0 {
 		t.Errorf("%v", page)
 	}
-	if got := w.do(200, "GET", "/queues/%2F/other?columns=name,arguments.x-max-length,none", "").body; got != `{"arguments":{"x-max-length":3},"name":"other"}` {
+	if got := w.do(200, "GET", "/queues/%2F/other?columns=name,arguments.x-max-length,none", "").body; got != `{"arguments":{"x-max-length":3,"x-queue-type":"classic"},"name":"other"}` {
 		t.Error(got)
 	}
 	for query, says := range map[string]string{

@@ -33,3 +33,19 @@ func TestAFilterThatIsNotEscapedStillFilters(t *testing.T) {
 		}
 	}
 }
+
+// TestColumnsLeaveTablesWhole: a column that one of them lacks does not turn it into an empty list, in which no script can look up a name.
+func TestColumnsLeaveTablesWhole(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	w.do(201, "PUT", "/exchanges/%2F/x", `{"arguments":{"a":1,"b":2}}`)
+	for path, want := range map[string]string{
+		"/queues?columns=arguments.x-max-length": `[{"arguments":{"x-queue-type":"classic"}}]`,
+		"/exchanges/%2F/x?columns=arguments.a":   `{"arguments":{"a":1,"b":2}}`,
+		"/vhosts/%2F?columns=metadata.tags":      `{"metadata":{"default_queue_type":"classic","description":"","tags":[]}}`,
+	} {
+		if got := w.do(200, "GET", path, "").body; got != want {
+			t.Errorf("%s: %s, want %s", path, got, want)
+		}
+	}
+}

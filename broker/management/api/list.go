@@ -171,6 +171,9 @@ func (l *List) arrange(indexes []int, v *view, from, to int) []int {
 	return indexes
 }
 
+// wholeFields are not trimmed, as in RabbitMQ. They are no Whole, for lists are sorted by what is in them, and other nodes send them.
+var wholeFields = []string{"arguments", "client_properties", "metadata"}
+
 // trim gives of an object what is wanted. An object of which nothing is left is an empty list, as RabbitMQ has it.
 func trim(o Object, columns [][]string) any {
 	if columns == nil {
@@ -182,9 +185,14 @@ func trim(o Object, columns [][]string) any {
 		byName[column[0]] = append(byName[column[0]], column[1:])
 	}
 	for name, paths := range byName {
-		if value, ok := o[name]; ok {
-			out[name] = trimField(value, paths)
+		value, ok := o[name]
+		if !ok {
+			continue
 		}
+		if !slices.Contains(wholeFields, name) {
+			value = trimField(value, paths)
+		}
+		out[name] = value
 	}
 	if len(out) == 0 {
 		return []any{}
