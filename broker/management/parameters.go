@@ -110,7 +110,8 @@ func (q *request) setParameter(vhost, component, name string, value any) (create
 		if name != limitsName {
 			return false, api.BadRequest("the limits of a vhost are named limits")
 		}
-		return false, q.Editor.ReplaceVHostLimits(q.Context(), vhost, value)
+		v := q.Catalog.VHost(vhost)
+		return v != nil && !v.ListsLimits(), q.Editor.ReplaceVHostLimits(q.Context(), vhost, value)
 	}
 	return q.Editor.PutParameter(q.Context(), vhost, component, name, value)
 }

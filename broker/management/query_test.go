@@ -49,3 +49,10 @@ func TestColumnsLeaveTablesWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstLimitsOfAVHostAreCreated(t *testing.T) {
+	w := newWorld(t)
+	for _, status := range []int{201, 204} {
+		w.do(status, "PUT", "/parameters/vhost-limits/%2F/limits", `{"value":{"max-queues":5}}`)
+	}
+}
