@@ -41,7 +41,7 @@ func SetAside(dir, why string, further ...string) (to string, err error) {
 	if err != nil {
 		return "", err
 	}
-	m := moving{To: why + "-" + time.Now().UTC().Format("20060102T150405.000000000")}
+	m := moving{To: asideName(why)}
 	for _, f := range files {
 		if ownName.MatchString(f.Name()) {
 			m.Names = append(m.Names, f.Name())
@@ -52,6 +52,19 @@ func SetAside(dir, why string, further ...string) (to string, err error) {
 		return "", errors.Join(err, os.RemoveAll(filepath.Join(dir, movingFile)))
 	}
 	return m.carryOut(dir)
+}
+
+// KeepCopy makes a copy of the data in a new directory in the data directory, and gives its path. Its name begins with why. The copy shares
+// the files that never change, so it takes room only as the store lets go of them. No Checkpoint may be made meanwhile.
+func (s *Store) KeepCopy(why string) (to string, err error) {
+	s.disk.shares.Store(true)
+	defer s.disk.shares.Store(false)
+	to = filepath.Join(s.dir, asideName(why))
+	return to, s.Checkpoint(to)
+}
+
+func asideName(why string) string {
+	return why + "-" + time.Now().UTC().Format("20060102T150405.000000000")
 }
 
 // FinishAside ends a SetAside that was cut short, and gives where the data are; "" if there was none. Nobody may have the directory open.

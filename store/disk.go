@@ -17,7 +17,7 @@ import (
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
 // is written: that fails alone.
 //
-// No two directories share a file: a sector that rots would be lost to the backup too.
+// A backup shares no file with the directory: a sector that rots would be lost to the backup too.
 //
 // A marker is made last. Pebble names its newest manifest by a marker file, and syncs the directory once both are there.
 // File systems that write directory entries in the order in which they were made are content with that; others may keep
@@ -34,6 +34,7 @@ type disk struct {
 	anew    anew
 	bad     badBlocks
 	log     atomic.Pointer[logFile] // the newest
+	shares  atomic.Bool             // files may be linked: see Store.KeepCopy
 }
 
 // written counts what went to the disk.
@@ -54,7 +55,12 @@ func (d *disk) own(name string) bool { return d.PathDir(name) == d.PathDir(d.Pat
 var errShared = errors.New("a backup shares no files with the data directory")
 
 // Link implements vfs.FS. Pebble copies what cannot be linked.
-func (d *disk) Link(string, string) error { return errShared }
+func (d *disk) Link(from, to string) error {
+	if d.shares.Load() {
+		return d.FS.Link(from, to)
+	}
+	return errShared
+}
 
 func (d *disk) judge(err error) error {
 	if err != nil {

@@ -47,6 +47,8 @@ type Options struct {
 	// SetBack is told, once, that etcd was restored from a snapshot: the Store is of no use any more. It must not wait. Nil: nobody
 	// wants to know.
 	SetBack func(error)
+	// Witness gives a key, in full, that is never removed, and a revision at which it was written: see CheckWitness. Nil, or "": there is none.
+	Witness func() (key string, revision int64)
 	Logger  zerolog.Logger
 }
 
@@ -194,6 +196,9 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithPrefix())
 	if err == nil {
 		err = s.judge(response.Header.Revision, seen)
+	}
+	if err == nil {
+		err = s.CheckWitness(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the metadata: %w", unavailable(err))

@@ -20,7 +20,27 @@ func (s *Store) judge(revision, least int64) error {
 	if revision >= least {
 		return nil
 	}
-	err := fmt.Errorf("%w: it is at revision %d, and was at %d", ErrSetBack, revision, least)
+	return s.setBack(fmt.Errorf("%w: it is at revision %d, and was at %d", ErrSetBack, revision, least))
+}
+
+// CheckWitness finds that etcd was set back though its revision is not lower: it was raised with the restore, or others have written since.
+func (s *Store) CheckWitness(ctx context.Context) error {
+	if s.Witness == nil {
+		return nil
+	}
+	key, least := s.Witness()
+	if key == "" {
+		return nil
+	}
+	response, err := s.Client.Get(ctx, key, clientv3.WithKeysOnly())
+	if err != nil || len(response.Kvs) > 0 && response.Kvs[0].ModRevision >= least {
+		return err
+	}
+	return s.setBack(fmt.Errorf("%w: it lacks what was written to %s at revision %d", ErrSetBack, key, least))
+}
+
+// setBack tells it, and gives it back.
+func (s *Store) setBack(err error) error {
 	if s.SetBack != nil && s.told.CompareAndSwap(false, true) {
 		s.SetBack(err)
 	}

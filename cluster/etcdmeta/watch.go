@@ -60,9 +60,34 @@ func (s *Store) watch(from int64) error {
 		if err := response.Err(); err != nil {
 			return err
 		}
+		if s.Witness != nil && s.mirror.emptiedBy(response.Events) {
+			return errEmptied
+		}
 		s.takeIn(&response)
 	}
 	return s.ctx.Err()
+}
+
+// errEmptied ends a watch before it tells of that: reading anew asks the witness whether it was a node, or somebody who has emptied etcd.
+var errEmptied = errors.New("all keys were deleted at once")
+
+// emptiedBy tells whether some events delete all pairs that there are.
+func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	left := len(m.pairs)
+	for _, e := range events {
+		switch {
+		case e.Kv.ModRevision <= m.revision: // it was learned from another node
+		case e.IsCreate():
+			left++
+		case e.Type == mvccpb.Event_DELETE:
+			if left--; left == 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // takeIn applies a response of the watch: the changes of a revision are one event.

@@ -58,5 +58,13 @@ func (r *Registry) Mark(ctx context.Context, n Node, number uint64) error {
 	if v.joined[n.ID] != n.Life {
 		return ErrTwice
 	}
-	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)}, meta.Op{Key: numbered(markPrefix, n.ID), Value: strconv.AppendUint(nil, number, 10)})
+	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)},
+		meta.Op{Key: numbered(markPrefix, n.ID), Value: strconv.AppendUint(nil, number, 10)}, meta.Op{Key: nameKey(n.ID), Value: []byte(n.UUID)})
+}
+
+// Witness gives a key that a node writes when it joins and with each mark, and that is never removed, and its revision. The key is ""
+// if the cluster has never had a node with that identity.
+func (v *View) Witness(uuid string) (key string, revision int64) {
+	key = v.named[uuid]
+	return key, v.revisions[key]
 }

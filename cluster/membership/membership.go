@@ -81,6 +81,7 @@ type View struct {
 	Marks      map[uint64]uint64 // see marks.go
 
 	joined    map[uint64]uint64 // the life of each node that was the newest to join
+	named     map[string]string // the key with the newest number of each identity, forgotten or not
 	revisions map[string]int64
 }
 
@@ -98,6 +99,7 @@ type Registry struct {
 // Keys.
 const (
 	knownPrefix   = "known/"
+	namePrefix    = "name/"
 	alivePrefix   = "alive/"
 	drainedPrefix = "drained/"
 	vacatedPrefix = "vacated/"
@@ -174,7 +176,7 @@ func (r *Registry) changed(e meta.Event) {
 func (r *Registry) read() (*View, error) {
 	v := &View{
 		Nodes: map[uint64]Node{}, Alive: map[uint64]bool{}, Lives: map[uint64]uint64{}, Drained: map[uint64]bool{}, Vacated: map[uint64]bool{}, Leaving: map[uint64]bool{},
-		Asking: map[uint64]bool{}, Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, revisions: map[string]int64{},
+		Asking: map[uint64]bool{}, Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, named: map[string]string{}, revisions: map[string]int64{},
 	}
 	for key, kv := range r.pairs {
 		v.revisions[key] = kv.Revision
@@ -207,6 +209,10 @@ func (v *View) take(key string, value []byte) error {
 		}
 		if old, ok := v.Nodes[n.ID]; !ok || prefix+"/" == alivePrefix || old.Address == "" {
 			v.Nodes[n.ID] = n
+		}
+	case namePrefix:
+		if v.revisions[key] > v.revisions[v.named[string(value)]] {
+			v.named[string(value)] = key
 		}
 	case markPrefix:
 		id, err := strconv.ParseUint(rest, 10, 64)
@@ -333,13 +339,13 @@ func (v *View) Alone(node uint64) (groups []uint64) {
 	return groups
 }
 
-func nameKey(id uint64) string { return numbered("name/", id) }
+func nameKey(id uint64) string { return numbered(namePrefix, id) }
 
 // numberFor gives the number of an identity, the next free one if it has none.
 func (v *View) numberFor(uuid string) uint64 {
 	highest := uint64(0)
 	for key := range v.revisions {
-		if rest, ok := strings.CutPrefix(key, "name/"); ok { // never given again
+		if rest, ok := strings.CutPrefix(key, namePrefix); ok { // never given again
 			if id, err := strconv.ParseUint(rest, 10, 64); err == nil {
 				highest = max(highest, id)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -135,6 +136,14 @@ func (s *Store) ClearOthers() error {
 	}
 	s.store.CommitLazily(b)
 	return nil
+}
+
+// Erase removes everything of a group that is not open, also its promises: it is for one whose number will be another group's.
+func Erase(s *store.Store, group uint64) {
+	b := s.DB.NewBatch()
+	lower, upper := keys.Group(group)
+	added(b.DeleteRange(lower, upper, nil))
+	s.CommitAndWait(b)
 }
 
 // DropTo adds the removal of everything of the group to a batch, but for its era, the term it knows and the vote it gave: these

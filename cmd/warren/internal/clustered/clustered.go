@@ -97,6 +97,9 @@ type Node struct {
 	ways      *detour.Ways
 	again     chan struct{} // one place: the controller is to look at once
 
+	witnessed  atomic.Pointer[witnessed] // nil: it has not joined
+	wasSetBack atomic.Bool
+
 	stop      context.CancelFunc
 	rested    bool
 	givingWay atomic.Bool // it is being noted that the node is drained
@@ -165,6 +168,9 @@ func (n *Node) open(ctx context.Context) error {
 
 // register makes the node one of the cluster, unless its directory is refused.
 func (n *Node) register(ctx context.Context, uuid string) error {
+	if err := n.checkEtcd(ctx, uuid); err != nil {
+		return err
+	}
 	begins, err := n.adopt(ctx, uuid)
 	if err != nil {
 		return err
@@ -184,6 +190,9 @@ func (n *Node) register(ctx context.Context, uuid string) error {
 	})
 	if err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)
+	}
+	if err := n.keepWitness(); err != nil {
+		return err
 	}
 	if n.registry.View().Drained[n.Self.ID] { // that was before its restart
 		if err := n.patiently(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
@@ -211,7 +220,7 @@ func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node,
 }
 
 func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Store) (*etcdmeta.Store, error) {
-	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.Anew, Logger: n.Logger}
+	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness, Logger: n.Logger}
 	if n.Embed != nil {
 		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
@@ -388,7 +397,7 @@ func (n *Node) Close() (err error) {
 		err = errors.Join(err, n.undo[i]())
 	}
 	n.undo = nil
-	return err
+	return errors.Join(err, n.noteSetBack())
 }
 
 // handler gives what other nodes send to whom it is for.

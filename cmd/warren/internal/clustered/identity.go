@@ -87,5 +87,8 @@ func identity(dir string) (string, error) {
 
 // keepIdentity has it on the disk before anybody hears of it: a node that forgot who it is would be another one.
 func keepIdentity(dir, id string) error {
+	if err := os.RemoveAll(filepath.Join(dir, witnessFile)); err != nil { // of who it was before
+		return err
+	}
 	return authority.WriteFile(filepath.Join(dir, IdentityFile), []byte(id+"\n"))
 }

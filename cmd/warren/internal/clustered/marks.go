@@ -85,17 +85,27 @@ func (n *Node) keepMarks(ctx context.Context) {
 	}
 }
 
-// mark raises the number in the data directory, then in etcd.
+// mark raises the number in the data directory, then in etcd. That writes the witness, which is also due when the metadata have changed.
 func (n *Node) mark(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, markTime)
 	defer cancel()
 	raised, err := n.Directory.RaiseMark()
-	if err == nil && raised {
-		err = n.registry.Mark(ctx, n.Self, n.Directory.Mark())
+	if _, witnessed := n.witness(); err == nil && (raised || n.metadata.Changed() > witnessed) {
+		err = n.noteMark(ctx)
 	}
 	if errors.Is(err, membership.ErrTwice) {
 		n.Logs.Fatal(err)
 	} else if err != nil {
 		n.Logger.Debug().Err(err).Msg("how far this node has come is not noted")
 	}
+}
+
+func (n *Node) noteMark(ctx context.Context) error {
+	if err := n.nodesPart.CheckWitness(ctx); err != nil { // before it is overwritten
+		return err
+	}
+	if err := n.registry.Mark(ctx, n.Self, n.Directory.Mark()); err != nil {
+		return err
+	}
+	return n.keepWitness()
 }

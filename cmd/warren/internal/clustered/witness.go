@@ -1,0 +1,117 @@
+package clustered
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/store/entries"
+)
+
+// Groups delete the queues that the metadata do not name. So a node has to be sure that etcd is the one it had, with all that it had: not
+// another, an empty one, or one that was restored from a snapshot. Its witness is a key in etcd that it writes now and then, and whose
+// revision it notes in its directory. See docs/design/013-old-copies.md.
+
+// witnessFile has that revision. A node that has not joined a cluster yet has no such file, nor has one of the first release.
+const witnessFile = "etcd-revision"
+
+// checkEtcd refuses an etcd that has never heard of this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
+func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
+	stored, err := entries.Groups(n.Logs.Store.DB)
+	if err != nil || len(stored) == 0 || !Known(n.Dir) {
+		return err
+	}
+	noted, joined, err := notedWitness(n.Dir)
+	if err != nil {
+		return err
+	}
+	key, revision := n.registry.View().Witness(uuid)
+	switch {
+	case key != "" && revision < noted:
+		return n.keepStored(stored)
+	case key != "":
+		return nil
+	}
+	if local, _, err := n.Local.Load(ctx, nil); err != nil || len(local) > 0 && !joined { // a broker that was alone is about to begin the cluster
+		return err
+	}
+	return fmt.Errorf("%s holds queues of a cluster, and etcd at %s has never heard of this node under %s: the node would take them all for deleted. "+
+		"Check etcd_endpoints and etcd_prefix, or restore etcd from a snapshot that was taken after the node joined. If there is none, "+
+		"warren store export writes the messages; with an empty data directory the node begins anew", n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix)
+}
+
+// keepStored keeps a copy of what the node has before its groups follow metadata that were set back. Groups that etcd does not know are
+// removed: their numbers will be given again.
+func (n *Node) keepStored(groups []uint64) error {
+	to, err := n.Logs.Store.KeepCopy("before-etcd-restore")
+	if err != nil {
+		return fmt.Errorf("%w, and the messages of queues that it lacks cannot be kept: %w", etcdmeta.ErrSetBack, err)
+	}
+	n.Logger.Warn().Str("copy", to).Msg("etcd was set back to an earlier state: queues that were declared since are gone. " +
+		"warren store export writes their messages from the copy; remove that when you no longer need it")
+	for _, id := range groups {
+		if _, known := n.registry.View().Groups[id]; !known {
+			entries.Erase(n.Logs.Store, id)
+		}
+	}
+	return noteWitness(n.Dir, 0) // one copy is enough, should this start fail
+}
+
+// witness is the key of this node, in full, and the revision that etcd has to have of it at least.
+func (n *Node) witness() (key string, revision int64) {
+	if w := n.witnessed.Load(); w != nil {
+		return w.key, w.revision
+	}
+	return "", 0
+}
+
+// witnessed is what witness gives.
+type witnessed struct {
+	key      string
+	revision int64
+}
+
+// keepWitness notes the revision of the key, which was just written.
+func (n *Node) keepWitness() error {
+	key, revision := n.registry.View().Witness(n.Self.UUID)
+	n.witnessed.Store(&witnessed{n.Prefix + membersPart + key, revision})
+	return noteWitness(n.Dir, revision)
+}
+
+// setBack is told that etcd was set back while the node runs.
+func (n *Node) setBack(why error) {
+	n.wasSetBack.Store(true)
+	if n.Anew != nil {
+		n.Anew(why)
+	}
+}
+
+// noteSetBack tells the next start of it, which might not see it: the snapshot may be newer than the witness.
+func (n *Node) noteSetBack() error {
+	if !n.wasSetBack.Load() || n.witnessed.Load() == nil {
+		return nil
+	}
+	return noteWitness(n.Dir, math.MaxInt64)
+}
+
+func noteWitness(dir string, revision int64) error {
+	return authority.WriteFile(filepath.Join(dir, witnessFile), fmt.Appendln(nil, revision))
+}
+
+// notedWitness reads the file. One that is damaged says no more than that the node has joined.
+func notedWitness(dir string) (revision int64, there bool, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, witnessFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, false, nil
+	}
+	revision, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return revision, true, err
+}
