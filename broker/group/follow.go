@@ -100,6 +100,9 @@ func (g *Group) reconcile() {
 		b.Add(&queue.Began{})
 	}
 	g.addRaise(&b)
+	if g.hooks.Upgrade.Format() >= format.V3 {
+		b.Add(&queue.TakeOver{})
+	}
 	g.addMeter(&b)
 	g.compare(c, &b) // first: what comes back from those who are gone meets the limits as they are now
 	b.Add(&queue.Down{Node: g.inboxes.Node(), Last: g.hooks.FirstSession - 1, Lost: true})

@@ -49,6 +49,7 @@ const (
 	OpKeep
 	OpExtend
 	OpConfigured
+	OpTakeOver
 )
 
 // commandVersion is the form in which commands are written. Older forms stay readable.
@@ -251,6 +252,10 @@ type Forwarded struct {
 // Began is the first that a group's new leader says, in front of everything else in its entry: nobody could use the queues before. A broker that
 // starts or stops says it with each Tick. From format.V3 on.
 type Began struct{}
+
+// TakeOver is what a new leader says once, before it declares anything: it may be the first of a group that has lost its log, or the end of it.
+// From format.V3 on.
+type TakeOver struct{}
 
 // Extend lets a queue of any type count as used for the next Ms milliseconds, in which nobody can use it. From format.V3 on.
 type Extend struct {

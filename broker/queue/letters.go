@@ -30,6 +30,18 @@ const (
 	spansMax   = 4096
 )
 
+// lettersPerMs is more letters than an outbox gets in a millisecond on average.
+const lettersPerMs = 1 << 21
+
+// renumberLetters gives the letters to come numbers that none had before. They go by the time: a group that begins anew has lost its log, or
+// the end of it, while targets in other groups still know what came from there, and would take new letters for copies.
+func (s *Set) renumberLetters() {
+	s.spent = max(s.spent, uint64(s.now)*lettersPerMs)
+	for _, q := range s.queues {
+		q.outboxNext = max(q.outboxNext, s.spent)
+	}
+}
+
 // note notes that a letter is here, and tells whether it was not.
 func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 	q.ownExtras()

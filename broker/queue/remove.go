@@ -31,7 +31,7 @@ func (s *Set) begin(d *Declare, before *queue) {
 	q := s.newQueue(d.Queue, d.VHost, d.Name, d.Config)
 	q.use(s.now)
 	if s.format >= format.V3 {
-		q.outboxNext = s.index * lettersAtOnce
+		q.outboxNext = max(s.index*lettersAtOnce, s.spent)
 	}
 	if before != nil {
 		q.ownExtras()
@@ -126,6 +126,9 @@ func (s *Set) remove(q *queue, why Outcome) {
 	}
 	if why != Done {
 		s.emit(Effect{Kind: Gone, Queue: q.id, Outcome: why})
+	}
+	if s.spent != 0 {
+		s.spent = max(s.spent, q.outboxNext)
 	}
 	delete(s.jobs, q.id)
 	q.ownExtras()

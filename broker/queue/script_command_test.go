@@ -41,6 +41,7 @@ import (
 //	meter      +on
 //	charge     vhost= user= requests=
 //	configured revision=1
+//	takeover
 //	filed      hour= revision=
 //	tick       ms=0, which pass before it; +began: nobody led meanwhile, the sessions gone=FROM-TO have ended, and q= is configured anew
 //	batch      seq=, with commands on the lines below

@@ -49,6 +49,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.render(s.do(a.from(), &Tick{}))
 	case "raise":
 		return s.render(s.do(a.from(), &Raise{Format: format.Version(a.number("format", int64(format.Newest)))}))
+	case "takeover":
+		return s.render(s.do(a.from(), &TakeOver{}))
 	case "configured":
 		return s.render(s.do(a.from(), &Configured{Revision: a.number("revision", 1)}))
 	case "counts":

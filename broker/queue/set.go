@@ -38,6 +38,7 @@ type Set struct {
 	parked     parkedRuns
 	revision   uint64         // of the newest metadata that the leader may not have had; see Knows
 	configured int64          // revision of the metadata that the queues are configured by; see Configured
+	spent      uint64         // where the numbers of a new queue's letters begin at least; 0: there was no TakeOver
 	format     format.Version // what it computes, and writes in snapshots; see Raise
 	alarms     alarms
 	meter      meter // of what is used
@@ -156,6 +157,8 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 	}
 	return nil
 }
+
+func (*TakeOver) apply(s *Set) { s.renumberLetters() }
 
 func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 

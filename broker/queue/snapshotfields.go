@@ -38,8 +38,12 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 
 // codeLast codes what stands behind the queues, if there is any of it.
 func (s *Set) codeLast(w *codec.Codec) {
-	if s.format >= format.V3 && (s.configured != 0 || w.Reading && len(w.Data) > 0) {
+	follows := func(needed bool) bool { return s.format >= format.V3 && (needed || w.Reading && len(w.Data) > 0) }
+	if follows(s.configured != 0 || s.spent != 0) {
 		codec.Int64(w, &s.configured)
+	}
+	if follows(s.spent != 0) {
+		codec.Int64(w, &s.spent)
 	}
 }
 

@@ -48,6 +48,7 @@ var commands = [...]func(*Set) Command{
 	OpMove:        func(*Set) Command { return new(Move) },
 	OpTakeBack:    func(*Set) Command { return new(TakeBack) },
 	OpBegan:       func(*Set) Command { return new(Began) },
+	OpTakeOver:    func(*Set) Command { return new(TakeOver) },
 	OpSettleEarly: func(s *Set) Command { return (*SettleEarly)(&s.settles) },
 }
 
@@ -120,6 +121,7 @@ func (*SetJob) op() Op      { return OpSetJob }
 func (*Move) op() Op        { return OpMove }
 func (*TakeBack) op() Op    { return OpTakeBack }
 func (*Began) op() Op       { return OpBegan }
+func (*TakeOver) op() Op    { return OpTakeOver }
 func (*SettleEarly) op() Op { return OpSettleEarly }
 func (*Keep) op() Op        { return OpKeep }
 func (*Extend) op() Op      { return OpExtend }
@@ -140,6 +142,7 @@ func (c *Identify) code(w *codec.Codec) { c.Account.code(w) }
 func (c *Meter) code(w *codec.Codec)    { codec.Bool(w, &c.On) }
 func (c *Charge) code(w *codec.Codec)   { codeAccounts(w, &c.Accounts) }
 func (*Began) code(*codec.Codec)        {}
+func (*TakeOver) code(*codec.Codec)     {}
 
 func (c *Configured) code(w *codec.Codec) { codec.Int64(w, &c.Revision) }
 

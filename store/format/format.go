@@ -24,7 +24,7 @@ const (
 	// their vhost; jobs that move messages; dead letters that are not taken for others, nor passed on twice; encrypted vhosts, whose queues do not expire while they are closed; exchanges that are kept
 	// though they are not durable; consumers for which their session acknowledges, from the start or later; acknowledgements that are applied ahead of the disk;
 	// bindings that say their place in a consistent hash; stored patterns in all of PCRE's syntax; groups that know by which metadata they are configured;
-	// dead letters whose header CC routes no more.
+	// dead letters whose header CC routes no more; letters whose numbers rise also in a group that begins anew.
 	V3 Version = 3
 	// Newest is the highest that this program knows.
 	Newest = V3

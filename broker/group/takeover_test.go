@@ -1,0 +1,41 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// letterOf lets a message die, and gives the number of its letter.
+func (w *world) letterOf(q *topology.Queue) uint64 {
+	w.publish(0, q.ID, "dies")
+	var first, next uint64
+	for range 4 { // the queue may have to be declared first
+		w.onMachine(func(s *queue.Set) { first, next = s.OutboxNumbers(queue.ID(q.ID)) })
+	}
+	if first == next {
+		w.t.Fatal("no letter waits")
+	}
+	return next - 1
+}
+
+// TestAGroupThatBeginsAnewRepeatsNoNumberOfALetter: targets in other groups would take the letter for a copy, and drop it.
+func TestAGroupThatBeginsAnewRepeatsNoNumberOfALetter(t *testing.T) {
+	w := newWorld(t)
+	q := w.declare("q", protocol.Field{Key: "x-dead-letter-exchange", Value: "x"}, protocol.Field{Key: "x-max-length", Value: int32(0)})
+	before := w.letterOf(q)
+	hooks := w.group.hooks
+	w.must(w.group.Close())
+	w.now.Add(1000)
+	var err error
+	w.seq = 0
+	w.group, err = Open(1, w.host, []uint64{1}, w.inboxes, hooks, zerolog.Nop())
+	w.must(err)
+	if after := w.letterOf(q); after <= before {
+		t.Errorf("letter %d comes after letter %d", after, before)
+	}
+}
