@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/rs/zerolog"
@@ -38,4 +39,15 @@ func TestAGroupThatBeginsAnewRepeatsNoNumberOfALetter(t *testing.T) {
 	if after := w.letterOf(q); after <= before {
 		t.Errorf("letter %d comes after letter %d", after, before)
 	}
+}
+
+// TestANewLeaderWaitsForNoRevisionOfAnotherStore: the log was restored from a backup, and the metadata count their revisions anew.
+func TestANewLeaderWaitsForNoRevisionOfAnotherStore(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&queue.Knows{Revision: 1_000_000})
+	w.lead(false)
+	w.lead(true)
+	w.publish(1, 7, "for a queue that was deleted")
+	w.onMachine(func(*queue.Set) {})
+	w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
 }

@@ -158,7 +158,12 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 	return nil
 }
 
-func (*TakeOver) apply(s *Set) { s.renumberLetters() }
+// apply forgets the revision that leaders before were to wait for: a store that was restored counts anew, and would never reach it. This leader
+// takes no queue for deleted before it has all that the store had when it began.
+func (*TakeOver) apply(s *Set) {
+	s.revision = 0
+	s.renumberLetters()
+}
 
 func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 
