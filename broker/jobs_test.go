@@ -161,3 +161,54 @@ func TestUsersPayForWhatTheyImport(t *testing.T) {
 	p.Account()
 	eventually(t, "ann pays for one, the operator for none", func() bool { return p.bill("") == "a guest 12: 1 0; b ann 12: 1 0; " })
 }
+
+// withMemory are the exchanges that keep something of a message, by their declarations.
+var withMemory = []string{
+	`{"type":"x-recent-history"}`,
+	`{"type":"x-delayed-message","arguments":{"x-delayed-type":"fanout"}}`,
+	`{"type":"x-message-deduplication","arguments":{"x-cache-size":10}}`,
+}
+
+// TestAJobTakesNoMemoryOfAnExchangeForATarget: without a queue behind it, the message would be gone.
+func TestAJobTakesNoMemoryOfAnExchangeForATarget(t *testing.T) {
+	for _, exchange := range withMemory {
+		p := startMover(t, `{"x-delay":1}`)
+		p.call("guest", "PUT", "/exchanges/a/x", exchange)
+		if got := p.outcome(p.move("ann", `{"to":{"exchange":"x"}}`)); got != "0 map[nowhere_to_go:1]" {
+			t.Errorf("%s without a binding: %s", exchange, got)
+			continue
+		}
+		p.call("guest", "POST", "/bindings/a/e/x/q/to", "{}")
+		if got := p.outcome(p.move("ann", `{"to":{"exchange":"x"}}`)); got != oneMoved {
+			t.Errorf("%s with a binding: %s", exchange, got)
+		}
+	}
+}
+
+// TestAJobPassesADeduplicatingExchange, which knows the key of every message that has come through it.
+func TestAJobPassesADeduplicatingExchange(t *testing.T) {
+	p := startMover(t, `{"x-deduplication-header":"key"}`)
+	p.call("guest", "PUT", "/exchanges/a/x", withMemory[2])
+	p.call("guest", "POST", "/bindings/a/e/x/q/to", "{}")
+	p.call("guest", "POST", "/exchanges/a/x/publish",
+		`{"routing_key":"","properties":{"headers":{"x-deduplication-header":"key"}},"payload":"","payload_encoding":"string"}`)
+	has := func() int { return len(p.call("guest", "GET", "/queues/a/to/messages", "")["messages"].([]any)) }
+	eventually(t, "the first has passed", func() bool { return has() == 1 })
+	if got := p.outcome(p.move("ann", `{"to":{"exchange":"x"}}`)); got != oneMoved || has() != 2 {
+		t.Errorf("%s, and the target has %d", got, has())
+	}
+}
+
+// TestAMessageComesBackThoughAnExchangeRemembersIt: the only queue that it was on its way to is deleted.
+func TestAMessageComesBackThoughAnExchangeRemembersIt(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("guest", "PUT", "/exchanges/a/x", withMemory[0])
+	p.call("guest", "PUT", "/queues/a/full", `{"durable":true,"arguments":{"x-max-length":0,"x-overflow":"reject-publish"}}`)
+	p.call("guest", "POST", "/bindings/a/e/x/q/full", "{}")
+	job := p.move("ann", `{"to":{"exchange":"x"}}`)
+	eventually(t, "the job waits", func() bool { return p.call("guest", "GET", job, "")["problem"] != nil })
+	p.call("guest", "DELETE", "/queues/a/full", "")
+	if got := p.outcome(job); got != "0 map[queue_deleted:1]" {
+		t.Error(got)
+	}
+}

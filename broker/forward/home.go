@@ -70,15 +70,16 @@ func Revive(m *message.Message) {
 	}
 }
 
-// move hands what somebody moves to its new queues. If none of them is left the message comes back.
+// move hands what somebody moves to its new queues. If none of them is left, or only the history of an exchange, the message comes back.
 func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Message, l *fetched) letter {
-	route, vhost := &routing.Route{}, from.VHost
+	route, vhost := &routing.Route{Unroutable: true}, from.VHost
 	for _, id := range l.To.Queues {
 		q := c.QueueByID(uint64(id))
 		if q == nil {
 			continue
 		}
 		vhost = q.VHost // the same for all
+		route.Unroutable = route.Unroutable && q.Hidden() && q.Config.Type != queue.Relay
 		route.Held = route.Held || q.Hidden()
 		route.Delays = route.Delays || q.Config.Type == queue.Relay && !q.Config.Dedup
 		at := slices.IndexFunc(route.Groups, func(g routing.GroupQueues) bool { return g.Group == q.Group })
@@ -88,7 +89,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		}
 		route.Groups[at].Queues = append(route.Groups[at].Queues, id)
 	}
-	if route.Empty() {
+	if route.Unroutable {
 		return letter{back: true}
 	}
 	p, err := f.pairs.Of(vhost)

@@ -98,11 +98,24 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	if x == nil || !r.may(topology.Write, v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
 		return false
 	}
-	for _, g := range routing.Find(v, x, routing.NewMessage(key, m.Props)).Groups {
-		to.Queues = append(to.Queues, g.Queues...)
+	want := routing.NewMessage(key, m.Props)
+	want.Through = true // a deduplicating exchange would drop what has come through it before
+	route := routing.Find(v, x, want)
+	to.Queues = queuesOf(route)
+	if route.Delays {
+		want.Due = true
+		route = routing.Find(v, x, want)
 	}
-	slices.Sort(to.Queues)
-	return len(to.Queues) > 0 && !slices.Contains(to.Queues, r.from.ID)
+	return !route.Unroutable && !slices.Contains(queuesOf(route), r.from.ID)
+}
+
+// queuesOf gives the queues on a route, in order.
+func queuesOf(route *routing.Route) (list []queue.ID) {
+	for _, g := range route.Groups {
+		list = append(list, g.Queues...)
+	}
+	slices.Sort(list)
+	return list
 }
 
 // withinLimits tells whether a message could be published where it is to go. One that only changes its queue within the vhost takes no more

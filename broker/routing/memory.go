@@ -23,7 +23,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	w.route.Kept, w.route.Held = false, true
 	switch x.Remembering() {
 	case matching.Delays:
-		if _, delayed := Delay(w.m.Headers); !delayed {
+		if _, delayed := Delay(w.m.Headers); !delayed || w.m.Due {
 			return false
 		}
 		w.route.Delays = true

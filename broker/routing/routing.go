@@ -47,6 +47,8 @@ type Message struct {
 	Released string
 	// Through tells that no deduplicating exchange holds the message: the route is where they would send it.
 	Through bool
+	// Due tells the same of exchanges that delay.
+	Due bool
 }
 
 // NewMessage is a message with a routing key and properties, which are borrowed.
