@@ -10,8 +10,11 @@ import (
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/matching"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // ErrNoQueue is returned, wrapped, for a message whose queue is not there.
@@ -61,7 +64,7 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 	return d.wait(ctx, len(list))
 }
 
-// depositedIn finds a message's queue, nil if there is none.
+// depositedIn finds a message's queue, nil if there is none. Exports of the first release do not say that an exchange held a message: its delay does.
 func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 	v := c.VHost(m.VHost)
 	if v == nil {
@@ -70,7 +73,9 @@ func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 	if q := v.Queue(m.Queue); q != nil && !m.Held {
 		return q
 	}
-	if x := v.Exchange(m.Queue); x != nil {
+	headers, _ := protocol.Properties(m.Props).Headers()
+	_, delayed := routing.Delay(headers)
+	if x := v.Exchange(m.Queue); x != nil && (m.Held || delayed && x.Remembering() == matching.Delays) {
 		return x.Memory
 	}
 	return nil

@@ -2,11 +2,15 @@ package broker_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/jsonline"
 )
 
 // call makes a request of the API as a user whose password is their name, which has to succeed.
@@ -210,5 +214,20 @@ func TestAMessageComesBackThoughAnExchangeRemembersIt(t *testing.T) {
 	p.call("guest", "DELETE", "/queues/a/full", "")
 	if got := p.outcome(job); got != "0 map[queue_deleted:1]" {
 		t.Error(got)
+	}
+}
+
+// TestADepositTakesNoExchangeForAMissingQueue, but for what waited in it by an export of the first release, which did not say so.
+func TestADepositTakesNoExchangeForAMissingQueue(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("guest", "PUT", "/exchanges/a/x", withMemory[1])
+	for delay, want := range map[int]error{-1000: broker.ErrNoQueue, 1000: nil} {
+		m, err := jsonline.Parse(fmt.Appendf(nil, `{"vhost":"a","queue":"x","properties":{"headers":{"x-delay":%d}}}`, delay))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Deposit(t.Context(), []jsonline.Message{m}); !errors.Is(err, want) {
+			t.Errorf("with x-delay %d: %v", delay, err)
+		}
 	}
 }
