@@ -263,7 +263,7 @@ func (b *Broker) startGroups() error {
 	if c.Cluster != nil && c.Cluster.Picture != nil {
 		b.groups.env.MayRoute = c.Cluster.Picture.Holds
 	}
-	b.groups.workers = jobs.New(&jobs.Env{Catalog: b.editor.Catalog, Clock: c.Clock, Keys: b.keys, Rates: &b.registry.Rates, Logger: c.area("queue")})
+	b.groups.workers = jobs.New(&jobs.Env{Catalog: b.editor.Catalog, Clock: c.Clock, Keys: b.keys, Rates: &b.registry.Rates, MayRoute: b.groups.env.MayRoute, Logger: c.area("queue")})
 	direct := oplog.DirectHost{Clock: c.Clock}
 	durable := c.Log
 	if durable == nil {

@@ -29,7 +29,9 @@ type Env struct {
 	Clock   func() int64  // milliseconds since the epoch
 	Keys    *sealing.Keys // of encrypted vhosts; nil: there are none
 	Rates   *limits.Rates // for the quotas
-	Logger  zerolog.Logger
+	// MayRoute tells whether the Catalog is the newest. Nil: it always is.
+	MayRoute func() bool
+	Logger   zerolog.Logger
 }
 
 // Workers are those who work on the jobs of this node's queues, one for each queue that has any.

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -48,6 +49,9 @@ func (w *Workers) step(at key) (more bool, err error) {
 	keys, err := w.env.Keys.VHost(w.ctx, o.origin.VHost)
 	if err != nil {
 		return true, err // it waits
+	}
+	if w.env.MayRoute != nil && !w.env.MayRoute() {
+		return true, errors.New("the node does not know whether its metadata are the newest")
 	}
 	r := &router{catalog: w.env.Catalog(), rates: w.env.Rates, task: &task, from: &o.origin, move: move, targets: map[string]uint32{}}
 	search := &browse.Search{Group: at.group, Queue: at.queue, Match: match, Keys: keys, End: o.job.At, Last: o.job.Last}

@@ -1,0 +1,54 @@
+package jobs
+
+import (
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/meta"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// startJob makes a group with an empty queue, and a job for it that nobody works on.
+func startJob(t *testing.T) (*topology.Editor, key) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	editor, err := topology.Open(t.Context(), meta.NewMemory(nil, 0), topology.Options{Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }})
+	must(err)
+	_, err = editor.PutVHost(t.Context(), "/", nil)
+	must(err)
+	q, err := editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q"}, topology.Unlimited("anybody"), nil)
+	must(err)
+	hooks := group.Hooks{Catalog: editor.Catalog, FirstSession: 1, Work: func(*group.Group, queue.ID) {}}
+	g, err := group.Open(1, oplog.DirectHost{Clock: func() int64 { return 1 }}, []uint64{1}, group.NewInboxes(1), hooks, zerolog.Nop())
+	must(err)
+	t.Cleanup(func() { must(g.Close()) })
+	at := key{g, queue.ID(q.ID)}
+	_, err = group.Asked(t.Context(), g, (*queue.Set).Entry) // the queue is declared by then
+	must(err)
+	var b queue.Batch
+	b.Add(&queue.StartJob{Queue: at.queue, Task: []byte(`{"checked":true,"to":"nowhere"}`)})
+	must(g.Carry(t.Context(), &b, func(s *queue.Set) bool { return len(s.Jobs(at.queue)) == 1 }))
+	return editor, at
+}
+
+// TestAJobWaitsForTheNewestMetadata: older ones may lack a queue or a binding, or have a permission that was taken away.
+func TestAJobWaitsForTheNewestMetadata(t *testing.T) {
+	editor, at := startJob(t)
+	for _, newest := range []bool{false, true} {
+		w := New(&Env{Catalog: editor.Catalog, Clock: func() int64 { return 1 }, MayRoute: func() bool { return newest }})
+		again, _ := w.step(at)
+		done, err := group.Asked(t.Context(), at.group, func(s *queue.Set) bool { return s.Jobs(at.queue)[0].State == queue.JobDone })
+		if err != nil || !again || done != newest {
+			t.Errorf("newest %t: done %t, goes on %t, %v", newest, done, again, err)
+		}
+		w.Close()
+	}
+}
