@@ -2,6 +2,7 @@ package topology
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology/check"
@@ -30,7 +31,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	case "quorum":
 		c.Type, c.DeliveryLimit = queue.Quorum, s.deliveryLimit()
 	case "stream":
-		c.Type = queue.Stream
+		c.Type, s.arguments = queue.Stream, q.argumentsLeft()
 	}
 	c.MaxAgeMs = s.age()
 	c.SegmentBytes = max(s.lowest("stream-max-segment-size-bytes"), 0)
@@ -57,6 +58,14 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	c.SingleActive, c.Dedup = single == true, dedup == true && q.Type != "stream"
 	s.retry(&c)
 	return c
+}
+
+// argumentsLeft gives the arguments that no policy sets too. In a stream, as in RabbitMQ, a policy counts even if it is more generous.
+func (q *Queue) argumentsLeft() protocol.Table {
+	return slices.DeleteFunc(slices.Clone(q.Table), func(f protocol.Field) bool {
+		name := strings.TrimPrefix(f.Key, "x-")
+		return q.Policy.Value(name) != nil || q.Operator.Value(name) != nil
+	})
 }
 
 func (s *settings) argumentNumber(name string) (int64, bool) {

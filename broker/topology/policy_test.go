@@ -302,3 +302,21 @@ func TestListenersHearOfConfigurations(t *testing.T) {
 		t.Error("its id leads to another")
 	}
 }
+
+// TestAStreamsPolicyGoesBeforeItsArguments, so that it can keep more than it was declared to.
+func TestAStreamsPolicyGoesBeforeItsArguments(t *testing.T) {
+	w := newWorld(t)
+	w.queue("s", with("x-queue-type", "stream", "x-max-age", "1s", "x-max-length-bytes", int64(10), "x-stream-max-segment-size-bytes", int64(1)))
+	for _, c := range []struct{ name, definition, want string }{
+		{"p", `{"initial-cluster-size":1}`, "1000 10 1"},
+		{"p", `{"max-age":"1m","max-length-bytes":100,"stream-max-segment-size-bytes":5}`, "60000 100 5"},
+		{"op", `{"max-length-bytes":50}`, "60000 50 5"},
+		{"op", `{"max-length-bytes":500}`, "60000 100 5"},
+	} {
+		w.policy(c.name, "queues", "^s", 0, c.definition)
+		config := w.vhost().Queue("s").Config
+		if got := fmt.Sprint(config.MaxAgeMs, config.MaxLengthBytes, config.SegmentBytes); got != c.want {
+			t.Errorf("with %s %s: %s, want %s", c.name, c.definition, got, c.want)
+		}
+	}
+}
