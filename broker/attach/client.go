@@ -228,7 +228,7 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 // handInAgain goes on from what is not answered. It gives false for a session that the group no longer knows, or that it may have
 // known: what it has handed in may have been applied before all sessions of the node were ended, and must not be again.
 func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
-	forgotten := last < s.last || ended && last == 0 && slices.ContainsFunc(s.pending, func(p pending) bool { return p.handed && !p.applied })
+	forgotten := s.outdated || last < s.last || ended && last == 0 && slices.ContainsFunc(s.pending, func(p pending) bool { return p.handed && !p.applied })
 	switch {
 	case !forgotten || s.key.Node == queue.Forwarders:
 		c.handInFrom(s, 0)
@@ -237,6 +237,9 @@ func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
 		c.tell(s, s.groupLost(c.Group))
 		s.stale = last > 0
 	default:
+		if last > 0 { // a group that has begun anew knows it as it was earlier
+			c.handIn(&pending{batch: oplog.Batch{Data: ending(s.key)}})
+		}
 		return false
 	}
 	return true

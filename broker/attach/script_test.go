@@ -110,6 +110,8 @@ func (s *script) tellClient(w words) (said []group.Event) {
 		c.Leads(node)
 	case "lost":
 		c.Lost(node)
+	case "renewed":
+		c.Renewed()
 	case "failed":
 		c.Failed(node, epoch)
 	case "hears":

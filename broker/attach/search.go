@@ -200,6 +200,11 @@ func (c *Client) Failed(node, epoch uint64) {
 
 // Renewed is told that the group has begun anew, in another era.
 func (c *Client) Renewed() {
+	for _, s := range c.sessions {
+		for _, con := range s.consumers {
+			s.outdated = s.outdated || con.seen > 0
+		}
+	}
 	c.again(0)
 }
 

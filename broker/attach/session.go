@@ -17,6 +17,7 @@ type session struct {
 	base      uint64 // number of the session's last batch before its numbers began anew, see transient.go
 	newest    uint64 // and of its last one
 	stale     bool   // the group may know the session under its old numbers
+	outdated  bool   // it has had deliveries in an era before: their numbers may stand for other messages now
 	consumers map[uint32]*consumer
 	resume    []queue.Seen // consumers of which the leader is to say again what they lack
 	owed      int          // bytes that the leader was not told of yet, as taken
