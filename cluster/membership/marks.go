@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -24,7 +26,7 @@ var ErrTwice = errors.New("another process has started with a copy of this node'
 // CheckCopy tells whether the data directory with an identity, whose newest number is given, has everything that its node has
 // promised. The error is ErrOldCopy if not.
 func (v *View) CheckCopy(uuid string, number uint64) error {
-	id := v.Identify(uuid)
+	id := v.Number(uuid)
 	if newest := max(v.Marks[id], v.joined[id]); id != 0 && newest > number {
 		return fmt.Errorf("%w (its number is %d, and was %d)", ErrOldCopy, number, newest)
 	}
@@ -52,14 +54,34 @@ func (v *View) Identify(uuid string) uint64 {
 	return 0
 }
 
+// Number is Identify, but it also gives a node that was displaced: its directory was only missing, and groups may still need its vote.
+func (v *View) Number(uuid string) uint64 {
+	id, _ := strconv.ParseUint(strings.TrimPrefix(v.named[uuid], namePrefix), 10, 64) // 0 if there is no such key
+	if _, displaced := v.Marks[id]; displaced {
+		return id
+	}
+	return v.Identify(uuid)
+}
+
+// displacement forgets a node whose name another takes. Its newest number stays, by which it can come back as who it was. Since format.V3.
+func (v *View) displacement(n *Node) []meta.Op {
+	if v.Format < format.V3 {
+		return removal(n)
+	}
+	return append(departure(n), markOp(n.ID, max(v.Marks[n.ID], v.joined[n.ID])))
+}
+
+func markOp(node, number uint64) meta.Op {
+	return meta.Op{Key: numbered(markPrefix, node), Value: strconv.AppendUint(nil, number, 10)}
+}
+
 // Mark notes the newest number in a node's data directory. The error is ErrTwice if somebody else has its identity.
 func (r *Registry) Mark(ctx context.Context, n Node, number uint64) error {
 	v := r.View()
 	if v.joined[n.ID] != n.Life {
 		return ErrTwice
 	}
-	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)},
-		meta.Op{Key: numbered(markPrefix, n.ID), Value: strconv.AppendUint(nil, number, 10)}, meta.Op{Key: nameKey(n.ID), Value: []byte(n.UUID)})
+	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)}, markOp(n.ID, number), meta.Op{Key: nameKey(n.ID), Value: []byte(n.UUID)})
 }
 
 // Witness gives a key that a node writes when it joins and with each mark, and that is never removed, and its revision. The key is ""

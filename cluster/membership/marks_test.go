@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -43,5 +44,31 @@ func TestAnOldCopyIsKnown(t *testing.T) {
 	}
 	if err := r.Forget(ctx, n.ID); err != nil || len(r.View().Marks) > 0 {
 		t.Errorf("%v; numbers %v", err, r.View().Marks)
+	}
+}
+
+// TestADisplacedNodeComesBackAsWhoItWas, unless it is an old copy, an operator has forgotten it, or the upgrade is not finalised.
+func TestADisplacedNodeComesBackAsWhoItWas(t *testing.T) {
+	for version, want := range map[format.Version]uint64{format.V2: 3, format.V3: 1} {
+		r := open(t, meta.NewMemory(nil, 0))
+		join := func(uuid string) uint64 {
+			t.Helper()
+			n, err := r.Join(t.Context(), Node{UUID: uuid, Name: "n", Life: 100, Begins: version})
+			must(t, err)
+			return n.ID
+		}
+		join("a")
+		join("b")
+		if err := r.View().CheckCopy("a", 99); errors.Is(err, ErrOldCopy) != (want == 1) {
+			t.Errorf("format %d: an old copy: %v", version, err)
+		}
+		must(t, r.View().CheckCopy("a", 100))
+		if id := join("a"); id != want || len(r.View().Nodes) != 1 {
+			t.Errorf("format %d: it is node %d of %v", version, id, r.View().Nodes)
+		}
+		must(t, r.Forget(t.Context(), want))
+		if id := join("a"); id <= max(want, 2) {
+			t.Errorf("format %d: it was forgotten, and is node %d", version, id)
+		}
 	}
 }

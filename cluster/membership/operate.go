@@ -32,8 +32,13 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 }
 
 // removal deletes what is known of a node.
-func removal(n *Node) (ops []meta.Op) {
-	for _, key := range []string{knownPrefix + n.UUID, numbered(drainedPrefix, n.ID), numbered(vacatedPrefix, n.ID), numbered(markPrefix, n.ID)} {
+func removal(n *Node) []meta.Op {
+	return append(departure(n), meta.Op{Key: numbered(markPrefix, n.ID), Delete: true})
+}
+
+// departure deletes all of that but its mark.
+func departure(n *Node) (ops []meta.Op) {
+	for _, key := range []string{knownPrefix + n.UUID, numbered(drainedPrefix, n.ID), numbered(vacatedPrefix, n.ID)} {
 		ops = append(ops, meta.Op{Key: key, Delete: true})
 	}
 	return ops

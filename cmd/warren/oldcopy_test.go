@@ -59,3 +59,32 @@ func TestAnOldCopyDoesNotVote(t *testing.T) {
 	l.ch = l.confirms()
 	l.holds(6, 21)
 }
+
+// TestDirectoriesThatWereOnlyMissing: two of three nodes start once without their volumes, as new nodes. With the volumes back they are who
+// they were, and the groups go on, with what only these two had.
+func TestDirectoriesThatWereOnlyMissing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	l := startLosing(t)
+	l.nodes[2].stop()
+	l.fill(6, 5)
+	l.lose(0)
+	l.lose(1)
+	for i := range l.nodes {
+		l.begin(i)
+	}
+	for i := range 2 {
+		l.nodes[i].ready()
+		l.nodes[i].stop()
+		dir := filepath.Join(l.dir, fmt.Sprint("n", i+1))
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".lost", dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.begin(0)
+	l.begin(1)
+	l.sound(4, 6)
+	l.ch = l.confirms()
+	l.holds(6, 5)
+}

@@ -62,7 +62,7 @@ var errNotFirst = errors.New("holds the messages of a broker that was alone: it 
 // bring copies the metadata to a cluster that has none. From then on the broker does not start alone.
 func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	v := n.registry.View()
-	if v.Identify(uuid) != 0 {
+	if v.Number(uuid) != 0 {
 		return nil
 	}
 	if len(v.Nodes) > 0 {

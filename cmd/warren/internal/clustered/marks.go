@@ -24,7 +24,7 @@ const markTime = 5 * time.Second
 // node can begin anew instead.
 func (n *Node) checkCopy(uuid string) error {
 	v := n.registry.View()
-	id := v.Identify(uuid)
+	id := v.Number(uuid)
 	if id == 0 {
 		return nil
 	}
