@@ -47,8 +47,8 @@ type Options struct {
 	// SetBack is told, once, that etcd was restored from a snapshot: the Store is of no use any more. It must not wait. Nil: nobody
 	// wants to know.
 	SetBack func(error)
-	// Witness gives a key, in full, that is never removed, and a revision at which it was written: see CheckWitness. Nil, or "": there is none.
-	Witness func() (key string, revision int64)
+	// Witness gives a pair, with its key in full, that is never removed and keeps its value: see CheckWitness. It may be nil, or give nil.
+	Witness func() *meta.KV
 	Logger  zerolog.Logger
 }
 

@@ -77,6 +77,9 @@ func (s *Store) keepAlive() {
 			continue
 		}
 		s.lease.set(0)
+		if errors.Is(s.CheckWitness(s.ctx), ErrSetBack) { // there, its number may be another node's
+			return
+		}
 		s.Logger.Warn().Err(err).Msg("the node's lease is lost; taking another")
 		for pause := pauseLeast; s.grant(s.ctx, s.Timeout) != nil && s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 			s.sleep(pause)

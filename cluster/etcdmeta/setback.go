@@ -1,6 +1,7 @@
 package etcdmeta
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -28,15 +29,17 @@ func (s *Store) CheckWitness(ctx context.Context) error {
 	if s.Witness == nil {
 		return nil
 	}
-	key, least := s.Witness()
-	if key == "" {
+	w := s.Witness()
+	if w == nil {
 		return nil
 	}
-	response, err := s.Client.Get(ctx, key, clientv3.WithKeysOnly())
-	if err != nil || len(response.Kvs) > 0 && response.Kvs[0].ModRevision >= least {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	response, err := s.Client.Get(ctx, w.Key)
+	if err != nil || len(response.Kvs) > 0 && response.Kvs[0].ModRevision >= w.Revision && bytes.Equal(response.Kvs[0].Value, w.Value) {
 		return err
 	}
-	return s.setBack(fmt.Errorf("%w: it lacks what was written to %s at revision %d", ErrSetBack, key, least))
+	return s.setBack(fmt.Errorf("%w: it lacks what was written to %s at revision %d", ErrSetBack, w.Key, w.Revision))
 }
 
 // setBack tells it, and gives it back.

@@ -229,3 +229,30 @@ func keptAtRestore(t *testing.T, dir string) (queues []string) {
 	slices.Sort(queues)
 	return queues
 }
+
+// TestAFrontendThatHasMetAnEmptyEtcd got a number there which in the restored one is another node's. It does not pass for that node.
+func TestAFrontendThatHasMetAnEmptyEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	n := newNodeWithEtcd(t)
+	n.launch()
+	n.ready()
+	n.fill("q", nil)
+	n.snapshot("right")
+	n.serve("empty", n.at[1])
+	front := &nodeWithEtcd{t: t, dir: t.TempDir(), at: append(freePorts(t, 1), n.at[1])}
+	front.launch("--role", "frontend", "--node-name", "front")
+	eventually(t, "it has joined", func() bool {
+		_, err := os.Stat(filepath.Join(front.dir, "n1", "etcd-revision"))
+		return err == nil
+	})
+	n.serve("right", n.at[1])
+	n.launch()
+	n.ready()
+	within(t, clusterPatience, "it starts again, and serves", func() bool {
+		_, after, _ := strings.Cut(front.stdout.String(), "etcd was set back")
+		return strings.Contains(after, "Server startup complete")
+	})
+	front.has("q")
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
@@ -81,7 +82,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	p.undo = []func() error{p.journal.Close, p.remote.end}
 	p.opened = sync.OnceValue(p.open)
 	err = p.begin(ctx)
-	if errors.Is(err, membership.ErrOldCopy) {
+	if errors.Is(err, membership.ErrOldCopy) || errors.Is(err, etcdmeta.ErrSetBack) {
 		return p.again(err)
 	}
 	if errors.Is(err, errNeedsReset) && p.socket != nil { // which takes a process

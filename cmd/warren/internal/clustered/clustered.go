@@ -97,8 +97,9 @@ type Node struct {
 	ways      *detour.Ways
 	again     chan struct{} // one place: the controller is to look at once
 
-	witnessed  atomic.Pointer[witnessed] // nil: it has not joined
-	wasSetBack atomic.Bool
+	witness  atomic.Pointer[meta.KV] // nil: it has not joined
+	unbroken context.Context         // ends when etcd is found to be set back
+	breakOff context.CancelCauseFunc
 
 	stop      context.CancelFunc
 	rested    bool
@@ -119,6 +120,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 func newNode(o Options) *Node {
 	n := &Node{Options: o, again: make(chan struct{}, 1)}
 	n.upgrade.node = n
+	n.unbroken, n.breakOff = context.WithCancelCause(context.Background())
 	n.ways = newWays(n)
 	return n
 }
@@ -220,7 +222,7 @@ func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node,
 }
 
 func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Store) (*etcdmeta.Store, error) {
-	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness, Logger: n.Logger}
+	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Logger: n.Logger}
 	if n.Embed != nil {
 		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
@@ -277,6 +279,8 @@ func (n *Node) control(ctx context.Context) error {
 	select {
 	case <-some:
 		return nil
+	case <-n.unbroken.Done():
+		return context.Cause(n.unbroken)
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the cluster's groups: %w", ctx.Err())
 	}

@@ -90,7 +90,7 @@ func (n *Node) mark(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, markTime)
 	defer cancel()
 	raised, err := n.Directory.RaiseMark()
-	if _, witnessed := n.witness(); err == nil && (raised || n.metadata.Changed() > witnessed) {
+	if err == nil && (raised || n.metadata.Changed() > n.witness.Load().Revision) {
 		err = n.noteMark(ctx)
 	}
 	if errors.Is(err, membership.ErrTwice) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/cluster/authority"
-	"github.com/warrenmq/warren/cluster/etcdmeta"
 	"github.com/warrenmq/warren/store/entries"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // Groups delete the queues that the metadata do not name. So a node has to be sure that etcd is the one it had, with all that it had: not
@@ -53,7 +53,7 @@ func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
 func (n *Node) keepStored(groups []uint64) error {
 	to, err := n.Logs.Store.KeepCopy("before-etcd-restore")
 	if err != nil {
-		return fmt.Errorf("%w, and the messages of queues that it lacks cannot be kept: %w", etcdmeta.ErrSetBack, err)
+		return fmt.Errorf("etcd was set back, and the messages of queues that it lacks cannot be kept: %w", err)
 	}
 	n.Logger.Warn().Str("copy", to).Msg("etcd was set back to an earlier state: queues that were declared since are gone. " +
 		"warren store export writes their messages from the copy; remove that when you no longer need it")
@@ -65,30 +65,16 @@ func (n *Node) keepStored(groups []uint64) error {
 	return noteWitness(n.Dir, 0) // one copy is enough, should this start fail
 }
 
-// witness is the key of this node, in full, and the revision that etcd has to have of it at least.
-func (n *Node) witness() (key string, revision int64) {
-	if w := n.witnessed.Load(); w != nil {
-		return w.key, w.revision
-	}
-	return "", 0
-}
-
-// witnessed is what witness gives.
-type witnessed struct {
-	key      string
-	revision int64
-}
-
 // keepWitness notes the revision of the key, which was just written.
 func (n *Node) keepWitness() error {
 	key, revision := n.registry.View().Witness(n.Self.UUID)
-	n.witnessed.Store(&witnessed{n.Prefix + membersPart + key, revision})
+	n.witness.Store(&meta.KV{Key: n.Prefix + membersPart + key, Value: []byte(n.Self.UUID), Revision: revision})
 	return noteWitness(n.Dir, revision)
 }
 
-// setBack is told that etcd was set back while the node runs.
+// setBack is told that etcd was set back while the node runs, or starts.
 func (n *Node) setBack(why error) {
-	n.wasSetBack.Store(true)
+	n.breakOff(why)
 	if n.Anew != nil {
 		n.Anew(why)
 	}
@@ -96,7 +82,7 @@ func (n *Node) setBack(why error) {
 
 // noteSetBack tells the next start of it, which might not see it: the snapshot may be newer than the witness.
 func (n *Node) noteSetBack() error {
-	if !n.wasSetBack.Load() || n.witnessed.Load() == nil {
+	if n.unbroken.Err() == nil || n.witness.Load() == nil {
 		return nil
 	}
 	return noteWitness(n.Dir, math.MaxInt64)
