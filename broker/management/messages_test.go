@@ -71,3 +71,17 @@ func TestPublishTakesWhatScriptsWrite(t *testing.T) {
 	}
 	w.do(400, "POST", publishPath, publishing(`{"headers":null}`, "hi", "string"))
 }
+
+// TestALimitOfNoConnectionsKeepsMessagesOutAndIn, as in RabbitMQ: it is the way to lock a vhost or a user.
+func TestALimitOfNoConnectionsKeepsMessagesOutAndIn(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for _, limit := range []string{"/vhost-limits/%2F/max-connections", "/user-limits/guest/max-connections"} {
+		w.do(204, "PUT", limit, `{"value":0}`)
+		w.do(401, "POST", publishPath, publishing("{}", "hi", "string"))
+		w.do(401, "POST", "/queues/%2F/q/get", `{"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}`)
+		w.do(204, "DELETE", "/queues/%2F/q/contents", "")
+		w.do(204, "PUT", limit, `{"value":1}`)
+		w.do(200, "POST", publishPath, publishing("{}", "hi", "string"))
+	}
+}

@@ -47,7 +47,7 @@ func (q *request) publish() (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := q.dial(x.VHost)
+	c, err := q.dialAsClient(x.VHost)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 	if count < 0 { // as RabbitMQ: all there are
 		count = messagesMax
 	}
-	c, err := q.dial(one.VHost)
+	c, err := q.dialAsClient(one.VHost)
 	if err != nil {
 		return nil, err
 	}

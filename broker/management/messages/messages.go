@@ -116,3 +116,12 @@ func (q *request) dial(vhost string) (*client.Conn, error) {
 	}
 	return c, err
 }
+
+// dialAsClient is dial for publishing and getting. The connection counts toward no limit, but one of 0 is meant to keep everybody out.
+func (q *request) dialAsClient(vhost string) (*client.Conn, error) {
+	none := func(limit int64, limited bool) bool { return limited && limit == 0 }
+	if u := q.Catalog.User(q.Principal.Name()); none(q.Catalog.VHost(vhost).Limit("max-connections")) || u != nil && none(u.Limit("max-connections")) {
+		return nil, api.ErrRefused
+	}
+	return q.dial(vhost)
+}
