@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -54,21 +53,13 @@ func (v *View) Identify(uuid string) uint64 {
 	return 0
 }
 
-// Number is Identify, but it also gives a node that was displaced: its directory was only missing, and groups may still need its vote.
+// Number is Identify, but it also gives a node that was forgotten, if its mark was kept: see removal.
 func (v *View) Number(uuid string) uint64 {
 	id, _ := strconv.ParseUint(strings.TrimPrefix(v.named[uuid], namePrefix), 10, 64) // 0 if there is no such key
-	if _, displaced := v.Marks[id]; displaced {
+	if _, kept := v.Marks[id]; kept {
 		return id
 	}
 	return v.Identify(uuid)
-}
-
-// displacement forgets a node whose name another takes. Its newest number stays, by which it can come back as who it was. Since format.V3.
-func (v *View) displacement(n *Node) []meta.Op {
-	if v.Format < format.V3 {
-		return removal(n)
-	}
-	return append(departure(n), markOp(n.ID, max(v.Marks[n.ID], v.joined[n.ID])))
 }
 
 func markOp(node, number uint64) meta.Op {

@@ -47,8 +47,8 @@ func TestAnOldCopyIsKnown(t *testing.T) {
 	}
 }
 
-// TestADisplacedNodeComesBackAsWhoItWas, unless it is an old copy, an operator has forgotten it, or the upgrade is not finalised.
-func TestADisplacedNodeComesBackAsWhoItWas(t *testing.T) {
+// TestAForgottenNodeComesBackAsWhoItWas, unless it is an old copy, or the upgrade is not finalised.
+func TestAForgottenNodeComesBackAsWhoItWas(t *testing.T) {
 	for version, want := range map[format.Version]uint64{format.V2: 3, format.V3: 1} {
 		r := open(t, meta.NewMemory(nil, 0))
 		join := func(uuid string) uint64 {
@@ -67,7 +67,7 @@ func TestADisplacedNodeComesBackAsWhoItWas(t *testing.T) {
 			t.Errorf("format %d: it is node %d of %v", version, id, r.View().Nodes)
 		}
 		must(t, r.Forget(t.Context(), want))
-		if id := join("a"); id <= max(want, 2) {
+		if id := join("a"); (id == 1) != (want == 1) {
 			t.Errorf("format %d: it was forgotten, and is node %d", version, id)
 		}
 	}

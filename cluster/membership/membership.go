@@ -279,7 +279,7 @@ func (r *Registry) Listen(f func(*View)) {
 }
 
 // Join makes a node one of the cluster, and gives it with its number. A UUID that belongs to it keeps its number. A node that
-// had the same name before, with another UUID, is taken to have lost its directory, and is displaced; while it lives it is waited for.
+// had the same name before, with another UUID, is taken to have lost its directory, and is forgotten; while it lives it is waited for.
 func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 	for {
 		v, changed := r.next()
@@ -310,7 +310,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 				return n, fmt.Errorf("group %d is nowhere but on the node that was called %s before, in another data directory: give this one another name; if that directory is lost for good, give_up_group helps", groups[0], n.Name)
 			}
 			t.Guards = append(t.Guards, v.guard(knownPrefix+old.UUID))
-			t.Ops = append(t.Ops, v.displacement(&old)...)
+			t.Ops = append(t.Ops, v.removal(&old)...)
 		}
 		if _, err = r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {
 			return n, err

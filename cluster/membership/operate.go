@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Forget takes a node out of the cluster for good. One that lives, or that alone holds a group, is not forgotten.
+// Forget takes a node out of the cluster. One that lives, or that alone holds a group, is not forgotten.
 func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	v := r.View()
 	n, ok := v.Nodes[id]
@@ -24,20 +24,20 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	if groups := v.Alone(id); len(groups) > 0 {
 		return fmt.Errorf("node %s alone holds group %d: the messages in it would be lost", n.Name, groups[0])
 	}
-	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: AliveKey(id)}}, removal(&n)...)
+	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: AliveKey(id)}}, v.removal(&n)...)
 	if errors.Is(err, meta.ErrConflict) {
 		return fmt.Errorf("node %s has just started", n.Name)
 	}
 	return err
 }
 
-// removal deletes what is known of a node.
-func removal(n *Node) []meta.Op {
-	return append(departure(n), meta.Op{Key: numbered(markPrefix, n.ID), Delete: true})
-}
-
-// departure deletes all of that but its mark.
-func departure(n *Node) (ops []meta.Op) {
+// removal deletes what is known of a node. Since format.V3 its newest number stays, by which its directory can come back as the node that
+// it was: it may only have been missing, and groups may still need its vote.
+func (v *View) removal(n *Node) []meta.Op {
+	ops := []meta.Op{markOp(n.ID, max(v.Marks[n.ID], v.joined[n.ID]))}
+	if v.Format < format.V3 {
+		ops[0] = meta.Op{Key: ops[0].Key, Delete: true}
+	}
 	for _, key := range []string{knownPrefix + n.UUID, numbered(drainedPrefix, n.ID), numbered(vacatedPrefix, n.ID)} {
 		ops = append(ops, meta.Op{Key: key, Delete: true})
 	}
