@@ -112,19 +112,23 @@ func (b *Broker) rewrap(v *topology.VHost) error {
 }
 
 // forgetVHostKeys has the service delete what only the keys of a deleted vhost were wrapped with. It does not wait.
-func (b *Broker) forgetVHostKeys(vhost string, keys []topology.VHostKey) {
-	service := b.config.Encryption.Service
+func (b *Broker) forgetVHostKeys(v *topology.VHost) {
+	service, vhost, by := b.config.Encryption.Service, v.Name, v.Keys[len(v.Keys)-1].By
 	if service == nil {
+		return
+	}
+	if v.Restored {
+		b.config.Logger.Info().Str("vhost", vhost).Str("key", by).Msg("the master key of the deleted vhost stays: it came with a backup, whose broker may still need it")
 		return
 	}
 	b.sessions.Go(func() {
 		for said := false; b.running.Err() == nil; said = true {
-			err := service.Delete(b.running, keys[len(keys)-1].By)
+			err := service.Delete(b.running, by)
 			if err == nil {
 				return
 			}
 			if !said {
-				b.config.Logger.Error().Err(err).Str("vhost", vhost).Str("key", keys[len(keys)-1].By).Msg("the master key of a deleted vhost is still there; that is tried again")
+				b.config.Logger.Error().Err(err).Str("vhost", vhost).Str("key", by).Msg("the master key of a deleted vhost is still there; that is tried again")
 			}
 			b.await(time.After(rewrapPause))
 		}

@@ -66,6 +66,7 @@ type VHostRecord struct {
 	Limits           map[string]int64 `json:"limits,omitempty"`
 	HadLimits        bool             `json:"had_limits,omitempty"` // they were removed one by one; from format.V3 on
 	Keys             []VHostKey       `json:"keys,omitempty"`       // of an encrypted vhost, the newest last; from format.V3 on
+	Restored         bool             `json:"restored,omitempty"`   // the keys came with a backup: another broker may have them too
 
 	Encrypt *bool `json:"-"` // what somebody wants who makes or changes the vhost. nil: he does not say
 }

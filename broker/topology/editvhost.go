@@ -86,9 +86,9 @@ func copyLimits(limits map[string]int64) map[string]int64 { return maps.Collect(
 
 // DeleteVHost removes a vhost and all that is in it. existed tells whether there was one.
 func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, err error) {
-	var keys []VHostKey
+	var v *VHost
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
-		v := c.VHost(name)
+		v = c.VHost(name)
 		existed = v != nil
 		if !existed {
 			return meta.Txn{}, nil
@@ -96,11 +96,10 @@ func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, er
 		if v.Protected {
 			return meta.Txn{}, protocol.PreconditionFailed("cannot delete protected virtual host '%s'", name)
 		}
-		keys = v.Keys
 		return v.removal(), nil
 	})
-	if err == nil && len(keys) > 0 && e.Encryption.Deleted != nil {
-		e.Encryption.Deleted(name, keys)
+	if err == nil && existed && v.Encrypted() && e.Encryption.Deleted != nil {
+		e.Encryption.Deleted(v)
 	}
 	return existed, err
 }

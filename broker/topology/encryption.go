@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -10,8 +11,8 @@ import (
 type Encryption struct {
 	// NewKey makes a key for a vhost beside those that it has, or refuses. nil: nobody can.
 	NewKey func(ctx context.Context, vhost string, has []VHostKey) (VHostKey, error)
-	// Deleted is told of the keys of a vhost that somebody has deleted. nil: nobody wants to know.
-	Deleted func(vhost string, keys []VHostKey)
+	// Deleted is told of an encrypted vhost that somebody has deleted. nil: nobody wants to know.
+	Deleted func(*VHost)
 	// Always: a vhost is encrypted if nobody says whether it is to be.
 	Always bool
 }
@@ -82,4 +83,14 @@ func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 // ReplaceVHostKeys puts other keys in place of those that a vhost has.
 func (e *Editor) ReplaceVHostKeys(ctx context.Context, name string, change func([]VHostKey) []VHostKey) error {
 	return e.changeVHost(ctx, name, func(r *VHostRecord) { r.Keys = change(r.Keys) })
+}
+
+// Restored gives the value of a pair as a broker is to have it that is made of a backup.
+func Restored(key string, value []byte) []byte {
+	var r VHostRecord
+	if section, _ := splitKey(key); section != sectionVHost || json.Unmarshal(value, &r) != nil || !r.Encrypted() {
+		return value
+	}
+	r.Restored = true
+	return put(key, &r, false).Value
 }

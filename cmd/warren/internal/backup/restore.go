@@ -234,6 +234,7 @@ func (f *filler) take(b *block) error {
 				return fmt.Errorf("%w: metadata", ErrDamaged)
 			}
 			f.revision = max(f.revision, binary.LittleEndian.Uint64(value))
+			value = append(value[:8:8], topology.Restored(keys.MetaName(key), value[8:])...)
 		}
 		return batch.Set(key, value, nil)
 	})
