@@ -176,3 +176,15 @@ func TestANodeIsRidOfAMissingFile(t *testing.T) {
 		t.Errorf("%d messages are left", len(got))
 	}
 }
+
+// TestTheControlSocketTakesThePlaceOfNoFile, which may be one of the store, or the master key.
+func TestTheControlSocketTakesThePlaceOfNoFile(t *testing.T) {
+	file := newKey(t, 1)
+	p := launch(t, t.TempDir(), "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", "", "--control-socket", file)
+	if code, said := p.ends(), p.stderr.String(); code != 1 || !strings.Contains(said, "give control_socket another path") {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+	if key, err := os.ReadFile(file); err != nil || len(key) == 0 {
+		t.Errorf("the file has %q: %v", key, err)
+	}
+}

@@ -90,6 +90,9 @@ func listenAt(path string) (net.Listener, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 { // a copy may make an empty file of a socket
+		return nil, fmt.Errorf("%s is a file, and stays as it is: give control_socket another path", path)
+	}
 	if err := removeIfThere(path); err != nil {
 		return nil, err
 	}
