@@ -49,6 +49,8 @@ type Options struct {
 	SetBack func(error)
 	// Witness gives a pair, with its key in full, that is never removed and keeps its value: see CheckWitness. It may be nil, or give nil.
 	Witness func() *meta.KV
+	// Members gives how the members of etcd are reached, each by one of the endpoints: see confirm.go. Nil: one member is believed.
+	Members func(context.Context) clientv3.Config
 	Logger  zerolog.Logger
 }
 
@@ -190,10 +192,10 @@ func (s *Store) Close() error {
 
 // fill reads everything into the mirror.
 func (s *Store) fill(ctx context.Context, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	reading, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	seen := s.mirror.seen()
-	response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithPrefix())
+	seen, began := s.mirror.seen(), time.Now()
+	response, err := s.Client.Get(reading, s.Prefix, clientv3.WithPrefix())
 	if err == nil {
 		err = s.judge(response.Header.Revision, seen)
 	}
@@ -207,6 +209,11 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	for _, kv := range response.Kvs {
 		name := strings.TrimPrefix(string(kv.Key), s.Prefix)
 		pairs[name] = meta.KV{Key: name, Value: value(kv.Value), Revision: kv.ModRevision, Life: kv.Lease, Created: kv.CreateRevision}
+	}
+	if seen == 0 || s.mirror.loses(pairs) {
+		if err := s.confirm(ctx, response, time.Since(began)); err != nil {
+			return err
+		}
 	}
 	s.mirror.replace(pairs, response.Header.Revision)
 	return nil

@@ -72,6 +72,18 @@ func (m *mirror) advance(e meta.Event) {
 	m.tell(e)
 }
 
+// loses tells whether the mirror has a key that some pairs lack.
+func (m *mirror) loses(pairs map[string]meta.KV) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key := range m.pairs {
+		if _, stays := pairs[key]; !stays {
+			return true
+		}
+	}
+	return false
+}
+
 // replace makes the mirror show these pairs, and tells the watches the difference.
 func (m *mirror) replace(pairs map[string]meta.KV, revision int64) {
 	m.mu.Lock()

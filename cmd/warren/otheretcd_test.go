@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -255,4 +256,63 @@ func TestAFrontendThatHasMetAnEmptyEtcd(t *testing.T) {
 		return strings.Contains(after, "Server startup complete")
 	})
 	front.has("q")
+}
+
+// TestAFlippedBitInAMemberOfEtcd gives a queue another number there. Its node would delete the queue everywhere as soon as it led it.
+// It does not start, and comes back the way that it names.
+func TestAFlippedBitInAMemberOfEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	r := joined(t)
+	r.must(2, "join_cluster "+r.address(0))
+	r.healthy(0, 3)
+	r.nodes[2].stop()
+	file := filepath.Join(r.dir, "n3", "etcd", "member", "snap", "db")
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range regexp.MustCompile(`(\d),"type":"quorum"`).FindAllSubmatchIndex(data, -1) { // old pages have it too
+		data[at[2]] ^= 1
+	}
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.begin(2)
+	if code, said := r.nodes[2].ends(), r.nodes[2].stderr.String(); code != 1 || !strings.Contains(said, "forget_cluster_node n3") {
+		t.Fatalf("exit code %d: %s", code, said)
+	}
+	r.must(0, "forget_cluster_node n3")
+	r.begin(2)
+	r.nodes[2].says("run rabbitmqctl reset")
+	r.must(2, "reset", "join_cluster "+r.address(0), "start_app")
+	r.healthy(0, 3)
+	r.has(2, "q")
+}
+
+// TestANodeBeginsNoSecondEtcd when the directory of its member is missing: that one would pass for the first, and spoil the other members.
+func TestANodeBeginsNoSecondEtcd(t *testing.T) {
+	n := &nodeWithEtcd{t: t, dir: t.TempDir(), at: freePorts(t, 3)}
+	launch := func() {
+		n.launchAlone("--cluster-listen", "127.0.0.1:0", "--etcd-embed", "--etcd-listen", n.at[1], "--etcd-peer-listen", n.at[2])
+	}
+	launch()
+	n.ready()
+	n.fill("q", nil)
+	n.stop()
+	dir, away := filepath.Join(n.dir, "n1", "etcd"), filepath.Join(n.dir, "away")
+	if err := os.Rename(dir, away); err != nil {
+		t.Fatal(err)
+	}
+	launch()
+	if code, said := n.ends(), n.stderr.String(); code != 1 || !strings.Contains(said, dir+" has no data") {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+	if err := os.Rename(away, dir); err != nil { // nothing was made in its place
+		t.Fatal(err)
+	}
+	launch()
+	n.ready()
+	n.has("q")
 }

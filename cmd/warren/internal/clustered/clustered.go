@@ -222,7 +222,9 @@ func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node,
 }
 
 func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Store) (*etcdmeta.Store, error) {
-	o := etcdmeta.Options{Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Logger: n.Logger}
+	o := etcdmeta.Options{
+		Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Members: n.etcdMembers, Logger: n.Logger,
+	}
 	if n.Embed != nil {
 		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
@@ -245,10 +247,18 @@ const (
 func (n *Node) patiently(ctx context.Context, do func() error) error {
 	for {
 		err := do()
-		if !etcdmeta.Away(err) || ctx.Err() != nil {
+		switch {
+		case errors.Is(err, etcdmeta.ErrOutvoted) && n.Embed != nil:
+			return fmt.Errorf("%s: %w. Run rabbitmqctl forget_cluster_node %s on another node, and start this one again", n.Embed.Dir, err, n.Name)
+		case ctx.Err() != nil:
+			return err
+		case errors.Is(err, etcdmeta.ErrDiffers):
+			n.Logger.Error().Err(err).Msg("the node waits for two members that agree before it starts")
+		case etcdmeta.Away(err):
+			n.Logger.Warn().Err(err).Msg("etcd does not answer: the node waits for it before it starts")
+		default:
 			return err
 		}
-		n.Logger.Warn().Err(err).Msg("etcd does not answer: the node waits for it before it starts")
 		select {
 		case <-time.After(waitPause):
 		case <-ctx.Done():

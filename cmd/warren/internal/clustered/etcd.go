@@ -62,11 +62,25 @@ func (n *Node) dialEtcd(ctx context.Context, endpoints []string) (*clientv3.Clie
 	if err := etcdmeta.Probe(ctx, endpoints, n.EtcdTLS); err != nil {
 		return nil, err
 	}
-	return etcdmeta.Dial(clientv3.Config{
+	config := n.etcdConfig(endpoints)
+	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(n.ways.Dial)}
+	return etcdmeta.Dial(config)
+}
+
+func (n *Node) etcdConfig(endpoints []string) clientv3.Config {
+	return clientv3.Config{
 		Endpoints: endpoints, TLS: n.EtcdTLS, Username: n.EtcdUser, Password: n.EtcdPassword,
 		DialTimeout: 5 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(n.ways.Dial)},
-	})
+	}
+}
+
+// etcdMembers is etcdmeta.Options.Members. Of an etcd outside only those are asked that the settings name.
+func (n *Node) etcdMembers(ctx context.Context) clientv3.Config {
+	if n.Embed == nil {
+		return n.etcdConfig(n.Endpoints)
+	}
+	urls, _ := etcdmeta.ClientURLs(ctx, n.client) // none, if it has stopped answering
+	return n.etcdConfig(urls)
 }
 
 // embed starts the member in this process, if there is to be one.

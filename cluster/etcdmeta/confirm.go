@@ -1,0 +1,91 @@
+package etcdmeta
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// The database of etcd has no checksums, and a read is answered by one member from its own. A flipped bit there would make a queue look deleted,
+// and a leader on this node would delete it on all others. So what was read is held against what other members have.
+
+var (
+	// ErrDiffers says that members of etcd have different data for one revision.
+	ErrDiffers = errors.New("the members of etcd differ, so the data of one are damaged")
+	// ErrOutvoted says that it is the member which was read: two others agree.
+	ErrOutvoted = errors.New("two others agree against it: replace that member")
+)
+
+// confirmLeast is how long other members have to answer, beside the time that reading takes.
+const confirmLeast = 2 * time.Second
+
+// reading is what a member has under the prefix at some revision. The member is 0 if it has not answered.
+type reading struct {
+	member uint64
+	sum    [sha256.Size]byte
+}
+
+func readingOf(r *clientv3.GetResponse) reading {
+	h := sha256.New()
+	for _, kv := range r.Kvs {
+		_, _ = fmt.Fprintln(h, kv.ModRevision, kv.Lease, len(kv.Key), len(kv.Value)) // a hash takes everything
+		_, _ = h.Write(kv.Key)
+		_, _ = h.Write(kv.Value)
+	}
+	return reading{r.Header.MemberId, [sha256.Size]byte(h.Sum(nil))}
+}
+
+// confirm is content with one other member that agrees, or with none that answers. took is how long the first reading has taken.
+func (s *Store) confirm(ctx context.Context, read *clientv3.GetResponse, took time.Duration) error {
+	if s.Members == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmLeast+3*took)
+	defer cancel()
+	all := s.Members(ctx)
+	if len(all.Endpoints) < 2 {
+		return nil
+	}
+	answers := make(chan reading, len(all.Endpoints))
+	for _, url := range all.Endpoints {
+		one := all
+		one.Endpoints, one.Context = []string{url}, ctx
+		go func() { answers <- s.readAt(ctx, one, read.Header.Revision) }()
+	}
+	return judgeReadings(readingOf(read), len(all.Endpoints), answers)
+}
+
+func (s *Store) readAt(ctx context.Context, member clientv3.Config, revision int64) reading {
+	client, err := Dial(member)
+	if err != nil {
+		return reading{}
+	}
+	defer func() { _ = client.Close() }()
+	response, err := client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(revision))
+	if err != nil {
+		return reading{}
+	}
+	return readingOf(response)
+}
+
+// judgeReadings holds up to so many answers against the first reading.
+func judgeReadings(first reading, count int, answers <-chan reading) (err error) {
+	against := map[[sha256.Size]byte]uint64{}
+	for range count {
+		switch other := <-answers; {
+		case other.member == 0 || other.member == first.member || other.member == against[other.sum]:
+		case other.sum == first.sum:
+			return nil
+		case against[other.sum] != 0:
+			return fmt.Errorf("%w: member %x was read, and %w", ErrDiffers, first.member, ErrOutvoted)
+		default:
+			against[other.sum] = other.member
+			err = fmt.Errorf("%w: %x or %x; a third would tell which", ErrDiffers, first.member, other.member)
+		}
+	}
+	return err
+}
