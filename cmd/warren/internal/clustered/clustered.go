@@ -130,6 +130,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := n.checkMember(ctx); err != nil {
+		return err
+	}
 	if err := n.openEtcd(ctx); err != nil {
 		return err
 	}

@@ -2,9 +2,7 @@ package clustered
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,29 +21,50 @@ import (
 // witnessFile has that revision. A node that has not joined a cluster yet has no such file, nor has one of the first release.
 const witnessFile = "etcd-revision"
 
-// checkEtcd refuses an etcd that has never heard of this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
-func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
-	stored, err := entries.Groups(n.Logs.Store.DB)
-	if err != nil || len(stored) == 0 || !Known(n.Dir) {
+// anewHint ends a refusal: it is for an operator who has lost etcd for good.
+const anewHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
+
+// clusterGroups gives the groups that are stored here, unless they are those of a broker that was alone, and has yet to begin a cluster.
+func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
+	if !Known(n.Dir) {
+		return nil, nil
+	}
+	if _, err := os.Stat(filepath.Join(n.Dir, witnessFile)); err != nil {
+		if local, _, err := n.Local.Load(ctx, nil); err != nil || len(local) > 0 {
+			return nil, err
+		}
+	}
+	return entries.Groups(n.Logs.Store.DB)
+}
+
+// checkMember refuses to begin an etcd for a node that holds groups. With a list of members it would pass for the one that is missing.
+func (n *Node) checkMember(ctx context.Context) error {
+	if n.Embed == nil || len(n.Grow) > 0 || !n.Embed.Fresh() {
+		return nil
+	}
+	if stored, err := n.clusterGroups(ctx); err != nil || len(stored) == 0 {
 		return err
 	}
-	noted, joined, err := notedWitness(n.Dir)
-	if err != nil {
+	return fmt.Errorf("%s holds queues of a cluster, and %s has no data of etcd: put them back, or name the cluster's etcd in etcd_endpoints, "+
+		"without etcd_embed. If they are lost, %s", n.Dir, n.Embed.Dir, anewHint)
+}
+
+// checkEtcd refuses an etcd that has never heard of this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
+func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
+	stored, err := n.clusterGroups(ctx)
+	if err != nil || len(stored) == 0 {
 		return err
 	}
 	key, revision := n.registry.View().Witness(uuid)
-	switch {
-	case key != "" && revision < noted:
+	if key == "" {
+		return fmt.Errorf("%s holds queues of a cluster, and etcd at %s has never heard of this node under %s: the node would take them all for deleted. "+
+			"Check etcd_endpoints and etcd_prefix, or restore etcd from a snapshot that was taken after the node joined. If there is none, %s",
+			n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix, anewHint)
+	}
+	if revision < notedWitness(n.Dir) {
 		return n.keepStored(stored)
-	case key != "":
-		return nil
 	}
-	if local, _, err := n.Local.Load(ctx, nil); err != nil || len(local) > 0 && !joined { // a broker that was alone is about to begin the cluster
-		return err
-	}
-	return fmt.Errorf("%s holds queues of a cluster, and etcd at %s has never heard of this node under %s: the node would take them all for deleted. "+
-		"Check etcd_endpoints and etcd_prefix, or restore etcd from a snapshot that was taken after the node joined. If there is none, "+
-		"warren store export writes the messages; with an empty data directory the node begins anew", n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix)
+	return nil
 }
 
 // keepStored keeps a copy of what the node has before its groups follow metadata that were set back. Groups that etcd does not know are
@@ -92,12 +111,9 @@ func noteWitness(dir string, revision int64) error {
 	return authority.WriteFile(filepath.Join(dir, witnessFile), fmt.Appendln(nil, revision))
 }
 
-// notedWitness reads the file. One that is damaged says no more than that the node has joined.
-func notedWitness(dir string) (revision int64, there bool, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, witnessFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, false, nil
-	}
-	revision, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	return revision, true, err
+// notedWitness reads the file. One that is missing or damaged says nothing.
+func notedWitness(dir string) int64 {
+	text, _ := os.ReadFile(filepath.Join(dir, witnessFile))
+	revision, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return revision
 }
