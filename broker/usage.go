@@ -47,6 +47,10 @@ func (b *Broker) account(ctx context.Context) (err error) {
 	if a.ledger, err = usage.OpenLedger(ctx, b.config.Meta); err != nil {
 		return err
 	}
+	a.ledger.CaughtUp = func(done func()) { done() }
+	if c := b.config.Cluster; c != nil && c.CaughtUp != nil {
+		a.ledger.CaughtUp = c.CaughtUp
+	}
 	b.accountant = a
 	return nil
 }

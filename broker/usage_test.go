@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -236,5 +237,37 @@ func TestRequestsForAVHostThatIsNotThere(t *testing.T) {
 	eventually(t, "the requests are counted", func() bool { _, bill = p.ask("", ""); return strings.Contains(bill, `"vhost":"/"`) })
 	if strings.Contains(bill, "nowhere") {
 		t.Error(bill)
+	}
+}
+
+// renumbered is a store whose hours have revisions that it never reaches, as those of a store that it was copied from.
+type renumbered struct{ meta.Store }
+
+func (r renumbered) Load(ctx context.Context, watch func(meta.Event)) ([]meta.KV, int64, error) {
+	return r.Store.Load(ctx, func(e meta.Event) {
+		e.Changes = slices.Clone(e.Changes)
+		for i := range e.Changes {
+			if strings.HasPrefix(e.Changes[i].Key, "usage/") {
+				e.Changes[i].Revision += 1_000_000
+			}
+		}
+		watch(e)
+	})
+}
+
+// TestTheBillWaitsForNoRevisionOfAnotherStore: groups name the revision that has their hours, and etcd counts anew.
+func TestTheBillWaitsForNoRevisionOfAnotherStore(t *testing.T) {
+	p := startPayer(t, func(c *broker.Config) { c.Meta = renumbered{meta.NewMemory(nil, 0)} })
+	c := connect(t, p.Broker)
+	c.confirming(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	for i := range uint64(3) {
+		c.publish(1, message{key: "q"})
+		wantAcked(t, c.confirms(1, i+1, 1))
+		p.Account()
+		p.now.Add(time.Hour.Milliseconds())
+	}
+	if got := p.bill("group_by=&from=2026-12-01T12"); got != "  12: 3 0; " {
+		t.Error(got)
 	}
 }

@@ -126,18 +126,18 @@ func (q *request) unfiled() ([]usage.GroupUsage, error) {
 		}
 	}
 	var all []usage.GroupUsage
+	var filed int64
 	for _, id := range s.Usage.Groups() {
 		g, answers := newest[id]
 		if !answers {
 			return nil, unavailable("group %d does not say what was used: it has no leader, or its node does not answer", id)
 		}
-		ctx, cancel := context.WithTimeout(q.Context(), cluster.NodeTime)
-		err := s.Usage.Ledger.Wait(ctx, g.Filed)
-		cancel()
-		if err != nil {
-			return nil, unavailable("this node does not have the newest metadata")
-		}
-		all = append(all, g)
+		all, filed = append(all, g), max(filed, g.Filed)
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), cluster.NodeTime)
+	defer cancel()
+	if s.Usage.Ledger.Wait(ctx, filed) != nil {
+		return nil, unavailable("this node does not have the newest metadata")
 	}
 	return all, nil
 }

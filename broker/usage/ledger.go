@@ -22,6 +22,9 @@ import (
 // HOUR is its beginning, in UTC. A part is the JSON of some accounts; all that file the same hour make the same parts of it. It is safe for
 // concurrent use.
 type Ledger struct {
+	// CaughtUp calls done, once, as soon as the store has told all that there was when it was called. Nil: nobody can tell.
+	CaughtUp func(done func())
+
 	store meta.Store
 
 	mu       sync.Mutex // guards what follows
@@ -153,16 +156,23 @@ func (l *Ledger) Drop(ctx context.Context, group uint64, before int64) error {
 	return err
 }
 
-// Wait waits until the ledger has what is in a revision of the metadata.
+// Wait waits until the ledger has what is in a revision of the metadata, or all there is: the revision may be that of a store before this
+// one, which was copied or restored, and then it does not come.
 func (l *Ledger) Wait(ctx context.Context, revision int64) error {
-	for {
+	all := make(chan struct{})
+	for asked := false; ; asked = true {
 		l.mu.Lock()
 		reached, arrived := l.revision >= revision, l.arrived
 		l.mu.Unlock()
 		if reached {
 			return nil
 		}
+		if !asked && l.CaughtUp != nil {
+			l.CaughtUp(func() { close(all) })
+		}
 		select {
+		case <-all:
+			return nil
 		case <-arrived:
 		case <-ctx.Done():
 			return ctx.Err()

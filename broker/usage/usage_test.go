@@ -92,6 +92,10 @@ func TestAnHourIsFiledOnce(t *testing.T) {
 	if ledgers[0].Wait(late, 5) == nil {
 		t.Error("there is no revision 5")
 	}
+	ledgers[0].CaughtUp = func(func()) {}
+	if ledgers[0].Wait(late, 5) == nil {
+		t.Error("the store has not said that there is no more")
+	}
 }
 
 // TestConnectionsOfANodeThatStoodStill do not count for that time, whether the node first notices their end or takes the tally.
