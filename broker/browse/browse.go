@@ -8,6 +8,7 @@
 package browse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/sealing"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // Message is a message of a queue as somebody sees it who looks for it. Its bytes are borrowed until the visitor returns.
@@ -46,36 +48,59 @@ type Search struct {
 	Looked int64
 	// Done tells that there are no more.
 	Done bool
+	// Deleted tells that there are none because the queue is not there.
+	Deleted bool
+	// Unread counts the messages that were passed over because they are damaged, or their key is missing. Why is about the first of them.
+	Unread int64
+	Why    error
 
 	opener *sealing.Opener
+	picked *runs.Place // the only message that is looked at; nil: any
+	missed runs.Place  // of the last message whose bytes were gone
 }
 
 // stretches is how many stretches a group is asked for at a time.
 const stretches = 1000
 
-// Next goes on until visit says no, the queue ends, or a stretch is behind it after the deadline. What has been visited is behind End. An error
-// means that the group does not answer, or that something cannot be read; End is behind that.
+// Next goes on until visit says no, the queue ends, or a message is behind it after the deadline. What has been visited is behind End. An error
+// means that the group does not answer.
 func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visit func(*Message) bool) error {
-	for !s.Done {
-		from := s.End
-		v, err := asked(ctx, s, func(set *queue.Set) group.View { return s.Group.Look(set, s.Queue, from, stretches) })
+	for going := true; going && !s.Done; {
+		v, err := s.view(ctx)
 		if err != nil {
 			return err
 		}
-		going, late := true, false
-		failed := v.Each(func(at *queue.Stretch, record []byte, timeMs int64) bool {
-			going, err = s.look(at, record, timeMs, nowMs, visit)
-			late = time.Now().After(deadline) || ctx.Err() != nil
-			return going && !late
+		again := false
+		v.Each(func(at *queue.Stretch, record []byte, timeMs int64, failed error) bool {
+			if again = s.misses(at.Place, failed); again {
+				return false
+			}
+			going = s.look(at, record, timeMs, failed, nowMs, visit) && !time.Now().After(deadline) && ctx.Err() == nil
+			return going
 		})
-		if going && !late {
+		if going && !again {
 			s.End, s.Done = v.End, !v.More
-		}
-		if failed != nil || !going || late {
-			return errors.Join(failed, err)
 		}
 	}
 	return nil
+}
+
+// view gives the next messages.
+func (s *Search) view(ctx context.Context) (group.View, error) {
+	from := s.End
+	v, err := asked(ctx, s, func(set *queue.Set) group.View { return s.Group.Look(set, s.Queue, from, stretches) })
+	s.Deleted = v.Deleted
+	return v, err
+}
+
+// misses tells whether the group has to be asked again about a message whose bytes are gone: only it knows whether that has left the queue, or
+// lies elsewhere in a copy that was sent anew. One that is missed twice cannot be read.
+func (s *Search) misses(at runs.Place, failed error) bool {
+	if !errors.Is(failed, oplog.ErrGone) || s.missed == at {
+		return false
+	}
+	s.missed = at
+	return true
 }
 
 // asked is what the group's copy says.
@@ -97,10 +122,10 @@ func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, name
 		if err != nil || at.Compare(s.End) < 0 {
 			continue
 		}
-		s.End = at
+		s.End, s.picked = at, &at
 		going := true
 		err = s.Next(ctx, nowMs, deadline, func(m *Message) bool {
-			going = m.Place != at || visit(m)
+			going = visit(m)
 			return false
 		})
 		if err != nil {
@@ -114,28 +139,26 @@ func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, name
 	return nil
 }
 
-// look visits a message if it matches. An error means that its key is missing.
-func (s *Search) look(at *queue.Stretch, record []byte, timeMs, nowMs int64, visit func(*Message) bool) (going bool, err error) {
-	if s.Last != 0 && at.Index > s.Last {
+// look visits a message if it can be read and matches, and tells whether to go on.
+func (s *Search) look(at *queue.Stretch, record []byte, timeMs int64, failed error, nowMs int64, visit func(*Message) bool) bool {
+	if s.Last != 0 && at.Index > s.Last || s.picked != nil && at.Place != *s.picked {
 		s.Done = true
-		return false, nil
+		return false
 	}
 	s.End = at.End()
 	s.Looked++
-	m := Message{Stretch: *at, CameMs: timeMs}
-	if at.Came != 0 {
-		m.CameMs = at.Came
-	}
+	m := Message{Stretch: *at, CameMs: cmp.Or(at.Came, timeMs)}
 	if s.opener == nil {
 		s.opener = s.Keys.Opener()
 	}
-	if err = s.opener.Parse(record, uint64(s.Queue), &m.Message); err != nil && !sealing.Damaged(err) {
-		return false, err
+	if failed == nil {
+		failed = s.opener.Parse(record, uint64(s.Queue), &m.Message)
 	}
-	if err != nil || !s.Match.takes(&m, nowMs) {
-		return true, nil // what is no message is damaged: nobody can be shown it
+	if failed != nil {
+		s.Unread, s.Why = s.Unread+1, cmp.Or(s.Why, failed)
+		return true
 	}
-	return visit(&m), nil
+	return !s.Match.takes(&m, nowMs) || visit(&m)
 }
 
 // Name writes a place for clients, who hand it back.

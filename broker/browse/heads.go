@@ -80,15 +80,15 @@ func (h *Heads) remembered(id queue.ID, at runs.Place) (timestamp uint64, known 
 // read gives the timestamp of the only message of a view, 0 if it has none.
 func (h *Heads) read(id queue.ID, v *group.View) (timestamp uint64) {
 	first := v.List[0]
-	failed := v.Each(func(_ *queue.Stretch, record []byte, _ int64) bool {
+	v.Each(func(_ *queue.Stretch, record []byte, _ int64, failed error) bool {
 		var m message.Message
-		if message.Parse(record, &m) == nil {
+		if failed == nil && message.Parse(record, &m) == nil {
 			timestamp, _ = protocol.Properties(m.Props).Timestamp()
+		}
+		if failed == nil && !first.InMemory() {
+			h.known.Add(id, head{first.Place, timestamp})
 		}
 		return false
 	})
-	if failed == nil && !first.InMemory() {
-		h.known.Add(id, head{first.Place, timestamp})
-	}
 	return timestamp
 }

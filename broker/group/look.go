@@ -48,10 +48,11 @@ func asked[T any](ctx context.Context, ask func(func(*queue.Set)) error, f func(
 
 // View is some messages of a queue, for somebody who only looks. Reading them takes nothing of the group's time.
 type View struct {
-	List  []Viewed
-	End   runs.Place // behind the last of them
-	More  bool       // others follow
-	aside oplog.Reader
+	List    []Viewed
+	End     runs.Place // behind the last of them
+	More    bool       // others follow
+	Deleted bool       // the group has no such queue
+	aside   oplog.Reader
 }
 
 // Viewed is messages that lie one after another, and their records, each behind the length of its own, if these were in memory.
@@ -69,7 +70,8 @@ const viewMax = 4 << 20
 func (g *Group) Look(s *queue.Set, id queue.ID, from runs.Place, most int) View {
 	v := View{aside: g.log.Reader(), End: from}
 	list, more := s.Look(id, from, most)
-	v.More = more
+	_, there := s.Config(id)
+	v.More, v.Deleted = more, !there
 	for i, held := 0, 0; i < len(list); i++ {
 		if held > viewMax {
 			v.More = true
@@ -106,33 +108,29 @@ func (s *Viewed) span() oplog.Span {
 	return oplog.Span{Index: s.Index, Offset: s.Offset, Length: s.Stride*s.Count - runs.RecordGap}
 }
 
-// Each visits the messages one by one with their records, and the log time at which they came, 0 if nobody knows, until visit says no. What has
-// left the queue meanwhile is passed over. An error means that some cannot be read; the others were visited.
-func (v *View) Each(visit func(m *queue.Stretch, record []byte, timeMs int64) bool) (err error) {
+// Each visits the messages one by one with their records, and the log time at which they came, 0 if nobody knows, until visit says no. One that
+// cannot be read has the reason in place of its record: oplog.ErrGone if it has left the queue meanwhile, or this copy was replaced.
+func (v *View) Each(visit func(m *queue.Stretch, record []byte, timeMs int64, failed error) bool) {
 	for i := range v.List {
 		one := &v.List[i]
+		var failed error
 		if one.records == nil {
-			var failed error
-			if one.records, one.timeMs, failed = v.read(one.span()); failed != nil {
-				if !errors.Is(failed, oplog.ErrGone) {
-					err = failed
-				}
-				continue
-			}
+			one.records, one.timeMs, failed = v.read(one.span())
 		}
-		for records := one.records; one.Count > 0; one.Skip(1) {
+		for at := uint32(0); one.Count > 0; one.Skip(1) {
 			m := one.Stretch
 			m.Count = 1
-			if !visit(&m, records[:one.Stride-runs.RecordGap], one.timeMs) {
-				return err
+			var record []byte
+			if failed == nil {
+				record = one.records[at:][:one.Stride-runs.RecordGap]
 			}
-			if one.Count > 1 {
-				records = records[one.Stride:]
+			if !visit(&m, record, one.timeMs, failed) {
+				return
 			}
+			at += one.Stride
 		}
 		one.records = nil
 	}
-	return err
 }
 
 func (v *View) read(s oplog.Span) ([]byte, int64, error) {

@@ -34,6 +34,7 @@ type world struct {
 	t testing.TB
 	*Server
 	groups *groups
+	disk   *disk
 	env    *session.Env
 	now    atomic.Int64
 	live   sync.WaitGroup
@@ -69,8 +70,9 @@ func newWorld(t testing.TB) *world {
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: check.Forbidden(nil),
 	})
 	w.must(err)
+	w.disk = &disk{DirectHost: oplog.DirectHost{Clock: clock}}
 	inboxes := group.NewInboxes(1)
-	w.groups.one, err = group.Open(1, oplog.DirectHost{Clock: clock}, []uint64{1}, inboxes, group.Hooks{
+	w.groups.one, err = group.Open(1, w.disk, []uint64{1}, inboxes, group.Hooks{
 		Catalog: editor.Catalog, FirstSession: 1, Fatal: func(err error) { panic(err) },
 		QueueGone: func(queue.ID, func()) {}, DeadLetters: func(*group.Group, queue.ID) {},
 	}, zerolog.Nop())

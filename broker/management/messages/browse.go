@@ -157,6 +157,7 @@ func (s *API) look(ctx context.Context, asked *browsed, visit func(*browse.Messa
 		return nil, err
 	}
 	err = search.Next(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), visit)
+	err = cmp.Or(err, search.Why)
 	if err != nil && search.Follows { // the leader may have what cannot be read here
 		return nil, api.ErrSilent
 	}

@@ -96,11 +96,13 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 		err = w.Write(&line)
 		return err == nil && lines.Len() < exportBytes
 	}
-	failed := search.Pick(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), asked.Messages, visit)
-	if failed != nil && !search.Done && lines.Len() == 0 {
+	if search.Pick(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), asked.Messages, visit) != nil {
 		return part, api.ErrSilent
 	}
-	if err = errors.Join(err, failed); err != nil {
+	if search.Deleted && search.End.Index != 0 { // before the first message it may not have been declared here yet
+		return part, api.ErrNotFound
+	}
+	if err = errors.Join(err, search.Why); err != nil {
 		s.Logger.Error().Err(err).Str("queue", one.Name).Msg("messages cannot be exported, because one of them cannot be read")
 		return part, errUnexported
 	}

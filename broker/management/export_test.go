@@ -1,0 +1,110 @@
+package management
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// disk is a log in memory that can act as if its entries lay on a disk.
+type disk struct {
+	oplog.DirectHost
+	oplog.Log
+	// fault, once set, is called with each span that is read, and its bytes.
+	fault atomic.Pointer[fault]
+}
+
+type fault func(s oplog.Span, data []byte) ([]byte, error)
+
+func (d *disk) Open(id uint64, members []uint64, m oplog.Machine) (_ oplog.Log, err error) {
+	d.Log, err = d.DirectHost.Open(id, members, m)
+	return d, err
+}
+
+func (d *disk) Near(s oplog.Span) ([]byte, bool) {
+	if d.fault.Load() != nil {
+		return nil, false
+	}
+	return d.Log.Near(s)
+}
+
+func (d *disk) Reader() oplog.Reader {
+	return func(s oplog.Span) ([]byte, int64, error) {
+		read := make(chan []byte)
+		if err := d.Do(func() { data, _ := d.Read(s); read <- data }); err != nil {
+			return nil, 0, err
+		}
+		data, err := (*d.fault.Load())(s, <-read)
+		return data, 0, err
+	}
+}
+
+// exportWith exports five messages from a disk with a fault, which begins at the third of them.
+func exportWith(t *testing.T, of func(*world) fault) reply {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	w.send(w.client("guest", "/"), "q", 5, nil)
+	reads, faulty := 0, of(w)
+	f := fault(func(s oplog.Span, data []byte) ([]byte, error) {
+		if reads++; reads < 3 {
+			return data, nil
+		}
+		return faulty(s, data)
+	})
+	w.disk.fault.Store(&f)
+	return w.as("guest", "GET", "/queues/%2F/q/messages/export", "")
+}
+
+// TestAnExportGoesOnInACopyThatWasSentAnew: the entries of the copy before are gone, and the messages are not.
+func TestAnExportGoesOnInACopyThatWasSentAnew(t *testing.T) {
+	r := exportWith(t, func(*world) fault {
+		replaced := false
+		return func(_ oplog.Span, data []byte) ([]byte, error) {
+			if !replaced {
+				replaced = true
+				return nil, oplog.ErrGone
+			}
+			return data, nil
+		}
+	})
+	if lines := strings.Count(r.body, "\n") + 1; r.status != 200 || lines != 5 {
+		t.Errorf("%d with %d messages", r.status, lines)
+	}
+}
+
+// TestAnExportPassesOverWhatHasLeftTheQueue, and fails if it lacks anything else.
+func TestAnExportPassesOverWhatHasLeftTheQueue(t *testing.T) {
+	after := func(method, path string) func(*world) fault {
+		return func(w *world) fault {
+			return func(oplog.Span, []byte) ([]byte, error) {
+				w.as("guest", method, path, "")
+				_, err := group.Asked(t.Context(), w.groups.one, (*queue.Set).Entry) // it is applied by then
+				w.must(err)
+				return nil, oplog.ErrGone
+			}
+		}
+	}
+	always := func(err error) func(*world) fault {
+		return func(*world) fault {
+			return func(_ oplog.Span, data []byte) ([]byte, error) { return []byte(strings.Repeat("\xff", len(data))), err }
+		}
+	}
+	for name, c := range map[string]struct {
+		fault  func(*world) fault
+		status int
+	}{
+		"purged":           {after("DELETE", "/queues/%2F/q/contents"), 200},
+		"deleted":          {after("DELETE", "/queues/%2F/q"), 404},
+		"a missing entry":  {always(oplog.ErrGone), 500},
+		"a damaged entry":  {always(oplog.ErrDamaged), 500},
+		"a damaged record": {always(nil), 500},
+	} {
+		if r := exportWith(t, c.fault); r.status != c.status {
+			t.Errorf("%s: %d, want %d", name, r.status, c.status)
+		}
+	}
+}
