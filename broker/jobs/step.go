@@ -59,6 +59,11 @@ func (w *Workers) step(at key) (more bool, err error) {
 	if err != nil && search.End == o.job.At && !search.Done {
 		return true, err
 	}
+	if search.Unread > 0 { // nobody can say where they are to go
+		move.Stayed[queue.StayNowhere] += search.Unread
+		w.env.Logger.Error().Err(search.Why).Str("queue", o.origin.Name).Uint64("job", o.job.Number).Int64("messages", search.Unread).
+			Msg("a job leaves messages that cannot be read")
+	}
 	if move.To, move.Looked = search.End, search.Looked; search.Done {
 		move.To = runs.Place{Index: o.job.Last + 1}
 	}

@@ -6,14 +6,28 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/meta"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// startJob makes a group with an empty queue, and a job for it that nobody works on.
-func startJob(t *testing.T) (*topology.Editor, key) {
+// lossy is a log that does not find the bytes of its messages.
+type lossy struct {
+	oplog.DirectHost
+	oplog.Log
+}
+
+func (l *lossy) Open(id uint64, members []uint64, m oplog.Machine) (_ oplog.Log, err error) {
+	l.Log, err = l.DirectHost.Open(id, members, m)
+	return l, err
+}
+
+func (*lossy) Near(oplog.Span) ([]byte, bool) { return nil, false }
+
+// startJob makes a group with a queue of messages that cannot be read, and a job for it that nobody works on.
+func startJob(t *testing.T, messages int) (*topology.Editor, key) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -27,13 +41,16 @@ func startJob(t *testing.T) (*topology.Editor, key) {
 	q, err := editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q"}, topology.Unlimited("anybody"), nil)
 	must(err)
 	hooks := group.Hooks{Catalog: editor.Catalog, FirstSession: 1, Work: func(*group.Group, queue.ID) {}}
-	g, err := group.Open(1, oplog.DirectHost{Clock: func() int64 { return 1 }}, []uint64{1}, group.NewInboxes(1), hooks, zerolog.Nop())
+	g, err := group.Open(1, &lossy{DirectHost: oplog.DirectHost{Clock: func() int64 { return 1 }}}, []uint64{1}, group.NewInboxes(1), hooks, zerolog.Nop())
 	must(err)
 	t.Cleanup(func() { must(g.Close()) })
 	at := key{g, queue.ID(q.ID)}
 	_, err = group.Asked(t.Context(), g, (*queue.Set).Entry) // the queue is declared by then
 	must(err)
 	var b queue.Batch
+	for range messages {
+		b.Publish(1, 0, []queue.ID{at.queue}, &message.Message{Head: message.Head{Priority: message.NoPriority}})
+	}
 	b.Add(&queue.StartJob{Queue: at.queue, Task: []byte(`{"checked":true,"to":"nowhere"}`)})
 	must(g.Carry(t.Context(), &b, func(s *queue.Set) bool { return len(s.Jobs(at.queue)) == 1 }))
 	return editor, at
@@ -41,7 +58,7 @@ func startJob(t *testing.T) (*topology.Editor, key) {
 
 // TestAJobWaitsForTheNewestMetadata: older ones may lack a queue or a binding, or have a permission that was taken away.
 func TestAJobWaitsForTheNewestMetadata(t *testing.T) {
-	editor, at := startJob(t)
+	editor, at := startJob(t, 0)
 	for _, newest := range []bool{false, true} {
 		w := New(&Env{Catalog: editor.Catalog, Clock: func() int64 { return 1 }, MayRoute: func() bool { return newest }})
 		again, _ := w.step(at)
@@ -50,5 +67,19 @@ func TestAJobWaitsForTheNewestMetadata(t *testing.T) {
 			t.Errorf("newest %t: done %t, goes on %t, %v", newest, done, again, err)
 		}
 		w.Close()
+	}
+}
+
+// TestAJobCountsWhatItCannotRead: else it ends as if it had left nothing behind.
+func TestAJobCountsWhatItCannotRead(t *testing.T) {
+	editor, at := startJob(t, 3)
+	w := New(&Env{Catalog: editor.Catalog, Clock: func() int64 { return 1 }})
+	defer w.Close()
+	for more := true; more; {
+		more, _ = w.step(at)
+	}
+	j, err := group.Asked(t.Context(), at.group, func(s *queue.Set) queue.Job { return s.Jobs(at.queue)[0] })
+	if err != nil || j.State != queue.JobDone || j.Looked != 3 || j.Stayed.Total() != 3 {
+		t.Errorf("%+v, %v", j, err)
 	}
 }
