@@ -75,7 +75,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
 	route.Hold(m)
 	m.Flags |= message.FlagLetter
-	m.Letter = message.Letter{Source: uint64(from.ID), Number: number, Floor: from.Floor}
+	m.Letter = message.Letter{Source: from.Source, Number: number, Floor: from.Floor}
 	f.number++
 	key := f.queues[from.ID].key
 	origin := oplog.Origin{Node: key.Node, Session: key.Session, Seq: f.number}

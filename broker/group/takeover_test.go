@@ -1,6 +1,8 @@
 package group
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -24,18 +26,51 @@ func (w *world) letterOf(q *topology.Queue) uint64 {
 	return next - 1
 }
 
+// beginAnew gives up the group, and moves the clock.
+func (w *world) beginAnew(byMs int64) {
+	hooks := w.group.hooks
+	w.must(w.group.Close())
+	w.now.Add(byMs)
+	var err error
+	w.seq = 0
+	w.group, err = Open(1, w.host, []uint64{1}, w.inboxes, hooks, zerolog.Nop())
+	w.must(err)
+}
+
+// TestAGroupThatBeginsAnewIsAnotherSource, for the time of the lost log may have been ahead. Otherwise it stays the same: letters that are
+// sent again are to be known.
+func TestAGroupThatBeginsAnewIsAnotherSource(t *testing.T) {
+	w := newWorld(t)
+	q := w.declare("q", protocol.Field{Key: "x-dead-letter-exchange", Value: "x"}, protocol.Field{Key: "x-max-length", Value: int32(0)})
+	source := func() uint64 {
+		w.letterOf(q)
+		var stored bytes.Buffer
+		var err error
+		w.onMachine(func(s *queue.Set) { err = s.Snapshot(&stored) })
+		restored := queue.NewSet(nil)
+		w.must(errors.Join(err, restored.Restore(&stored)))
+		from, _ := restored.Origin(queue.ID(q.ID))
+		return from.Source
+	}
+	before := source()
+	w.now.Add(1000)
+	w.lead(false)
+	w.lead(true)
+	if source() != before {
+		t.Error("a new leader is another source")
+	}
+	w.beginAnew(-60_000)
+	if source() == before {
+		t.Error("targets take its letters for those that they had")
+	}
+}
+
 // TestAGroupThatBeginsAnewRepeatsNoNumberOfALetter: targets in other groups would take the letter for a copy, and drop it.
 func TestAGroupThatBeginsAnewRepeatsNoNumberOfALetter(t *testing.T) {
 	w := newWorld(t)
 	q := w.declare("q", protocol.Field{Key: "x-dead-letter-exchange", Value: "x"}, protocol.Field{Key: "x-max-length", Value: int32(0)})
 	before := w.letterOf(q)
-	hooks := w.group.hooks
-	w.must(w.group.Close())
-	w.now.Add(1000)
-	var err error
-	w.seq = 0
-	w.group, err = Open(1, w.host, []uint64{1}, w.inboxes, hooks, zerolog.Nop())
-	w.must(err)
+	w.beginAnew(1000)
 	if after := w.letterOf(q); after <= before {
 		t.Errorf("letter %d comes after letter %d", after, before)
 	}

@@ -53,6 +53,7 @@ type Origin struct {
 	VHost  string
 	Name   string
 	Config Config // says where its letters go, also if it has no dead-letter exchange any more
+	Source uint64 // by which their targets know it
 	Floor  uint64 // the lowest number in its outbox, 0 if that is empty
 	Ended  bool   // it is no more, but for its outbox
 	Format format.Version
@@ -65,7 +66,9 @@ func (s *Set) Origin(id ID) (o Origin, ok bool) {
 		return Origin{ID: id}, false
 	}
 	floor, _ := q.outbox.First()
-	return Origin{ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Floor: floor, Ended: q.deleted, Format: s.format}, true
+	return Origin{
+		ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Source: uint64(id) + s.born, Floor: floor, Ended: q.deleted, Format: s.format,
+	}, true
 }
 
 // OutboxNumbers gives the lowest number in a queue's outbox, and the one that its next letter will have. They are equal if it is empty.

@@ -35,7 +35,12 @@ const lettersPerMs = 1 << 21
 
 // renumberLetters gives the letters to come numbers that none had before. They go by the time: a group that begins anew has lost its log, or
 // the end of it, while targets in other groups still know what came from there, and would take new letters for copies.
+//
+// The time of a log that is lost may have been ahead of all clocks. So a group that begins with nothing is another source, too.
 func (s *Set) renumberLetters() {
+	if s.spent == 0 && len(s.queues) == 0 {
+		s.born = uint64(s.now)
+	}
 	s.spent = max(s.spent, uint64(s.now)*lettersPerMs)
 	for _, q := range s.queues {
 		q.outboxNext = max(q.outboxNext, s.spent)

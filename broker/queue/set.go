@@ -39,6 +39,7 @@ type Set struct {
 	revision   uint64         // of the newest metadata that the leader may not have had; see Knows
 	configured int64          // revision of the metadata that the queues are configured by; see Configured
 	spent      uint64         // where the numbers of a new queue's letters begin at least; 0: there was no TakeOver
+	born       uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
 	format     format.Version // what it computes, and writes in snapshots; see Raise
 	alarms     alarms
 	meter      meter // of what is used

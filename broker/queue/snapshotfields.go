@@ -45,6 +45,9 @@ func (s *Set) codeLast(w *codec.Codec) {
 	if follows(s.spent != 0) {
 		codec.Int64(w, &s.spent)
 	}
+	if follows(s.born != 0) {
+		codec.Int64(w, &s.born)
+	}
 }
 
 // codeSessionKey codes which session is meant. One that is read for the first time is made.
