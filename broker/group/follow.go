@@ -144,12 +144,22 @@ func (g *Group) catchUp() {
 	if g.sure.Load() {
 		return
 	}
+	g.onceCaughtUp(func() {
+		g.becomeSure()
+		g.reconsider()
+	})
+}
+
+// onceCaughtUp does something on the log's goroutine when the metadata have all that there is now, unless the leadership has changed by then.
+func (g *Group) onceCaughtUp(do func()) {
+	if g.hooks.CaughtUp == nil {
+		return
+	}
 	term := g.terms
 	g.hooks.CaughtUp(func() {
 		_ = g.log.Do(func() { // a closed log leads nothing
 			if g.terms == term {
-				g.becomeSure()
-				g.reconsider()
+				do()
 			}
 		})
 	})

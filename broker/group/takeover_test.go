@@ -86,3 +86,19 @@ func TestANewLeaderWaitsForNoRevisionOfAnotherStore(t *testing.T) {
 	w.onMachine(func(*queue.Set) {})
 	w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
 }
+
+// TestALeaderWaitsForNoRevisionThatTheStoreLacks: etcd was restored, and a node that had not noticed it yet has published.
+func TestALeaderWaitsForNoRevisionThatTheStoreLacks(t *testing.T) {
+	asked := make(chan func(), 10)
+	w := newWorld(t, func(h *Hooks) { h.CaughtUp = func(done func()) { asked <- done } })
+	(<-asked)()
+	w.propose(&queue.Knows{Revision: 1_000_000})
+	w.publish(1, 7, "for a queue that was deleted")
+	w.onMachine(func(*queue.Set) {})
+	w.want()
+	for len(asked) > 0 {
+		(<-asked)()
+	}
+	w.onMachine(func(*queue.Set) {})
+	w.want(fmt.Sprintf("%v 1 and 0 more", queue.Confirm))
+}
