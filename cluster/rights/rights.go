@@ -39,6 +39,8 @@ type Env struct {
 	// do once the picture has everything up to a revision.
 	Revision, Changed func() int64
 	Reached           func(revision int64, do func())
+	// CaughtUp calls done once the picture has everything that etcd had when it was called. Nil: etcd is never set back.
+	CaughtUp func(done func())
 	// Again has Ask called soon.
 	Again func()
 	// Send gives bytes to another node. They may be lost.
@@ -53,6 +55,8 @@ type Rights struct {
 
 	mu      sync.Mutex // guards what follows
 	newest  int64      // revision that somebody has told of, or that is here
+	checks  bool       // etcd is being asked whether it has that revision
+	lately  int64      // the newest that was told of since then
 	granted map[uint64]grant
 	round   round
 	awake   time.Duration    // since when the node has asked without a long pause
@@ -128,6 +132,28 @@ func (r *Rights) Ask() {
 			r.Send(node, encode(kindAsk, uint64(revision), number))
 		}
 	}
+	if r.beginCheck() {
+		r.CaughtUp(r.endCheck)
+	}
+}
+
+// beginCheck tells whether etcd is to be asked about a revision that has not come. It may never: after a restore of etcd, a node that has not
+// noticed it yet tells of revisions from before, and this one would say no to every picture.
+func (r *Rights) beginCheck() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.CaughtUp == nil || r.checks || r.newest <= r.Revision() {
+		return false
+	}
+	r.checks, r.lately = true, 0
+	return true
+}
+
+// endCheck forgets what was told of before the check: the picture has it, or etcd has not.
+func (r *Rights) endCheck() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.checks, r.newest = false, max(r.Changed(), r.lately)
 }
 
 // yes counts what a voter said.
@@ -225,8 +251,7 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.yes(from, first)
-	case kindNewer:
-		r.note(int64(first))
+	case kindNewer: // it is not noted: nodes would keep telling each other of one that etcd does not have
 		r.Reached(int64(first), r.Again)
 	case kindChange:
 		r.told(from, int64(first))
@@ -255,7 +280,7 @@ func (r *Rights) vote(node uint64, revision int64, number uint64) []byte {
 func (r *Rights) note(revision int64) (older []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.newest = max(r.newest, revision)
+	r.newest, r.lately = max(r.newest, revision), max(r.lately, revision)
 	now := r.Now()
 	if left := r.began + Lasts - now; left > 0 { // what was granted in the life before is forgotten
 		older = append(older, anybody, uint64(left))

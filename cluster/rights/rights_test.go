@@ -84,6 +84,11 @@ func newTown(t *testing.T, seed uint64, backends, frontends int) *town {
 				}
 				n.waiting[revision] = append(n.waiting[revision], do)
 			},
+			CaughtUp: func(done func()) {
+				if !n.cut {
+					n.Reached(w.newest, done)
+				}
+			},
 			Send: func(to uint64, data []byte) {
 				if w.random.IntN(10) > 0 { // or it is lost
 					w.letters = append(w.letters, letter{id, to, data, w.now + time.Duration(w.random.Int64N(int64(200*time.Millisecond)))})
@@ -262,6 +267,26 @@ func TestWithoutEtcd(t *testing.T) {
 	w.exchange(1, 2)
 	if !w.nodes[1].Holds() || !w.nodes[2].Holds() || w.nodes[3].Holds() {
 		t.Errorf("the larger side may route: %v, %v; the smaller: %v", w.nodes[1].Holds(), w.nodes[2].Holds(), w.nodes[3].Holds())
+	}
+}
+
+// TestARevisionThatEtcdLacksIsForgotten: a node has told of it that had not noticed yet that etcd was restored. If it were kept, nobody could
+// route once etcd is away.
+func TestARevisionThatEtcdLacksIsForgotten(t *testing.T) {
+	for _, kind := range []byte{kindNewer, kindChange} {
+		w := newTown(t, 1, 3, 0)
+		for _, id := range []uint64{1, 2} {
+			if err := w.nodes[id].Receive(3, encode(kind, 1_000_000)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.exchange(1, 2, 3)
+		w.exchange(1, 2, 3)
+		for id, n := range w.nodes {
+			if !n.Holds() {
+				t.Errorf("%c: node %d may not route", kind, id)
+			}
+		}
 	}
 }
 

@@ -51,7 +51,7 @@ func newCurrent(n *Node) *current {
 	c := &current{node: n, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
 	c.rights = rights.New(rights.Env{
 		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
-		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, Again: c.soon,
+		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.caughtUp, Again: c.soon,
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // it is asked again
 	})
 	return c
