@@ -9,8 +9,8 @@ import (
 
 // A frontend may know of a queue before the leader's node does: what it proposes waits until the leader's Catalog is as new.
 // It does not wait for ever: the leader's metadata may be cut off. Then the group is told how new the frontend's are, so that
-// what is for a queue that the leader does not know is not taken for something that came too late. For the same revision nothing
-// waits twice.
+// what is for a queue that the leader does not know is not taken for something that came too late. For the same revision no
+// attachment waits twice. It says nothing about others: its node may not have noticed yet that etcd was restored, and counts anew.
 
 // barrierTime is how long a batch waits at most.
 const barrierTime = 500 * time.Millisecond
@@ -24,7 +24,7 @@ type barrier struct {
 
 // mustWait keeps a batch back if it must wait, and tells whether it did.
 func (s *Server) mustWait(from uint64, a *attachment, p Proposal, revision int64) bool {
-	if len(a.held) == 0 && p.Revision <= max(revision, s.waived) {
+	if len(a.held) == 0 && p.Revision <= max(revision, a.waived) {
 		return false
 	}
 	if n := len(a.held); n == 0 || a.held[n-1].Revision < p.Revision { // else it goes with the one before
@@ -44,7 +44,7 @@ func (s *Server) TimeOut(number uint64) {
 		return
 	}
 	s.tell(b.node, b.of, b.revision)
-	s.waived = max(s.waived, b.revision)
+	b.of.waived = max(b.of.waived, b.revision)
 	s.release(b.node, b.of, b.revision)
 }
 

@@ -19,7 +19,6 @@ type Server struct {
 	forwarders  map[queue.SessionKey]uint64 // the node of a forwarder whose key does not say it, if it is not this one
 	barriers    map[uint64]barrier          // waits for newer metadata, by number
 	last        uint64                      // of these
-	waived      int64                       // what knows of metadata up to this revision does not wait for them again
 }
 
 // attachment is the attachment of a node.
@@ -27,6 +26,7 @@ type attachment struct {
 	epoch    uint64
 	sessions map[queue.SessionKey]*remoteSession
 	held     []Proposal // that know more of the metadata than this node
+	waived   int64      // what knows of metadata up to this revision does not wait for them again
 }
 
 // remoteSession is a session of another node.
@@ -69,7 +69,6 @@ func (s *Server) Leads(leading bool) {
 	if s.leading = leading; leading {
 		return
 	}
-	s.waived = 0
 	clear(s.forwarders) // who leads next hears from them anew
 	clear(s.attachments)
 	for _, node := range slices.Sorted(maps.Keys(s.asked)) { // attached or not: nobody is left to wait for an answer
