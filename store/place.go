@@ -11,12 +11,12 @@ import (
 // value is for a file system that is not the machine's.
 type place struct {
 	path string
-	file os.FileInfo
+	file fileID
 }
 
 // placeOf notes what a name leads to.
 func placeOf(path string) (place, error) {
-	file, err := os.Stat(path)
+	file, _, err := identify(path)
 	return place{path, file}, err
 }
 
@@ -25,8 +25,8 @@ func (p place) left(size int64) bool {
 	if p.path == "" {
 		return false
 	}
-	now, err := os.Stat(p.path)
-	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && (!os.SameFile(now, p.file) || now.Size() < size)
+	now, has, err := identify(p.path)
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && (!now.is(p.file) || has < size)
 }
 
 // checkPlace knows the data directory by its lock file. New files would go into whatever has its name now.
