@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/protocol"
@@ -160,4 +161,63 @@ func TestADeadLetterDoesNotCircleThroughADeduplicatingExchange(t *testing.T) {
 	if _, body, _ := c.get(1, "short", true); body != "b" {
 		t.Errorf("the queue of the cycle has %q", body)
 	}
+}
+
+// jammed gives a client whose exchange "once" holds messages for a queue "full", which has room for one.
+func jammed(t *testing.T, count int) *client {
+	t.Helper()
+	c, _ := onceAndLater(t, "later")
+	c.full(1, "full", 1, true)
+	c.bind(1, "once", "full")
+	c.publish(1, slices.Repeat([]message{{exchange: "once", body: "m"}}, count)...)
+	return c
+}
+
+// TestWhoUnbindsGoesOnConsuming and so makes the room that the messages before the unbinding need.
+func TestWhoUnbindsGoesOnConsuming(t *testing.T) {
+	const count = 4
+	for name, unbinding := range map[string]uint16{"on the same channel": 1, "on another": 2} {
+		t.Run(name, func(t *testing.T) {
+			c := jammed(t, count)
+			c.channel(2)
+			c.send(1, &protocol.BasicQos{PrefetchCount: 1})
+			expect[*protocol.BasicQosOk](c, 1)
+			c.consume(1, protocol.BasicConsume{Queue: "full"})
+			c.wantDelivery(1, "m", 1, false)
+			c.send(unbinding, &protocol.QueueUnbind{Exchange: "once", Queue: "full"})
+			for tag := uint64(1); tag < count-1; tag++ {
+				c.send(1, &protocol.BasicAck{DeliveryTag: tag})
+				c.wantDelivery(1, "m", tag+1, false)
+			}
+			expect[*protocol.QueueUnbindOk](c, unbinding)
+			c.send(1, &protocol.BasicAck{DeliveryTag: count - 1})
+			c.wantDelivery(1, "m", count, false)
+		})
+	}
+}
+
+// TestWhatRemovesNothingWaitsForNoMessage though the exchange makes no progress.
+func TestWhatRemovesNothingWaitsForNoMessage(t *testing.T) {
+	c := jammed(t, 3)
+	c.wait(4 * time.Second) // less than such an exchange is waited for
+	c.send(1, &protocol.QueueUnbind{Exchange: "once", Queue: "q"})
+	expect[*protocol.QueueUnbindOk](c, 1)
+	c.send(1, &protocol.ExchangeDelete{Exchange: "once", IfUnused: true})
+	expect[*protocol.ChannelClose](c, 1)
+}
+
+// TestARemovalWithoutAnAnswerIsMadeBeforeTheConnectionCloses also if it had to wait.
+func TestARemovalWithoutAnAnswerIsMadeBeforeTheConnectionCloses(t *testing.T) {
+	b := start(t)
+	c := connect(t, b)
+	c.channel(1)
+	cache := protocol.Table{{Key: "x-cache-size", Value: int32(100)}}
+	c.send(1, &protocol.ExchangeDeclare{Exchange: "once", Type: "x-message-deduplication", Arguments: cache.Raw(), NoWait: true})
+	c.publish(1, message{exchange: "once"})
+	c.send(1, &protocol.ExchangeDelete{Exchange: "once", NoWait: true})
+	c.close()
+	c = connect(t, b)
+	c.channel(1)
+	c.send(1, &protocol.ExchangeDeclare{Exchange: "once", Passive: true})
+	expect[*protocol.ChannelClose](c, 1)
 }

@@ -197,5 +197,7 @@ func bindingRequest(e *topology.Edge) topology.BindingRequest {
 }
 
 func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
-	return api.Done(q.Editor.Unbind(q.Context(), bindingRequest(e), q.Principal, nil))
+	w := bindingRequest(e)
+	q.Editor.LetPass(q.Context(), q.Catalog.Passing(w))
+	return api.Done(q.Editor.Unbind(q.Context(), w, q.Principal, nil))
 }

@@ -95,5 +95,7 @@ func (q *request) declareExchange(vhost, name string, body api.Object) (created 
 }
 
 func (q *request) deleteExchange(x *topology.Exchange) (*api.Answer, error) {
-	return api.Done(q.Editor.DeleteExchange(q.Context(), x.VHost, x.Name, q.Asked("if-unused"), q.Principal, nil))
+	ifUnused := q.Asked("if-unused")
+	q.Editor.LetPass(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused))
+	return api.Done(q.Editor.DeleteExchange(q.Context(), x.VHost, x.Name, ifUnused, q.Principal, nil))
 }

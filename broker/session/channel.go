@@ -26,12 +26,13 @@ type channel struct {
 	replyName      string // made up for the channel's direct replies, "": none yet
 	replyTag       string // of that consumer
 
-	visit  *revisit // the declaration that it is parked for
-	parked bool     // waits for an answer, or rests
-	undone int      // bytes of the request that it waits for: see parkUndone
-	frames []byte   // that came meanwhile
-	debts  []limits.Debt
-	blocks bool // the client is told when it rests
+	visit   *revisit // the declaration that it is parked for
+	removal func()   // or the removal: see passing.go
+	parked  bool     // waits for an answer, or rests
+	undone  int      // bytes of the request that it waits for: see parkUndone
+	frames  []byte   // that came meanwhile
+	debts   []limits.Debt
+	blocks  bool // the client is told when it rests
 
 	tally   *tally
 	counts  stats.Counts // since the last burst
@@ -171,6 +172,7 @@ func (r *reader) unpark(c *channel) {
 	r.kept -= c.undone
 	c.parked, c.undone = false, 0
 	r.endRevisit(c)
+	r.endPassing(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
 		if err != nil || n == 0 || r.frame(f) != nil {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
@@ -84,15 +85,16 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 }
 
 func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
-	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
-		r.outwaitPublishes(m.Exchange)
-		err := r.principal.Act(func(by topology.Actor) error {
-			return r.env.Editor.DeleteExchange(r.acting(), r.vhost, m.Exchange, m.IfUnused, by, durable)
+	r.oncePassed(c, r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
+		r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
+			err := r.principal.Act(func(by topology.Actor) error {
+				return r.env.Editor.DeleteExchange(r.acting(), r.vhost, m.Exchange, m.IfUnused, by, durable)
+			})
+			if err == nil {
+				r.audit("exchange.delete", m.Exchange, 0)
+			}
+			return err
 		})
-		if err == nil {
-			r.audit("exchange.delete", m.Exchange, 0)
-		}
-		return err
 	})
 }
 
@@ -105,8 +107,12 @@ func (r *reader) exchangeBind(c *channel, m *protocol.ExchangeBind) {
 func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 	w := r.bindingRequest(m.Source, m.Destination, m.RoutingKey, m.Arguments)
 	w.ToExchange = true
-	r.outwaitPublishes(w.Source)
-	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), r.env.Editor.Unbind, w)
+	r.unbind(c, m.ID(), unless(m.NoWait, &protocol.ExchangeUnbindOk{}), w)
+}
+
+func (r *reader) unbind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
+	w.Arguments = slices.Clone(w.Arguments)
+	r.oncePassed(c, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
 }
 
 func (r *reader) bindingRequest(source, destination, key string, arguments protocol.RawTable) topology.BindingRequest {
@@ -167,8 +173,7 @@ func (r *reader) queueUnbind(c *channel, m *protocol.QueueUnbind) {
 		return
 	}
 	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
-	r.outwaitPublishes(w.Source)
-	r.rebind(c, m.ID(), &protocol.QueueUnbindOk{}, r.env.Editor.Unbind, w)
+	r.unbind(c, m.ID(), &protocol.QueueUnbindOk{}, w)
 }
 
 func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {

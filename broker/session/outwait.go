@@ -33,24 +33,6 @@ func (r *reader) outwaitExchange(name string) {
 	}, r.torn)
 }
 
-// outwaitPublishes waits until the deduplicating exchanges before an exchange have what the connection has published to them: the Editor lets
-// only that pass before it takes a way away.
-func (r *reader) outwaitPublishes(exchange string) {
-	for _, memory := range r.catalog().VHost(r.vhost).Upstream(topology.CleanName(exchange)) {
-		applied := make(chan struct{})
-		r.before(func(w *writer) {
-			w.flush()
-			w.door.Behind(memory.Group, func() { r.door.Behind(memory.Group, func() { close(applied) }) })
-		})
-		r.endBurst()
-		select {
-		case <-applied:
-		case <-r.torn:
-			return
-		}
-	}
-}
-
 // outwaitConsumer asks again for a consumer that another one is in the way of, and tells whether it does. It does if a node is silent: the other may be
 // this client's own, which goes when that node is given up.
 func (w *writer) outwaitConsumer(wish *consumerWish, outcome queue.Outcome, since time.Time, ask func(w *writer)) bool {

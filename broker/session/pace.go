@@ -186,10 +186,10 @@ func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, du
 	return longest, due
 }
 
-// owes tells whether frames are kept because a channel rests.
+// owes tells whether frames are kept because a channel rests, or a removal waits for messages to pass.
 func (r *reader) owes() bool {
 	for _, c := range r.channels {
-		if len(c.frames) > 0 && len(c.debts) > 0 {
+		if len(c.frames) > 0 && len(c.debts) > 0 || c.removal != nil {
 			return true
 		}
 	}

@@ -302,7 +302,7 @@ func (r *reader) frame(f protocol.Frame) error {
 		}
 		r.last = c
 	}
-	if c.parked {
+	if c.parked && !c.overtakes(f) {
 		r.keep(c, f)
 		return nil
 	}

@@ -153,10 +153,9 @@ func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
 	return protocol.PreconditionFailed("Queue type %s not valid for this exchange type", check.QueueTypes[q.Type])
 }
 
-// Unbind removes a binding. If it, or an end of it, is not there, that is fine.
+// Unbind removes a binding. If it, or an end of it, is not there, that is fine. LetPass comes before it.
 func (e *Editor) Unbind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
-	e.letPass(ctx, w.VHost, w.Source)
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v, refusal := e.allowBinding(c, w, by)
 		if refusal != nil {

@@ -149,10 +149,9 @@ func equivalentExchange(have *Exchange, d ExchangeDeclaration) *protocol.Error {
 	)
 }
 
-// DeleteExchange removes an exchange and its bindings. One that is not there is fine.
+// DeleteExchange removes an exchange and its bindings. One that is not there is fine. LetPass comes before it.
 func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnused bool, by Actor, durable func(error)) error {
 	name = CleanName(name)
-	e.letPass(ctx, vhost, name)
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		if refusal := DefaultExchange(name); refusal != nil {
 			return meta.Txn{}, refusal

@@ -9,19 +9,42 @@ import (
 // A deduplicating exchange confirms a message once its memory has it, and routes it a moment later. Whoever takes away a binding or an exchange
 // behind it therefore lets the messages pass first that were confirmed until then.
 
-// letPass waits for the confirmed messages that may still need an exchange, or a binding that begins at it.
-func (e *Editor) letPass(ctx context.Context, vhost, exchange string) {
+// Passing gives the memories whose messages may still need the binding that is to be removed: none if it is not there.
+func (c *Catalog) Passing(w BindingRequest) []*Queue {
+	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
+	v := c.VHost(w.VHost)
+	memories := v.upstream(w.Source)
+	if len(memories) > 0 {
+		if _, exists := v.Exchange(w.Source).outgoing.Get(w.edge().key); !exists {
+			return nil
+		}
+	}
+	return memories
+}
+
+// PassingExchange is Passing for an exchange that is to be deleted. One that has to be unused stays if it has bindings.
+func (c *Catalog) PassingExchange(vhost, name string, ifUnused bool) []*Queue {
+	v, name := c.VHost(vhost), CleanName(name)
+	if x := v.Exchange(name); x == nil || ifUnused && !x.Unbound() {
+		return nil
+	}
+	return v.upstream(name)
+}
+
+// LetPass waits until memories have routed what they hold. That may take as long as their slowest consumer: it comes before Unbind and
+// DeleteExchange, on a goroutine that nothing else waits for.
+func (e *Editor) LetPass(ctx context.Context, memories []*Queue) {
 	if e.AwaitRouted == nil {
 		return
 	}
-	for _, memory := range e.Catalog().VHost(vhost).Upstream(exchange) {
+	for _, memory := range memories {
 		e.AwaitRouted(ctx, memory)
 	}
 }
 
-// Upstream gives the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
+// upstream gives the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
 // stands before it. A nil VHost has none.
-func (v *VHost) Upstream(exchange string) (memories []*Queue) {
+func (v *VHost) upstream(exchange string) (memories []*Queue) {
 	if v == nil || len(v.deduplicating) == 0 {
 		return nil
 	}
