@@ -34,7 +34,6 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/cluster/copies"
-	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -451,7 +450,7 @@ func (b *Broker) Close() error {
 	if b.management != nil {
 		_ = b.management.Close()
 	}
-	b.registry.Close(protocol.Errorf(protocol.CodeConnectionForced, "broker forced connection closure with reason 'shutdown'"))
+	b.registry.Close(shutdown())
 	b.waitForSessions()
 	if env := b.env.Load(); env != nil { // else it never came to have groups
 		if b.accountant != nil {

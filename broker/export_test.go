@@ -36,3 +36,6 @@ func (b *Broker) LettersWait(ctx context.Context) (wait bool) {
 	}
 	return wait
 }
+
+// BeginStop takes the first step of Close: what waits in the background ends, and connections are still open.
+func (b *Broker) BeginStop() { b.stop() }

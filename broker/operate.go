@@ -58,6 +58,11 @@ func (b *Broker) maintain(ctx context.Context, on bool) error {
 	return err
 }
 
+// shutdown is what clients are told when the broker stops.
+func shutdown() *protocol.Error {
+	return protocol.Errorf(protocol.CodeConnectionForced, "broker forced connection closure with reason 'shutdown'")
+}
+
 // CloseConnections ends all connections of clients, in order, and tells how many.
 func (b *Broker) CloseConnections(reason string) (n int) {
 	b.registry.Each(func(s *session.Session) {

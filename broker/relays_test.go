@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -17,7 +18,13 @@ func onceAndLater(t *testing.T, bound string) (c *client, pass func(ms int64)) {
 	now := &atomic.Int64{}
 	now.Store(1_800_000_000_000)
 	b := start(t, func(c *broker.Config) { c.Clock = now.Load })
-	c = connect(t, b)
+	return declareRelays(t, b, bound), func(ms int64) { advance(t, b, now, ms) }
+}
+
+// declareRelays declares what onceAndLater has.
+func declareRelays(t *testing.T, b *broker.Broker, bound string) *client {
+	t.Helper()
+	c := connect(t, b)
 	c.channel(1)
 	cache := protocol.Table{{Key: "x-cache-size", Value: int32(100)}, {Key: "x-cache-ttl", Value: int32(5000)}}
 	for _, x := range []protocol.ExchangeDeclare{
@@ -30,7 +37,7 @@ func onceAndLater(t *testing.T, bound string) (c *client, pass func(ms int64)) {
 	c.queue(1, protocol.QueueDeclare{Queue: "q"})
 	c.send(1, &protocol.QueueBind{Queue: "q", Exchange: bound})
 	expect[*protocol.QueueBindOk](c, 1)
-	return c, func(ms int64) { advance(t, b, now, ms) }
+	return c
 }
 
 // arrivals publishes messages to "once", and gives the bodies that reach "q" before a last one that has no headers.
@@ -164,9 +171,9 @@ func TestADeadLetterDoesNotCircleThroughADeduplicatingExchange(t *testing.T) {
 }
 
 // jammed gives a client whose exchange "once" holds messages for a queue "full", which has room for one.
-func jammed(t *testing.T, count int) *client {
+func jammed(t *testing.T, b *broker.Broker, count int) *client {
 	t.Helper()
-	c, _ := onceAndLater(t, "later")
+	c := declareRelays(t, b, "later")
 	c.full(1, "full", 1, true)
 	c.bind(1, "once", "full")
 	c.publish(1, slices.Repeat([]message{{exchange: "once", body: "m"}}, count)...)
@@ -178,7 +185,7 @@ func TestWhoUnbindsGoesOnConsuming(t *testing.T) {
 	const count = 4
 	for name, unbinding := range map[string]uint16{"on the same channel": 1, "on another": 2} {
 		t.Run(name, func(t *testing.T) {
-			c := jammed(t, count)
+			c := jammed(t, start(t), count)
 			c.channel(2)
 			c.send(1, &protocol.BasicQos{PrefetchCount: 1})
 			expect[*protocol.BasicQosOk](c, 1)
@@ -198,7 +205,7 @@ func TestWhoUnbindsGoesOnConsuming(t *testing.T) {
 
 // TestWhatRemovesNothingWaitsForNoMessage though the exchange makes no progress.
 func TestWhatRemovesNothingWaitsForNoMessage(t *testing.T) {
-	c := jammed(t, 3)
+	c := jammed(t, start(t), 3)
 	c.wait(4 * time.Second) // less than such an exchange is waited for
 	c.send(1, &protocol.QueueUnbind{Exchange: "once", Queue: "q"})
 	expect[*protocol.QueueUnbindOk](c, 1)
@@ -220,4 +227,30 @@ func TestARemovalWithoutAnAnswerIsMadeBeforeTheConnectionCloses(t *testing.T) {
 	c.channel(1)
 	c.send(1, &protocol.ExchangeDeclare{Exchange: "once", Passive: true})
 	expect[*protocol.ChannelClose](c, 1)
+}
+
+// TestAStopRemovesNoBindingThatMessagesWaitFor: they need it after the next start.
+func TestAStopRemovesNoBindingThatMessagesWaitFor(t *testing.T) {
+	b := start(t)
+	c := jammed(t, b, 3)
+	c.channel(2)
+	c.send(1, &protocol.QueueUnbind{Exchange: "once", Queue: "full"})
+	c.quiet(2)
+	b.BeginStop()
+	expect[*protocol.ConnectionClose](c, 0)
+	c.send(0, &protocol.ConnectionCloseOk{})
+	if b.Editor().Catalog().VHost("/").Exchange("once").Unbound() {
+		t.Error("the binding is gone")
+	}
+}
+
+// TestARequestThatIsGivenUpRemovesNoBindingThatMessagesWaitFor: its client has a timeout.
+func TestARequestThatIsGivenUpRemovesNoBindingThatMessagesWaitFor(t *testing.T) {
+	b := start(t)
+	jammed(t, b, 3).quiet(1)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if e := b.Editor(); e.LetPass(ctx, e.Catalog().PassingExchange("/", "once", false)) == nil {
+		t.Error("the exchange may be deleted")
+	}
 }

@@ -19,13 +19,22 @@ const (
 )
 
 // awaitRouted is topology.Options.AwaitRouted.
-func (b *Broker) awaitRouted(ctx context.Context, memory *topology.Queue) {
+func (b *Broker) awaitRouted(ctx context.Context, memory *topology.Queue) error {
+	b.watchOutbox(ctx, memory)
+	if b.running.Err() != nil {
+		return shutdown()
+	}
+	return ctx.Err()
+}
+
+// watchOutbox returns when an outbox has lost what it holds now, makes no progress, or is no longer waited for.
+func (b *Broker) watchOutbox(ctx context.Context, memory *topology.Queue) {
 	if b.config.old() && !b.groups.links.Stays(memory.Group) { // the first release cannot be asked
 		return
 	}
 	oldest, end, known := b.askOutbox(ctx, memory)
 	since := time.Now()
-	for next := time.Tick(routedPause); known && oldest < end; {
+	for next := time.Tick(routedPause); known && oldest < end && ctx.Err() == nil; {
 		if time.Since(since) > routedPatience {
 			b.config.Logger.Warn().Str("vhost", memory.VHost).Str("exchange", memory.Name).
 				Msg("messages still wait in a deduplicating exchange, and will go by the bindings that are left")

@@ -198,6 +198,8 @@ func bindingRequest(e *topology.Edge) topology.BindingRequest {
 
 func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
 	w := bindingRequest(e)
-	q.Editor.LetPass(q.Context(), q.Catalog.Passing(w))
+	if err := q.Editor.LetPass(q.Context(), q.Catalog.Passing(w)); err != nil {
+		return nil, err
+	}
 	return api.Done(q.Editor.Unbind(q.Context(), w, q.Principal, nil))
 }

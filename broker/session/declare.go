@@ -85,7 +85,7 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 }
 
 func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
-	r.oncePassed(c, r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
+	r.oncePassed(c, m.ID(), r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
 		r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
 			err := r.principal.Act(func(by topology.Actor) error {
 				return r.env.Editor.DeleteExchange(r.acting(), r.vhost, m.Exchange, m.IfUnused, by, durable)
@@ -112,7 +112,7 @@ func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 
 func (r *reader) unbind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
 	w.Arguments = slices.Clone(w.Arguments)
-	r.oncePassed(c, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
+	r.oncePassed(c, id, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
 }
 
 func (r *reader) bindingRequest(source, destination, key string, arguments protocol.RawTable) topology.BindingRequest {

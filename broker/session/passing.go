@@ -12,12 +12,19 @@ import (
 
 // oncePassed calls remove when the memories have routed what they hold, and what the connection has published to them. remove must borrow nothing
 // from the frame.
-func (r *reader) oncePassed(c *channel, memories []*topology.Queue, remove func()) {
+func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topology.Queue, remove func()) {
 	if len(memories) == 0 {
 		remove()
 		return
 	}
-	c.removal = remove
+	var err error // is set before the channel is resumed
+	c.removal = func() {
+		if err != nil {
+			r.fail(c, asRefusal(err), id)
+			return
+		}
+		remove()
+	}
 	r.parkUndone(c, 0)
 	ctx, end := context.WithCancel(context.Background())
 	r.before(func(w *writer) {
@@ -33,7 +40,7 @@ func (r *reader) oncePassed(c *channel, memories []*topology.Queue, remove func(
 					return
 				}
 			}
-			r.env.Editor.LetPass(ctx, memories)
+			err = r.env.Editor.LetPass(ctx, memories)
 		}()
 	})
 	go func() {

@@ -60,8 +60,9 @@ type Options struct {
 	Changed func(by string, done func() []Event)
 	// Churned is told how many queues a change of this Editor has made and removed. It must not wait; nil if nobody counts.
 	Churned func(created, deleted uint64)
-	// AwaitRouted waits until the memory of a deduplicating exchange has routed what it holds now, or makes no progress. Nil: nobody waits.
-	AwaitRouted func(ctx context.Context, memory *Queue)
+	// AwaitRouted waits until the memory of a deduplicating exchange has routed what it holds now, or makes no progress. An error says
+	// that the wait was broken off. Nil: nobody waits.
+	AwaitRouted func(ctx context.Context, memory *Queue) error
 	// AwaitReplay waits until the memory of a recent-history exchange has been given to the binding that a revision has made. Nil: nobody waits.
 	AwaitReplay func(ctx context.Context, memory *Queue, revision int64)
 	// Newcomers are the users that new vhosts bring with them.

@@ -32,14 +32,17 @@ func (c *Catalog) PassingExchange(vhost, name string, ifUnused bool) []*Queue {
 }
 
 // LetPass waits until memories have routed what they hold. That may take as long as their slowest consumer: it comes before Unbind and
-// DeleteExchange, on a goroutine that nothing else waits for.
-func (e *Editor) LetPass(ctx context.Context, memories []*Queue) {
+// DeleteExchange, on a goroutine that nothing else waits for. After an error nothing is to be removed.
+func (e *Editor) LetPass(ctx context.Context, memories []*Queue) error {
 	if e.AwaitRouted == nil {
-		return
+		return nil
 	}
 	for _, memory := range memories {
-		e.AwaitRouted(ctx, memory)
+		if err := e.AwaitRouted(ctx, memory); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // upstream gives the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
