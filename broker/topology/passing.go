@@ -75,10 +75,10 @@ func (v *VHost) reach(name string, reached map[string]bool) {
 		return
 	}
 	reached[name] = true
-	for e := range x.Outgoing {
-		if e.ToExchange {
-			v.reach(e.Destination, reached)
-		}
+	it := x.outgoing.Iterator()
+	for it.Seek(key(sectionBinding, v.Name, name, toExchange)); !it.Done(); { // these stand behind the bindings of queues, which may be very many
+		_, e, _ := it.Next()
+		v.reach(e.Destination, reached)
 	}
 	if x.Alternate != "" {
 		v.reach(x.Alternate, reached)
