@@ -82,6 +82,15 @@ func serialNumber() (*big.Int, error) {
 // Authority reads the one in the directory; ErrNone if this node cannot sign.
 func (d Dir) Authority() (*Authority, error) { return readAuthority(d.authorityFile()) }
 
+// Signer is Authority, but gives ErrNone for one that the node's certificate is not of: its cluster would refuse what that signs.
+func (d Dir) Signer() (*Authority, error) {
+	a, err := d.Authority()
+	if own, known := d.trusted(); err == nil && known && own != a.Fingerprint() {
+		return nil, fmt.Errorf("the key of the authority in %s: %w", d.CAFile(), ErrNone)
+	}
+	return a, err
+}
+
 func readAuthority(file string) (*Authority, error) {
 	p, err := readPair(file)
 	if err != nil {

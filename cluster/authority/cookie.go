@@ -172,7 +172,7 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 		}
 	}
 	r.Node = s.Node
-	a, err := s.Dir.Authority()
+	a, err := s.Dir.Signer()
 	if errors.Is(err, ErrNone) {
 		r.Others = s.Others()
 		return r, names, nil

@@ -75,11 +75,35 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 	return !Due(p.Leaf, now) && names.covered(p.Leaf)
 }
 
-// keep writes what the node shows to others. The authority's certificate is there before the node's is.
+// Foreign tells whether the node has a certificate of another authority than that of a token.
+func (d Dir) Foreign(t Token) bool {
+	own, known := d.trusted()
+	return known && own != t.fingerprint
+}
+
+// trusted gives the fingerprint of the authority that the node's certificate is of, by either file that has it.
+func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
+	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
+		return sha256.Sum256(p.Certificate[1]), true
+	}
+	data, _ := readFile(d.CAFile())
+	if block, _ := pem.Decode(data); block != nil {
+		return sha256.Sum256(block.Bytes), true
+	}
+	return authority, false
+}
+
+// keep writes what the node shows to others. The authority's certificate is there before the node's is. The key of another authority
+// gets another name: the node would sign with it.
 func (d Dir) keep(key crypto.Signer, signed, authority []byte) error {
 	both, err := pair(key, signed, authority)
 	if err != nil {
 		return err
+	}
+	if a, err := d.Authority(); err == nil && a.Fingerprint() != sha256.Sum256(authority) {
+		if err := os.Rename(d.authorityFile(), fmt.Sprintf("%s.%d", d.authorityFile(), time.Now().Unix())); err != nil {
+			return err
+		}
 	}
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority})
 	if err := WriteFile(d.CAFile(), ca); err != nil {

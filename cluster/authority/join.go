@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"time"
 )
 
@@ -99,16 +98,6 @@ func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now
 		},
 	}
 	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca })
-}
-
-// Rejoin is Join for a node that may have the key of another authority, which nobody has joined by: that is kept under another name.
-func (d Dir) Rejoin(ctx context.Context, t Token, address string, names Names, now time.Time) error {
-	if a, err := d.Authority(); err == nil && a.Fingerprint() != t.fingerprint {
-		if err := os.Rename(d.authorityFile(), fmt.Sprintf("%s.%d", d.authorityFile(), now.Unix())); err != nil {
-			return err
-		}
-	}
-	return d.Join(ctx, t, address, names, now)
 }
 
 // verify finds the authority that a token is of among certificates, and demands that the first is one of its nodes'.

@@ -143,7 +143,7 @@ func (s *Server) renew(conn *tls.Conn, q *question) (r reply, names Names, err e
 }
 
 func (s *Server) sign(key any, names Names, now time.Time) (r reply, _ Names, err error) {
-	a, err := s.Dir.Authority()
+	a, err := s.Dir.Signer()
 	if errors.Is(err, ErrNone) {
 		return r, names, errors.New("this node cannot sign: ask one that has the authority's key")
 	}

@@ -48,7 +48,7 @@ func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Nam
 	if err != nil {
 		return err
 	}
-	if err := d.Rejoin(ctx, t, signer, names, now); err != nil || r.Authority == nil {
+	if err := d.Join(ctx, t, signer, names, now); err != nil || r.Authority == nil {
 		return err
 	}
 	return WriteFile(d.authorityFile(), r.Authority)

@@ -15,6 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
 	"github.com/warrenmq/warren/store"
@@ -165,10 +166,14 @@ func (c *clusterCall) init() error {
 	return c.token()
 }
 
-// create makes the authority of a new cluster. A node that joined one is none.
+// create gives the node's authority, or makes that of a new cluster. A node that has a certificate would be cut off by another.
 func (c *clusterCall) create() (*authority.Authority, error) {
-	if _, err := c.dir.Joined(); !errors.Is(err, authority.ErrNone) {
-		return nil, fmt.Errorf("%s belongs to a cluster that this node has joined", c.dir)
+	if a, err := c.dir.Signer(); !errors.Is(err, authority.ErrNone) {
+		return a, err
+	}
+	if c.dir.Belongs() || there(c.dir.NodeFile()) || there(c.dir.CAFile()) {
+		return nil, fmt.Errorf("%s belongs to a cluster, and lacks the key of its authority: name a copy of authority.pem with --authority, "+
+			"or run warren cluster join with a token of that cluster", c.dir)
 	}
 	return c.dir.Create(time.Now())
 }
@@ -178,7 +183,7 @@ func (c *clusterCall) token() error {
 	if c.revoke {
 		return c.dir.Revoke()
 	}
-	a, err := c.dir.Authority()
+	a, err := c.dir.Signer()
 	if errors.Is(err, authority.ErrNone) {
 		return fmt.Errorf("%s has no authority: tokens are given out where warren cluster init was called", c.dir)
 	}
@@ -211,6 +216,10 @@ func (c *clusterCall) join() error {
 	t, err := authority.ParseToken(text)
 	if err != nil {
 		return err
+	}
+	if dir := c.values.Text("data_dir"); clustered.Known(dir) && c.dir.Foreign(t) { // it would keep its etcd, and lose the way to its peers
+		return fmt.Errorf("%s is a node of another cluster than the token's: run rabbitmqctl stop_app and reset first, or join with an empty "+
+			"data directory. If it is of the token's cluster, and only its certificates are wrong, move %s away", dir, c.dir)
 	}
 	names, err := certifiedNames(c.values)
 	if err != nil {

@@ -157,7 +157,7 @@ func (s *signing) run(ctx context.Context) {
 
 // renew signs the certificate here, or asks those that can.
 func (s *signing) renew(ctx context.Context) error {
-	a, err := s.dir.Authority()
+	a, err := s.dir.Signer()
 	if err == nil {
 		leaf := s.identity.Certificate().Leaf
 		names := authority.Names{DNS: leaf.DNSNames, IP: leaf.IPAddresses}
