@@ -56,7 +56,7 @@ func (p *program) again(why error) error {
 		fmt.Fprintln(os.Stderr, "warren:", err) // what cannot be closed is not used again
 	}
 	if !errors.Is(why, etcdmeta.ErrSetBack) {
-		if _, err := store.SetAside(dir, "damaged", clustered.IdentityFile); err != nil {
+		if _, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...); err != nil {
 			return errors.Join(why, err)
 		}
 	}
@@ -66,7 +66,7 @@ func (p *program) again(why error) error {
 // beginAnew sets aside what a node of a cluster can no longer read: the others have it. A node that has lost what it promised
 // must not be the one that it was, so its identity goes too.
 func (s *server) beginAnew(dir string, damage error) error {
-	to, err := store.SetAside(dir, "damaged", clustered.IdentityFile)
+	to, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...)
 	if err != nil {
 		return errors.Join(damage, err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -70,5 +71,58 @@ func TestInitMakesNoSecondAuthority(t *testing.T) {
 	}
 	if said := command(t, c.cluster(0, "init", "--authority", safe)...); !strings.Contains(said, "in order as it is") {
 		t.Errorf("with the key it says %s", said)
+	}
+}
+
+// TestAFirstNodeDoesNotPassForASingleBroker, whose metadata it still has: it would delete the queues that were declared since.
+func TestAFirstNodeDoesNotPassForASingleBroker(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 1), ports: freePorts(t, portsOfNode)}
+	dir, copied := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "copy")
+	alone := func(dir string) []string {
+		return []string{"--data-dir", dir, "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", ""}
+	}
+	run(t, c.dir, "--data-dir", dir, "--metrics-listen", "").stop()
+	c.join(0)
+	c.begin(0)
+	c.nodes[0].ready()
+	c.keep(0, "q")
+	command(t, "store", "backup", "--data-dir", dir, copied)
+	c.nodes[0].stop()
+	notStarted(t, launch(t, c.dir, alone(copied)...), "that of a node of a cluster")
+
+	putBack := takeAway(t, filepath.Join(dir, "node-id"))
+	c.begin(0)
+	notStarted(t, c.nodes[0], "the file node-id is missing")
+	notStarted(t, launch(t, c.dir, alone(dir)...), "the file node-id is missing")
+	putBack()
+	c.begin(0)
+	c.nodes[0].ready()
+	c.has(0, "q")
+
+	c.must(0, "stop_app", "reset")
+	c.nodes[0].stop()
+	run(t, c.dir, "--data-dir", dir, "--metrics-listen", "")
+}
+
+// notStarted demands that a broker does not start, and says why.
+func notStarted(t *testing.T, p *process, says string) {
+	t.Helper()
+	if code := p.ends(); code != 1 || !strings.Contains(p.stderr.String(), says) {
+		t.Fatalf("exit code %d: %s", code, p.stderr.String())
+	}
+}
+
+// takeAway moves a file or directory to another place, and gives what puts it back over whatever is there then.
+func takeAway(t *testing.T, path string) (putBack func()) {
+	t.Helper()
+	away := filepath.Join(t.TempDir(), "away")
+	if err := os.Rename(path, away); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		t.Helper()
+		if err := errors.Join(os.RemoveAll(path), os.Rename(away, path)); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -86,7 +86,7 @@ func (p *program) depart(ctx context.Context, force bool) (names []string, err e
 	if o.Logger = p.journal.Area("ra"); o.Embed != nil {
 		o.Embed.Logger = o.Logger
 	}
-	names = []string{clustered.IdentityFile}
+	names = clustered.OwnFiles()
 	if o.OwnsEtcd() {
 		names = append(names, "etcd")
 	}

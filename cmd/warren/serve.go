@@ -42,6 +42,7 @@ type server struct {
 	logger      zerolog.Logger
 	broker      *broker.Broker
 	store       *store.Store    // nil if nothing is kept on disk
+	dir         string          // where that is, whatever the settings say later
 	logs        *raftlog.Host   // of the groups in it
 	cluster     *clustered.Node // nil if the node is alone
 	closeAll    []func() error  // in the order in which they were opened
@@ -330,6 +331,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 		return err
 	}
 	opened := s.store
+	s.dir = dir
 	s.closeAll, config.Stuck = append(s.closeAll, opened.Close), opened.Stuck
 	logs := raftlog.Options{
 		Node: config.Node, Store: opened, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),

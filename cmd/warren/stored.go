@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
+	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
@@ -91,7 +92,7 @@ func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 		if err = o.server.store.Checkpoint(to); err == nil {
-			err = os.Chmod(to, 0o750) //nolint:gosec // like the original
+			err = errors.Join(clustered.CopyOwnFiles(o.server.dir, to), os.Chmod(to, 0o750)) //nolint:gosec // like the original
 		}
 	}
 	if err != nil {

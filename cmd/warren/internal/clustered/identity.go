@@ -1,6 +1,7 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,23 @@ import (
 // IdentityFile says which node a data directory is of.
 const IdentityFile = "node-id"
 
+// OwnFiles lie beside the store, and say that it is a cluster's. They go where it goes.
+func OwnFiles() []string { return []string{witnessFile, IdentityFile} }
+
+// CopyOwnFiles gives a copy of a node's store those that the node has.
+func CopyOwnFiles(from, to string) error {
+	for _, name := range OwnFiles() {
+		data, err := os.ReadFile(filepath.Join(from, name))
+		if err == nil {
+			err = authority.WriteFile(filepath.Join(to, name), data)
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // Known tells whether the data directory has been a node's of a cluster.
 func Known(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, IdentityFile))
@@ -31,9 +49,19 @@ var ErrAlone = errors.New("the data directory is that of a node of a cluster, wh
 // CheckAlone refuses a directory that was a node's to a broker that is to be alone: it would take all queues for deleted.
 func CheckAlone(dir string) error {
 	if !Known(dir) {
-		return nil
+		return checkNeverJoined(dir)
 	}
-	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir", dir, ErrAlone)
+	return fmt.Errorf("%s: %w: start it with peer discovery, or cluster_listen and etcd, as before, or with another data_dir. "+
+		"If it has joined by join_cluster, put its directory cluster back, with the file by-cookie", dir, ErrAlone)
+}
+
+// checkNeverJoined refuses a directory without an identity that has been in a cluster. The first node would pass for a broker that is
+// alone: it still has the metadata of that time.
+func checkNeverJoined(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, witnessFile)); err == nil {
+		return lostIdentity(dir)
+	}
+	return nil
 }
 
 // identify finds out who the node is. A broker that was alone stays one until adopt has found that it can begin the cluster.
@@ -46,9 +74,9 @@ func (n *Node) identify(ctx context.Context) (id string, err error) {
 	case err != nil:
 		return "", err
 	case len(pairs) > 0 && len(n.Grow) > 0: // before its member of etcd is made
-		return "", fmt.Errorf("%s %w", n.Dir, errNotFirst)
+		return "", cmp.Or(checkNeverJoined(n.Dir), fmt.Errorf("%s %w", n.Dir, errNotFirst))
 	case len(pairs) > 0:
-		return id, nil
+		return id, checkNeverJoined(n.Dir)
 	}
 	if err := n.checkEmpty(ctx); err != nil {
 		return "", err
@@ -67,8 +95,12 @@ func (n *Node) checkEmpty(ctx context.Context) error {
 	if err := errors.Join(it.Error(), it.Close()); err != nil || !some {
 		return store.Explain(err)
 	}
+	return lostIdentity(n.Dir)
+}
+
+func lostIdentity(dir string) error {
 	return fmt.Errorf("%s holds what a node of a cluster has stored, and the file %s is missing, which says which node: put it back; "+
-		"or move everything out of the directory, and the node begins anew: the others send it what they have", n.Dir, IdentityFile)
+		"or move everything out of the directory, and the node begins anew: the others send it what they have", dir, IdentityFile)
 }
 
 // identity is what the data directory was born with.
