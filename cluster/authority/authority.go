@@ -166,6 +166,18 @@ func (d Dir) Issue(a *Authority, names Names, now time.Time, life time.Duration)
 	return true, d.keep(key, signed, a.certificate.Raw)
 }
 
+// Reissue is Issue by the node's own Signer. A certificate that has the names keeps its further ones.
+func (d Dir) Reissue(names Names, now time.Time, life time.Duration) (bool, error) {
+	a, err := d.Signer()
+	if err != nil {
+		return false, err
+	}
+	if p, err := readPair(d.NodeFile()); err == nil && names.covered(p.Leaf) {
+		names = Names{DNS: p.Leaf.DNSNames, IP: p.Leaf.IPAddresses}
+	}
+	return d.Issue(a, names, now, life)
+}
+
 // Names are what a node is reached under.
 type Names struct {
 	DNS []string

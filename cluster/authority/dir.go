@@ -72,7 +72,8 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 	if err != nil || len(p.Certificate) != 2 || sha256.Sum256(p.Certificate[1]) != authority {
 		return false
 	}
-	return !Due(p.Leaf, now) && names.covered(p.Leaf)
+	_, err = readFile(d.CAFile())
+	return err == nil && !Due(p.Leaf, now) && names.covered(p.Leaf)
 }
 
 // Foreign tells whether the node has a certificate of another authority than that of a token.

@@ -32,12 +32,26 @@ func clusterFiles(v *settings.Values, dir authority.Dir) (f authority.Files, own
 		return f, false, nil
 	}
 	if _, err := authority.Open(dir.Files()); err != nil {
-		if errors.Is(err, authority.ErrNone) {
+		if errors.Is(err, authority.ErrNone) && !there(dir.NodeFile()) {
 			return f, false, nil
 		}
-		return f, false, err
+		return f, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)
 	}
 	return dir.Files(), true, nil
+}
+
+// reissue gives a node that can sign the certificate that it needs to start: its own may have ended, be lost, or be for another address.
+func (s *server) reissue() {
+	names, err := certifiedNames(s.values)
+	if err != nil || !clustered.Known(s.dir) || s.values.Text("cluster_tls.certfile") != "" {
+		return
+	}
+	made, err := clusterDir(s.values).Reissue(names, time.Now(), s.values.Duration("cluster_tls.lifetime"))
+	if made && err == nil {
+		s.logger.Info().Msg("the node has signed itself a new certificate")
+	} else if err != nil && !errors.Is(err, authority.ErrNone) {
+		s.logger.Warn().Err(err).Msg("the node cannot sign itself a new certificate")
+	}
 }
 
 // etcdTLS is how etcd is spoken to: as the nodes are, unless the settings say otherwise.
@@ -157,13 +171,8 @@ func (s *signing) run(ctx context.Context) {
 
 // renew signs the certificate here, or asks those that can.
 func (s *signing) renew(ctx context.Context) error {
-	a, err := s.dir.Signer()
-	if err == nil {
-		leaf := s.identity.Certificate().Leaf
-		names := authority.Names{DNS: leaf.DNSNames, IP: leaf.IPAddresses}
-		_, err = s.dir.Issue(a, names, time.Now(), s.settings().Duration("cluster_tls.lifetime"))
-		return err
-	}
+	leaf := s.identity.Certificate().Leaf
+	_, err := s.dir.Reissue(authority.Names{DNS: leaf.DNSNames, IP: leaf.IPAddresses}, time.Now(), s.settings().Duration("cluster_tls.lifetime"))
 	if !errors.Is(err, authority.ErrNone) {
 		return err
 	}

@@ -39,6 +39,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	if err := s.found(cookie); err != nil {
 		return err
 	}
+	s.reissue()
 	o, identity, err := clusterOptions(s.values, dir)
 	if err != nil {
 		return err

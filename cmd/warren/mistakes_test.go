@@ -126,3 +126,35 @@ func takeAway(t *testing.T, path string) (putBack func()) {
 		}
 	}
 }
+
+// TestASignerMendsItsCertificateWhenItStarts, and another node does not go on without TLS.
+func TestASignerMendsItsCertificateWhenItStarts(t *testing.T) {
+	c := founders(t)
+	c.keep(0, "q")
+	dir := filepath.Join(c.dir, "n1", "cluster")
+	for _, mishap := range []func(){
+		func() { remove(t, dir, "ca.pem") },
+		func() { remove(t, dir, "node.pem") },
+		func() {
+			remove(t, dir, "node.pem")
+			command(t, c.cluster(0, "init", "--cluster-tls-lifetime", "1ns")...)
+		},
+		func() {
+			remove(t, dir, "node.pem")
+			command(t, "cluster", "init", "--data-dir", filepath.Dir(dir), "--cluster-listen", "127.0.0.2:1")
+		},
+	} {
+		c.nodes[0].stop()
+		mishap()
+		c.begin(0)
+		c.nodes[0].ready()
+		c.has(0, "q")
+	}
+	c.join(1)
+	remove(t, filepath.Join(c.dir, "n2", "cluster"), "ca.pem")
+	c.begin(1)
+	notStarted(t, c.nodes[1], "ca.pem: there is none: put it back")
+	c.join(1)
+	c.begin(1)
+	c.nodes[1].ready()
+}
