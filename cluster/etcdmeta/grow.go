@@ -3,6 +3,7 @@ package etcdmeta
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -117,6 +119,19 @@ func (e *Embedded) Vote(ctx context.Context, client *clientv3.Client) error {
 		}
 		_, err := client.MemberPromote(ctx, member)
 		return false, err
+	})
+}
+
+// Readdress tells the other members where this one is now, if they know it by another address. They would never hear from it but in
+// answer to its own calls, and not at all once they have moved too.
+func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, member uint64) error {
+	_, peer := o.advertised()
+	return again(ctx, growPause, "telling etcd the address of its member", func(ctx context.Context) (bool, error) {
+		list, err := client.MemberList(ctx)
+		if err == nil && slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.ID == member && !slices.Contains(m.PeerURLs, peer) }) {
+			_, err = client.MemberUpdate(ctx, member, []string{peer})
+		}
+		return err == nil || errors.Is(err, rpctypes.ErrPeerURLExist), err
 	})
 }
 

@@ -158,3 +158,22 @@ func TestASignerMendsItsCertificateWhenItStarts(t *testing.T) {
 	c.begin(1)
 	c.nodes[1].ready()
 }
+
+// TestNodesMoveToOtherPorts, one after the other.
+func TestNodesMoveToOtherPorts(t *testing.T) {
+	c := founders(t)
+	c.keep(0, "q")
+	move := func(i int) {
+		c.nodes[i].stop()
+		copy(c.ports[portsOfNode*i:], freePorts(t, portsOfNode))
+		c.begin(i)
+		c.nodes[i].ready()
+	}
+	move(0)
+	c.join(1)
+	c.begin(1)
+	c.nodes[1].ready()
+	move(1)
+	move(0)
+	c.has(1, "q")
+}

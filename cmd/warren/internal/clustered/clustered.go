@@ -196,7 +196,7 @@ func (n *Node) register(ctx context.Context, uuid string) error {
 	if err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)
 	}
-	if err := n.keepWitness(); err != nil {
+	if err := errors.Join(n.keepWitness(), n.readdress(ctx)); err != nil {
 		return err
 	}
 	if n.registry.View().Drained[n.Self.ID] { // that was before its restart

@@ -58,6 +58,15 @@ func (n *Node) vote(ctx context.Context) error {
 	return nil
 }
 
+// readdress lets the node's member of etcd move with it. A list of members in the settings says itself where they are.
+func (n *Node) readdress(ctx context.Context) error {
+	if !n.OwnsEtcd() {
+		return nil
+	}
+	_, member := n.etcd.Learner()
+	return n.Embed.Readdress(ctx, n.client, member)
+}
+
 func (n *Node) dialEtcd(ctx context.Context, endpoints []string) (*clientv3.Client, error) {
 	if err := etcdmeta.Probe(ctx, endpoints, n.EtcdTLS); err != nil {
 		return nil, err
