@@ -177,3 +177,10 @@ func TestNodesMoveToOtherPorts(t *testing.T) {
 	move(0)
 	c.has(1, "q")
 }
+
+// TestANodeDoesNotStartEphemeral: it would confirm the messages of the cluster's clients by itself.
+func TestANodeDoesNotStartEphemeral(t *testing.T) {
+	c := founders(t)
+	c.nodes[0].stop()
+	notStarted(t, launch(t, c.dir, append(c.args(0), "--ephemeral", "--listen", c.ports[0], "--management-listen", "", "--metrics-listen", "")...), "with ephemeral")
+}
