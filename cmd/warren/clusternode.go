@@ -44,6 +44,9 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	if err != nil {
 		return err
 	}
+	if err := checkBegun(s.values, &o); err != nil {
+		return err
+	}
 	o.Stuck, o.Anew = s.damage.stuck, s.damage.anew
 	o.Directory, o.AtOnce = s.store, s.values.Text("finalise_upgrade") == finaliseAtOnce
 	o.Local, o.Logs, o.Logger, o.Life = local, logs, s.journal.Area("ra"), config.FirstSession
@@ -73,7 +76,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), int(s.values.Size("cluster_backlog"))
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster, s.logs = node, node.Host()
-	return nil
+	return s.noteBegun(&o)
 }
 
 // tryListeners finds an address that the broker could not listen at, before the cluster counts on the node: its member of etcd would be

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // clusterBySettings tells whether the settings say which cluster the node is of: it is in that one whenever it starts.
@@ -56,6 +58,30 @@ func (s *server) found(cookie authority.Cookie) error {
 		return nil
 	}
 	return beginCluster(v)
+}
+
+// begunFile marks the certificates of a first node whose cluster exists. Without it they are those of one that has yet to begin it.
+func begunFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "begun") }
+
+// begins tells whether the node would begin a cluster if its member of etcd had no data.
+func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0 }
+
+// checkBegun refuses a first node of which only the certificates are left. The others would take its new etcd for their member.
+func checkBegun(v *settings.Values, o *clustered.Options) error {
+	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !there(begunFile(v)) {
+		return nil
+	}
+	return fmt.Errorf("%s has the certificates of a cluster's first node without its data, and would begin a second cluster: put the data back; "+
+		"or move %s away, run rabbitmqctl forget_cluster_node %s on another node, and join anew. If no other node is left, remove %s",
+		o.Dir, clusterDir(v), o.Name, begunFile(v))
+}
+
+// noteBegun makes the mark, if the node needs it.
+func (s *server) noteBegun(o *clustered.Options) error {
+	if !begins(o) || s.store.Format() < format.V3 || !there(clusterDir(s.values).NodeFile()) || there(begunFile(s.values)) {
+		return nil
+	}
+	return authority.WriteFile(begunFile(s.values), nil)
 }
 
 // beginCluster makes an authority, and the node's certificate.

@@ -184,3 +184,24 @@ func TestANodeDoesNotStartEphemeral(t *testing.T) {
 	c.nodes[0].stop()
 	notStarted(t, launch(t, c.dir, append(c.args(0), "--ephemeral", "--listen", c.ports[0], "--management-listen", "", "--metrics-listen", "")...), "with ephemeral")
 }
+
+// TestAFirstNodeBeginsItsClusterOnce, also if only its certificates are restored.
+func TestAFirstNodeBeginsItsClusterOnce(t *testing.T) {
+	c := founders(t)
+	c.keep(0, "q")
+	c.nodes[0].stop()
+	dir, certificates := filepath.Join(c.dir, "n1"), t.TempDir()
+	if err := os.CopyFS(certificates, os.DirFS(filepath.Join(dir, "cluster"))); err != nil {
+		t.Fatal(err)
+	}
+	putBack := takeAway(t, dir)
+	if err := os.CopyFS(filepath.Join(dir, "cluster"), os.DirFS(certificates)); err != nil {
+		t.Fatal(err)
+	}
+	c.begin(0)
+	notStarted(t, c.nodes[0], "would begin a second cluster")
+	putBack()
+	c.begin(0)
+	c.nodes[0].ready()
+	c.has(0, "q")
+}
