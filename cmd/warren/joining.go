@@ -17,7 +17,6 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
-	"github.com/warrenmq/warren/store/format"
 )
 
 // clusterBySettings tells whether the settings say which cluster the node is of: it is in that one whenever it starts.
@@ -76,9 +75,9 @@ func checkBegun(v *settings.Values, o *clustered.Options) error {
 		o.Dir, clusterDir(v), o.Name, begunFile(v))
 }
 
-// noteBegun makes the mark, if the node needs it.
+// noteBegun makes the mark, if the node needs it. It is of no format: a version that does not know it never looks at it.
 func (s *server) noteBegun(o *clustered.Options) error {
-	if !begins(o) || s.store.Format() < format.V3 || !there(clusterDir(s.values).NodeFile()) || there(begunFile(s.values)) {
+	if !begins(o) || !there(clusterDir(s.values).NodeFile()) || there(begunFile(s.values)) {
 		return nil
 	}
 	return authority.WriteFile(begunFile(s.values), nil)

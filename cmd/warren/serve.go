@@ -117,8 +117,8 @@ func (s *server) start(ctx context.Context) (err error) {
 		if err := s.openStore(ctx, s.values.Text("data_dir"), memory, &config); err != nil {
 			return err
 		}
-	} else if dir := s.values.Text("data_dir"); clustered.Known(dir) {
-		return fmt.Errorf("%s is a node of a cluster, and with ephemeral its clients would come to another broker: unset that, or name another data_dir", dir)
+	} else if dir := s.values.Text("data_dir"); s.values.Said("cluster_listen") && clustered.Known(dir) {
+		return fmt.Errorf("%s is a node of a cluster, and with ephemeral its clients would come to an empty broker: unset that, or cluster_listen", dir)
 	}
 	s.addPage(&config)
 	tracer, closeTracer, err := openTracer(ctx, s.values, config.NodeName, s.logger)
