@@ -86,14 +86,21 @@ func TestAMemberThatStartsFullMakesRoom(t *testing.T) {
 func TestAMemberFullOfPairsHasRoomOnceSomeAreDeleted(t *testing.T) {
 	s, look := smallServer(t)
 	a := s.open(Options{})
-	written := a.fillUp(func(i int) string { return fmt.Sprint(i) })
-	look()
-	look()
+	// Free pages count against the quota too, and their number depends on when etcd commits. A look that frees them makes room for more pairs.
+	fit, written := smallQuota/len(largeValue), 0
+	for more := 1; more > 0; written += more {
+		more = a.fillUp(func(i int) string { return fmt.Sprint(written + i) })
+		if more > 0 && written >= fit {
+			t.Fatalf("%d pairs fit; it had %d, and took %d more", fit, written, more)
+		}
+		look()
+		look()
+	}
+	if written < fit*3/4 {
+		t.Errorf("%d pairs fit, and it takes only %d", fit, written)
+	}
 	if err := a.Renew(t.Context()); err != nil {
 		t.Fatal(err)
-	}
-	if more := a.fillUp(func(i int) string { return fmt.Sprint("more", i) }); more > written/4 {
-		t.Errorf("it took %d pairs, and then %d more", written, more)
 	}
 	for i := range written / 2 {
 		a.commit(meta.Txn{Ops: []meta.Op{remove(fmt.Sprint(i))}})
