@@ -51,20 +51,20 @@ func (n *Node) checkMember(ctx context.Context) error {
 
 // checkEtcd refuses an etcd that has never heard of this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
 func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
+	key, revision := n.registry.View().Witness(uuid)
+	if key != "" && revision >= notedWitness(n.Dir) { // without reading the groups: a node with a damaged table has to start, to replace it
+		return nil
+	}
 	stored, err := n.clusterGroups(ctx)
 	if err != nil || len(stored) == 0 {
 		return err
 	}
-	key, revision := n.registry.View().Witness(uuid)
 	if key == "" {
 		return fmt.Errorf("%s holds queues of a cluster, and etcd at %s has never heard of this node under %s: the node would take them all for deleted. "+
 			"Check etcd_endpoints and etcd_prefix, or restore etcd from a snapshot that was taken after the node joined. If there is none, %s",
 			n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix, anewHint)
 	}
-	if revision < notedWitness(n.Dir) {
-		return n.keepStored(stored)
-	}
-	return nil
+	return n.keepStored(stored)
 }
 
 // keepStored keeps a copy of what the node has before its groups follow metadata that were set back. Groups that etcd does not know are
