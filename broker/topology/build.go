@@ -37,7 +37,15 @@ type Change struct {
 // QueueChange is a queue that came (Before is nil), went (After is nil) or was configured anew.
 type QueueChange struct{ Before, After *Queue }
 
-// build applies the changes of an event to c, which is left as it is.
+// pairError says why a pair cannot be read.
+type pairError struct {
+	key string
+	err error
+}
+
+func (e *pairError) Error() string { return fmt.Sprintf("metadata %s: %v", e.key, e.err) }
+
+// build applies the changes of an event to c, which is left as it is. Its error is the pairError of the first pair that cannot be read.
 func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	next := *c
 	next.Revision = e.Revision
@@ -61,7 +69,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 			continue
 		}
 		if err := b.put(kv); err != nil {
-			return Change{}, fmt.Errorf("metadata %s: %w", kv.Key, err)
+			return Change{}, &pairError{kv.Key, err}
 		}
 	}
 	b.repolicy()

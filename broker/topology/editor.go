@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,35 +94,35 @@ type Editor struct {
 	turn    chan struct{} // holds a token while a change is planned and committed
 	pending pendingDeletions
 
-	mu        sync.Mutex // guards what follows
-	listeners []func(Change)
-	arrived   chan struct{} // closed when current changes
-	broken    error
-	commits   commits
+	mu         sync.Mutex // guards what follows
+	listeners  []func(Change)
+	arrived    chan struct{} // closed when current changes
+	unreadable meta.Unreadable
+	commits    commits
 }
 
 // Open loads the metadata and follows it.
 func Open(ctx context.Context, store meta.Store, o Options) (*Editor, error) {
 	o.ConsumerTimeoutMs = cmp.Or(o.ConsumerTimeoutMs, ConsumerTimeoutDefault)
-	e := &Editor{Options: o, store: store, arrived: make(chan struct{}), turn: make(chan struct{}, 1), pending: newPendingDeletions()}
+	e := &Editor{Options: o, store: store, arrived: make(chan struct{}), turn: make(chan struct{}, 1), pending: newPendingDeletions(), unreadable: meta.Unreadable{}}
 	empty := NewCatalog()
 	empty.consumerTimeoutMs = max(o.ConsumerTimeoutMs, queue.None)
 	e.current.Store(empty)
 	loaded := make(chan struct{})
+	defer close(loaded)
 	pairs, revision, err := store.Load(ctx, func(event meta.Event) {
 		<-loaded
 		e.follow(event)
 	})
 	if err != nil {
-		close(loaded)
 		return nil, fmt.Errorf("loading the metadata: %w", err)
 	}
 	change, err := build(empty, meta.Event{Revision: revision, Changes: pairs}, o.Node)
-	if err == nil {
-		e.current.Store(change.Catalog)
+	if err != nil { // without its record a queue would count as deleted
+		return e, err
 	}
-	close(loaded)
-	return e, err
+	e.current.Store(change.Catalog)
+	return e, nil
 }
 
 // Catalog gives the newest picture.
@@ -137,17 +139,36 @@ func (e *Editor) Listen(listener func(Change)) {
 func (e *Editor) follow(event meta.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	change, err := build(e.Catalog(), event, e.Node)
-	if err != nil {
-		e.broken = err
-		return
-	}
+	change := e.buildReadable(event)
 	e.current.Store(change.Catalog)
 	close(e.arrived)
 	e.arrived = make(chan struct{})
 	for _, listener := range e.listeners {
 		listener(change)
 	}
+}
+
+// buildReadable builds the next Catalog from the pairs of an event that can be read, and notes the others.
+func (e *Editor) buildReadable(event meta.Event) Change {
+	for i := range event.Changes {
+		delete(e.unreadable, event.Changes[i].Key)
+	}
+	for {
+		change, err := build(e.Catalog(), event, e.Node)
+		var bad *pairError
+		if !errors.As(err, &bad) {
+			return change
+		}
+		e.unreadable[bad.key] = bad.err
+		event.Changes = slices.DeleteFunc(slices.Clone(event.Changes), func(kv meta.KV) bool { return kv.Key == bad.key })
+	}
+}
+
+// Unreadable names the records that the Catalog lacks, or has in an older form, because they cannot be read.
+func (e *Editor) Unreadable() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.unreadable.List()
 }
 
 // editTime bounds a change while the metadata store does not answer.
@@ -188,7 +209,7 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 			return unavailable(err)
 		}
 		if !again {
-			return e.failure()
+			return nil
 		}
 	}
 }
@@ -244,12 +265,6 @@ func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc
 		return context.WithCancel(ctx)
 	}
 	return context.WithTimeout(context.WithoutCancel(ctx), editTime+time.Duration(ops)*perOp)
-}
-
-func (e *Editor) failure() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.broken
 }
 
 // unavailable is what a client hears when the metadata store cannot take a change. It passes, and is no reason to end more than the channel:

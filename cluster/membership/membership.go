@@ -89,11 +89,12 @@ type View struct {
 type Registry struct {
 	store meta.Store
 
-	mu        sync.Mutex
-	pairs     map[string]meta.KV
-	listeners []func(*View)
-	view      *View
-	stale     chan struct{} // closed when there is another view
+	mu         sync.Mutex
+	pairs      map[string]meta.KV
+	unreadable meta.Unreadable
+	listeners  []func(*View)
+	view       *View
+	stale      chan struct{} // closed when there is another view
 }
 
 // Keys.
@@ -136,7 +137,7 @@ const maxNode = 1<<32 - 1
 
 // Open reads the cluster and follows it.
 func Open(ctx context.Context, store meta.Store) (*Registry, error) {
-	r := &Registry{store: store, pairs: map[string]meta.KV{}, stale: make(chan struct{})}
+	r := &Registry{store: store, pairs: map[string]meta.KV{}, unreadable: meta.Unreadable{}, stale: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	pairs, _, err := store.Load(ctx, r.changed)
@@ -155,15 +156,18 @@ func (r *Registry) changed(e meta.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, kv := range e.Changes {
+		delete(r.unreadable, kv.Key)
 		if kv.Value == nil {
 			delete(r.pairs, kv.Key)
-			continue
+		} else if err := newView().take(kv.Key, kv.Value); err != nil {
+			r.unreadable[kv.Key] = err
+		} else {
+			r.pairs[kv.Key] = kv
 		}
-		r.pairs[kv.Key] = kv
 	}
 	view, err := r.read()
 	if err != nil {
-		return // somebody has written what nobody can read: the view stays
+		return // Open has failed
 	}
 	r.view = view
 	close(r.stale)
@@ -173,11 +177,22 @@ func (r *Registry) changed(e meta.Event) {
 	}
 }
 
-func (r *Registry) read() (*View, error) {
-	v := &View{
+// Unreadable names the records that the View lacks, or has in an older form, because they cannot be read.
+func (r *Registry) Unreadable() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.unreadable.List()
+}
+
+func newView() *View {
+	return &View{
 		Nodes: map[uint64]Node{}, Alive: map[uint64]bool{}, Lives: map[uint64]uint64{}, Drained: map[uint64]bool{}, Vacated: map[uint64]bool{}, Leaving: map[uint64]bool{},
 		Asking: map[uint64]bool{}, Groups: map[uint64]Group{}, Sizes: map[int]bool{}, Format: format.V2, Marks: map[uint64]uint64{}, joined: map[uint64]uint64{}, named: map[string]string{}, revisions: map[string]int64{},
 	}
+}
+
+func (r *Registry) read() (*View, error) {
+	v := newView()
 	for key, kv := range r.pairs {
 		v.revisions[key] = kv.Revision
 		if err := v.take(key, kv.Value); err != nil {

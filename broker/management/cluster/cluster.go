@@ -32,6 +32,8 @@ type Cluster struct {
 	Reach func(context.Context) error
 	// Crowded tells that the store of the metadata is full, or soon will be; "" if it is not.
 	Crowded func(context.Context) string
+	// Unreadable names the records of nodes and groups that cannot be read.
+	Unreadable func() []string
 	// Expiry is when the certificate for other nodes ends, and when the authority does that has signed it; zero for what is not known.
 	Expiry func() (own, authority time.Time)
 	// Forget takes a node that does not live out of the cluster for good.

@@ -204,7 +204,7 @@ func (q *request) examine() (*api.Answer, error) {
 	for _, n := range s.Nodes.Nodes() {
 		list = append(list, stranded(n, groups)...)
 	}
-	list = append(list, spread(nodes, groups)...)
+	list = append(append(list, spread(nodes, groups)...), s.unreadable()...)
 	list = append(append(list, s.filled()...), s.unfinished()...) // never nil: scripts go through it
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
@@ -223,6 +223,17 @@ func (s *API) filled() (list []complaint) {
 		}
 	}
 	return list
+}
+
+// unreadable says which records of the metadata cannot be read. Every node follows the same ones.
+func (s *API) unreadable() []complaint {
+	if s.Nodes.Single() {
+		return nil
+	}
+	return api.Each(append(s.Editor.Unreadable(), s.Nodes.Unreadable()...), func(record string) complaint {
+		return complaint{isError, "", "a record in etcd cannot be read, and no node will start: " + record,
+			"stop no node. Write back what the key held before (etcdctl get --rev), or delete it if it is new"}
+	})
 }
 
 // strange says that a node does not hear the one that is asked, because they speak different protocols.
