@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,6 +29,8 @@ var (
 
 // TestMain builds the broker once. A process that a test made may be something else.
 func TestMain(m *testing.M) {
+	// go test caches results by the test's binary. Without this the linker drops the broker from it, and a changed broker passes untested.
+	runtime.FuncForPC(reflect.ValueOf(main).Pointer())
 	if dir := os.Getenv(etcdKey); dir != "" {
 		runEtcd(dir, os.Getenv(etcdURLKey))
 	}
