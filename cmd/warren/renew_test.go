@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -43,6 +44,12 @@ func TestADamagedCopyIsSentAnew(t *testing.T) {
 // TestANodeIsRidOfADamagedFile: what one of three nodes has on its disk is damaged in many places. It gives up its groups, and
 // begins anew in the same process; then nothing is wrong, and what was confirmed is there.
 func TestANodeIsRidOfADamagedFile(t *testing.T) {
+	t.Run("from the first block on", func(t *testing.T) { ridOfDamage(t, 100) })
+	t.Run("behind what the store reads when it opens", func(t *testing.T) { ridOfDamage(t, 10_000) })
+}
+
+// ridOfDamage damages the tables of a node from an offset on.
+func ridOfDamage(t *testing.T, from int) {
 	c := startTrio(t)
 	ch := c.nodes[0].channel()
 	if err := ch.Confirm(false); err != nil {
@@ -54,9 +61,11 @@ func TestANodeIsRidOfADamagedFile(t *testing.T) {
 		if _, err := ch.QueueDeclare(name, true, false, false, false, nil); err != nil {
 			t.Fatal(err)
 		}
-		confirmed, err := ch.PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(name)})
-		if err != nil || !confirmed.Wait() {
-			t.Fatal("not confirmed", err)
+		for range 40 { // entries of their own, so that the tables have many blocks
+			confirmed, err := ch.PublishWithDeferredConfirm("", name, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, MessageId: rand.Text(), Body: []byte(name)})
+			if err != nil || !confirmed.Wait() {
+				t.Fatal("not confirmed", err)
+			}
 		}
 	}
 	c.nodes[2].stop()
@@ -72,7 +81,7 @@ func TestANodeIsRidOfADamagedFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i := 100; i < len(data)*3/4; i += 500 {
+		for i := from; i < len(data)*3/4; i += 500 {
 			data[i] ^= 0x55
 		}
 		if err := os.WriteFile(file, data, 0o600); err != nil {
