@@ -64,7 +64,7 @@ func (d *disk) List(dir string) ([]string, error) {
 
 // Open implements vfs.FS.
 func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := d.FS.Open(name, opts...)
+	f, err := d.retries.open(d.FS, name, opts...)
 	if err == nil && strings.HasSuffix(name, ".sst") {
 		return &tableFile{File: f, name: name, bad: &d.bad}, nil
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. It adds eight things. Five are in blobs.go, anew.go, badblocks.go, logfile.go and place.go.
+// disk is the file system as Pebble sees it. It adds nine things. Six are in blobs.go, anew.go, badblocks.go, retry.go, logfile.go and place.go.
 //
 // A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
@@ -33,6 +33,7 @@ type disk struct {
 	blobs   blobs
 	anew    anew
 	bad     badBlocks
+	retries retries
 	log     atomic.Pointer[logFile] // the newest
 	shares  atomic.Bool             // files may be linked: see Store.KeepCopy
 }

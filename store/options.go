@@ -43,6 +43,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 	r := &reports{log: o.Log}
 	heard := hears(r, o.Stuck)
 	d.blobs.told = heard
+	d.retries = retries{patience: o.Patience, stop: o.Stop, say: r.say, failure: d.failure}
 	p := &pebble.Options{
 		FS:                          d,
 		Lock:                        lock,

@@ -44,6 +44,10 @@ type Options struct {
 	// Stuck is told, perhaps again and again, that a file is damaged: it stands in the way of putting the directory in order, and
 	// what is deleted around the damage stays on the disk.
 	Stuck func(error)
+	// Patience is how long a read is tried again that fails with EIO, before that counts as damage. Reads with other errors of the system are
+	// tried until Stop is closed; then Fatal is called. Default: nothing is tried again.
+	Patience time.Duration
+	Stop     <-chan struct{}
 	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows what stands before the damage.
 	Salvage bool
 
@@ -178,6 +182,9 @@ func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	var promised promise
 	known, err := readManifest(o.FS, dir)
+	if err == nil {
+		err = checkAccess(o.FS, dir, known)
+	}
 	if err == nil && !o.Salvage {
 		if err = checkTables(o.FS, dir, known); err == nil {
 			promised, err = beforeOpen(o.FS, dir, known)

@@ -301,10 +301,14 @@ func (s *server) fatal(err error) {
 // lifeSessions is more sessions than a node can have in one life.
 const lifeSessions = 1 << 40
 
+// readPatience is how long a file may fail with an input/output error before its messages are given up.
+const readPatience = 30 * time.Second
+
 // openStore opens the data directory with its part of the memory, and lets the broker keep its messages and metadata there.
 func (s *server) openStore(ctx context.Context, dir string, memory uint64, config *broker.Config) error {
 	options := store.Options{
 		Fatal: config.Fatal, Stuck: s.damage.note, Log: func(format string, args ...any) { s.logger.Error().Msgf("store: "+format, args...) },
+		Patience: readPatience, Stop: ctx.Done(),
 	}
 	budget.SizeStore(memory, &options)
 	budget.FitFiles(limits.FilesKept(), &options)

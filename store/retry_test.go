@@ -1,0 +1,128 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+)
+
+const testPatience = 30 * time.Second
+
+// outage fails one kind of operation on the files with an ending, for a time.
+type outage struct {
+	ending string
+	kind   errorfs.OpKind
+	errno  syscall.Errno
+	until  atomic.Int64 // in nanoseconds
+}
+
+func (o *outage) lasts(d time.Duration) { o.until.Store(time.Now().Add(d).UnixNano()) }
+
+func (o *outage) fail(op errorfs.Op) error {
+	if op.Kind == o.kind && strings.HasSuffix(op.Path, o.ending) && time.Now().UnixNano() < o.until.Load() {
+		return &os.PathError{Op: "read", Path: op.Path, Err: o.errno}
+	}
+	return nil
+}
+
+var longValue = strings.Repeat("value", 500)
+
+// stored gives a disk whose key x lies in a table, and its value in a blob, and which has the outage.
+func (o *outage) stored(t *testing.T) vfs.FS {
+	t.Helper()
+	fs := vfs.NewCrashableMem()
+	s := openAt(t, fs)
+	s.set(t, "x", longValue)
+	must(t, s.DB.Flush())
+	must(t, s.Close())
+	return errorfs.Wrap(fs, errorfs.InjectorFunc(o.fail))
+}
+
+// TestAReadErrorThatPassesCostsNothing, whichever file, call and error it is.
+func TestAReadErrorThatPassesCostsNothing(t *testing.T) {
+	lengths := map[syscall.Errno]time.Duration{
+		syscall.EIO: testPatience - 2*time.Second, syscall.EMFILE: time.Hour, syscall.ENFILE: time.Hour, syscall.ENOMEM: time.Hour, syscall.ETIMEDOUT: time.Hour,
+	}
+	for _, ending := range []string{".sst", blobEnding} {
+		for name, kind := range map[string]errorfs.OpKind{"open": errorfs.OpOpen, "read": errorfs.OpFileReadAt, "stat": errorfs.OpFileStat} {
+			for errno, length := range lengths {
+				t.Run(fmt.Sprint(name, ending, " ", errno), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { outlasts(t, &outage{ending: ending, kind: kind, errno: errno}, length) })
+				})
+			}
+		}
+	}
+}
+
+func outlasts(t *testing.T, o *outage, length time.Duration) {
+	fs := o.stored(t)
+	var said atomic.Bool
+	o.lasts(length)
+	s, err := Open("data", Options{
+		FS: fs, Patience: testPatience, ReadOnly: true,
+		Stuck: func(err error) { t.Errorf("it is taken for damage: %v", err) },
+		Log: func(format string, args ...any) {
+			said.Store(strings.Contains(fmt.Sprintf(format, args...), o.errno.Error()))
+		},
+	})
+	must(t, err)
+	if got, _, err := s.Get([]byte("x")); err != nil || string(got) != longValue || !said.Load() {
+		t.Errorf("%d bytes, %v; the log names the error: %v", len(got), err, said.Load())
+	}
+	must(t, s.Close())
+}
+
+// TestASectorThatStaysBadIsWaitedForOnce: then it is damage, so that the messages behind it get their turn.
+func TestASectorThatStaysBadIsWaitedForOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &outage{ending: blobEnding, kind: errorfs.OpFileReadAt, errno: syscall.EIO}
+		s, err := Open("data", Options{FS: o.stored(t), Patience: testPatience, ReadOnly: true})
+		must(t, err)
+		o.lasts(time.Hour)
+		for _, want := range []time.Duration{testPatience, 0} {
+			began := time.Now()
+			if _, _, err := s.Get([]byte("x")); !errors.Is(err, ErrDamaged) || time.Since(began).Truncate(time.Second) != want {
+				t.Errorf("after %v, not %v: %v", time.Since(began), want, err)
+			}
+		}
+		must(t, s.Close())
+	})
+}
+
+// TestAStopDoesNotWaitForAFile: the process ends before the reader hears of the error.
+func TestAStopDoesNotWaitForAFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &outage{ending: blobEnding, kind: errorfs.OpOpen, errno: syscall.EMFILE}
+		stop := make(chan struct{})
+		var fatal error
+		s, err := Open("data", Options{FS: o.stored(t), Patience: testPatience, ReadOnly: true, Stop: stop, Fatal: func(err error) { fatal = err }})
+		must(t, err)
+		o.lasts(time.Hour)
+		time.AfterFunc(time.Minute, func() { close(stop) })
+		if _, _, err := s.Get([]byte("x")); err == nil || !errors.Is(fatal, syscall.EMFILE) {
+			t.Errorf("the read gives %v, and the process ends with %v", err, fatal)
+		}
+		must(t, s.Close())
+	})
+}
+
+// TestFilesOfAnotherUserAreRefusedAtTheStart, and not taken for damage, which a node would set aside.
+func TestFilesOfAnotherUserAreRefusedAtTheStart(t *testing.T) {
+	for _, ending := range []string{".sst", blobEnding} {
+		o := &outage{ending: ending, kind: errorfs.OpOpen, errno: syscall.EACCES}
+		fs := o.stored(t)
+		o.lasts(time.Hour)
+		if _, err := Open("data", Options{FS: fs}); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), ending+": permission denied; give") {
+			t.Errorf("%s: %v", ending, err)
+		}
+	}
+}
