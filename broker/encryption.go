@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -56,7 +58,7 @@ func (b *Broker) keepWrapped() {
 		return
 	}
 	for b.running.Err() == nil {
-		b.rewrapAll()
+		_ = b.Rewrap() // it is in the log
 		b.keys.Look()
 		select {
 		case <-b.masterChanged:
@@ -66,49 +68,60 @@ func (b *Broker) keepWrapped() {
 	}
 }
 
-// rewrapAll looks at all vhosts, until the service does not answer.
-func (b *Broker) rewrapAll() {
-	b.editor.Catalog().VHosts(func(v *topology.VHost) bool {
+// Rewrap wraps the keys of all vhosts with the newest master key, until the service does not answer. Unless it gives an error, which it
+// logs too, no older master key is needed any more. Any goroutine may call it.
+func (b *Broker) Rewrap() (failed error) {
+	for v := range b.editor.Catalog().VHosts {
 		if !v.Encrypted() {
-			return true
+			continue
 		}
-		err := b.rewrap(v)
-		if errors.Is(err, sealing.ErrLost) || errors.Is(err, sealing.ErrChanged) {
-			b.config.Logger.Error().Err(err).Str("vhost", v.Name).Msg("the master key does not fit: the vhost cannot be opened after a restart")
-			b.keys.NoteFit(v, err)
-			return true
-		}
+		err := b.rewrap(v.Name)
 		if err == nil {
 			b.keys.NoteFit(v, nil)
+			continue
 		}
-		if err != nil && b.running.Err() == nil {
-			b.config.Logger.Warn().Err(err).Str("vhost", v.Name).Msg("the keys of vhosts stay as they are wrapped")
+		failed = fmt.Errorf("vhost %q still needs its old master key: %w", v.Name, err)
+		if !errors.Is(err, sealing.ErrLost) && !errors.Is(err, sealing.ErrChanged) {
+			if b.running.Err() == nil {
+				b.config.Logger.Warn().Err(err).Str("vhost", v.Name).Msg("the keys of vhosts stay as they are wrapped")
+			}
+			return failed
 		}
-		return err == nil
-	})
+		b.config.Logger.Error().Err(err).Str("vhost", v.Name).Msg("the master key does not fit: the vhost cannot be opened after a restart")
+		b.keys.NoteFit(v, err)
+	}
+	return failed
 }
 
-func (b *Broker) rewrap(v *topology.VHost) error {
+// rewrap does so for one vhost, and again if somebody changes its keys at that moment. It returns when they are on the disk, whoever has wrapped them.
+func (b *Broker) rewrap(name string) error {
 	ctx, cancel := context.WithTimeout(b.running, rewrapTime)
 	defer cancel()
-	renewed, err := sealing.Rewrap(ctx, b.config.Encryption.Service, v.Name, v.Keys)
-	if err != nil || renewed == nil {
-		return err
-	}
-	same := false
-	err = b.editor.ReplaceVHostKeys(ctx, v.Name, func(now []topology.VHostKey) []topology.VHostKey {
-		if same = slices.Equal(now, v.Keys); same { // else somebody has changed them a moment ago, and it is looked at again
-			return renewed
+	for ctx.Err() == nil {
+		v := b.editor.Catalog().VHost(name)
+		if v == nil || !v.Encrypted() {
+			return nil
 		}
-		return now
-	})
-	if err != nil || !same {
-		return err
+		renewed, err := sealing.Rewrap(ctx, b.config.Encryption.Service, name, v.Keys)
+		if err != nil || renewed == nil {
+			return cmp.Or(err, b.editor.Settled(ctx))
+		}
+		same := false
+		err = b.editor.ReplaceVHostKeys(ctx, name, func(now []topology.VHostKey) []topology.VHostKey {
+			if same = slices.Equal(now, v.Keys); same {
+				return renewed
+			}
+			return now
+		})
+		if err = cmp.Or(err, b.editor.Settled(ctx)); err != nil {
+			return err
+		}
+		if same { // who reads the line deletes the old master key
+			b.config.Logger.Info().Str("vhost", name).Str("by", renewed[0].By).Msg("the keys of the vhost are wrapped with the newest master key")
+			return nil
+		}
 	}
-	if err = b.editor.Settled(ctx); err == nil { // who reads the line deletes the old master key
-		b.config.Logger.Info().Str("vhost", v.Name).Str("by", renewed[0].By).Msg("the keys of the vhost are wrapped with the newest master key")
-	}
-	return err
+	return ctx.Err()
 }
 
 // forgetVHostKeys has the service delete what only the keys of a deleted vhost were wrapped with. It does not wait.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
@@ -23,10 +24,7 @@ func (o *operator) handler() http.Handler {
 		w.WriteHeader(http.StatusAccepted)
 		o.server.stop()
 	})
-	mux.HandleFunc("POST /control/reload", func(w http.ResponseWriter, _ *http.Request) {
-		o.server.hangUp()
-		w.WriteHeader(http.StatusAccepted)
-	})
+	mux.HandleFunc("POST /control/reload", o.reload)
 	mux.HandleFunc("POST /control/log-level", o.setLogLevel)
 	mux.HandleFunc("POST /control/suspend-listeners", func(w http.ResponseWriter, _ *http.Request) { answer(w, o.server.broker.SuspendListeners()) })
 	mux.HandleFunc("POST /control/resume-listeners", func(w http.ResponseWriter, r *http.Request) {
@@ -85,6 +83,15 @@ func (o *operator) authorise(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, auth.ForOperator(r))
 	})
+}
+
+// reload does what SIGHUP does, and answers when that is done: whoever changes the master key deletes the old one next.
+func (o *operator) reload(w http.ResponseWriter, r *http.Request) {
+	err := o.server.awaitReload(r.Context())
+	if _, reread := o.server.master.(*sealing.Master); reread && err == nil {
+		err = o.server.broker.Rewrap()
+	}
+	answer(w, err)
 }
 
 func (o *operator) setLogLevel(w http.ResponseWriter, r *http.Request) {

@@ -60,8 +60,6 @@ func (s *server) override(ctx context.Context, wishes map[string]string) error {
 	s.mu.Lock()
 	s.from.Flags = merge(s.from.Flags)
 	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, operatorTime) // a broker that is being stopped waits for this request
-	defer cancel()
 	return s.awaitReload(ctx)
 }
 

@@ -142,7 +142,7 @@ func (p *program) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		select {
 		case <-p.hangups:
-			p.reload()
+			_ = p.reload() // it is in the log
 		case order := <-p.orders:
 			order(ctx)
 		case <-p.search.due():
@@ -165,7 +165,7 @@ func (p *program) run(ctx context.Context) error {
 func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
-		stop: p.stop, hangups: p.hangups, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
+		stop: p.stop, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
 		takesNodes: p.takesNodes,
 	}
 	s.waits = func() error { // probes have to be answered, or the others may never be started
@@ -273,23 +273,36 @@ func (p *program) readSettings() error {
 	return p.journal.Reload(values)
 }
 
-func (p *program) reload() {
-	if p.running != nil {
-		p.running.reload()
-	} else if p.search != nil {
-		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
-	} else if err := p.readSettings(); err != nil {
-		p.logger.Error().Err(err).Msg("the settings stay as they are")
+// reload opens the log files anew, whatever the settings say now, and reads these again. It logs what fails, and tells who has asked.
+func (p *program) reload() error {
+	reopened := p.journal.Reopen()
+	if reopened != nil {
+		p.logger.Error().Err(reopened).Msg("the log goes on in the file that was open")
 	}
+	var err error
+	switch {
+	case p.running != nil:
+		err = p.running.reload()
+	case p.search != nil:
+		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
+	default:
+		err = p.readSettings()
+	}
+	if err != nil {
+		p.logger.Error().Err(err).Msg("the settings stay as they are")
+		err = fmt.Errorf("the settings stay as they are: %w", err)
+	}
+	return errors.Join(reopened, err)
 }
 
 // awaitReload has run read the settings again. Any goroutine but that of run may call it.
 func (p *program) awaitReload(ctx context.Context) error {
-	done := make(chan struct{})
+	ctx, cancel := context.WithTimeout(ctx, operatorTime) // a broker that is being stopped waits for the request
+	defer cancel()
+	done := make(chan error, 1)
 	select {
-	case p.orders <- func(context.Context) { p.reload(); close(done) }:
-		<-done
-		return nil
+	case p.orders <- func(context.Context) { done <- p.reload() }:
+		return <-done
 	case <-ctx.Done():
 		return fmt.Errorf("the node is starting or stopping: %w", ctx.Err())
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -37,7 +36,6 @@ import (
 // server is a broker from its start to its stop.
 type server struct {
 	stop        context.CancelFunc
-	hangups     chan os.Signal
 	journal     *journal.Journal
 	logger      zerolog.Logger
 	broker      *broker.Broker
@@ -76,14 +74,6 @@ func (s *server) shown() map[string]string {
 		shown[v.Key] = v.Shown()
 	}
 	return shown
-}
-
-// hangUp does what SIGHUP does.
-func (s *server) hangUp() {
-	select {
-	case s.hangups <- syscall.SIGHUP:
-	default: // it is about to happen
-	}
 }
 
 // start opens everything, the listeners last.
@@ -233,17 +223,15 @@ func writeWhole(file, text string) error {
 }
 
 // reload takes what the files and the environment say now, as far as a running broker can.
-func (s *server) reload() {
+func (s *server) reload() error {
 	s.mu.Lock()
 	from := s.from
 	s.mu.Unlock()
 	values, err := loadSettings(from)
-	if err == nil {
-		err = s.take(values)
-	}
 	if err != nil {
-		s.logger.Error().Err(err).Msg("the settings stay as they are")
+		return err
 	}
+	return s.take(values)
 }
 
 func (s *server) take(values *settings.Values) error {

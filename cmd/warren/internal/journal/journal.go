@@ -1,5 +1,5 @@
-// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reload
-// opens the files anew, after they were rotated, and takes new levels. An output that blocks or fails loses lines, and holds nobody up.
+// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reopen
+// opens the files anew, after they were rotated; Journal.Reload takes new levels. An output that blocks or fails loses lines, and holds nobody up.
 package journal
 
 import (
@@ -59,7 +59,7 @@ func Open(v *settings.Values) (*Journal, error) {
 		}
 		j.Audit = audit.New(j.outlet(file, file.name))
 	}
-	return j, j.levels(v)
+	return j, j.Reload(v)
 }
 
 // outlet gives the way to an output. That it fails is said on standard error, and what it has missed in the log.
@@ -86,9 +86,9 @@ func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
 	return file, nil
 }
 
-// levels sets all levels as the settings say. The areas decide, and the outputs may let pass less; an output's level that
+// Reload sets all levels as the settings say. The areas decide, and the outputs may let pass less; an output's level that
 // is said is that of the areas too, where nothing else is said.
-func (j *Journal) levels(v *settings.Values) error {
+func (j *Journal) Reload(v *settings.Values) error {
 	levels := logs.Levels{}
 	for i, key := range j.outputs {
 		level := zerolog.TraceLevel
@@ -128,9 +128,8 @@ func (j *Journal) levels(v *settings.Values) error {
 	return nil
 }
 
-// Reload opens the files anew, in case they were moved away, and takes new levels.
-func (j *Journal) Reload(v *settings.Values) error {
-	err := j.levels(v)
+// Reopen opens the files anew, in case they were moved away.
+func (j *Journal) Reopen() (err error) {
 	for _, f := range j.files {
 		err = errors.Join(err, f.reopen())
 	}
@@ -158,12 +157,13 @@ type logFile struct {
 
 // reopen opens the file by its name, again if it was open. The file before stays if that fails.
 func (f *logFile) reopen() error {
-	if err := os.MkdirAll(filepath.Dir(f.name), 0o750); err != nil {
-		return err
+	var file *os.File
+	err := os.MkdirAll(filepath.Dir(f.name), 0o750)
+	if err == nil {
+		file, err = os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640) //nolint:gosec // the operator names it
 	}
-	file, err := os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640) //nolint:gosec // the operator names it
 	if err != nil {
-		return err
+		return fmt.Errorf("the log file %s (log.file, log.audit, log.dir): %w", f.name, err)
 	}
 	f.mu.Lock()
 	before := f.file
