@@ -166,7 +166,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		// A member is one by its certificate, wherever its connections come from: addresses are translated on the way.
 		c.PeerTLSInfo.SkipClientSANVerify = true
 	}
-	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}))
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(lastWords{o})))
 	return c, c.Validate()
 }
 
@@ -196,6 +196,18 @@ func (e *Embedded) Close() {
 	e.runs.Wait()
 	e.server.Close()
 	e.peers.close()
+}
+
+// lastWords adds to the panic of a member that finds that it has lost entries what an operator can do.
+type lastWords struct{ *EmbedOptions }
+
+// OnWrite implements zapcore.CheckWriteHook.
+func (w lastWords) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+	if strings.HasPrefix(e.Message, "tocommit(") {
+		e.Message = fmt.Sprintf("%s is an old copy, or has lost its end. If the node has newer data elsewhere, start it with those alone; "+
+			"else run rabbitmqctl forget_cluster_node %s on another node, and join anew. etcd says: %s", w.Dir, w.Name, e.Message)
+	}
+	zapcore.WriteThenPanic.OnWrite(e, fields)
 }
 
 // zapCore gives etcd's warnings to the log; the rest is chat.

@@ -2,8 +2,13 @@ package etcdmeta
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -25,4 +30,25 @@ func TestAMemberAloneStartsAgain(t *testing.T) {
 	if got := len(s.open(Options{}).all()); got != changes {
 		t.Errorf("it has %d of %d pairs", got, changes)
 	}
+}
+
+// TestAnOldCopySaysWhatToDo when a leader tells it of entries that it had, and has no more.
+func TestAnOldCopySaysWhatToDo(t *testing.T) {
+	o := EmbedOptions{Name: "n1", Dir: t.TempDir(), ClientURL: "http://127.0.0.1:1", PeerURL: "http://127.0.0.1:2"}
+	config, err := o.config()
+	if err != nil {
+		t.Fatal(err)
+	}
+	member, err := raft.NewRawNode(&raft.Config{
+		ID: 1, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 1, Storage: raft.NewMemoryStorage(), Logger: etcdserver.NewRaftLoggerZap(config.GetLogger()),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if said := fmt.Sprint(recover()); !strings.Contains(said, o.Dir+" is an old copy") || !strings.Contains(said, "forget_cluster_node n1") {
+			t.Errorf("it says %s", said)
+		}
+	}()
+	member.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)), Commit: new(uint64(9))})
 }
