@@ -37,6 +37,7 @@ type line struct {
 	Properties  map[string]any `json:"properties"`
 	Record      []byte         `json:"record,omitempty"`
 	Body        []byte         `json:"body"`
+	Payload     any            `json:"payload,omitempty"` // where the HTTP API has the body; never written
 }
 
 // Writer writes messages.

@@ -39,6 +39,9 @@ func Parse(text []byte) (m Message, err error) {
 	if l.Queue == "" || l.VHost == "" {
 		return m, fmt.Errorf("%w: it does not say which queue of which vhost", errLine)
 	}
+	if l.Body == nil && l.Payload != nil && l.Payload != "" { // it would be stored empty
+		return m, fmt.Errorf(`%w: it has a "payload": write that as "body", in Base64`, errLine)
+	}
 	if len(l.Record) == 0 {
 		m.Message, err = l.readable()
 	} else if err = message.Parse(l.Record, &m.Message); err == nil {

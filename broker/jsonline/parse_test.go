@@ -75,3 +75,12 @@ func TestTheHeadersOfAnEditedLineCount(t *testing.T) {
 		}
 	}
 }
+
+// TestAPayloadIsNotTakenForAnEmptyBody: the HTTP API calls it so, and whoever has imported such lines deletes their messages next.
+func TestAPayloadIsNotTakenForAnEmptyBody(t *testing.T) {
+	for rest, good := range map[string]bool{``: true, `,"payload":""`: true, `,"payload":"hi","body":"aGk="`: true, `,"payload":"hi"`: false, `,"payload":{}`: false} {
+		if _, err := Parse([]byte(`{"vhost":"/","queue":"q"` + rest + `}`)); (err == nil) != good {
+			t.Errorf("%q: %v", rest, err)
+		}
+	}
+}
