@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -91,4 +92,41 @@ func TestImportBringsBackWhatWasExported(t *testing.T) {
 		!reflect.DeepEqual(d.Headers["bytes"], []byte("\xff\x00")) || d.DeliveryMode != 2 || d.Priority != want.Priority {
 		t.Errorf("%+v", d)
 	}
+}
+
+// TestImportMessagesSaysWhereCtrlCHasEndedIt, and, if its node dies, that this is not known.
+func TestImportMessagesSaysWhereCtrlCHasEndedIt(t *testing.T) {
+	const line, part = `{"vhost":"/","queue":"q","body":""}` + "\n", 1000 // the broker stores so many at a time
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	p := run(t, dir, "--data-dir", data)
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	interrupt := func(stored int, says string, how func(cmd *exec.Cmd, said *output)) {
+		cmd, said := exec.Command(binary, "ctl", "--data-dir", data, "import_messages", "-"), &output{}
+		cmd.Stderr = said
+		in, _ := cmd.StdinPipe() // nothing else is set as its input
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer in.Close()
+		fmt.Fprint(in, strings.Repeat(line, part))
+		eventually(t, "the lines are stored", func() bool {
+			q, _ := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+			return q.Messages == stored
+		})
+		how(cmd, said)
+		fmt.Fprint(in, line)
+		in.Close()
+		if err := cmd.Wait(); err == nil || !strings.Contains(said.String(), says) {
+			t.Errorf("%v: %s", err, said)
+		}
+	}
+	interrupt(part, "1000 messages are in their queues, and 0 lines were refused; those from line 1001 on", func(cmd *exec.Cmd, said *output) {
+		cmd.Process.Signal(os.Interrupt)
+		eventually(t, "the command has heard it", func() bool { return strings.Contains(said.String(), "Interrupted") })
+	})
+	interrupt(2*part, "it is not known how many are in their queues", func(*exec.Cmd, *output) { p.kill() })
 }

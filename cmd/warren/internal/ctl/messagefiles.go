@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/warrenmq/warren/broker/plaintext"
 )
@@ -94,8 +98,13 @@ func importMessages(c *call) (output, error) {
 	}
 	shown := &counted{progress: c.progress()}
 	defer shown.end()
-	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(plaintext.Reader(from), shown))
+	lines := &wholeLines{from: plaintext.Reader(from)}
+	defer lines.endBySignal(c.Stderr)()
+	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(lines, shown))
 	if err != nil {
+		if sent := lines.passed.Load(); sent > 0 && status(err) == 0 {
+			fmt.Fprintf(c.Stderr, "The import broke off. Of the first %d lines it is not known how many are in their queues: see list_queues.\n", sent)
+		}
 		return output{}, noQueue(err)
 	}
 	defer said.Close()
@@ -113,6 +122,9 @@ func importMessages(c *call) (output, error) {
 	for _, r := range in.Refused {
 		fmt.Fprintf(c.Stderr, "line %d: %s\n", r.Line, r.Reason)
 	}
+	if in.Next == 0 && lines.cut.Load() {
+		in.Next = int(lines.passed.Load()) + 1
+	}
 	switch {
 	case in.Next > 0:
 		return output{}, fail(exitData, "%d messages are in their queues, and %d lines were refused; those from line %d on were not looked at", in.Messages, len(in.Refused), in.Next)
@@ -120,4 +132,50 @@ func importMessages(c *call) (output, error) {
 		return output{}, fail(exitData, "%d messages are in their queues, and %d lines were refused", in.Messages, len(in.Refused))
 	}
 	return say("%d messages are in their queues.", in.Messages), nil
+}
+
+// wholeLines passes a text on, and can end it between two lines: the broker then answers for all that it was sent.
+//
+// owner: the request that reads it; any goroutine may use what is atomic
+type wholeLines struct {
+	from   io.Reader
+	within bool // a line
+	passed atomic.Int64
+	ending atomic.Bool // it is to end
+	cut    atomic.Bool // it has ended because of that
+}
+
+// endBySignal has Ctrl-C end the text, until what it gives is called. The second time ends the process.
+func (l *wholeLines) endBySignal(tell io.Writer) (stop func()) {
+	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	forget := context.AfterFunc(ctx, func() {
+		release()
+		l.ending.Store(true)
+		fmt.Fprintln(tell, "Interrupted: waiting for the lines that are under way ...")
+	})
+	return func() {
+		forget()
+		release()
+	}
+}
+
+// Read implements io.Reader.
+func (l *wholeLines) Read(b []byte) (n int, err error) {
+	if l.within || !l.ending.Load() {
+		n, err = l.from.Read(b)
+	}
+	if l.ending.Load() { // perhaps only since the read began
+		if !l.within {
+			l.cut.Store(true)
+			return 0, io.EOF
+		}
+		if at := bytes.IndexByte(b[:n], '\n'); at >= 0 {
+			n, err = at+1, nil
+		}
+	}
+	if n > 0 {
+		l.within = b[n-1] != '\n'
+		l.passed.Add(int64(bytes.Count(b[:n], []byte("\n"))))
+	}
+	return n, err
 }
