@@ -90,7 +90,8 @@ func (s *Source) begin(name string, t *taking) error {
 	case s.taking[name] != nil:
 		return errors.New("there is such a backup")
 	case len(s.taking) >= takingMax:
-		return fmt.Errorf("%d backups are being taken, which is as many as may be", len(s.taking))
+		return fmt.Errorf("%d backups are being taken, which is as many as may be; one whose command was killed counts for %.0f minutes: try again then",
+			len(s.taking), idleTime.Minutes())
 	}
 	if s.taking == nil {
 		s.taking = map[string]*taking{}
