@@ -160,10 +160,14 @@ func (c *clusterCall) init() error {
 		return nil
 	}
 	fmt.Fprintf(c.out, "%s holds this node's certificate\n", c.dir)
-	if c.authority != "" {
-		return nil
+	if c.authority == "" {
+		return c.token()
 	}
-	return c.token()
+	if o, _, err := clusterOptions(c.values, c.values.Text("data_dir")); err == nil && begins(&o) && !clustered.Known(o.Dir) {
+		fmt.Fprintln(c.out, "this node has joined no cluster, and begins a new one when it starts. If it is to be in one that exists, run warren cluster join "+
+			"before you start it. If no node there gives out tokens any more, run this command on one of them first")
+	}
+	return nil
 }
 
 // create gives the node's authority, or makes that of a new cluster. A node that has a certificate would be cut off by another.

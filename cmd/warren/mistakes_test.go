@@ -205,3 +205,22 @@ func TestAFirstNodeBeginsItsClusterOnce(t *testing.T) {
 	c.nodes[0].ready()
 	c.has(0, "q")
 }
+
+// TestAnEmptiedFirstNodeIsToldToJoin: the key of the authority does not bring it back into its cluster.
+func TestAnEmptiedFirstNodeIsToldToJoin(t *testing.T) {
+	c := founders(t)
+	adopt := c.cluster(1, "init", "--authority", filepath.Join(c.dir, "n1", "cluster", "authority.pem"))
+	takeAway(t, filepath.Join(c.dir, "n2"))
+	if said := command(t, adopt...); !strings.Contains(said, "begins a new one when it starts") {
+		t.Errorf("before joining init says %s", said)
+	}
+	c.keep(0, "q")
+	c.join(1)
+	remove(t, filepath.Join(c.dir, "n2", "cluster"), "node.pem")
+	if said := command(t, adopt...); strings.Contains(said, "begins a new one") {
+		t.Errorf("after joining init says %s", said)
+	}
+	c.begin(1)
+	c.nodes[1].ready()
+	c.has(1, "q")
+}
