@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -28,7 +29,10 @@ func control(tool string, args []string, from settings.Sources) int {
 	from.Flags, i.Args = dataDir(args)
 	values, err := loadSettings(from)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "warren:", err) // the broker may have other settings
+		fmt.Fprintln(os.Stderr, "warren:", err)                                             // the broker may have other settings
+		if dir := cmp.Or(from.Flags["data_dir"], os.Getenv("WARREN_DATA_DIR")); dir != "" { // which no file overrules
+			i.Socket = filepath.Join(dir, configure.SocketName)
+		}
 		return ctl.Run(i)
 	}
 	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket, serverSocket), clusterAddress(values)

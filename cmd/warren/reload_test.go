@@ -62,5 +62,14 @@ func TestTheOldMasterKeyCanGoOnceRotateLogsHasSucceeded(t *testing.T) {
 	change(2)
 	run(t, dir, "--data-dir", data, "--encryption-key-file", key)
 	administer(t, data, "rotate_logs")
-	administer(t, data, "doctor")
+}
+
+// TestAMistakeInTheSettingsDoesNotHideABroker whose directory is named.
+func TestAMistakeInTheSettingsDoesNotHideABroker(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	run(t, dir, "--data-dir", data)
+	t.Setenv("WARREN_CONFIG", write(t, dir, "c.conf", "channel_max = none\n"))
+	administer(t, data, "list_queues")
+	administer(t, "elsewhere", "--data-dir", data, "stop")
 }

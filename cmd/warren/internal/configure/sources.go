@@ -33,6 +33,9 @@ func ContainerSources() settings.Sources {
 	return s
 }
 
+// SocketName is that of the control socket in a data directory.
+const SocketName = "control.sock"
+
 // ControlSocket is where the local operator reaches the broker; "" is nowhere.
 func ControlSocket(v *settings.Values) string {
 	switch path := v.Text("control_socket"); {
@@ -43,5 +46,5 @@ func ControlSocket(v *settings.Values) string {
 	case v.Boolean("ephemeral"):
 		return ""
 	}
-	return filepath.Join(v.Text("data_dir"), "control.sock")
+	return filepath.Join(v.Text("data_dir"), SocketName)
 }
