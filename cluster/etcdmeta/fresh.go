@@ -3,6 +3,7 @@ package etcdmeta
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,6 +16,24 @@ import (
 func (o *EmbedOptions) Fresh() bool {
 	_, err := os.Stat(o.logDir())
 	return errors.Is(err, os.ErrNotExist) || o.blank()
+}
+
+// checkReadable refuses data of which a part cannot be opened. etcd takes such a part for missing, and removes it to begin anew, or panics.
+func (o *EmbedOptions) checkReadable() error {
+	err := filepath.Walk(filepath.Dir(o.logDir()), func(path string, _ os.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		f, err := os.Open(path) //nolint:gosec // it is only opened
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	})
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return fmt.Errorf("the data of the embedded etcd cannot be read: %w; look at the disk, and see that all files belong to the user that the broker runs as", err)
 }
 
 func (o *EmbedOptions) logDir() string { return filepath.Join(o.Dir, "member", "wal") }

@@ -43,6 +43,9 @@ type Embedded struct {
 // Embed starts a member, and waits until it serves, which needs a majority of the members.
 func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	config, err := o.config()
+	if err == nil {
+		err = o.checkReadable()
+	}
 	if err != nil {
 		return nil, err
 	}

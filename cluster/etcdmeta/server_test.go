@@ -1,8 +1,12 @@
 package etcdmeta
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -51,4 +55,27 @@ func TestAnOldCopySaysWhatToDo(t *testing.T) {
 		}
 	}()
 	member.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)), Commit: new(uint64(9))})
+}
+
+// TestWhatCannotBeOpenedIsNotTakenForMissing: the member refuses to start, and has everything once the error has passed.
+func TestWhatCannotBeOpenedIsNotTakenForMissing(t *testing.T) {
+	s := newServer(t)
+	s.open(Options{}).commit(meta.Txn{Ops: []meta.Op{put("kept", "")}})
+	s.stop()
+	for _, part := range []string{"wal", "snap", "snap/db"} {
+		path, aside := filepath.Join(s.options.Dir, "member", part), filepath.Join(t.TempDir(), "aside")
+		if err := errors.Join(os.Rename(path, aside), os.Symlink(path, path)); err != nil { // an error that root gets too
+			t.Fatal(err)
+		}
+		if _, err := Embed(t.Context(), s.options); !errors.Is(err, syscall.ELOOP) || !strings.Contains(err.Error(), path) {
+			t.Fatalf("%s: %v", part, err)
+		}
+		if err := errors.Join(os.Remove(path), os.Rename(aside, path)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.start()
+	if got := len(s.open(Options{}).all()); got != 1 {
+		t.Errorf("it has %d pairs", got)
+	}
 }
