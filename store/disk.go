@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. It adds nine things. Six are in blobs.go, anew.go, badblocks.go, retry.go, logfile.go and place.go.
+// disk is the file system as Pebble sees it. What it adds is in blobs.go, anew.go, badblocks.go, retry.go, logfile.go and place.go, and here:
 //
 // A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
 // error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
@@ -134,6 +134,15 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 
 // Rename implements vfs.FS.
 func (d *disk) Rename(from, to string) error { return d.judge(d.FS.Rename(from, to)) }
+
+// GetDiskUsage implements vfs.FS. Pebble goes on with its last figure after this error, and reports any other like a failed compaction.
+func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	usage, err := d.FS.GetDiskUsage(path)
+	if err != nil {
+		return usage, vfs.ErrUnsupported
+	}
+	return usage, nil
+}
 
 // Unwrap implements vfs.FS.
 func (d *disk) Unwrap() vfs.FS { return d.FS }

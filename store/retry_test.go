@@ -126,3 +126,23 @@ func TestFilesOfAnotherUserAreRefusedAtTheStart(t *testing.T) {
 		}
 	}
 }
+
+// unmeasured is a disk that does not say how full it is.
+type unmeasured struct {
+	vfs.FS
+	errno syscall.Errno
+}
+
+func (u unmeasured) GetDiskUsage(string) (vfs.DiskUsage, error) { return vfs.DiskUsage{}, u.errno }
+
+// TestADiskThatCannotBeMeasuredServes: that is neither damage nor a reason to end.
+func TestADiskThatCannotBeMeasuredServes(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSYS} {
+		fail := func(err error) { t.Errorf("%v: %v", errno, err) }
+		s, err := Open("data", Options{FS: unmeasured{vfs.NewMem(), errno}, Stuck: fail, Fatal: fail})
+		must(t, err)
+		must(t, s.DB.Set([]byte("x"), []byte(longValue), nil))
+		must(t, s.DB.Flush())
+		must(t, s.Close())
+	}
+}
