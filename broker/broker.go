@@ -323,9 +323,6 @@ func nameOf(l *listen.Listener, plain, secure string) string {
 	return plain
 }
 
-// acceptPause is how long the listener rests when there are no file descriptors left.
-const acceptPause = 50 * time.Millisecond
-
 // accept has each connection served on a goroutine of its own, until the listener is closed.
 func (b *Broker) accept(l *listen.Listener, serve func(net.Conn)) {
 	for {
@@ -341,7 +338,7 @@ func (b *Broker) accept(l *listen.Listener, serve func(net.Conn)) {
 			return
 		default:
 			b.config.Logger.Warn().Err(err).Msg("accepting a connection failed")
-			b.await(time.After(acceptPause))
+			b.await(time.After(limits.AcceptPause))
 		}
 	}
 }

@@ -43,7 +43,7 @@ type Sparing struct {
 // Accept implements net.Listener.
 func (l *Sparing) Accept() (net.Conn, error) {
 	for {
-		conn, err := l.TCPListener.Accept()
+		conn, err := Accept(l.TCPListener)
 		if err != nil || !TakesKept(conn) {
 			return conn, err
 		}

@@ -68,7 +68,7 @@ const (
 	peerCloseTime = time.Second
 )
 
-// serve lets other members talk to one that has started. After an error of Accept that may pass, http.Server tries again.
+// serve lets other members talk to one that has started.
 func (p *peerPort) serve(e *embed.Etcd) {
 	p.server.Handler, p.server.ReadTimeout = etcdhttp.NewPeerHandler(e.GetLogger(), e.Server), peerReadTime
 	p.server.ErrorLog = log.New(io.Discard, "", 0) // it would write past the broker's log

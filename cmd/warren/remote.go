@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"net/http"
 	"sync"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/transport"
 )
@@ -72,15 +72,11 @@ func (r *remote) hold() {
 	r.standIn = l
 	r.runs.Go(func() {
 		for {
-			conn, err := l.Accept()
-			switch {
-			case err == nil:
-				r.enter(gate, tls.Server(conn, gate.TLS()))
-			case errors.Is(err, net.ErrClosed):
+			conn, err := limits.Accept(l)
+			if err != nil {
 				return
-			default: // out of files, for now
-				time.Sleep(time.Second)
 			}
+			r.enter(gate, tls.Server(conn, gate.TLS()))
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
@@ -112,7 +113,7 @@ type trustedListener struct{ net.Listener }
 // Accept implements net.Listener.
 func (l trustedListener) Accept() (net.Conn, error) {
 	for {
-		conn, err := l.Listener.Accept()
+		conn, err := limits.Accept(l.Listener)
 		if err != nil || trusted(conn) {
 			return conn, err
 		}
