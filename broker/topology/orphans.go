@@ -50,10 +50,27 @@ func (b *builder) leaveEmptied() {
 	}
 }
 
-// leaves tells whether an exchange is about to go.
+// leaves tells whether an exchange is about to go: as an orphan, or by auto-delete behind those that it is bound to.
 func (c *Catalog) leaves(x *Exchange) bool {
-	_, is := c.orphans.Get(x.key())
-	return is
+	return c.orphans.Len() > 0 && c.leavesWith(x, map[string]bool{})
+}
+
+// leavesWith is leaves. judged has the exchanges that were looked at; those of a cycle keep each other.
+func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
+	if _, is := c.orphans.Get(x.key()); is {
+		return true
+	}
+	if leaves, known := judged[x.Name]; known || !x.AutoDelete || x.Unbound() {
+		return leaves
+	}
+	judged[x.Name] = false
+	for e := range x.Outgoing {
+		if to := c.VHost(x.VHost).Exchange(e.Destination); !e.ToExchange || to == nil || !c.leavesWith(to, judged) {
+			return false
+		}
+	}
+	judged[x.Name] = true
+	return true
 }
 
 // key is that of the exchange in the metadata store.

@@ -122,6 +122,22 @@ func TestABindingThatIsWrittenAgainCanGo(t *testing.T) {
 	}
 }
 
+// TestAnExchangeThatGoesBehindAnEmptiedOneIsDeclaredAnew: a node has died with the queue at the end of their chain, and removed nothing itself.
+func TestAnExchangeThatGoesBehindAnEmptiedOneIsDeclaredAnew(t *testing.T) {
+	w, auto := newWorld(t), func(d *ExchangeDeclaration) { d.AutoDelete = true }
+	last := to("second", "q", "")
+	w.queue("q")
+	declare := func() {
+		w.exchange("first", "fanout", auto)
+		w.exchange("second", "fanout", auto)
+		w.bind(toX("first", "second", ""), last)
+	}
+	declare()
+	_, err := w.memory.Commit(ctx, metaDrop(last.edge().key), nil)
+	w.must(err)
+	declare()
+}
+
 // TestAnEmptiedExchangeIsBoundJustInTime, on a node that has not heard that it is to go.
 func TestAnEmptiedExchangeIsBoundJustInTime(t *testing.T) {
 	w, gone, late := past(t, deeds(t), []string{"declare", "bind auto q"}), to("auto", "q", ""), to("auto", "p", "")
