@@ -437,6 +437,7 @@ func (b *Broker) Close() error {
 	if b.closing.Swap(true) {
 		return nil
 	}
+	b.groups.closing.Store(true)
 	b.stop()
 	for _, l := range b.sockets() {
 		_ = l.Close()

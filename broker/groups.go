@@ -34,6 +34,7 @@ type groups struct {
 	losses    sync.Map      // the last loss of each node, by its number
 	replayed  sync.Map      // the replays that this node has made lately, by replayKey
 	start     opening
+	closing   atomic.Bool  // the broker stops
 	followed  atomic.Int64 // revision of the last change that the groups were told. The Catalog shows it before its commands are proposed
 
 	workers    *jobs.Workers

@@ -7,10 +7,11 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// The clients of a node that dies connect elsewhere before the cluster has given it up, and find their own queues and consumers in their way.
+// The clients of a node that dies or stops connect elsewhere before the cluster has given it up, and find their own queues and consumers in their way.
 // Many try only once. So they are not refused at once: they wait until it is known what has become of the node.
 
 // Somebody waits for silentTime at most, which is the default lease, and looks every silentEvery.
@@ -21,53 +22,87 @@ const (
 
 // Silent implements session.Groups.
 func (g *groups) Silent() bool {
-	return slices.ContainsFunc(g.others(), func(node uint64) bool { return !g.inTouch(node) })
+	return slices.ContainsFunc(g.others(), func(node uint64) bool { return !g.inTouch(node) || time.Since(g.lastLoss(node).at) < restartTime })
 }
 
 // AwaitOwners implements session.Groups.
 func (g *groups) AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struct{}) {
-	lives := g.alive.Load()
-	if lives == nil {
+	if g.alive.Load() == nil {
 		return
 	}
-	for over := time.Now().Add(silentTime); g.inDoubt(queues, *lives) && time.Now().Before(over); {
-		select {
-		case <-time.After(silentEvery):
-		case <-stop:
+	d := doubt{groups: g, stop: stop, over: time.Now().Add(silentTime)}
+	for q := range queues {
+		if q == nil || d.stays(q) {
 			return
 		}
 	}
-}
-
-// inDoubt tells whether some of the queues are still there, and each of these may have ended with its node. A node that is back in a later life
-// than it had in lives is about to remove its queues itself.
-func (g *groups) inDoubt(queues iter.Seq[*topology.Queue], lives map[uint64]uint64) (some bool) {
 	for q := range queues {
-		if q == nil {
-			return false
+		for g.has(q) {
+			if d.stays(q) || !d.rests() {
+				return
+			}
 		}
-		if g.env.Catalog().QueueByID(q.ID) == nil {
-			continue
-		}
-		owner := ownerOf(q.Group)
-		life := lives[owner]
-		if q.Exclusive {
-			life = q.Owner.Session
-		}
-		if owner == 0 || owner == g.node || g.inTouch(owner) && (*g.alive.Load())[owner] <= life {
-			return false
-		}
-		some = true
 	}
-	return some
 }
 
-// counts gives the counts of a queue, on the goroutine of its group. An auto-delete queue is doomed whose consumers may all have died with their nodes:
-// else it would be declared, and be gone when it is bound.
+// doubt is one wait for queues to end.
+type doubt struct {
+	*groups
+	stop <-chan struct{}
+	over time.Time
+}
+
+// stays tells whether a queue is not about to end, or is not waited for any longer. Its group is asked: a node that can be reached may be
+// stopping, or be in its next life before that is known.
+func (d doubt) stays(q *topology.Queue) bool {
+	owner := ownerOf(q.Group)
+	var said chan bool
+	for d.has(q) && time.Now().Before(d.over) {
+		if owner != 0 && owner != d.node && !d.inTouch(owner) {
+			return false
+		}
+		if said == nil {
+			said = make(chan bool, 1)
+			d.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, ok bool) { said <- ok && !c.Absent && !c.Doomed || !ok && owner == 0 })
+		}
+		select {
+		case stays := <-said:
+			return stays
+		case <-d.stop:
+			return true
+		case <-time.After(silentEvery):
+		}
+	}
+	return d.has(q)
+}
+
+// rests waits until it is time to look again, and tells whether anybody still waits.
+func (d doubt) rests() bool {
+	select {
+	case <-time.After(silentEvery):
+		return true
+	case <-d.stop:
+		return false
+	}
+}
+
+func (g *groups) has(q *topology.Queue) bool { return g.env.Catalog().QueueByID(q.ID) != nil }
+
+// counts gives the counts of a queue, on the goroutine of its group. One that is about to end is doomed: else it would be declared, and be gone when it
+// is bound.
 func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts {
 	c := of.Counts(id)
-	c.Doomed = c.Doomed || s.EndsWith(id, g.seemsLost)
+	c.Doomed = c.Doomed || s.EndsWith(id, g.seemsLost) || ownerOf(of.ID) != 0 && g.losesOwner(id)
 	return c
+}
+
+// losesOwner tells whether a queue that does not last is about to end with this node of a cluster, or with its connection.
+func (g *groups) losesOwner(id queue.ID) bool {
+	if g.cluster == nil {
+		return false
+	}
+	q := g.env.Catalog().QueueByID(uint64(id))
+	return g.closing.Load() || q != nil && q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)
 }
 
 // seemsLost tells whether a session is of a node that cannot be reached, or may be of an earlier life of its node.
@@ -77,8 +112,7 @@ func (g *groups) seemsLost(key queue.SessionKey) bool {
 		return false
 	}
 	life := (*alive)[key.Node]
-	noted, _ := g.losses.Load(key.Node)
-	last, _ := noted.(loss)
+	last := g.lastLoss(key.Node)
 	return !g.inTouch(key.Node) || key.Session < life || last.life == life && time.Since(last.at) < restartTime
 }
 
@@ -89,6 +123,12 @@ const restartTime = 3 * time.Second
 type loss struct {
 	life uint64
 	at   time.Time
+}
+
+func (g *groups) lastLoss(node uint64) loss {
+	noted, _ := g.losses.Load(node)
+	last, _ := noted.(loss)
+	return last
 }
 
 func (g *groups) noteLoss(node uint64) {

@@ -25,7 +25,11 @@ func TestSessionsSeemLostUntilItIsKnownWhatBecameOfTheirNode(t *testing.T) {
 		g.noteLoss(2)
 		reached = true
 		want("in reach again", 100, true)
+		silent := g.Silent()
 		time.Sleep(restartTime)
+		if !silent || g.Silent() {
+			t.Errorf("a node is to count as silent for as long as it may have restarted: %v, and later %v", silent, g.Silent())
+		}
 		want("it was only the connection", 100, false)
 		g.noteLoss(2)
 		g.alive.Store(&map[uint64]uint64{1: 100, 2: 200})

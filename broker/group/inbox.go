@@ -121,12 +121,16 @@ func (x *Inboxes) post(to queue.SessionKey, events []Event) {
 
 // Post hands events to a session, if it is here. The slice is borrowed.
 func (x *Inboxes) Post(to queue.SessionKey, events []Event) {
-	x.mu.RLock()
-	inbox := x.list[to]
-	x.mu.RUnlock()
-	if inbox != nil {
+	if inbox := x.Find(to); inbox != nil {
 		inbox.Post(events)
 	}
+}
+
+// Find gives the inbox of a session, nil if it is not here.
+func (x *Inboxes) Find(key queue.SessionKey) Inbox {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.list[key]
 }
 
 // room tells whether a session has room for deliveries of a group.
@@ -142,9 +146,7 @@ func (x *Inboxes) room(to queue.SessionKey, g *Group) bool {
 // Room tells whether a session has room; if not, w is told once it has. One that is not here has: what is sent to it is
 // dropped.
 func (x *Inboxes) Room(to queue.SessionKey, w Waker) bool {
-	x.mu.RLock()
-	inbox := x.list[to]
-	x.mu.RUnlock()
+	inbox := x.Find(to)
 	return inbox == nil || inbox.Room(to, w)
 }
 

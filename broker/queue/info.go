@@ -17,7 +17,7 @@ type Counts struct {
 
 	// What those add who know of the metadata and of other nodes.
 	Absent bool // the queue has ended, or has not begun yet
-	Doomed bool // its metadata are about to go though a message has brought it back, or it is about to end with consumers that seem lost
+	Doomed bool // its metadata are about to go though a message has brought it back, or it is about to end: with consumers that seem lost, with its node, or its connection
 }
 
 // Messages is the queue's total, as RabbitMQ counts it.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestExclusiveQueuesGoThoughTheMetadataIsAway: their connection ends while nothing can be deleted, by itself or by a bug. They go
@@ -52,5 +54,28 @@ func TestExclusiveQueuesGoThoughTheMetadataIsAway(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// TestAConnectionEndsBeforeItsExclusiveQueueDoes: who declares that again meanwhile is to wait, not to be refused.
+func TestAConnectionEndsBeforeItsExclusiveQueueDoes(t *testing.T) {
+	n := newNode(t)
+	ch := n.channel()
+	if _, err := ch.QueueDeclare("mine", false, false, true, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ch.Consume("mine", "", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	owner := n.editor.Catalog().VHost("/").Queue("mine").Owner.Session
+	if Ends(n.env.Inboxes, owner) || !Ends(n.env.Inboxes, owner+2) {
+		t.Error("an open connection is said to end, or an unknown one to last")
+	}
+	n.hold()
+	sentAway := ch.NotifyClose(make(chan *amqp.Error, 1))
+	n.env.Registry.CloseVHost("/", protocol.Errorf(protocol.CodeConnectionForced, "maintenance"))
+	<-sentAway
+	if n.editor.Catalog().VHost("/").Queue("mine") == nil || !Ends(n.env.Inboxes, owner) {
+		t.Error("the queue is gone already, or its connection is said to last")
 	}
 }

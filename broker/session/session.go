@@ -46,10 +46,10 @@ type Groups interface {
 	dispatch.Groups
 	// Counts asks a queue's machine; done is called once, from any goroutine. ok is false if the group has no leader to ask.
 	Counts(group uint64, id queue.ID, done func(c queue.Counts, ok bool))
-	// Silent tells whether some node cannot be reached, and has not been given up yet.
+	// Silent tells whether some node cannot be reached and has not been given up yet, or may have restarted just now.
 	Silent() bool
-	// AwaitOwners waits while all of the queues that are left may have ended with a node that cannot be reached. Nil stands for something
-	// that lasts. It gives up after some seconds, or when stop is closed.
+	// AwaitOwners waits while all of the queues that are left may be about to end with a node or a connection. Nil stands for
+	// something that lasts. It gives up after some seconds, or when stop is closed.
 	AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struct{})
 }
 

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
+	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -84,6 +87,21 @@ func TestAClientOfADeadNodeIsNotRefusedWhatItHad(t *testing.T) {
 			_, err = ch.Consume("consumed", "", false, false, false, false, nil)
 			return err
 		},
+		"a durable auto-delete queue that is bound to an auto-delete exchange": func(ch *amqp.Channel) error {
+			return cmp.Or(
+				ch.ExchangeDeclare("answers", "fanout", false, true, false, false, nil),
+				failure(ch.QueueDeclare("answered", true, true, false, false, nil)),
+				ch.QueueBind("answered", "", "answers", false, nil),
+				failure(ch.Consume("answered", "", false, false, false, false, nil)))
+		},
+		"a chain of auto-delete exchanges": func(ch *amqp.Channel) error {
+			return cmp.Or(
+				ch.ExchangeDeclare("first", "fanout", false, true, false, false, nil),
+				ch.ExchangeDeclare("second", "fanout", false, true, false, false, nil),
+				failure(ch.QueueDeclare("last", false, false, true, false, nil)),
+				ch.ExchangeBind("second", "", "first", false, nil),
+				ch.QueueBind("last", "", "second", false, nil))
+		},
 		"an exclusive consumer": func(ch *amqp.Channel) error {
 			_, err := ch.Consume("durable", "", false, true, false, false, nil)
 			return err
@@ -105,6 +123,46 @@ func TestAClientOfADeadNodeIsNotRefusedWhatItHad(t *testing.T) {
 		})
 	}
 	asked.Wait()
+}
+
+func failure[T any](_ T, err error) error { return err }
+
+// muted is a socket whose client has stopped answering.
+type muted struct {
+	net.Conn
+	is atomic.Bool
+}
+
+func (m *muted) Write(b []byte) (int, error) {
+	if m.is.Load() {
+		return len(b), nil
+	}
+	return m.Conn.Write(b)
+}
+
+func (m *muted) Close() error { return nil }
+
+// TestAClientOfAStoppingNodeIsNotGivenAQueueThatEndsThere: the node has sent it away, and waits for another client's answer meanwhile.
+func TestAClientOfAStoppingNodeIsNotGivenAQueueThatEndsThere(t *testing.T) {
+	c := startTrio(t)
+	victim, elsewhere := c.nodes[2], c.nodes[0].channel()
+	socket, err := net.Dial("tcp", victim.addr)
+	must(t, err)
+	defer socket.Close()
+	slow := &muted{Conn: socket}
+	_, err = amqp.DialConfig("amqp://guest:guest@"+victim.addr, amqp.Config{Dial: func(string, string) (net.Conn, error) { return slow, nil }})
+	must(t, err)
+	slow.is.Store(true)
+	home := victim.channel()
+	must(t, failure(home.QueueDeclare("passing", false, false, false, false, nil)))
+	sentAway := home.NotifyClose(make(chan *amqp.Error, 1))
+	must(t, victim.cmd.Process.Signal(syscall.SIGTERM))
+	<-sentAway
+	must(t, failure(elsewhere.QueueDeclare("passing", false, false, false, false, nil)))
+	victim.ends()
+	if _, _, err := elsewhere.Get("passing", true); err != nil {
+		t.Errorf("after declare-ok: %v", err)
+	}
 }
 
 // TestADeclarationOutlivesTheLeaderOfEtcd: clients declare when they connect elsewhere, which is the moment at which a node has died.
