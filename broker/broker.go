@@ -278,6 +278,7 @@ func (b *Broker) startGroups() error {
 		caughtUp = c.Cluster.CaughtUp
 		env.Replies.Send, env.Replies.Ask = b.peers.Reply, b.waits
 		env.Replies.Old = env.Old
+		b.editor.Listen(env.DropOwnerless)
 		stirred := b.registry.Share(b.config.Cluster.FirstSession, b.peers.TellCounts)
 		b.sessions.Go(func() { b.tellTallies(stirred) })
 		b.sessions.Go(b.exchangeShares)

@@ -206,6 +206,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		q, lasting, err = r.declare(d) // the declaration has waited for other nodes, and the queue has ended meanwhile
 	}
 	if err != nil {
+		r.doubtExclusive(&d)
 		if !m.NoWait {
 			r.order(func(w *writer) { w.keep(slot, nil) })
 		}

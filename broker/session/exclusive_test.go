@@ -2,10 +2,13 @@ package session
 
 import (
 	"context"
+	"sync"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -77,5 +80,40 @@ func TestAConnectionEndsBeforeItsExclusiveQueueDoes(t *testing.T) {
 	<-sentAway
 	if n.editor.Catalog().VHost("/").Queue("mine") == nil || !Ends(n.env.Inboxes, owner) {
 		t.Error("the queue is gone already, or its connection is said to last")
+	}
+}
+
+// TestAnExclusiveQueueGoesThoughItsDeclarationFailed: the metadata store takes it late, before the connection ends or behind that.
+func TestAnExclusiveQueueGoesThoughItsDeclarationFailed(t *testing.T) {
+	for _, when := range []string{"before", "behind"} {
+		t.Run(when, func(t *testing.T) {
+			n := newSilentNode(t)
+			n.env.Replicated = true
+			n.editor.Listen(n.env.DropOwnerless)
+			n.listen()
+			var pending sync.WaitGroup
+			t.Cleanup(pending.Wait)
+			pending.Go(func() { n.editor.DeletePending(t.Context()) })
+			conn := n.dial()
+			ch, err := conn.Channel()
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.away.Store(true)
+			if _, err := ch.QueueDeclare("mine", false, false, true, false, nil); err == nil {
+				t.Fatal("it is declared while the metadata are away")
+			}
+			n.away.Store(false)
+			late := topology.QueueDeclaration{VHost: "/", Name: "mine", Exclusive: true}
+			n.env.Registry.Each(func(s *Session) { late.Owner = s.owner() })
+			if when == "behind" {
+				_ = conn.Close()
+			}
+			if _, err := n.editor.DeclareQueue(t.Context(), late, auth.System, nil); err != nil {
+				t.Fatal(err)
+			}
+			_ = conn.Close()
+			eventually(t, "it is gone", func() bool { return n.editor.Catalog().VHost("/").QueueCount() == 0 })
+		})
 	}
 }

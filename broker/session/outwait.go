@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -55,20 +54,6 @@ func keepers(v *topology.VHost, x *topology.Exchange, seen map[string]bool, visi
 		}
 	}
 	return true
-}
-
-// Ends tells whether a connection of this node is closing, or gone.
-func Ends(inboxes *group.Inboxes, session uint64) bool {
-	w, there := inboxes.Find(queue.SessionKey{Node: inboxes.Node(), Session: session}).(*writer)
-	if !there {
-		return true
-	}
-	select {
-	case <-w.Session.torn:
-		return true
-	default:
-		return w.closing.Load()
-	}
 }
 
 // outwaitConsumer asks again for a consumer that another one is in the way of, and tells whether it does. It does if a node is silent: the other may be

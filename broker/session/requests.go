@@ -1,7 +1,6 @@
 package session
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -320,7 +319,7 @@ func (w *writer) visited() []uint64 {
 
 // dropExclusive removes the queues that belong to the connection.
 func (w *writer) dropExclusive(then func()) {
-	ids := slices.Collect(maps.Keys(w.exclusive))
+	ids := w.owned()
 	finish := func(w *writer) {
 		w.env.Registry.leave(w.Session) // who may have only one connection can open the next once it knows
 		if then != nil {

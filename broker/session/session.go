@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"net"
 	"runtime/debug"
 	"slices"
@@ -264,7 +263,7 @@ func (s *Session) salvage() {
 	}
 	err := door.Flush()
 	door.Close()
-	if ids := slices.Collect(maps.Keys(s.writer.exclusive)); len(ids) > 0 {
+	if ids := s.writer.owned(); len(ids) > 0 {
 		failed := s.env.Editor.DeleteQueues(s.acting(), s.vhost, ids, nil)
 		if failed != nil {
 			s.env.Editor.DeleteLater(s.vhost, ids)

@@ -33,6 +33,7 @@ type writer struct {
 	tracing    bool
 	creditDue  []*consumer // that are granted more at the end of the round
 	exclusive  map[uint64]struct{}
+	ownsMore   bool // it may have exclusive queues beside these, see exclusive.go
 	settling   settling
 	rejected   time.Time          // when something was rejected last that goes to a dead-letter exchange
 	telling    func(group uint64) // told of each group that hears of an acknowledgement; nil: nobody asks
