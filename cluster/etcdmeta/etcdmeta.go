@@ -63,6 +63,7 @@ type Store struct {
 
 	mirror mirror
 	lease  *lease
+	fence  fence
 	term   atomic.Uint64 // of etcd, as it has said last; 0: it has not
 	told   atomic.Bool   // SetBack was
 }
@@ -82,7 +83,8 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		o.MaxOps = 128
 	}
 	o.MaxBytes, o.OpenTimeout = cmp.Or(o.MaxBytes, 3<<19), cmp.Or(o.OpenTimeout, o.Timeout)
-	s := &Store{Options: o, lease: &lease{}}
+	s := &Store{Options: o, lease: &lease{}, fence: fence{due: make(chan struct{}, 1)}}
+	s.MaxOps, s.MaxBytes = s.MaxOps-1, s.MaxBytes-octetsOf([]meta.Guard{{Key: s.fenceKey()}}) // the fence takes the room of a guard
 	s.ctx, s.stop = context.WithCancel(clientv3.WithRequireLeader(context.WithoutCancel(ctx)))
 	s.mirror.init()
 	if o.LeaseOf != nil {
@@ -96,6 +98,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		return nil, err
 	}
 	s.runs.Go(s.follow)
+	s.runs.Go(s.keepFence)
 	if o.LeaseOf == nil {
 		s.runs.Go(s.keepAlive)
 	}

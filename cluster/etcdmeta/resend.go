@@ -8,34 +8,52 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // A member of etcd hands a transaction on to its leader. If that has just died, the transaction is lost, and the member says so only after
-// seconds. So one that is not answered is sent again as soon as another member leads. Should the first have arrived after all, the second
-// writes the same, or its guards do not hold.
+// seconds. So one that is not answered is sent again as soon as another member leads, or its connection has broken. Should the first have
+// arrived after all, the second writes the same, or its guards do not hold. That the first does not arrive later is up to fence.go.
 
 // termEvery is how often etcd is asked for its term while a transaction is not answered.
 const termEvery = 200 * time.Millisecond
 
-var errNewLeader = errors.New("etcd has another leader")
+var errAgain = errors.New("etcd has another leader, or the connection to it broke")
 
 // send gives the answer to a transaction, under whichever leader.
 func (s *Store) send(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
 	for {
-		term := s.shared().term.Load()
-		try, end := context.WithCancelCause(ctx)
-		var watching sync.WaitGroup
-		watching.Go(func() { s.awaitTerm(try, term, end) })
-		response, err := s.Client.Txn(try).If(guards...).Then(then...).Else(otherwise...).Commit()
-		end(nil)
-		watching.Wait()
-		if err == nil {
-			s.shared().term.Store(response.Header.RaftTerm)
+		response, err := s.sendFenced(ctx, guards, then, otherwise)
+		if errors.Is(err, errAgain) || errors.Is(err, errFenced) {
+			continue
 		}
-		if err == nil || !errors.Is(context.Cause(try), errNewLeader) {
-			return response, err
+		if err != nil {
+			s.fence.raiseSoon()
 		}
+		return response, err
 	}
+}
+
+// sendOnce sends a transaction, and stops waiting for it when its answer is unlikely to come.
+func (s *Store) sendOnce(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
+	term := s.shared().term.Load()
+	try, end := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { s.awaitTerm(try, term, end) })
+	response, err := s.Client.Txn(try).If(guards...).Then(then...).Else(otherwise...).Commit()
+	end(nil)
+	watching.Wait()
+	switch {
+	case err == nil:
+		s.shared().term.Store(response.Header.RaftTerm)
+	case errors.Is(context.Cause(try), errAgain):
+		return nil, errAgain
+	case status.Code(err) == codes.Unavailable && ctx.Err() == nil:
+		s.sleep(pauseLeast)
+		return nil, errAgain
+	}
+	return response, err
 }
 
 // awaitTerm ends a context when etcd is in a later term.
@@ -51,7 +69,7 @@ func (s *Store) awaitTerm(ctx context.Context, term uint64, end context.CancelCa
 		}
 		now := s.shared().term.Load()
 		if term = cmp.Or(term, now); now > term {
-			end(errNewLeader)
+			end(errAgain)
 		}
 	}
 }
