@@ -209,7 +209,7 @@ func inTerms(err error, o api.Object) error {
 		return api.BadRequest(refusal.Text + where(o))
 	case errors.As(err, &refusal) && refusal.Code == protocol.CodePreconditionFailed:
 		return api.BadRequest("precondition_failed: " + refusal.Text)
-	case errors.As(err, &refusal):
+	case errors.As(err, &refusal) && !topology.Unavailable(refusal):
 		return api.BadRequest(refusal.Text)
 	}
 	return err

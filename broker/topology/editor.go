@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -270,7 +271,14 @@ func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc
 // unavailable is what a client hears when the metadata store cannot take a change. It passes, and is no reason to end more than the channel:
 // of the codes that do no more, clients take this one for something that may be tried again.
 func unavailable(err error) error {
-	return &protocol.Error{Code: protocol.CodeResourceLocked, Text: "the metadata store cannot take changes: " + err.Error()}
+	return &protocol.Error{Code: protocol.CodeResourceLocked, Text: unavailableText + err.Error()}
+}
+
+const unavailableText = "the metadata store cannot take changes: "
+
+// Unavailable tells whether a refusal is for want of the metadata store, and so no fault of the request.
+func Unavailable(refusal *protocol.Error) bool {
+	return refusal.Code == protocol.CodeResourceLocked && strings.HasPrefix(refusal.Text, unavailableText)
 }
 
 // waitBeyond waits until the Catalog is newer than revision.

@@ -62,6 +62,10 @@ func TestEtcdIsAwayAndComesBackOlder(t *testing.T) {
 	if err := declare(open(), "in vain"); !errors.As(err, &refusal) || refusal.Code != amqp.ResourceLocked {
 		t.Errorf("without etcd: %v", err)
 	}
+	write(t, dir, "definitions.json", `{"vhosts": [{"name": "in vain"}]}`)
+	for _, line := range []string{`set_policy p ^x {"max-length":1}`, "import_definitions " + filepath.Join(dir, "definitions.json")} {
+		(&trio{t: t, dir: dir}).expect(0, line, 69, "the metadata store cannot take changes") // not 65: nothing is wrong with the data
+	}
 	publish(t, open(), "kept", "another") // over the same connection
 	server = start()
 	within(t, clusterPatience, "declarations go on", func() bool { return declare(open(), "later0") == nil })

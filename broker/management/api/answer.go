@@ -149,6 +149,9 @@ func Refused(refusal *protocol.Error) *Failure {
 	case protocol.CodeNotFound:
 		return Missing(refusal.Text)
 	}
+	if topology.Unavailable(refusal) {
+		return &Failure{Status: http.StatusServiceUnavailable, Kind: "service_unavailable", Reason: refusal.Text}
+	}
 	return BadRequest(refusal.Text)
 }
 

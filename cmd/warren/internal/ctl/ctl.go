@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 
 	"github.com/warrenmq/warren/broker/settings"
@@ -158,6 +159,9 @@ func (c *call) complain(err error) int {
 	var f *failure
 	if !errors.As(err, &f) {
 		f = &failure{code: exitSoftware, text: err.Error()}
+		if status(err) == http.StatusServiceUnavailable {
+			f.code = exitUnavailable
+		}
 	}
 	if f.text == "" {
 		return f.code

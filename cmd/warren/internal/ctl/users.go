@@ -277,9 +277,9 @@ func (c *call) clearLimits(name, which string) error {
 // asData gives a refusal the exit code for what is wrong with what was asked.
 func asData(err error) error { return as(exitData, err) }
 
-// as gives a refusal the exit code that RabbitMQ's tools have for it.
+// as gives a refusal the exit code that RabbitMQ's tools have for it, unless the broker is only unavailable.
 func as(code int, err error) error {
-	if r, is := errors.AsType[*refusal](err); is {
+	if r, is := errors.AsType[*refusal](err); is && r.status != http.StatusServiceUnavailable {
 		return fail(code, "%s", r.Error())
 	}
 	return err
