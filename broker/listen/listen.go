@@ -243,5 +243,8 @@ func (p *proxied) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
+// NetConn gives the connection below.
+func (p *proxied) NetConn() net.Conn { return p.Conn }
+
 // RemoteAddr implements net.Conn.
 func (p *proxied) RemoteAddr() net.Addr { return p.client }

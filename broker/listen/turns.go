@@ -22,6 +22,9 @@ type waiting struct {
 	writes   atomic.Int64 // since then
 }
 
+// NetConn gives the connection below.
+func (w *waiting) NetConn() net.Conn { return w.Conn }
+
 // Read implements net.Conn.
 func (w *waiting) Read(b []byte) (int, error) {
 	if !w.over {

@@ -41,6 +41,8 @@ type Options struct {
 	PathPrefix string
 	// Answers is the memory for answers that are made as a whole. Nil: there is any amount.
 	Answers *limits.Budget
+	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
+	Abandoned func(net.Conn) bool
 }
 
 // Server is the API of one node. It is safe for concurrent use.
@@ -53,6 +55,8 @@ type Server struct {
 	router  *api.Router
 	guarded http.Handler // serve
 	web     *http.Server
+
+	abandoned func(net.Conn) bool
 
 	askNode      *cluster.Question[nodeAsked, api.Object]
 	askResealing *cluster.Question[string, cluster.Resealing]
@@ -78,14 +82,15 @@ func New(o Options) *Server {
 	s.askResealing = cluster.NewQuestion(self, "resealing", 0, s.resealingHere)
 	s.askUsage = cluster.NewQuestion(self, "usage", 0, s.usageHere)
 	s.router = api.NewRouter(slices.Concat(s.routes(), open.Routes(), s.queues.Routes(), messages.New(self, open).Routes(), clusterapi.New(self).Routes()))
-	s.guarded = logs.Guard(o.Logger, http.HandlerFunc(s.serve))
+	s.abandoned = o.Abandoned
+	s.guarded = logs.Guard(o.Logger, s.unlessAbandoned(s.serve))
 	answers := audit.Handler(o.Audit, s)
 	if o.Page != nil {
 		answers = o.Page(answers)
 	}
 	s.web = &http.Server{
 		Handler: http.StripPrefix(o.PathPrefix, answers), ReadHeaderTimeout: headerTime, ReadTimeout: api.ReadTime, WriteTimeout: api.WriteTime, IdleTimeout: idleTime,
-		MaxHeaderBytes: headerMax, ErrorLog: log.New(o.Logger, "", 0),
+		MaxHeaderBytes: headerMax, ConnContext: WithConn, ErrorLog: log.New(o.Logger, "", 0),
 	}
 	return s
 }

@@ -143,3 +143,19 @@ func TestWhoIsRefusedHearsSoAtOnce(t *testing.T) {
 		w.must(conn.Close())
 	}
 }
+
+// TestWhatAClientHasAbandonedIsNotDone: it has given up on a frozen node, and has made the vhost anew through another.
+func TestWhatAClientHasAbandonedIsNotDone(t *testing.T) {
+	w := newWorld(t)
+	w.do(http.StatusCreated, http.MethodPut, "/vhosts/v", "{}")
+	w.abandoned = func(net.Conn) bool { return true }
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, "http://"+served(t, w)+"/api/vhosts/v", http.NoBody)
+	w.must(err)
+	r.SetBasicAuth("guest", "guest")
+	answer, err := http.DefaultClient.Do(r)
+	w.must(err)
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusServiceUnavailable || w.Editor.Catalog().VHost("v") == nil {
+		t.Errorf("the deletion is answered with %d", answer.StatusCode)
+	}
+}

@@ -1,9 +1,13 @@
 package management
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
+	"net/http"
 	"sync"
+
+	"github.com/warrenmq/warren/broker/management/api"
 )
 
 // boundedListener accepts only so many connections at a time.
@@ -33,6 +37,9 @@ type placed struct {
 	leave func()
 }
 
+// NetConn gives the connection below.
+func (p *placed) NetConn() net.Conn { return p.Conn }
+
 // Close implements net.Conn.
 func (p *placed) Close() error {
 	defer p.leave()
@@ -47,3 +54,23 @@ type placedTLS struct {
 
 // ConnectionState is where net/http takes Request.TLS from.
 func (p *placedTLS) ConnectionState() tls.ConnectionState { return p.secure.ConnectionState() }
+
+// connKey is where a request's context has its connection.
+type connKey struct{}
+
+// WithConn is the ConnContext of an http.Server that hands requests to the API.
+func WithConn(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, conn)
+}
+
+// unlessAbandoned serves no request whose client has left while the node was frozen: it may have gone on elsewhere, and the request would undo
+// that. The request's context ends too late to tell.
+func (s *Server) unlessAbandoned(serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if conn, has := r.Context().Value(connKey{}).(net.Conn); has && s.abandoned != nil && s.abandoned(conn) {
+			api.ErrSilent.Send(w)
+			return
+		}
+		serve(w, r)
+	}
+}

@@ -31,6 +31,10 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) error {
 		if r.settle(); c.failed.Load() { // for a wrong acknowledgement, which only the writer can tell
 			return nil
 		}
+		if r.env.Abandoned != nil && r.env.Abandoned(r.conn.Conn) { // it may have gone on elsewhere, and this would undo that
+			r.refuse(protocol.Errorf(protocol.CodeConnectionForced, "the client has left while the node was frozen"), id)
+			return nil
+		}
 	}
 	r.other(c, m)
 	if len(r.rates.of[topology.DeclareRate]) > 0 && declares(id) {

@@ -1,12 +1,16 @@
 package session
 
 import (
+	"net"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestWhatWasDeclaredElsewhereIsFound: a node that was frozen knows nothing of a queue and an exchange that others have declared meanwhile, until it
@@ -62,5 +66,27 @@ func (n *node) declareLate() {
 	}
 	if err != nil {
 		n.t.Error(err)
+	}
+}
+
+// TestWhatAClientHasAbandonedIsNotDone: it has given up on a frozen node, and has filled the queue anew through another.
+func TestWhatAClientHasAbandonedIsNotDone(t *testing.T) {
+	for _, late := range []protocol.Method{&protocol.QueuePurge{Queue: "q"}, &protocol.QueueDelete{Queue: "q"}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			var left atomic.Bool
+			n.env.Abandoned = func(net.Conn) bool { return left.Load() }
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true})
+			want[*protocol.QueueDeclareOk](p)
+			p.flood(1, 2, 0)
+			synctest.Wait()
+			left.Store(true)
+			p.send(1, late)
+			want[*protocol.ConnectionClose](p)
+			if synctest.Wait(); n.ready("q") != 2 {
+				t.Errorf("%T: %d messages are left", late, n.ready("q"))
+			}
+		})
 	}
 }

@@ -78,6 +78,8 @@ type Env struct {
 	// MayRoute waits until the Catalog is known to be the newest; it gives false if that takes too long, or stop is closed. Nil: it
 	// always is.
 	MayRoute func(stop <-chan struct{}) bool
+	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
+	Abandoned func(net.Conn) bool
 }
 
 // old is Old, with its default.

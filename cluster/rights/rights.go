@@ -60,6 +60,7 @@ type Rights struct {
 	granted map[uint64]grant
 	round   round
 	awake   time.Duration    // since when the node has asked without a long pause
+	thawed  time.Duration    // when it went on after such a pause; 0: there was none
 	changes map[*change]bool // that wait in Spread
 	held    chan struct{}    // closed when the right is there again
 }
@@ -203,7 +204,19 @@ func (r *Rights) HoldsFor(d time.Duration) bool { return int64(r.Now()+d) < r.un
 func (r *Rights) wake(now time.Duration) {
 	if now-r.round.asked > Lasts {
 		r.awake = now
+		if r.round.number > 0 {
+			r.thawed = now
+		}
 	}
+}
+
+// Thawed tells whether the node was frozen for about as long as a right lasts, or longer, and has gone on within some time.
+func (r *Rights) Thawed(within time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.Now()
+	r.wake(now)
+	return r.thawed != 0 && now-r.thawed < within
 }
 
 // Wait waits until the node may route. It gives false once the node has asked in vain for as long as patience, or when stop is closed.

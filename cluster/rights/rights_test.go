@@ -384,3 +384,19 @@ func TestANodeThatAsksEtcdIsWaitedFor(t *testing.T) {
 		n.hear(3)
 	}
 }
+
+// TestANodeKnowsThatItWasFrozen before it has asked again, and for a while. A slow start is no freeze.
+func TestANodeKnowsThatItWasFrozen(t *testing.T) {
+	now := time.Hour
+	none := func() int64 { return 0 }
+	r := New(Env{Node: 1, Now: func() time.Duration { return now }, Voters: func() []uint64 { return nil }, Revision: none, Changed: none})
+	for i, step := range []struct {
+		pause  time.Duration
+		thawed bool
+	}{{5 * Lasts, false}, {Lasts / 2, false}, {2 * Lasts, true}, {Lasts / 2, true}, {Lasts / 2, false}} {
+		if now += step.pause; r.Thawed(Lasts) != step.thawed {
+			t.Errorf("step %d: thawed is not %v", i, step.thawed)
+		}
+		r.Ask()
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/logs"
+	"github.com/warrenmq/warren/broker/management"
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
@@ -63,6 +64,7 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 	c := &controlSocket{node: p.values.Text("node_name"), path: path, booting: &p.booting, closing: make(chan struct{})}
 	c.http = &http.Server{
 		Handler: logs.Guard(p.logger, guardRemote(p.routes(c))), ReadHeaderTimeout: operatorTime, ErrorLog: log.New(p.logger, "", 0),
+		ConnContext: management.WithConn,
 	}
 	for _, l := range []net.Listener{trustedListener{l}, p.remote} {
 		c.serving.Go(func() {

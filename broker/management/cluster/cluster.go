@@ -40,6 +40,8 @@ type Cluster struct {
 	Forget func(ctx context.Context, node uint64) error
 	// ForgetRest removes what is left of a node that is not among Nodes, and tells whether there was anything. It may be nil.
 	ForgetRest func(ctx context.Context, name string) (found bool, err error)
+	// Thawed tells whether this node was frozen, and has gone on within some time. Nil: nobody goes on without it.
+	Thawed func(within time.Duration) bool
 	// Drain notes that this node is to be spared, or no longer, and carries it out.
 	Drain func(ctx context.Context, on bool) error
 	// Vacate has a node give its members to others, or take its share again. It returns when that is decided; the data follow.

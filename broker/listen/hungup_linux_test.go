@@ -1,0 +1,34 @@
+package listen
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"path/filepath"
+	"testing"
+)
+
+// TestHungUpIsSeenBeforeAllIsRead, also behind TLS and a proxy.
+func TestHungUpIsSeenBeforeAllIsRead(t *testing.T) {
+	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s")) // on which a close arrives at once
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("unix", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	socket, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	conn := &vouched{Conn: tls.Server(&waiting{Conn: &proxied{Conn: socket}}, nil)}
+	if _, err := io.WriteString(client, "request"); err != nil || HungUp(conn) {
+		t.Errorf("a client that waits has hung up: %v", err)
+	}
+	if err := client.Close(); err != nil || !HungUp(conn) {
+		t.Errorf("a client that has left is there: %v", err)
+	}
+}
