@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"time"
 
 	"github.com/warrenmq/warren/broker/group"
@@ -39,9 +40,13 @@ func conditional(q *topology.Queue, m *protocol.QueueDelete) bool {
 	return q.Type != "stream" && (m.IfUnused || m.IfEmpty)
 }
 
+// verdictTime is how long the verdict on a condition holds in a cluster, from when it was asked for. A second later the group may begin the queue
+// anew, and what it takes then was not judged.
+const verdictTime = 5 * time.Second
+
 // askDeletion has the machine remove a queue, and then removes the metadata.
 func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
-	conditions := conditional(q, m)
+	conditions, asked := conditional(q, m), time.Now()
 	request := w.request(func(e group.Event) {
 		switch e.Outcome {
 		case queue.NotEmpty:
@@ -54,9 +59,9 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 				return
 			}
 			w.logger.Warn().Str("queue", q.Name).Str("vhost", q.VHost).Uint64("group", q.Group).Msg("a queue is deleted whose group has no leader: what is in it is not counted")
-			w.forgetQueue(o, s, q, m, 0, false)
+			w.forgetQueue(o, s, q, m, 0, false, asked)
 		default:
-			w.forgetQueue(o, s, q, m, uint32(e.Ready), true)
+			w.forgetQueue(o, s, q, m, uint32(e.Ready), true, asked)
 		}
 	})
 	w.propose(q.Group, &queue.Delete{
@@ -72,14 +77,25 @@ func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Err
 }
 
 // forgetQueue removes the metadata of a queue, and answers in the place that was promised. gone says that its machine is; if not, it could not be asked.
-func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32, gone bool) {
+func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32, gone bool, asked time.Time) {
+	passes := w.env.Replicated && conditional(q, m)
+	if passes && time.Since(asked) >= verdictTime {
+		w.refuseDeletion(o, s, w.unavailable(q.Name))
+		return
+	}
 	if gone {
 		delete(w.exclusive, q.ID)
 		w.audit("queue.delete", q.Name, uint64(ready))
 	}
 	answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: ready})
 	go func() {
-		err := w.env.Editor.DeleteQueue(w.acting(), q.VHost, q.Name, q.ID, func(error) {
+		ctx := w.acting()
+		if passes {
+			bounded, cancel := context.WithDeadline(ctx, asked.Add(verdictTime))
+			defer cancel()
+			ctx = bounded
+		}
+		err := w.env.Editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, func(error) {
 			w.box.order(func(w *writer) { w.keep(s, answer) })
 		})
 		w.box.order(func(w *writer) {

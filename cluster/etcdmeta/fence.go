@@ -28,6 +28,12 @@ type fence struct {
 // errFenced says that a transaction has done nothing, because the fence was raised while it was under way.
 var errFenced = errors.New("the fence was raised")
 
+// ShutOut has the fence raised for another node, which may be frozen or dead with a transaction under way. It does not wait.
+func (s *Store) ShutOut() {
+	s.fence.noteUnanswered()
+	s.fence.raiseSoon()
+}
+
 func (s *Store) fenceKey() string { return strings.TrimSuffix(s.Prefix, "/") + ".fence" }
 
 func (f *fence) state() (reached int64, unanswered uint64, open bool) {

@@ -90,3 +90,20 @@ func (n *node) loses(txn meta.Txn, givenUp bool) *frozen {
 	}
 	return way
 }
+
+// TestAnotherNodeShutsOutWhatAFrozenOneHasSent, which cannot do so itself.
+func TestAnotherNodeShutsOutWhatAFrozenOneHasSent(t *testing.T) {
+	s := newServer(t)
+	a, b := s.open(Options{}), s.open(Options{})
+	way := &frozen{KV: a.Client.KV, fails: make(chan error, 1)}
+	a.Client.KV = way
+	way.fails <- context.DeadlineExceeded
+	if _, err := a.sendFenced(t.Context(), nil, []clientv3.Op{clientv3.OpDelete(a.Prefix + "x")}, nil); err == nil {
+		t.Fatal("it is answered")
+	}
+	b.ShutOut()
+	b.commit(meta.Txn{Ops: []meta.Op{put("x", "new")}})
+	if response, err := way.kept.Commit(); err != nil || response.Succeeded {
+		t.Errorf("the late deletion is done: %v", err)
+	}
+}

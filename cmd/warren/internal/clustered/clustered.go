@@ -458,6 +458,7 @@ func (h handler) Lost(peer uint64, lane transport.Lane) {
 	}
 	if b := h.broker.Load(); b != nil {
 		b.Lost(peer)
+		h.metadata.ShutOut()
 	}
 	h.living.reached(peer, false)
 }
