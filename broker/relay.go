@@ -82,6 +82,9 @@ func (b *Broker) relayed(ctx context.Context, asked []byte) (said []byte, ok boo
 	if h == nil || json.Unmarshal(asked, &q) != nil {
 		return nil, false
 	}
+	if c := b.config.Cluster; c != nil && q.Method != http.MethodGet && !c.Nodes.TakesOrders() {
+		return nil, false
+	}
 	r, err := http.NewRequestWithContext(ctx, q.Method, q.Target, bytes.NewReader(q.Body))
 	if err != nil {
 		return nil, false

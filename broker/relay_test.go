@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 )
@@ -52,3 +53,18 @@ func TestABugInWhatIsRelayed(t *testing.T) {
 
 // breaksHere is where the stack of a bug begins.
 func breaksHere() { panic("it cannot be") }
+
+// TestAnOrderThatMayHaveWaitedThroughAFreezeIsRefused: who gave it may have given another since. Questions are answered.
+func TestAnOrderThatMayHaveWaitedThroughAFreezeIsRefused(t *testing.T) {
+	logger, thawed := zerolog.Nop(), false
+	b := Broker{config: Config{Logger: &logger, Cluster: &Cluster{}}}
+	b.config.Cluster.Nodes.Thawed = func(time.Duration) bool { return thawed }
+	b.Operate(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for _, thawed = range []bool{false, true} {
+		_, done := b.relayed(t.Context(), []byte(`{"method":"DELETE","target":"/api/vhosts/v"}`))
+		_, shown := b.relayed(t.Context(), []byte(`{"method":"GET","target":"/api/vhosts/v"}`))
+		if done == thawed || !shown {
+			t.Errorf("thawed %v: done %v, shown %v", thawed, done, shown)
+		}
+	}
+}

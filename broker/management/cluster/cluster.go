@@ -123,3 +123,10 @@ type GroupWish struct {
 
 // Short tells whether so many members are fewer than there are to be.
 func (w *GroupWish) Short(members int) bool { return members < w.Reachable }
+
+// thawTime is how long a node that was frozen takes to read what other nodes have sent meanwhile.
+const thawTime = time.Second
+
+// TakesOrders tells whether this node does what operators want of it through other nodes. What has waited through a freeze would be done all at
+// once, in any order, and also if it was given up.
+func (c *Cluster) TakesOrders() bool { return c.Thawed == nil || !c.Thawed(thawTime) }

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -32,6 +33,9 @@ type outcome struct {
 func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 	switch what {
 	case doDrain, doRevive:
+		if !s.Nodes.TakesOrders() {
+			return outcome{}, errors.New("this node was frozen, and the order may be outdated")
+		}
 		if err := s.Nodes.Drain(ctx, what == doDrain); err != nil {
 			return outcome{Failed: err.Error()}, nil
 		}
