@@ -61,11 +61,12 @@ type Store struct {
 	stop context.CancelFunc
 	runs sync.WaitGroup
 
-	mirror mirror
-	lease  *lease
-	fence  fence
-	term   atomic.Uint64 // of etcd, as it has said last; 0: it has not
-	told   atomic.Bool   // SetBack was
+	mirror  mirror
+	lease   *lease
+	fence   fence
+	term    atomic.Uint64 // of etcd, as it has said last; 0: it has not
+	told    atomic.Bool   // SetBack was
+	watched atomic.Uint64 // the term of what was last read or watched
 }
 
 // DefaultTTL is how long a lease holds where Options say nothing.
@@ -219,6 +220,7 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 		}
 	}
 	s.mirror.replace(pairs, response.Header.Revision)
+	s.watched.Store(response.Header.RaftTerm)
 	return nil
 }
 

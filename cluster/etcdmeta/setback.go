@@ -42,6 +42,19 @@ func (s *Store) CheckWitness(ctx context.Context) error {
 	return s.setBack(fmt.Errorf("%w: it lacks what was written to %s at revision %d", ErrSetBack, w.Key, w.Revision))
 }
 
+// checkTerm asks the witness before the watch tells anything from another term. The client resumes a watch without a word, also with an etcd
+// that was exchanged, and the node would act on a history that is not its own. If the witness does not answer, the watch is believed.
+func (s *Store) checkTerm(term uint64) error {
+	if term == s.watched.Load() {
+		return nil
+	}
+	if err := s.CheckWitness(s.ctx); errors.Is(err, ErrSetBack) {
+		return err
+	}
+	s.watched.Store(term)
+	return nil
+}
+
 // setBack tells it, and gives it back.
 func (s *Store) setBack(err error) error {
 	if s.SetBack != nil && s.told.CompareAndSwap(false, true) {

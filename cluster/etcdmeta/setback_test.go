@@ -54,3 +54,34 @@ func TestEtcdIsSetBack(t *testing.T) {
 		}
 	}
 }
+
+// TestAWatchTellsNothingOfAnotherEtcd that has taken the place of its own, and is further on.
+func TestAWatchTellsNothingOfAnotherEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long")
+	}
+	s := newServer(t)
+	stranger := s.open(Options{})
+	for _, key := range []string{"a", "b", "c"} {
+		stranger.commit(meta.Txn{Ops: []meta.Op{put(key, "")}})
+	}
+	s.stop()
+	other := s.options.Dir
+	s.options.Dir = t.TempDir()
+	s.start()
+	witness := &meta.KV{Key: "/warren/witness", Value: []byte("me")}
+	witness.Revision = s.open(Options{}).commit(meta.Txn{Ops: []meta.Op{put("witness", "me")}})
+	told := make(chan error, 1)
+	a := s.open(Options{Witness: func() *meta.KV { return witness }, SetBack: func(err error) { told <- err }})
+	s.stop()
+	s.options.Dir = other
+	s.start()
+	select {
+	case <-told:
+	case <-time.After(time.Minute):
+		t.Fatal("the node does not notice")
+	}
+	if said := a.said(); len(said) > 0 {
+		t.Errorf("the watch has told %q", said)
+	}
+}

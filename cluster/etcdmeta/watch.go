@@ -60,6 +60,9 @@ func (s *Store) watch(from int64) error {
 		if err := response.Err(); err != nil {
 			return err
 		}
+		if err := s.checkTerm(response.Header.RaftTerm); err != nil {
+			return err
+		}
 		if s.Witness != nil && s.mirror.emptiedBy(response.Events) {
 			return errEmptied
 		}
