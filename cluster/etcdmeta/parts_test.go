@@ -162,7 +162,7 @@ func TestEtcdFailsBetweenTheParts(t *testing.T) {
 	}
 	s.start()
 	b := s.open(Options{MaxOps: 4})
-	if got := b.all(); len(got) != 9 || got[0] != "k003=v" { // a part has 3: what is within another counts too
+	if got := b.all(); len(got) != 10 || got[0] != "k002=v" { // a part has 2: what is within another counts too, and so does the fence
 		t.Errorf("left is %q", got)
 	}
 }
