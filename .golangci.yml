@@ -264,6 +264,9 @@ linters:
         broker-plaintext:
           {list-mode: lax, files: ["**/broker/plaintext/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+        broker-english:
+          {list-mode: lax, files: ["**/broker/english/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/english$]}
         broker-settings:
           {list-mode: lax, files: ["**/broker/settings/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/settings$,
@@ -386,7 +389,7 @@ linters:
              github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/stats$,
              github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/broker/usage$,
              github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
-             github.com/warrenmq/warren/store/scratch$]}
+             github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/broker/english$]}
         broker-client:
           {list-mode: lax, files: ["**/broker/client/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/client$, github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$,
@@ -432,7 +435,7 @@ linters:
              github.com/warrenmq/warren/broker/management/fields$, github.com/warrenmq/warren/broker/management/messages$,
              github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/topology$,
              github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$,
-             github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/oplog$, github.com/warrenmq/warren/broker/english$]}
         broker-management-queues:
           {list-mode: lax, files: ["**/broker/management/queues/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$, github.com/warrenmq/warren/broker/group$,
@@ -446,7 +449,8 @@ linters:
            allow: [github.com/warrenmq/warren/broker/group$, github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/broker/management/api$,
              github.com/warrenmq/warren/broker/management/cluster$, github.com/warrenmq/warren/broker/management/clusterapi$,
              github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/topology$,
-             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/broker/english$]}
         broker-management:
           {list-mode: lax, files: ["**/broker/management/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$,

@@ -133,7 +133,7 @@ func TestAJobAddsNothingBeyondAQuota(t *testing.T) {
 	}
 	for _, vhost := range []string{"a", "b"} {
 		p.call("guest", "PUT", "/vhost-limits/"+vhost+"/max-stored-messages", `{"value":1}`)
-		p.awaitFinding("vhost '" + vhost + "' (1): 1 are stored")
+		p.awaitFinding("vhost '" + vhost + "' (1): 1 is stored")
 	}
 	for _, c := range [][2]string{{`{"vhost":"b","queue":"to"}`, oneForbidden}, {`{"exchange":"amq.fanout"}`, oneForbidden}, {`{"queue":"to"}`, oneMoved}} {
 		if got := p.outcome(p.move("ann", `{"to":`+c[0]+`}`)); got != c[1] {

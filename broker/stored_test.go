@@ -53,7 +53,7 @@ func TestWhoStoresTooMuchIsRefused(t *testing.T) {
 func TestTheDoctorKnowsAQuotaThatNobodyPublishesTo(t *testing.T) {
 	p := startMover(t, "{}")
 	p.call("guest", "PUT", "/user-limits/ann/max-stored-messages", `{"value":1}`)
-	p.awaitFinding("max-stored-messages of user 'ann' (1): 1 are stored")
+	p.awaitFinding("max-stored-messages of user 'ann' (1): 1 is stored")
 }
 
 // awaitFinding waits until the doctor says something.

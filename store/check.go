@@ -36,7 +36,7 @@ func checkTables(fs vfs.FS, dir string, known live) error {
 		return err
 	}
 	first := slices.Sorted(maps.Keys(wrong))[0]
-	return fmt.Errorf("%w (%d of %d tables are not whole); %s", wrong[first], len(wrong), len(known.tables), wayOut)
+	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), wayOut)
 }
 
 // checkBegin refuses a directory whose log begins behind what the manifest knows of. The end of the manifest is missing then, and Pebble

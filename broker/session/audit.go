@@ -1,9 +1,8 @@
 package session
 
 import (
-	"strconv"
-
 	"github.com/warrenmq/warren/broker/audit"
+	"github.com/warrenmq/warren/broker/english"
 )
 
 // audit notes what the client has removed: an exchange, a queue, or messages.
@@ -14,7 +13,7 @@ func (s *Session) audit(action, name string, messages uint64) {
 	}
 	e := audit.Event{Action: action, User: s.principal.Name(), From: source(s.conn.RemoteAddr()), VHost: s.vhost, Name: name}
 	if messages > 0 {
-		e.Detail = strconv.FormatUint(messages, 10) + " messages"
+		e.Detail = english.Count(messages, "message")
 	}
 	log.Record(e)
 }

@@ -318,7 +318,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 				case <-changed:
 					continue
 				case <-ctx.Done():
-					return n, fmt.Errorf("a node called %s lives, at %s: give this one another node_name (%w)", n.Name, old.Address, ctx.Err())
+					return n, fmt.Errorf("a node called %s is running at %s: give this one another node_name (%w)", n.Name, old.Address, ctx.Err())
 				}
 			}
 			if groups := v.Alone(old.ID); len(groups) > 0 {

@@ -136,7 +136,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 	var away []meta.Guard
 	for _, id := range lost {
 		if v.Alive[id] {
-			return fmt.Errorf("node %s lives", v.Nodes[id].Name)
+			return fmt.Errorf("node %s is running", v.Nodes[id].Name)
 		}
 		away = append(away, meta.Guard{Key: AliveKey(id)})
 	}

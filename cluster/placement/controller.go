@@ -99,7 +99,7 @@ func (c *Controller) Step(ctx context.Context) {
 	c.carryOut(v, list)
 	if done := arrivals(v, c.Self.ID, list); len(done) > 0 {
 		if err := c.Registry.Place(ctx, v, done); err != nil {
-			c.Logger.Debug().Err(err).Msg("not noted that groups are complete where they were to go")
+			c.Logger.Debug().Err(err).Msg("the completed moves of groups could not be recorded")
 		}
 	}
 }

@@ -47,7 +47,7 @@ func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Gro
 	case len(left) < least:
 		return g, fmt.Errorf("the queues of group %d need %d members at least: add one first", id, least)
 	case 2*v.Living(left) <= len(left):
-		return g, fmt.Errorf("group %d would have no majority that lives", id)
+		return g, fmt.Errorf("group %d would have no running majority", id)
 	}
 	if len(left) == 1 {
 		g.From = node // the other one is not certain to have everything yet

@@ -42,7 +42,7 @@ func TestBalancerConfig(t *testing.T) {
 	for args, want := range map[string]string{
 		"haproxy":                                   "server rabbit-tester " + p.addr,
 		"haproxy --proxy-protocol":                  "check-send-proxy",
-		"haproxy --zone nowhere":                    "no node that lives is in the zone",
+		"haproxy --zone nowhere":                    "no running node is in the zone",
 		"haproxy --watch":                           "which file?",
 		"nginx":                                     "there are configurations for haproxy and for keepalived",
 		"keepalived":                                "which addresses shall move?",

@@ -361,7 +361,7 @@ func forgetOne(t *testing.T, c *trio) {
 			t.Errorf("after the node has handed over: %v", row)
 		}
 	}
-	if said, code := c.ctl(0, "doctor"); code != 1 || !strings.Contains(said, "node n3 is down") || !strings.Contains(said, "below its strength: n3 is down") {
+	if said, code := c.ctl(0, "doctor"); code != 1 || !strings.Contains(said, "node n3 is down") || !strings.Contains(said, "is under-replicated: n3 is down") {
 		t.Errorf("%d: %s", code, said)
 	}
 	if said, code := c.tool(0, "rabbitmq-diagnostics", "check_if_node_is_quorum_critical"); code == 0 {

@@ -331,7 +331,7 @@ func TestTheAuditLog(t *testing.T) {
 	}
 	for _, want := range []string{
 		`"action":"user.login","ok":true,"user":"guest","from":"127.0.0.1","detail":"PLAIN"`,
-		`"action":"queue.purge","ok":true,"user":"guest","from":"127.0.0.1","vhost":"/","name":"q","detail":"1 messages"`,
+		`"action":"queue.purge","ok":true,"user":"guest","from":"127.0.0.1","vhost":"/","name":"q","detail":"1 message"`,
 		`"action":"queue.delete","ok":true,"user":"guest","from":"127.0.0.1","vhost":"/","name":"q"`,
 		`"action":"exchange.delete","ok":true,"user":"guest","from":"127.0.0.1","vhost":"/","name":"x"`,
 		`"action":"user.login","ok":false,"user":"guest","from":"127.0.0.1","detail":"PLAIN","refused":"invalid credentials"`,

@@ -82,7 +82,7 @@ func TestABrokerDoesNotBeginAnewOverItsData(t *testing.T) {
 	remove(t, dir, "marker.manifest*")
 	refusesToStart(t, dir, "make an empty one called marker.manifest.")
 	said, code := verify(t, dir)
-	if code != 1 || !strings.Contains(said, "make an empty one called marker.manifest.") || !strings.Contains(said, "damaged in 1 places") {
+	if code != 1 || !strings.Contains(said, "make an empty one called marker.manifest.") || !strings.Contains(said, "damaged in 1 place,") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 	_, name, _ := strings.Cut(said, "make an empty one called ")

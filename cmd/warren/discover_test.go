@@ -75,7 +75,7 @@ func TestAClusterByPeerDiscovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.begin(0, runbookCookie)
-	l.waits(0, "and 1 do")
+	l.waits(0, "and 1 does")
 	l.begin(1, runbookCookie)
 	l.begin(2, runbookCookie)
 	if l.nodes[0].ends(); !strings.Contains(l.nodes[0].stderr.String(), "forget_cluster_node "+l.name(0)) {

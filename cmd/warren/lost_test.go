@@ -172,7 +172,7 @@ func TestALostGroupGoesOn(t *testing.T) {
 	l.says("warren ctl recover_group 1 lets it go on with what n1 has", 1, "doctor")
 	l.says("there is no group 99", 65, "recover_group", "99", "--force")
 	l.says("say so: --force", 65, "recover_group", "all")
-	l.says("n1 has something of group 1: see recover_group", 65, "give_up_group", "1", "--force")
+	l.says("n1 has a copy of group 1: see recover_group", 65, "give_up_group", "1", "--force")
 	l.says("not enough arguments", usage, "recover_group")
 	l.says("group 6 goes on with what n1 has", 0, "recover_group", "all", "--force")
 	l.says("", 0, "recover_group", "all", "--force")
@@ -234,7 +234,7 @@ func TestAGroupIsGivenUp(t *testing.T) {
 		l.lose(i)
 	}
 	l.wait(0, 1, 2)
-	l.says("no node lives that group 1 could begin anew on", 65, "give_up_group", "1", "--force")
+	l.says("there is no running node on which group 1 could begin anew", 65, "give_up_group", "1", "--force")
 	l.nodes = append(l.nodes, l.front, nil, nil, nil)
 	for i := fourth + 1; i < len(l.nodes); i++ {
 		l.begin(i)

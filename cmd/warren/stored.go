@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
@@ -137,7 +138,8 @@ func (o *operator) importLines(w http.ResponseWriter, r *http.Request) {
 		var refused []int
 		if refused, err = o.server.broker.Deposit(ctx, list); len(refused) > 0 {
 			m := &list[refused[0]]
-			err = fmt.Errorf("%d of %d messages were refused, the first by the queue %q in vhost %q: it is full, or its nodes do not answer", len(refused), len(list), m.Queue, m.VHost)
+			err = fmt.Errorf("of %s, %s refused, the first by the queue %q in vhost %q: it is full, or its nodes do not answer",
+				english.Count(len(list), "message"), english.Count(len(refused), "was", "were"), m.Queue, m.VHost)
 		}
 	}
 	if errors.Is(err, broker.ErrNoQueue) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
@@ -114,7 +115,7 @@ func (s *API) held() (list []string) {
 		}
 	})
 	if own > 0 {
-		list = append(list, fmt.Sprintf("%d connections are held back by the limits that each has (default_limits.connection)", own))
+		list = append(list, english.Count(own, "connection is", "connections are")+" held back by the limits per connection (default_limits.connection)")
 	}
 	return list
 }
@@ -218,7 +219,7 @@ func (q *request) examine() (*api.Answer, error) {
 func (s *API) filled() (list []complaint) {
 	for _, quota := range s.Registry.Rates.Quotas() {
 		if quota.Near {
-			list = append(list, complaint{isWarning, "", fmt.Sprintf("%s: %d are stored", quota.With(quota.Limit), quota.Kept),
+			list = append(list, complaint{isWarning, "", fmt.Sprintf("%s: %s stored", quota.With(quota.Limit), english.Count(quota.Kept, "is", "are")),
 				"let consumers take messages, purge queues nobody reads, or raise the limit: publishers are held back when it is reached"})
 		}
 	}
@@ -255,7 +256,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isError, "node "+n.Name+" is down", "start it; if it does not come back: forget_cluster_node "+n.Name)
 		return list
 	case c == nil || !c.answers:
-		say(isError, "node "+n.Name+" does not answer, and is not known to be dead", "wait some seconds: who has just died is known to be dead once its lease ends, if etcd can be reached. Then look at its log and its load, and at the network between the nodes")
+		say(isError, "node "+n.Name+" does not answer, and is not known to be dead", "wait some seconds: a node that has just died is shown as down once its lease ends, if etcd can be reached. Then look at its log and its load, and at the network between the nodes")
 		return list
 	}
 	if n.Drained {
@@ -286,7 +287,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isError, "on node "+n.Name+" an encrypted vhost cannot be opened after a restart: "+unfit, "put the right master key back and send SIGHUP, or move the messages out")
 	}
 	if c.Forged > 0 {
-		say(isError, fmt.Sprintf("node %s has refused %d messages that were not what was sealed", n.Name, c.Forged), "its log names them: somebody, or a disk, has changed them")
+		say(isError, fmt.Sprintf("node %s has refused %s not what was sealed", n.Name, english.Count(c.Forged, "message that was", "messages that were")), "its log names them: somebody, or a disk, has changed them")
 	}
 	if c.Full {
 		say(isWarning, "node "+n.Name+" has as many connections as it may have", "close some, or raise connection_max")
@@ -313,7 +314,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 		ends := time.UnixMilli(endMs).UTC()
 		switch left := time.Until(ends); {
 		case left <= 0:
-			list = append(list, complaint{isError, n.Name, what + " has ended at " + ends.Format(time.RFC3339), do})
+			list = append(list, complaint{isError, n.Name, what + " ended at " + ends.Format(time.RFC3339), do})
 		case left <= soon:
 			list = append(list, complaint{isWarning, n.Name, what + " ends at " + ends.Format(time.RFC3339), do})
 		}
@@ -334,7 +335,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 
 // complaints says what is wrong with a group.
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
-	of := fmt.Sprintf("group %d (%d queues)", g.id, queues)
+	of := fmt.Sprintf("group %d (%s)", g.id, english.Count(queues, "queue"))
 	refused := strings.Join(named(names, g.refused), ", ")
 	hopeless, lost := g.hopeless(of, refused, names)
 	switch {
@@ -364,11 +365,11 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		if m := g.members[g.wanted.Alone]; m != nil && m.state == "down" {
 			do = "start them: nobody else has all of it"
 		}
-		list = append(list, complaint{isWarning, "", of + " is below its strength: " + strings.Join(missing, ", "), do})
+		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), do})
 	}
 	if had := len(g.wanted.Members); g.wanted.Short(had) {
-		list = append(list, complaint{isWarning, "", fmt.Sprintf("%s is to have %d members, and only %d nodes can have it", of, g.wanted.Reachable, had),
-			"start or revive the nodes that hold groups"})
+		list = append(list, complaint{isWarning, "", fmt.Sprintf("%s is to have %d members, and only %s can have it", of, g.wanted.Reachable, english.Count(had, "node")),
+			"start or revive the nodes that hold groups; after delete_member, run add_member or grow"})
 	}
 	if len(behind) > 0 {
 		list = append(list, complaint{isWarning, "", of + ": " + strings.Join(behind, ", "), "wait; if it does not pass, look at that node's disk and network"})

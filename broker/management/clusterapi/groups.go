@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/pattern"
@@ -340,8 +341,8 @@ func spread(nodes []cluster.Node, groups []*groupView) (list []complaint) {
 		return nil
 	}
 	return []complaint{{
-		isWarning, "", fmt.Sprintf("%d of %d groups are not in as many zones as there are: their queues may stop with one zone", narrow, len(groups)),
-		"nodes fill the gaps by themselves once enough live in each zone; see zone in docs/cluster.md",
+		isWarning, "", fmt.Sprintf("%s not spread over all zones (of %d): the loss of one zone may stop queues", english.Count(narrow, "group is", "groups are"), len(groups)),
+		"nodes fill the gaps by themselves once enough are running in each zone; see zone in docs/cluster.md",
 	}}
 }
 

@@ -139,9 +139,9 @@ func TestTargetSize(t *testing.T) {
 		{"alone, and not to be", 3, nodes[:1], nil, nil, "target cluster size not reached: 1 of 3 nodes are online"},
 		{"as many as there are to be", 3, nodes, map[uint64]cluster.GroupWish{7: three}, []uint64{1, 2, 3}, ""},
 		{"fewer", 4, nodes, map[uint64]cluster.GroupWish{7: three}, []uint64{1, 2, 3}, "target cluster size not reached: 2 of 4 nodes are online"},
-		{"a member is being filled", 3, nodes, map[uint64]cluster.GroupWish{7: three}, []uint64{1, 2}, "target size not reached: 1 groups have fewer members than there are nodes for"},
+		{"a member is being filled", 3, nodes, map[uint64]cluster.GroupWish{7: three}, []uint64{1, 2}, "target size not reached: 1 group has fewer members than there are nodes for"},
 		{"a group elsewhere has too few", 1, nodes, map[uint64]cluster.GroupWish{7: three, 8: {Members: []uint64{2}, Size: 5, Reachable: 3}}, []uint64{1, 2, 3},
-			"target size not reached: 1 groups have fewer members than there are nodes for"},
+			"target size not reached: 1 group has fewer members than there are nodes for"},
 		{"a group of one", 1, nodes, map[uint64]cluster.GroupWish{7: {Members: []uint64{1}, Size: 1, Reachable: 1}}, []uint64{1}, ""},
 	} {
 		s := New(cluster.NewSelf(cluster.Broker{Nodes: &cluster.Cluster{Self: 1, Nodes: func() []cluster.Node { return c.nodes }}}))
@@ -202,7 +202,7 @@ func TestWhatTheDoctorSaysOfANode(t *testing.T) {
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Alarms, c.Low = []string{"disk"}, []string{"disk"} }), isError, "has an alarm: disk"},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Low = []string{"memory"} }), isWarning, "near an alarm: memory"},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.apartMs = 1500 }), isWarning, "1500 ms apart"},
-		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["amqp/ssl"] = in(-time.Hour) }), isError, "for amqp/ssl has ended"},
+		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["amqp/ssl"] = in(-time.Hour) }), isError, "for amqp/ssl ended at"},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["other nodes"] = in(48 * time.Hour) }), isWarning, "for other nodes ends at"},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["amqp/ssl"] = in(1000 * time.Hour) }), "", ""},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Damage = []string{"0001.log at 7"} }), isError, "0001.log at 7"},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -197,5 +198,5 @@ func (q *request) checkTarget() (*api.Answer, error) {
 		}
 	}
 	more["groups"] = small
-	return q.check(len(small) == 0, fmt.Sprintf("target size not reached: %d groups have fewer members than there are nodes for", len(small)), more)
+	return q.check(len(small) == 0, fmt.Sprintf("target size not reached: %s fewer members than there are nodes for", english.Count(len(small), "group has", "groups have")), more)
 }

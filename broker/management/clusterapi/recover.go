@@ -48,7 +48,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 	}
 	l.words = strings.Join(named(names, l.gone), ", ")
 	if 2*living > voters && voters > 0 {
-		return l, fmt.Errorf("most members of group %d live: it has a leader as soon as they find each other", g.id)
+		return l, fmt.Errorf("most members of group %d are running: it has a leader as soon as they find each other", g.id)
 	}
 	return l, nil
 }
@@ -114,7 +114,7 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 	kept := names(l.best)
 	switch {
 	case l.best == 0:
-		return nil, api.BadRequest(fmt.Sprintf("no node that lives has anything of group %d, and %s is down: start it, or see give_up_group", g.id, l.words))
+		return nil, api.BadRequest(fmt.Sprintf("no running node has a copy of group %d, and %s is down: start it, or see give_up_group", g.id, l.words))
 	case !q.Asked("force"):
 		return nil, api.BadRequest(fmt.Sprintf("group %d would go on with what %s has, up to entry %d, and without %s: confirmed messages "+
 			"that only the others had are lost, also if these come back. If they are lost for good, say so: --force, or force=true", g.id, kept, l.last, l.words))
@@ -135,7 +135,7 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 	case done != nil:
 		return nil, api.BadRequest(fmt.Sprintf("group %d goes on with what %s has", g.id, done["kept"]))
 	case l.best != 0:
-		return nil, api.BadRequest(fmt.Sprintf("%s has something of group %d: see recover_group", names(l.best), g.id))
+		return nil, api.BadRequest(fmt.Sprintf("%s has a copy of group %d: see recover_group", names(l.best), g.id))
 	case !q.Asked("force"):
 		return nil, api.BadRequest(fmt.Sprintf("group %d would begin anew with nothing, and without %s: all messages in its queues are lost, also if "+
 			"these nodes come back. If they are lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))

@@ -33,11 +33,11 @@ func TestWhatAGroupHasLost(t *testing.T) {
 		{"it has a leader", cluster.GroupWish{}, map[uint64]cluster.GroupMember{1: leads}, voters, 0, nil, "is led by a", ""},
 		{
 			"most live", cluster.GroupWish{}, map[uint64]cluster.GroupMember{1: has(0, 5, 5, 9), 2: has(0, 5, 5, 9), 3: has(0, 5, 5, 9)}, []uint64{1, 2, 3},
-			0, nil, "most members of group 7 live", "has no leader: its queues wait; start the nodes that hold it: d, e;",
+			0, nil, "most members of group 7 are running", "has no leader: its queues wait; start the nodes that hold it: d, e;",
 		},
 		{
 			"all live", cluster.GroupWish{Members: voters[:3]}, map[uint64]cluster.GroupMember{1: has(0, 5, 5, 9), 2: has(0, 5, 5, 9), 3: has(0, 5, 5, 9)}, voters[:3],
-			0, nil, "most members of group 7 live", "all its members run",
+			0, nil, "most members of group 7 are running", "all its members run",
 		},
 		{"one does not answer", cluster.GroupWish{}, map[uint64]cluster.GroupMember{1: has(0, 5, 5, 9)}, []uint64{1, 2}, 0, nil, "not known to be dead: b.", "has no leader"},
 		{

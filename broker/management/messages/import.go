@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/jobs"
 	"github.com/warrenmq/warren/broker/jsonline"
@@ -59,14 +60,15 @@ func (q *request) importMessages() (*api.Answer, error) {
 	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(api.WriteTime))
 	q.Audit.Record(audit.Event{
 		Action: "queue.import", User: q.Principal.Name(), From: q.Peer().String(), VHost: q.Values["vhost"], Name: q.Values["name"],
-		Detail: fmt.Sprintf("%d messages", in.done),
+		Detail: english.Count(in.done, "message"),
 	})
 	o := api.Object{"messages": in.done, "refused": in.refused}
 	if in.next > 0 {
 		o["next"] = in.next
 	}
 	if err != nil {
-		o["error"], o["reason"] = "interrupted", fmt.Sprintf("%v; %d messages of the lines before line %d are in their queues", err, in.done, in.next)
+		o["error"], o["reason"] = "interrupted", fmt.Sprintf("%v; of the lines before line %d, %s", err, in.next,
+			english.Count(in.done, "message is in its queue", "messages are in their queues"))
 		return &api.Answer{Status: http.StatusServiceUnavailable, Body: o}, nil
 	}
 	return api.OK(o)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/browse"
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/jobs"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -63,7 +64,7 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 		return nil, err
 	}
 	to, _ := json.Marshal(task.To)
-	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, fmt.Sprintf("%d messages", len(task.Messages)))))
+	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, english.Count(len(task.Messages), "message"))))
 	return q.orderJob(jobOrder{Queue: one.ID, Task: written}, 201)
 }
 

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 // Node is the way to the Source of a node.
@@ -183,7 +185,8 @@ func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 			}
 		}
 		if !there || 2*count <= len(m.Voters) && len(m.Voters) > 0 {
-			return nil, fmt.Errorf("group %d: only %d of its %d members answer, and what was confirmed may be on the others alone: warren doctor says what is wrong", group, count, len(m.Voters))
+			return nil, fmt.Errorf("group %d: only %d of its %s answered, and what was confirmed may be on the others alone: warren doctor says what is wrong",
+				group, count, english.Count(len(m.Voters), "member"))
 		}
 	}
 	return from, nil

@@ -84,10 +84,10 @@ type service struct {
 // Write writes the configuration.
 func (h *HAProxy) Write(w io.Writer) error {
 	if len(h.Nodes) == 0 {
-		return errors.New("no node of the cluster lives that clients could be sent to")
+		return errors.New("the cluster has no running node that clients could be sent to")
 	}
 	if h.Zone != "" && !slices.ContainsFunc(h.Nodes, func(n Node) bool { return n.Zone == h.Zone }) {
-		return fmt.Errorf("no node that lives is in the zone %q", h.Zone)
+		return fmt.Errorf("no running node is in the zone %q", h.Zone)
 	}
 	amqps := service{name: "amqps", bind: 5671, port: func(n *Node) int { return n.AMQPS }, proxy: h.Proxy, follows: true}
 	if h.Certificate != "" {

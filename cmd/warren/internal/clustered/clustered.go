@@ -360,7 +360,7 @@ func (n *Node) size(copies int64) int {
 // want has groups of a size made, and waits for the first.
 func (n *Node) want(ctx context.Context, size int) (map[uint64]broker.Placement, error) {
 	if err := n.registry.Want(ctx, size); err != nil {
-		return nil, fmt.Errorf("that groups of %d members are wanted could not be noted: %w", size, err)
+		return nil, fmt.Errorf("requesting groups of size %d: %w", size, err)
 	}
 	v, err := n.registry.Await(ctx, func(v *membership.View) bool {
 		for _, g := range v.Groups {
@@ -371,7 +371,7 @@ func (n *Node) want(ctx context.Context, size int) (map[uint64]broker.Placement,
 		return false
 	})
 	if err != nil {
-		return nil, fmt.Errorf("there is no group of %d members yet: as many nodes have to live, or all there are, and one has to decide where groups go", size)
+		return nil, fmt.Errorf("there is no group of size %d yet: it needs that many running nodes, or all nodes of a smaller cluster, and an elected controller", size)
 	}
 	return layout(v), nil
 }

@@ -133,7 +133,7 @@ func (n *Node) EtcdURLs(ctx context.Context) []string {
 	}
 	urls, err := etcdmeta.ClientURLs(ctx, n.client)
 	if err != nil {
-		n.Logger.Warn().Err(err).Msg("who joins is told of this node's etcd alone")
+		n.Logger.Warn().Err(err).Msg("joining nodes are given only this node's etcd endpoint")
 		return n.Endpoints
 	}
 	return urls

@@ -96,7 +96,7 @@ func (n *Node) mark(ctx context.Context) {
 	if errors.Is(err, membership.ErrTwice) {
 		n.Logs.Fatal(err)
 	} else if err != nil {
-		n.Logger.Debug().Err(err).Msg("how far this node has come is not noted")
+		n.Logger.Debug().Err(err).Msg("this node's progress could not be recorded")
 	}
 }
 

@@ -125,7 +125,7 @@ func (n *Node) giveWay() {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 		defer cancel()
 		if err := n.registry.Drain(ctx, n.Self.ID, true); err != nil {
-			n.Logger.Warn().Err(err).Msg("that this node is to be spared could not be noted")
+			n.Logger.Warn().Err(err).Msg("the drained state of this node could not be recorded")
 		}
 	})
 }

@@ -13,13 +13,13 @@ func (n *Node) renew(ctx context.Context, group, survivor uint64, lost []uint64)
 	v := n.registry.View()
 	for _, id := range lost {
 		if n.living.reachable(id) {
-			return fmt.Errorf("node %d is not shown as living, and can be reached: stop it first", id)
+			return fmt.Errorf("node %d is shown as down, but can be reached: stop it first", id)
 		}
 	}
 	var first []uint64
 	if survivor == 0 {
 		if first = placement.Anew(v, placement.Wishes{Size: n.Size}, group); len(first) == 0 {
-			return fmt.Errorf("no node lives that group %d could begin anew on", group)
+			return fmt.Errorf("there is no running node on which group %d could begin anew", group)
 		}
 	}
 	if err := n.registry.Renew(ctx, v, group, survivor, first, lost); err != nil {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 var clusterCommands = []*command{
@@ -179,7 +181,7 @@ func doctor(c *call) (output, error) {
 	}
 	b.WriteString("nothing is wrong")
 	if found.Groups > 0 { // there is a cluster
-		fmt.Fprintf(&b, " with %d nodes and %d groups", found.Nodes, found.Groups)
+		fmt.Fprintf(&b, " with %s and %s", english.Count(found.Nodes, "node"), english.Count(found.Groups, "group"))
 	}
 	return output{text: b.String(), value: found}, nil
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 const definitionsGroup = "Definitions"
@@ -61,7 +63,7 @@ func importDefinitions(c *call) (output, error) {
 		if c.client.get(api("overview"), &there) != nil {
 			return "the broker is busy"
 		}
-		return fmt.Sprintf("the broker has %d exchanges and %d queues by now", there.Totals.Exchanges, there.Totals.Queues)
+		return fmt.Sprintf("the broker has %s and %s by now", english.Count(there.Totals.Exchanges, "exchange"), english.Count(there.Totals.Queues, "queue"))
 	})
 	if status(err) == http.StatusBadRequest && c.first("-") != "-" {
 		return output{}, fail(exitData, "%s: %v", c.args[0], err)

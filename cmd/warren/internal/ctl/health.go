@@ -73,7 +73,7 @@ var healthCommands = []*command{
 	{name: "check_if_new_quorum_queue_replicas_have_finished_initial_sync", group: healthGroup, help: "Checks that new members of groups have caught up",
 		tools: "!" + diagnostics + " " + queues, banner: says("Checking if node {node} runs promotable replicas of any queues ..."),
 		run: checkAPI("reached-target-cluster-size", "Node %s reported no queues with promotable replicas")},
-	{name: "has_reached_target_cluster_size", group: healthGroup, help: "Checks that the nodes there are to be are there, and that groups have their size",
+	{name: "has_reached_target_cluster_size", group: healthGroup, help: "Checks that the cluster has its target size, and that groups are fully replicated",
 		tools: diagnostics + " " + upgrade, banner: says("Checking if target cluster size has been reached on node {node} ..."),
 		run: checkAPI("reached-target-cluster-size", "Target cluster size has been reached on node %s")},
 	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate ends soon", tools: "!" + diagnostics,

@@ -27,15 +27,15 @@ var jobCommands = []*command{
 			}
 			return c.move(c.args[1], "nowhere")
 		}},
-	{name: "list_jobs", group: messagesGroup, most: 0, tools: "!", help: "Lists what moves messages, and how far it is",
+	{name: "list_jobs", group: messagesGroup, most: 0, tools: "!", help: "Lists the jobs that move messages, and their progress",
 		banner: says("Listing jobs ..."),
 		run: func(c *call) (output, error) {
 			var list []jobOf
 			err := c.client.get(api("jobs"), &list)
 			return jobTable(list...), asData(err)
 		}},
-	jobCommand("pause_job", "Lets a job rest", http.MethodPut, map[string]string{"state": "paused"}),
-	jobCommand("resume_job", "Lets a job go on that was paused", http.MethodPut, map[string]string{"state": "running"}),
+	jobCommand("pause_job", "Pauses a job", http.MethodPut, map[string]string{"state": "paused"}),
+	jobCommand("resume_job", "Resumes a paused job", http.MethodPut, map[string]string{"state": "running"}),
 	jobCommand("cancel_job", "Ends a job: what has not begun to move stays", http.MethodDelete, nil),
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
@@ -53,7 +54,7 @@ func exportMessages(c *call) (output, error) {
 	if _, said := errors.AsType[*failure](err); err != nil && !said {
 		err = fail(exitData, "%v", err)
 	}
-	return say("%d messages are in %s, and still in the queue.", shown.lines, c.args[1]), err
+	return say("%s in %s, and still in the queue.", english.Count(shown.lines, "message is", "messages are"), c.args[1]), err
 }
 
 func cutOff(err error) error {
@@ -72,7 +73,7 @@ type counted struct {
 // Write implements io.Writer.
 func (n *counted) Write(b []byte) (int, error) {
 	n.lines += bytes.Count(b, []byte("\n"))
-	n.say("%d messages", n.lines)
+	n.say("%s", english.Count(n.lines, "message"))
 	return len(b), nil
 }
 
@@ -103,7 +104,7 @@ func importMessages(c *call) (output, error) {
 	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(lines, shown))
 	if err != nil {
 		if sent := lines.passed.Load(); sent > 0 && status(err) == 0 {
-			fmt.Fprintf(c.Stderr, "The import broke off. Of the first %d lines it is not known how many are in their queues: see list_queues.\n", sent)
+			fmt.Fprintf(c.Stderr, "The import broke off after %s; it is not known how many are in their queues: see list_queues.\n", english.Count(sent, "line"))
 		}
 		return output{}, noQueue(err)
 	}
@@ -125,13 +126,15 @@ func importMessages(c *call) (output, error) {
 	if in.Next == 0 && lines.cut.Load() {
 		in.Next = int(lines.passed.Load()) + 1
 	}
+	imported := english.Count(in.Messages, "message is in its queue", "messages are in their queues")
+	refused := english.Count(len(in.Refused), "line was refused", "lines were refused")
 	switch {
 	case in.Next > 0:
-		return output{}, fail(exitData, "%d messages are in their queues, and %d lines were refused; those from line %d on were not looked at", in.Messages, len(in.Refused), in.Next)
+		return output{}, fail(exitData, "%s, and %s; those from line %d on were not looked at", imported, refused, in.Next)
 	case len(in.Refused) > 0:
-		return output{}, fail(exitData, "%d messages are in their queues, and %d lines were refused", in.Messages, len(in.Refused))
+		return output{}, fail(exitData, "%s, and %s", imported, refused)
 	}
-	return say("%d messages are in their queues.", in.Messages), nil
+	return say("%s.", imported), nil
 }
 
 // wholeLines passes a text on, and can end it between two lines: the broker then answers for all that it was sent.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 const messagesGroup = "Messages"
@@ -65,7 +67,7 @@ func (c *call) listDeaths() (output, error) {
 			break
 		}
 		query.Set("from", page.Next)
-		shown.say("%d messages looked at", looked)
+		shown.say("%s looked at", english.Count(looked, "message"))
 	}
 	list := slices.SortedFunc(maps.Values(all), func(a, b deathsOf) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Reason, b.Reason))
@@ -133,7 +135,7 @@ func (c *call) browse(match, count string) (output, error) {
 		}
 		query.Set("from", page.Next)
 		query.Set("offset", page.Offset.String())
-		shown.say("%d messages looked at, %d found", looked, len(found))
+		shown.say("%s looked at, %d found", english.Count(looked, "message"), len(found))
 	}
 	if c.formatter == "json" {
 		return output{value: found}, nil

@@ -10,7 +10,7 @@ import (
 
 var recoverCommands = []*command{
 	{name: "recover_group", group: clusterGroup, args: "< <group> | all > [--force]", least: 1, most: 1, tools: queues,
-		help: "Lets a group that has lost most of its members for good go on with what one of those has that are left",
+		help: "Lets a group that has lost its majority for good continue from the newest surviving copy",
 		banner: func(c *call) string {
 			return fmt.Sprintf("Recovering %s. Confirmed messages that only lost members had are lost ...", c.ofGroups())
 		}, run: recoverGroups},

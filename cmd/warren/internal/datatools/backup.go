@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/backup"
 	"github.com/warrenmq/warren/store"
@@ -100,14 +101,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 }
 
 func describeBackup(r *backup.Result) string {
-	return fmt.Sprintf("a backup of %s, %s from %s", plural(len(r.Nodes), "node"), megabytes(r.Bytes), r.Made.Format(time.RFC3339))
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("a backup of %s, %s from %s", english.Count(len(r.Nodes), "node"), megabytes(r.Bytes), r.Made.Format(time.RFC3339))
 }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
@@ -120,7 +114,7 @@ func incomplete(r *backup.Result) error {
 	if len(r.Missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s could not be read, and all else is there", plural(len(r.Missing), "part"))
+	return fmt.Errorf("%s could not be read, and all else is there", english.Count(len(r.Missing), "part"))
 }
 
 // input opens a file, or standard input for "-", which is left alone once ctx ends. size is 0 if it is not known.
@@ -144,6 +138,14 @@ func input(ctx context.Context, file string) (from io.ReadCloser, size int64, er
 	return f, size, nil
 }
 
+// inputName is what messages call the file that input opens.
+func inputName(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
+}
+
 func verifyBackup(file string) error {
 	from, size, err := input(context.Background(), file)
 	if err != nil {
@@ -153,6 +155,7 @@ func verifyBackup(file string) error {
 	shown := newProgress(size)
 	r, err := backup.Verify(from, shown.tell)
 	shown.end()
+	file = inputName(file)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s: %w", file, err), incomplete(&r))
 	}
@@ -188,7 +191,7 @@ func Restore(args []string) error {
 	r, err := backup.Restore(&careful{ctx: ctx, r: from, dir: dir, leave: restoreLeaves}, dir, partly, shown.tell)
 	shown.end()
 	if err != nil {
-		return plainly(ctx, fmt.Errorf("nothing was restored: %s: %w", file, err), "nothing was restored")
+		return plainly(ctx, fmt.Errorf("nothing was restored: %s: %w", inputName(file), err), "nothing was restored")
 	}
 	fmt.Printf("%s: restored in %.1f s from %s\nStart it with: warren serve --data-dir %s\n", dir, time.Since(began).Seconds(), describeBackup(&r), dir)
 	return incomplete(&r)

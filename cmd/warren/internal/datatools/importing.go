@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/jsonline"
 )
 
@@ -45,13 +46,13 @@ func importStore(args []string) error {
 			shown.end()
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %s imported, then: %w", file, plural(done, "message"), err)
+			return fmt.Errorf("%s: %s imported, then: %w", inputName(file), english.Count(done, "message"), err)
 		}
 		if done += count; count == 0 {
-			_, err := fmt.Fprintf(os.Stdout, "%s imported\n", plural(done, "message"))
+			_, err := fmt.Fprintf(os.Stdout, "%s imported\n", english.Count(done, "message"))
 			return err
 		}
-		shown.say("%s imported", plural(done, "message"))
+		shown.say("%s imported", english.Count(done, "message"))
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/archive"
@@ -56,7 +57,7 @@ func verifyStore(dir string, out io.Writer) error {
 	shown, read := newProgress(0), 0
 	r, err := archive.Read(dir, nil, func(*jsonline.Message) error {
 		read++
-		shown.say("%d messages read", read)
+		shown.say("%s read", english.Count(read, "message"))
 		return nil
 	})
 	shown.end()
@@ -66,8 +67,8 @@ func verifyStore(dir string, out io.Writer) error {
 	for _, damage := range r.Damage {
 		fmt.Fprintln(out, oneLine(damage))
 	}
-	fmt.Fprintf(out, "%s: %d files of the log, %d tables, %d groups, %d queues, %d messages of %d bytes\n",
-		dir, r.Logs, r.Tables, r.Groups, r.Queues, r.Messages, r.Bytes)
+	fmt.Fprintf(out, "%s: %s of the log, %s, %s, %s, %s of %s\n", dir, english.Count(r.Logs, "file"), english.Count(r.Tables, "table"),
+		english.Count(r.Groups, "group"), english.Count(r.Queues, "queue"), english.Count(r.Messages, "message"), english.Count(r.Bytes, "byte"))
 	return verdict(dir, &r)
 }
 
@@ -78,7 +79,7 @@ func verdict(dir string, r *archive.Result) error {
 	if len(r.Damage) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: %w in %d places, %d messages cannot be read", dir, store.ErrDamaged, len(r.Damage), r.Missed)
+	return fmt.Errorf("%s: %w in %s, %s cannot be read", dir, store.ErrDamaged, english.Count(len(r.Damage), "place"), english.Count(r.Missed, "message"))
 }
 
 // exportStore writes what is readable, and says what is not.
@@ -107,7 +108,7 @@ func exportStore(args []string, out io.Writer) error {
 	if err := verdict(dir, &r); err != nil || r.Sealed == 0 {
 		return err
 	}
-	return fmt.Errorf("%s: %d messages of encrypted vhosts are not exported", dir, r.Sealed)
+	return fmt.Errorf("%s: %s not exported", dir, english.Count(r.Sealed, "message of an encrypted vhost is", "messages of encrypted vhosts are"))
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
@@ -200,7 +201,7 @@ func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	if p.Unlisted {
 		reasons = append(reasons, p.Self+" is not in the list: list every node by the name that it has (node_name, RABBITMQ_NODENAME)")
 	}
-	state := fmt.Sprintf("%s begins the cluster when %d nodes wait (%s), and %d do", self.Seed, p.Size, sizeKey, len(waiting))
+	state := fmt.Sprintf("%s begins the cluster when %s (%s), and %s", self.Seed, english.Count(p.Size, "node waits", "nodes wait"), sizeKey, english.Count(len(waiting), "does", "do"))
 	return Verdict{Wait: strings.Join(append([]string{state}, reasons...), "; ")}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
@@ -43,9 +44,9 @@ func Send(args []string) error {
 		err = p.lines(os.Stdin)
 	}
 	if err := cmp.Or(p.wait(0), err); err != nil {
-		return fmt.Errorf("%d of %s confirmed for queue %q: %w", p.confirmed, plural(p.answered), rest[0], err)
+		return fmt.Errorf("%d of %s confirmed for queue %q: %w", p.confirmed, english.Count(p.answered, "message"), rest[0], err)
 	}
-	fmt.Printf("%s in queue %q\n", plural(p.confirmed), rest[0])
+	fmt.Printf("%s in queue %q\n", english.Count(p.confirmed, "message"), rest[0])
 	return nil
 }
 

@@ -108,7 +108,3 @@ func (s *session) lost(err error) error {
 
 // isTerminal tells whether there are people at a file.
 func isTerminal(f *os.File) bool { return isatty.IsTerminal(f.Fd()) }
-
-func plural(n int) string {
-	return strings.TrimSuffix(fmt.Sprintf("%d messages", n), map[bool]string{true: "s"}[n == 1])
-}

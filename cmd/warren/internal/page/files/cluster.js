@@ -4,7 +4,7 @@ import { get, path, send } from './api.js';
 import { chart, lengths, rangeChoice } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { ages } from './first.js';
-import { bytes, count, duration, visible } from './format.js';
+import { bytes, count, counted, duration, visible } from './format.js';
 import { findings } from './overview.js';
 import { may } from './place.js';
 import { button, facts, heading, meter, pairs, section, stateOf, tag } from './parts.js';
@@ -36,7 +36,7 @@ export const cluster = {
         { head: 'State', show: (g) => stateOf(g.status === 'ok' ? 'running' : g.status) },
         { head: 'Leader', show: (g) => g.leader || tag('none', undefined, 'warn') },
         { head: 'Queues', number: true, show: (g) => count(g.queues) },
-        { head: 'Members', show: (g) => g.members.map((/** @type {Json} */ m) => [tag(m.node, `${m.state}, ${count(m.lag)} entries behind`, ['leader', 'follower'].includes(m.state) ? '' : 'warn'), ' ']) },
+        { head: 'Members', show: (g) => g.members.map((/** @type {Json} */ m) => [tag(m.node, `${m.state}, ${counted(m.lag, 'entry', 'entries')} behind`, ['leader', 'follower'].includes(m.state) ? '' : 'warn'), ' ']) },
         { head: '', show: (g) => may(at.user, 'administrator') && button('Move the leader', () => ask({
           title: `Leader of group ${g.group}`, verb: 'Move it', fields: [{ name: 'node', label: 'To', kind: 'choice', choices: g.members.map((/** @type {Json} */ m) => m.node).filter((/** @type {string} */ n) => n !== g.leader) }],
           run: ({ node }) => send('POST', path('warren', 'groups', g.group, 'leader', node)),

@@ -71,7 +71,7 @@ const conditions = [
 /** @param {Place} place @param {Json} q @param {Search} search */
 function results(place, q, search) {
   const { match, found, running, problem, deaths, looked, next } = search;
-  const said = running ? `Looking: ${count(looked)} of ${count(q.messages)} messages so far.`
+  const said = running ? `Looking: ${count(looked)} of ${counted(q.messages, 'message')} so far.`
     : found.length > 0 ? `${counted(found.length, 'message')}${next ? ', and there may be more' : ''}.` : deaths ? (match ? '' : alive(looked, deaths)) : looked > 0 ? 'None of them is like this.' : 'There are no messages.';
   return h('div', { class: 'answer' },
     problem && h('p', { class: 'problem', role: 'alert' }, problem),

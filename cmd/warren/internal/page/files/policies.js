@@ -2,7 +2,7 @@
 
 import { get, path, send } from './api.js';
 import { ask } from './dialog.js';
-import { count, visible } from './format.js';
+import { count, counted, visible } from './format.js';
 import { may } from './place.js';
 import { button, pairs } from './parts.js';
 import { cut, table } from './table.js';
@@ -63,6 +63,6 @@ async function remove(at, kind, p) {
   const field = kind === 'policies' ? 'policy' : 'operator_policy';
   const counted = async (/** @type {Json} */ which) => (await get(path('queues', p.vhost), { page: 1, page_size: 1, columns: 'name', ...which })).total_count;
   const [affected, all] = await Promise.all([counted({ [field]: p.name }), counted({})]);
-  await ask({ title: `Delete the policy ${visible(p.name)}?`, verb: 'Delete it', loses: true, text: h('p', null, `It is in force for ${count(affected)} of ${count(all)} queues in ${visible(p.vhost)}.`), run: () => send('DELETE', path(kind, p.vhost, p.name)) });
+  await ask({ title: `Delete the policy ${visible(p.name)}?`, verb: 'Delete it', loses: true, text: h('p', null, `It is in force for ${count(affected)} of ${counted(all, 'queue')} in ${visible(p.vhost)}.`), run: () => send('DELETE', path(kind, p.vhost, p.name)) });
   await at.refresh();
 }

@@ -64,7 +64,7 @@ async function purge(at, q) {
   const { messages_ready: ready, messages_unacknowledged: held } = await newest(q);
   await ask({
     title: `Purge ${visible(q.name)}?`, verb: `Drop ${counted(ready, 'message')}`, loses: true,
-    text: h('p', null, `${counted(ready, 'message')} that ${ready === 1 ? 'is' : 'are'} ready will be lost. ${held > 0 ? `${count(held)} that consumers hold stay.` : ''}`),
+    text: h('p', null, `${counted(ready, 'message')} that ${ready === 1 ? 'is' : 'are'} ready will be lost. ${held > 0 ? `${counted(held, 'that a consumer holds stays', 'that consumers hold stay')}.` : ''}`),
     run: () => send('DELETE', `${path('queues', q.vhost, q.name)}/contents`),
   });
   delete at.state.search;
