@@ -90,10 +90,10 @@ func (e *Editor) place(c *Catalog, q *Queue, where string) (uint64, error) {
 // placed makes an edit that places a queue, and if there is no group for it waits until there is one: outside of the edit, so
 // that others go on.
 func (e *Editor) placed(ctx context.Context, edit func() error) error {
+	err := edit()
 	waiting, cancel := context.WithTimeout(ctx, editTime)
 	defer cancel()
-	for {
-		err := edit()
+	for ; ; err = edit() {
 		none, is := errors.AsType[*noGroup](err)
 		if !is {
 			return err

@@ -25,7 +25,7 @@ type BindingRequest struct {
 func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
 	made := "" // the key of the binding, if it is new
-	err := e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	err := e.editInLine(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		made = ""
 		v, refusal := e.allowBinding(c, w, by)
 		if refusal != nil {

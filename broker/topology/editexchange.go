@@ -60,7 +60,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 		}
 		return e.createExchange(c, v, kind, d, by.Name())
 	}
-	return e.placed(ctx, func() error { return e.edit(ctx, durable, plan) })
+	return e.placed(ctx, func() error { return e.editInLine(ctx, durable, plan) })
 }
 
 func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, user string) (meta.Txn, error) {

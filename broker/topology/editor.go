@@ -92,7 +92,9 @@ type Editor struct {
 	Options
 	store   meta.Store
 	current atomic.Pointer[Catalog]
-	turn    chan struct{} // holds a token while a change is planned and committed
+	turn    chan struct{} // holds a token while a change is planned and committed, or put into a batch
+	batches batches
+	line    line
 	pending pendingDeletions
 
 	mu         sync.Mutex // guards what follows
@@ -106,6 +108,7 @@ type Editor struct {
 func Open(ctx context.Context, store meta.Store, o Options) (*Editor, error) {
 	o.ConsumerTimeoutMs = cmp.Or(o.ConsumerTimeoutMs, ConsumerTimeoutDefault)
 	e := &Editor{Options: o, store: store, arrived: make(chan struct{}), turn: make(chan struct{}, 1), pending: newPendingDeletions(), unreadable: meta.Unreadable{}}
+	e.line.places = make(chan struct{}, linePlaces)
 	empty := NewCatalog()
 	empty.consumerTimeoutMs = max(o.ConsumerTimeoutMs, queue.None)
 	e.current.Store(empty)
@@ -183,6 +186,15 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	if err := e.catchUp(ctx); err != nil {
 		return unavailable(err)
 	}
+	err := e.inTurn(ctx, durable, plan, e.batchable)
+	if errors.Is(err, errAlone) {
+		err = e.inTurn(ctx, durable, plan, func(*Catalog, meta.Txn) bool { return false })
+	}
+	return err
+}
+
+// inTurn waits for the turn, and plans until a plan is carried out: in a batch, or alone when all batches have ended.
+func (e *Editor) inTurn(ctx context.Context, durable func(error), plan func(*Catalog) (meta.Txn, error), batchable func(*Catalog, meta.Txn) bool) error {
 	select {
 	case e.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -190,29 +202,35 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	}
 	leave := sync.OnceFunc(func() { <-e.turn })
 	defer leave()
-	for {
+	for again := true; again; {
+		e.batches.forgetEnded()
 		c := e.Catalog()
 		txn, err := plan(c)
 		if err == nil {
 			err = e.checkReleased(txn.Ops)
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
-		}
-		if len(txn.Ops) == 0 {
+		case len(txn.Ops) == 0:
 			leave()
 			e.spreadGuarded(ctx, txn.Guards)
 			e.commits.settled(durable)
 			return nil
+		case batchable(c, txn):
+			again, err = e.ride(member{ctx, c, txn}, durable, leave)
+		case len(e.batches) > 0:
+			err = e.batches[len(e.batches)-1].await(ctx)
+		default:
+			again, err = e.carryOut(ctx, c, txn, durable, leave)
 		}
-		again, err := e.carryOut(ctx, c, txn, durable, leave)
-		if err != nil {
+		if errors.Is(err, errAlone) {
+			return err
+		} else if err != nil {
 			return unavailable(err)
 		}
-		if !again {
-			return nil
-		}
 	}
+	return nil
 }
 
 // carryOut commits a plan that was made of c. again tells that it was overtaken. The next one has its turn before all nodes know of this one.
@@ -235,12 +253,7 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 		e.commits.end(ticket, nil) // nothing was changed
 		return again, err
 	}
-	if e.Churned != nil {
-		e.Churned(churn(c, txn.Ops))
-	}
-	if e.Changed != nil {
-		e.Changed(by(ctx), func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(txn.Ops) })
-	}
+	e.report(ctx, c, txn.Ops)
 	if e.Others == nil {
 		return false, nil
 	}
@@ -252,6 +265,16 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	}
 	done(nil)
 	return false, nil
+}
+
+// report tells those who want to know of a change that was planned of c, and has just been made.
+func (e *Editor) report(ctx context.Context, c *Catalog, ops []meta.Op) {
+	if e.Churned != nil {
+		e.Churned(churn(c, ops))
+	}
+	if e.Changed != nil {
+		e.Changed(by(ctx), func() []Event { return (&transition{c, e.Catalog(), e.DefaultQueueType}).events(ops) })
+	}
 }
 
 // A change with more than manyOps takes more time than others, and nobody is to give it up halfway.

@@ -78,7 +78,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		found = want
 		return e.createQueue(c, v, want, by)
 	}
-	if err := e.placed(ctx, func() error { return e.edit(ctx, durable, plan) }); err != nil {
+	if err := e.placed(ctx, func() error { return e.editInLine(ctx, durable, plan) }); err != nil {
 		return nil, err
 	}
 	if q := e.Catalog().QueueByID(found.ID); q != nil {
@@ -286,7 +286,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 
 // DeleteQueues removes several queues of a vhost at once: what a connection owned.
 func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, durable func(error)) error {
-	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
+	return e.editInLine(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
 		if v == nil {
 			return meta.Txn{}, nil
