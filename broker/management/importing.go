@@ -131,20 +131,37 @@ func (q *importing) takeList(d definitions, of imported, vhost string) error {
 	if err != nil {
 		return err
 	}
-	for _, i := range byPriority(objects) {
-		o := objects[i]
+	for _, o := range objects {
 		if vhost != "" {
 			o["vhost"] = vhost
 		}
-		words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
-		if err == nil {
-			err = of.take(q, o, words)
-		}
-		if err != nil {
-			return located(inTerms(err, o), d, of.list, i)
-		}
+	}
+	take := q.takeInOrder
+	if q.Editor.Shared && slices.Contains([]string{"queues", "exchanges", "bindings"}, of.list) {
+		take = q.takeInLanes
+	}
+	if i, err := take(of, objects); err != nil {
+		return located(inTerms(err, objects[i]), d, of.list, i)
 	}
 	return nil
+}
+
+// takeInOrder takes objects up to the first that is refused, and gives its index.
+func (q *importing) takeInOrder(of imported, objects []api.Object) (refused int, err error) {
+	for _, i := range byPriority(objects) {
+		if err := of.takeOne(q, objects[i]); err != nil {
+			return i, err
+		}
+	}
+	return 0, nil
+}
+
+func (of *imported) takeOne(q *importing, o api.Object) error {
+	words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
+	if err != nil {
+		return err
+	}
+	return of.take(q, o, words)
 }
 
 // byPriority gives the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Where they

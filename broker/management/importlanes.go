@@ -1,0 +1,69 @@
+package management
+
+import (
+	"fmt"
+	"hash/crc32"
+	"sync"
+
+	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/topology"
+)
+
+// importLanes is how many queues, exchanges or bindings a cluster imports at a time, so that they share transactions of etcd.
+const importLanes = 128
+
+// takeInLanes is takeInOrder, for many objects at a time. Some of those behind the refused one may have been taken.
+func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int, err error) {
+	var lanes [importLanes][]int
+	for i, o := range objects {
+		lane := q.laneOf(of.list, o, i) % importLanes
+		lanes[lane] = append(lanes[lane], i)
+	}
+	var mu sync.Mutex
+	var working sync.WaitGroup
+	refused = len(objects)
+	due := func(i int) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return i < refused
+	}
+	for _, lane := range lanes {
+		working.Go(func() {
+			for n := 0; n < len(lane) && due(lane[n]); n++ {
+				failed := q.takeApart(of, objects[lane[n]])
+				mu.Lock()
+				if failed != nil && lane[n] < refused {
+					refused, err = lane[n], failed
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	working.Wait()
+	return refused, err
+}
+
+// laneOf gives the same number to objects whose order counts: those of one name, of which the first is taken, and the bindings of an exchange that
+// goes by their order.
+func (q *importing) laneOf(list string, o api.Object, index int) uint32 {
+	vhost, _ := o["vhost"].(string)
+	name, _ := o["name"].(string)
+	if list == "bindings" {
+		name, _ = o["source"].(string)
+		if x := q.Editor.Catalog().VHost(vhost).Exchange(topology.CleanName(name)); x == nil || !x.Ordered() {
+			return uint32(index)
+		}
+	}
+	return crc32.ChecksumIEEE([]byte(topology.CleanName(name)))
+}
+
+// takeApart takes an object outside of the request's goroutine. As there, a bug ends no more than the request.
+func (q *importing) takeApart(of imported, o api.Object) (err error) {
+	defer func() {
+		if bug := recover(); bug != nil {
+			err = fmt.Errorf("a bug has ended the import: %v", bug)
+		}
+	}()
+	own := *q.Request
+	return of.takeOne(&importing{request: &request{&own, q.Server}}, o)
+}
