@@ -336,7 +336,7 @@ func (a *admin) get() error {
 		if count != "1" {
 			return usage("Cannot get multiple messages using payload_file")
 		}
-		return writeFile(file, func(w io.Writer) error { return writePayload(w, take) })
+		return writeFile(file, 0o600, func(w io.Writer) error { return writePayload(w, take) })
 	}
 	var rows []object
 	if err := take(&rows); err != nil {
@@ -375,7 +375,7 @@ func (a *admin) export() error {
 		_, err := fmt.Fprintf(a.Stdout, "%s\n", raw)
 		return err
 	}
-	if err := os.WriteFile(a.names[0], raw, 0o600); err != nil {
+	if err := writeFile(a.names[0], 0o600, content(raw)); err != nil {
 		return err
 	}
 	a.say("Exported definitions for %s to %q", a.where(), a.names[0])

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -124,16 +121,7 @@ func (n *nodeOf) balanced(listeners []listener) balance.Node {
 
 // replace replaces the file, and has the balancer read it.
 func (c *call) replace(file, text string) error {
-	part, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".part-*")
-	if err != nil {
-		return fail(exitData, "%v", err)
-	}
-	defer os.Remove(part.Name())
-	_, err = io.WriteString(part, text)
-	if err = cmp.Or(err, part.Chmod(0o644), part.Close()); err == nil {
-		err = os.Rename(part.Name(), file)
-	}
-	if err != nil {
+	if err := writeFile(file, 0o644, content([]byte(text))); err != nil {
 		return fail(exitData, "%v", err)
 	}
 	fmt.Fprintf(c.Stderr, "%s is written\n", file)

@@ -3,7 +3,6 @@ package ctl
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -35,17 +34,14 @@ func exportDefinitions(c *call) (output, error) {
 	if err := c.client.get(api("definitions"), &raw); err != nil {
 		return output{}, err
 	}
-	write := func(to io.Writer) error {
-		_, err := to.Write(raw)
-		return err
-	}
+	write := content(raw)
 	if c.args[0] == "-" {
 		return output{}, write(c.Stdout)
 	}
 	if _, err := os.Stat(filepath.Dir(c.args[0])); os.IsNotExist(err) {
 		return output{}, failPlain(exitData, "Error (argument validation): Bad argument: Directory %s does not exist", filepath.Dir(c.args[0]))
 	}
-	return output{}, writeFile(c.args[0], write)
+	return output{}, writeFile(c.args[0], 0o600, write)
 }
 
 func importDefinitions(c *call) (output, error) {

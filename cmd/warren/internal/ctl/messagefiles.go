@@ -50,7 +50,7 @@ func exportMessages(c *call) (output, error) {
 	if c.args[1] == "-" {
 		return output{}, fill(c.Stdout)
 	}
-	err = writeFile(c.args[1], fill)
+	err = writeFile(c.args[1], 0o600, fill)
 	if _, said := errors.AsType[*failure](err); err != nil && !said {
 		err = fail(exitData, "%v", err)
 	}

@@ -2,36 +2,63 @@ package ctl
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 )
 
-// writeFile has fill write a file, and calls it only if the file can be written. The file is there when it is whole and on the disk. A link,
+// writeFile has fill write a file, and calls it only if the file can be written. The file is there when it is whole and on the disk, with its name. A link,
 // a pipe or a device is written to as it is: a new file would take its place.
-func writeFile(name string, fill func(io.Writer) error) error {
+func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error {
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
-		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		_, absent := os.Stat(name) // what a link leads to
+		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 		if err != nil {
 			return err
 		}
-		return fillAndClose(file, fill)
+		if err := fillAndClose(file, fill); err != nil || absent == nil {
+			return err
+		}
+		return syncName(name)
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(file.Name())
+	_ = file.Chmod(mode) // not every file system has modes
 	if err := fillAndClose(file, fill); err != nil {
 		return err
 	}
 	if err := os.Rename(file.Name(), name); err != nil {
 		return err
 	}
-	if dir, err := os.Open(filepath.Dir(name)); err == nil {
-		_, _ = dir.Sync(), dir.Close() // for the new name; not every system syncs a directory
+	return syncName(name)
+}
+
+// syncName returns when the entry of a file in its directory is on the disk.
+func syncName(name string) error {
+	target, err := filepath.EvalSymlinks(name)
+	var dir *os.File
+	if err == nil {
+		dir, err = os.Open(filepath.Dir(target))
+	}
+	if err == nil {
+		err = errors.Join(dir.Sync(), dir.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("%s is written, but may be gone after a power cut: %w", name, err)
 	}
 	return nil
+}
+
+// content fills a file with a text.
+func content(text []byte) func(io.Writer) error {
+	return func(to io.Writer) error {
+		_, err := to.Write(text)
+		return err
+	}
 }
 
 func fillAndClose(file *os.File, fill func(io.Writer) error) error {
