@@ -3,11 +3,13 @@ package settings
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/plaintext"
@@ -109,22 +111,57 @@ func unquote(value string) (text, problem string) {
 // filesOf gives the files that a path names: itself, what a pattern matches, or the *.conf of a directory, sorted. With or
 // without .conf at its end, as RabbitMQ takes it.
 func filesOf(path string) ([]string, error) {
-	if info, err := os.Stat(path); err == nil {
-		if !info.IsDir() && strings.HasSuffix(path, ".config") {
-			return nil, fmt.Errorf("%s: a configuration in Erlang's form is not read; write it as rabbitmq.conf, with lines key = value", path)
-		}
-		if !info.IsDir() {
-			return []string{path}, nil
-		}
+	if isAbsent(path) && !isAbsent(path+".conf") {
+		path += ".conf"
+	}
+	info, err := os.Stat(path)
+	switch target, _ := os.Readlink(path); {
+	case isPattern(path) && isAbsent(path):
+		return glob(path)
+	case err != nil && target != "":
+		return nil, fmt.Errorf("%w (it is a link to %s)", err, target)
+	case err != nil:
+		return nil, err
+	case info.IsDir():
 		return FilesIn(path, "*.conf")
-	} else if _, err := os.Stat(path + ".conf"); err == nil {
-		return []string{path + ".conf"}, nil
-	} else if !strings.ContainsAny(path, "*?[") {
+	case strings.HasSuffix(path, ".config"):
+		return nil, fmt.Errorf("%s: a configuration in Erlang's form is not read; write it as rabbitmq.conf, with lines key = value", path)
+	}
+	return []string{path}, nil
+}
+
+// isAbsent tells whether there is surely nothing by a name. In a directory that is closed, or behind a link that leads nowhere, there may be.
+func isAbsent(path string) bool {
+	_, err := os.Lstat(path)
+	if parent := filepath.Dir(path); errors.Is(err, os.ErrNotExist) && parent != path {
+		return isDir(parent) || isAbsent(parent)
+	}
+	return errors.Is(err, syscall.ENOTDIR)
+}
+
+func isPattern(path string) bool { return strings.ContainsAny(path, "*?[") }
+
+// glob is filepath.Glob for which a directory that cannot be read is an error.
+func glob(pattern string) (list []string, err error) {
+	if _, err := filepath.Match(pattern, ""); err != nil || !isPattern(pattern) && isAbsent(pattern) {
 		return nil, err
 	}
-	list, err := filepath.Glob(path)
-	slices.Sort(list)
-	return list, err
+	if !isPattern(pattern) {
+		_, err := os.Stat(pattern)
+		return []string{pattern}, err
+	}
+	dirs, err := glob(filepath.Dir(pattern))
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range slices.DeleteFunc(dirs, func(dir string) bool { return !isDir(dir) }) {
+		found, err := FilesIn(dir, filepath.Base(pattern))
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, found...)
+	}
+	return list, nil
 }
 
 // FilesIn gives what a pattern matches in a directory, sorted. The name of the directory is no pattern, and one that cannot be read is an error.

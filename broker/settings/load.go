@@ -73,7 +73,7 @@ type Sources struct {
 	Defaults map[string]string
 	// Prompt asks whoever starts the broker for the passphrase of encrypted values. Nil: nobody can be asked.
 	Prompt func() (string, error)
-	// Partial leaves out values that cannot be filled in or decrypted here, for who looks for a broker that knows more.
+	// Partial leaves out values that cannot be filled in or decrypted here, and directories that cannot be read, for who looks for a broker that knows more.
 	Partial bool
 }
 
@@ -142,41 +142,35 @@ func (l *loading) files(from Sources) error {
 	file, where := l.name(from, "config")
 	dir, dirWhere := l.name(from, "config_dir")
 	dir = cmp.Or(dir, from.Defaults["config_dir"])
-	if file == "" {
-		for _, f := range from.Files {
-			if _, err := os.Stat(f); err == nil {
-				file = f
-				break
-			}
-		}
+	if file == "" && len(from.Files) > 0 {
+		file = from.Files[max(0, slices.IndexFunc(from.Files, func(f string) bool { return !isAbsent(f) }))]
 	}
 	if file != "" && file != "none" {
-		list, err := filesOf(file)
-		if err != nil {
-			// RabbitMQ starts without a file that is not there
-			if where == "--config" || where == "WARREN_CONFIG" || !errors.Is(err, os.ErrNotExist) {
-				return &ParseError{where, err.Error()}
-			}
-			l.warn("%s: %v", where, err)
-		}
-		if err := l.read(list); err != nil {
+		if err := l.readPath(file, where); err != nil {
 			return err
 		}
-		if beside := filepath.Join(filepath.Dir(file), "conf.d"); dir == "" && isDir(beside) {
-			dir = beside
-		}
+		dir = cmp.Or(dir, filepath.Join(filepath.Dir(file), "conf.d"))
 	}
 	if dir == "" || dir == "none" {
 		return nil
 	}
-	list, err := filesOf(dir)
-	if err != nil {
-		if dirWhere == "--config-dir" || dirWhere == "WARREN_CONFIG_DIR" {
-			return &ParseError{dirWhere, err.Error()}
-		}
-		return nil
+	return l.readPath(dir, dirWhere)
+}
+
+// readPath reads the files that a path names; where is who has said it, "" for nobody. As for RabbitMQ, it may be absent, unless a flag or one
+// of Warren's variables names it.
+func (l *loading) readPath(path, where string) error {
+	list, err := filesOf(path)
+	mayLack := where == "" || strings.HasPrefix(where, rabbitPrefix)
+	switch {
+	case err == nil:
+		return l.read(list)
+	case !mayLack || !l.partial && (!errors.Is(err, os.ErrNotExist) || !isAbsent(path) || !isAbsent(path+".conf")):
+		return &ParseError{cmp.Or(where, "the configuration"), err.Error()}
+	case where == "RABBITMQ_CONFIG_FILE":
+		l.warn("%s: %v", where, err)
 	}
-	return l.read(list)
+	return nil
 }
 
 func isDir(path string) bool {
@@ -204,11 +198,13 @@ func (l *loading) read(files []string) error {
 				l.lines = append(l.lines, placed{one, file})
 				continue
 			}
-			included, err := filepath.Glob(includedBy(file, one.value))
-			if err != nil {
+			included, err := glob(includedBy(file, one.value))
+			if err != nil && l.partial {
+				continue
+			} else if err != nil {
 				return &ParseError{fmt.Sprintf("%s:%d", file, one.number), "include: " + err.Error()}
 			}
-			if len(included) == 0 && !strings.ContainsAny(one.value, "*?[") {
+			if len(included) == 0 && !isPattern(one.value) {
 				l.warn("%s:%d: include: there is no file %s", file, one.number, one.value)
 			}
 			if err := l.read(included); err != nil {

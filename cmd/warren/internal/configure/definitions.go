@@ -82,8 +82,8 @@ func readDefinitions(path string) (list []broker.Definitions, err error) {
 		}
 	}
 	for _, name := range names {
-		if info, err := os.Stat(name); err != nil || info.IsDir() {
-			continue // it went at this moment, or is a directory in the directory
+		if info, err := os.Stat(name); err == nil && info.IsDir() {
+			continue
 		}
 		text, err := os.ReadFile(name)
 		if err != nil {

@@ -1,6 +1,7 @@
 package configure
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,5 +25,15 @@ func TestTheNameOfADirectoryIsNoPattern(t *testing.T) {
 	v, err := settings.Load(settings.Sources{Flags: map[string]string{"config": dir}})
 	if err != nil || v.Number("heartbeat") != 7 {
 		t.Errorf("the settings in it are not read: %v", err)
+	}
+}
+
+func TestDefinitionsBehindALinkToNowhereAreMissed(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink("nowhere", filepath.Join(dir, "users.json")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readDefinitions(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the error is %v", err)
 	}
 }
