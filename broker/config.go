@@ -278,9 +278,6 @@ func (c *Config) setDefaults() {
 	setIfZero(&c.Usage.Keep, 35*24*time.Hour)
 	setIfZero(&c.Anonymous, "guest")
 	setIfZero(&c.AnonymousPassword, "guest")
-	if c.Anonymous == "none" {
-		c.Anonymous = ""
-	}
 	if c.Logger == nil {
 		c.Logger = new(zerolog.Nop())
 	}

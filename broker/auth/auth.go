@@ -39,7 +39,7 @@ type Authority struct {
 	Patience time.Duration
 	// Remember is how long a connection goes by what a back end has allowed, until it asks again. Default 15 s.
 	Remember time.Duration
-	// Anonymous and AnonymousPassword are what the mechanism ANONYMOUS logs in with; without a user the mechanism is off.
+	// Anonymous and AnonymousPassword are what the mechanism ANONYMOUS logs in with; without a user, or with "none", the mechanism is off.
 	Anonymous, AnonymousPassword string
 	// Allowed are the mechanisms that may be used. Nil: all but EXTERNAL.
 	Allowed []string
@@ -119,7 +119,7 @@ var Mechanisms = []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", External}
 // Offers tells whether clients may use a mechanism. EXTERNAL is for those whose connection is secure, and only if it is named.
 func (a *Authority) Offers(mechanism string) bool {
 	switch {
-	case !slices.Contains(Mechanisms, mechanism), mechanism == "ANONYMOUS" && a.Anonymous == "":
+	case !slices.Contains(Mechanisms, mechanism), mechanism == "ANONYMOUS" && (a.Anonymous == "" || a.Anonymous == "none"):
 		return false
 	case a.Allowed == nil:
 		return mechanism != External

@@ -71,9 +71,4 @@ func TestACrowdSubscribesAtOnce(t *testing.T) {
 	within(t, clusterPatience, "their queues are gone", func() bool {
 		return !strings.Contains(command(t, "ctl", "--data-dir", c.dir+"/n3", "list_queues", "name", "--silent"), "q")
 	})
-	for _, p := range c.nodes {
-		if n := strings.Count(p.stdout.String(), "tried again"); n > 0 {
-			t.Logf("%d deletions were tried again", n)
-		}
-	}
 }
