@@ -1,10 +1,11 @@
 package management
 
 import (
-	"fmt"
 	"hash/crc32"
 	"sync"
+	"sync/atomic"
 
+	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/topology"
 )
@@ -27,19 +28,24 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 		defer mu.Unlock()
 		return i < refused
 	}
-	for _, lane := range lanes {
-		working.Go(func() {
-			for n := 0; n < len(lane) && due(lane[n]); n++ {
-				failed := q.takeApart(of, objects[lane[n]])
-				mu.Lock()
-				if failed != nil && lane[n] < refused {
-					refused, err = lane[n], failed
-				}
-				mu.Unlock()
+	take := func(lane []int) {
+		own := *q.Request // has the Catalog that the lane has seen last
+		for n := 0; n < len(lane) && due(lane[n]); n++ {
+			failed := of.takeOne(&importing{request: &request{&own, q.Server}}, objects[lane[n]])
+			mu.Lock()
+			if failed != nil && lane[n] < refused {
+				refused, err = lane[n], failed
 			}
-		})
+			mu.Unlock()
+		}
 	}
-	working.Wait()
+	var bug atomic.Pointer[logs.Bug]
+	for _, lane := range lanes {
+		working.Go(func() { bug.CompareAndSwap(nil, logs.Catch(func() { take(lane) })) })
+	}
+	if working.Wait(); bug.Load() != nil {
+		bug.Load().Again()
+	}
 	return refused, err
 }
 
@@ -55,15 +61,4 @@ func (q *importing) laneOf(list string, o api.Object, index int) uint32 {
 		}
 	}
 	return crc32.ChecksumIEEE([]byte(topology.CleanName(name)))
-}
-
-// takeApart takes an object outside of the request's goroutine. As there, a bug ends no more than the request.
-func (q *importing) takeApart(of imported, o api.Object) (err error) {
-	defer func() {
-		if bug := recover(); bug != nil {
-			err = fmt.Errorf("a bug has ended the import: %v", bug)
-		}
-	}()
-	own := *q.Request
-	return of.takeOne(&importing{request: &request{&own, q.Server}}, o)
 }
