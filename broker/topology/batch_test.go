@@ -25,6 +25,7 @@ type etcdLike struct {
 	commits, spreads atomic.Int64
 	away             atomic.Bool
 	before           func(meta.Txn) error // may refuse a transaction, or overtake it
+	pass             func(time.Duration)  // lets the test's own clock go on
 }
 
 // Commit implements meta.Store.
@@ -32,7 +33,7 @@ func (s *etcdLike) Commit(ctx context.Context, t meta.Txn, durable func(error)) 
 	if s.away.Load() {
 		<-ctx.Done()
 	}
-	time.Sleep(commitTime)
+	s.pass(commitTime)
 	written := map[string]bool{}
 	for _, op := range t.Ops {
 		if written[op.Key] {
@@ -65,7 +66,7 @@ func (s *etcdLike) Spread(context.Context, int64, bool) error {
 func inCluster(t *testing.T, test func(w *world, store *etcdLike)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		store := &etcdLike{Memory: meta.NewMemory(nil, 0)}
+		store := &etcdLike{Memory: meta.NewMemory(nil, 0), pass: func(d time.Duration) { time.Sleep(d) }}
 		w := &world{t: t, memory: store.Memory, Editor: openBeside(t, store)}
 		_, err := w.PutVHost(ctx, "/", nil)
 		w.must(err)
@@ -135,7 +136,7 @@ func TestACrowdIsServedOneByOne(t *testing.T) {
 		w.Old = func() bool { return true }
 		const clients = 2 * int(editTime/commitTime)
 		go func() {
-			time.Sleep(commitTime)
+			store.pass(commitTime)
 			began := time.Now()
 			if _, err := w.PutVHost(ctx, "other", nil); err != nil || time.Since(began) > time.Second {
 				t.Errorf("a vhost is made in %v: %v", time.Since(began), err)
