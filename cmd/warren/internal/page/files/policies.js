@@ -61,8 +61,8 @@ const edit = (at, kind, p) => ask({
 /** @param {Place} at @param {string} kind @param {Json} p */
 async function remove(at, kind, p) {
   const field = kind === 'policies' ? 'policy' : 'operator_policy';
-  const counted = async (/** @type {Json} */ which) => (await get(path('queues', p.vhost), { page: 1, page_size: 1, columns: 'name', ...which })).total_count;
-  const [affected, all] = await Promise.all([counted({ [field]: p.name }), counted({})]);
+  const total = async (/** @type {Json} */ which) => (await get(path('queues', p.vhost), { page: 1, page_size: 1, columns: 'name', ...which })).total_count;
+  const [affected, all] = await Promise.all([total({ [field]: p.name }), total({})]);
   await ask({ title: `Delete the policy ${visible(p.name)}?`, verb: 'Delete it', loses: true, text: h('p', null, `It is in force for ${count(affected)} of ${counted(all, 'queue')} in ${visible(p.vhost)}.`), run: () => send('DELETE', path(kind, p.vhost, p.name)) });
   await at.refresh();
 }
