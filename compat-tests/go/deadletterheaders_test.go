@@ -185,6 +185,7 @@ func TestDeadLetterExchangeThatComesLaterAndIsInternal(t *testing.T) {
 	source := c.queue(amqp.Table{"x-dead-letter-exchange": name})
 	c.fill(source, "lost")
 	c.must(c.get(source).Nack(false, false), "basic.nack")
+	c.staysEmpty(source) // basic.nack has no answer, and the letter is routed after it: an exchange that is declared at once may get it
 	c.must(c.ExchangeDeclare(name, "topic", true, false, true, false, nil), "exchange.declare")
 	c.cleanUp(func(ch *amqp.Channel) error { return ch.ExchangeDelete(name, false, false) })
 	dead := c.boundQueue(name, "#")
