@@ -153,6 +153,9 @@ linters:
         store-scratch:
           {list-mode: lax, files: ["**/store/scratch/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/scratch$]}
+        store-pemfile:
+          {list-mode: lax, files: ["**/store/pemfile/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/store/pemfile$]}
         store-oplog:
           {list-mode: lax, files: ["**/store/oplog/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store/oplog$,
@@ -174,7 +177,8 @@ linters:
              github.com/warrenmq/warren/store/metadb$]}
         cluster-authority:
           {list-mode: lax, files: ["**/cluster/authority/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/cluster/authority$]}
+           allow: [github.com/warrenmq/warren/cluster/authority$,
+             github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/pemfile$]}
         cluster-transport:
           {list-mode: lax, files: ["**/cluster/transport/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/oplog$,
@@ -279,7 +283,8 @@ linters:
            allow: [github.com/warrenmq/warren/broker/truststore$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-listen:
           {list-mode: lax, files: ["**/broker/listen/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/listen$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/listen$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/pemfile$]}
         broker-auth:
           {list-mode: lax, files: ["**/broker/auth/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/topology$,
@@ -304,7 +309,8 @@ linters:
           {list-mode: lax, files: ["**/broker/auth/tokens/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/auth/tokens$,
              github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/pemfile$]}
         broker-shares:
           {list-mode: lax, files: ["**/broker/shares/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/shares$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}

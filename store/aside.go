@@ -114,12 +114,3 @@ func (m *moving) carryOut(dir string) (to string, err error) {
 	}
 	return to, errors.Join(os.Remove(filepath.Join(dir, movingFile)), SyncDir(dir))
 }
-
-// SyncDir returns when the names in a directory are on the disk.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}

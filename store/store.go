@@ -141,7 +141,7 @@ func makeDir(dir string, o *Options) error {
 		}
 		return nil
 	}
-	if err := o.FS.MkdirAll(dir, 0o750); err != nil {
+	if err := makeDirIn(o.FS, dir, 0o750); err != nil {
 		return fmt.Errorf("making the data directory %s: %w", dir, err)
 	}
 	return nil

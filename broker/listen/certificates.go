@@ -2,17 +2,18 @@ package listen
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Pair is the files of a certificate and of its private key, in PEM.
@@ -56,12 +57,9 @@ type Certificates struct {
 	mu     sync.Mutex // guards what follows
 	looked time.Time
 	warned time.Time // that a certificate ends
-	seen   map[string]stamp
+	seen   [sha256.Size]byte
 	broken bool // what was seen could not be used
 }
-
-// stamp tells whether a file has changed.
-type stamp struct{ modifiedNs, size int64 }
 
 // lookEvery is how often the files are looked at, at most: with a handshake, when this time is over.
 const lookEvery = time.Second
@@ -69,7 +67,7 @@ const lookEvery = time.Second
 // LoadCertificates reads the files. failed is told when they have changed and cannot be used.
 func LoadCertificates(identity Identity, failed func(error)) (*Certificates, error) {
 	c := &Certificates{identity: identity, failed: failed}
-	c.seen, c.looked = c.stamps(), time.Now()
+	c.seen, c.looked = identity.sum(), time.Now()
 	err := c.Reload()
 	if err == nil {
 		c.warn(time.Now())
@@ -101,6 +99,13 @@ func (c *Certificates) Reload() error {
 	if err != nil {
 		return err
 	}
+	if old := c.current.Load(); old != nil {
+		for i, pair := range config.Certificates {
+			if err := pemfile.Replaces(pair.Leaf, old.Certificates[i].Leaf, time.Now()); err != nil {
+				return err
+			}
+		}
+	}
 	if c.identity.Trusts != nil {
 		c.trusting(config)
 	}
@@ -118,7 +123,8 @@ func (c *Certificates) Expiry() (first time.Time) {
 	return first
 }
 
-// look reads the files anew if they have changed, or could not be used: permissions or file descriptors may have been lacking.
+// look reads the files anew if they have changed, or could not be used: permissions or file descriptors may have been lacking, or a
+// certificate not valid yet.
 func (c *Certificates) look() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,8 +133,8 @@ func (c *Certificates) look() {
 	}
 	c.looked = time.Now()
 	defer c.warn(c.looked)
-	seen := c.stamps()
-	changed := !maps.Equal(seen, c.seen)
+	seen := c.identity.sum()
+	changed := seen != c.seen
 	if !changed && !c.broken {
 		return
 	}
@@ -139,19 +145,12 @@ func (c *Certificates) look() {
 	}
 }
 
-// stamps are those of the files that are there.
-func (c *Certificates) stamps() map[string]stamp {
-	m := map[string]stamp{}
-	files := []string{c.identity.Cert, c.identity.Key, c.identity.Authorities}
-	for _, p := range c.identity.Others {
+func (i Identity) sum() [sha256.Size]byte {
+	files := []string{i.Cert, i.Key, i.Authorities}
+	for _, p := range i.Others {
 		files = append(files, p.Cert, p.Key)
 	}
-	for _, file := range files {
-		if info, err := os.Stat(file); err == nil {
-			m[file] = stamp{info.ModTime().UnixNano(), info.Size()}
-		}
-	}
-	return m
+	return pemfile.Sum(files...)
 }
 
 func (i Identity) load() (*tls.Config, error) {
@@ -164,13 +163,12 @@ func (i Identity) load() (*tls.Config, error) {
 		config.Certificates = append(config.Certificates, pair)
 	}
 	if i.Authorities != "" {
-		text, err := os.ReadFile(i.Authorities)
+		text, err := pemfile.Read(i.Authorities)
 		if err != nil {
 			return nil, err
 		}
-		config.ClientCAs = x509.NewCertPool()
-		if !config.ClientCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s holds no certificate", i.Authorities)
+		if config.ClientCAs, err = pemfile.Pool(i.Authorities, text); err != nil {
+			return nil, err
 		}
 		complete(config.Certificates, text)
 	}

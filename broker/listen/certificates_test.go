@@ -3,6 +3,7 @@ package listen
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"math/big"
 	"os"
 	"strings"
 	"sync"
@@ -63,4 +64,57 @@ func TestASlowListOfRevocations(t *testing.T) {
 	}
 	time.AfterFunc(timeout, func() { close(answered) })
 	clients.Wait()
+}
+
+// TestWhatClientsWouldRefuseDoesNotReplaceACertificate, and is told once.
+func TestWhatClientsWouldRefuseDoesNotReplaceACertificate(t *testing.T) {
+	valid := func(from, until time.Duration) func(*authority) {
+		return func(a *authority) {
+			a.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(until)}, "server")
+		}
+	}
+	cut := func(name string) func(*authority) {
+		return func(a *authority) {
+			a.pair("server", "server.test", 3)
+			text, err := os.ReadFile(a.file(name))
+			a.must(err)
+			a.must(os.WriteFile(a.file(name), append(text, text[:100]...), 0o600))
+		}
+	}
+	for name, spoil := range map[string]func(*authority){
+		"expired": valid(-2*time.Hour, -time.Hour), "not valid yet": valid(time.Hour, 2*time.Hour), "chain": cut("server.pem"), "authorities": cut("ca.pem"),
+	} {
+		a, said := newAuthority(t), 0
+		c, err := LoadCertificates(Identity{Pair: a.pair("server", "server.test", 2), Authorities: a.file("ca.pem")}, func(error) { said++ })
+		a.must(err)
+		spoil(a)
+		if first, second := shown(c), shown(c); first != 2 || second != 2 || said != 1 {
+			t.Errorf("%s: certificates %d and %d; said %d times", name, first, second, said)
+		}
+	}
+}
+
+// shown is the serial number of the certificate after a look at the files.
+func shown(c *Certificates) int64 {
+	c.looked = time.Time{}
+	c.look()
+	return c.current.Load().Certificates[0].Leaf.SerialNumber.Int64()
+}
+
+func TestANewCertificateWithTheSizeAndTimeOfTheOldOneIsSeen(t *testing.T) {
+	a := newAuthority(t)
+	issue := func(serial int64) Pair {
+		pair := a.pair("server", "server.test", serial)
+		for _, file := range []string{pair.Cert, pair.Key} {
+			a.must(os.Truncate(file, 4096))
+			a.must(os.Chtimes(file, time.Time{}, time.Unix(1, 0)))
+		}
+		return pair
+	}
+	c, err := LoadCertificates(Identity{Pair: issue(2)}, nil)
+	a.must(err)
+	issue(3)
+	if serial := shown(c); serial != 3 {
+		t.Errorf("certificate %d", serial)
+	}
 }

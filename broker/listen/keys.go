@@ -6,9 +6,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/youmark/pkcs8"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Errors of private keys with a password.
@@ -19,22 +20,7 @@ var (
 
 // Load reads the certificate and its key, which the password opens if it is encrypted.
 func (p Pair) Load(password string) (tls.Certificate, error) {
-	cert, err := os.ReadFile(p.Cert)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := os.ReadFile(p.Key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	if key, err = openKey(key, password); err != nil {
-		return tls.Certificate{}, fmt.Errorf("%s: %w", p.Key, err)
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return pair, fmt.Errorf("%s and %s: %w", p.Cert, p.Key, err)
-	}
-	return pair, nil
+	return pemfile.Pair(p.Cert, p.Key, func(key []byte) ([]byte, error) { return openKey(key, password) })
 }
 
 // openKey gives PEM text with its private keys decrypted.

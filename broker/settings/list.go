@@ -253,7 +253,7 @@ var furtherSettings = []Setting{
 	// Alarms.
 	{Name: "vm_memory_high_watermark.relative", Kind: Ratio, Most: 1, Default: "0.6", Reload: true, Text: "share of the memory from which on publishers are blocked; 0: never"},
 	{Name: "vm_memory_high_watermark.absolute", Kind: Size, Reload: true, Text: "bytes of memory from which on publishers are blocked"},
-	{Name: "total_memory_available_override_value", Kind: Size, Text: "bytes of memory there are, if the machine is not to be asked"},
+	{Name: "total_memory_available_override_value", Kind: Size, Reload: true, Text: "bytes of memory there are, if the machine is not to be asked"},
 	{Name: "disk_free_limit.absolute", Kind: Size, Default: "50MB", Reload: true, Text: "bytes that must be free where the data is, else publishers are blocked; 0: none"},
 	{Name: "disk_free_limit.relative", Kind: Ratio, Reload: true, Text: "the same as a share of the memory"},
 

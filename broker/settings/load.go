@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"bytes"
 	"cmp"
 	_ "embed" // known.txt
 	"errors"
@@ -189,6 +190,9 @@ func (l *loading) read(files []string) error {
 			return err
 		}
 		l.values.Files = append(l.values.Files, file)
+		if len(bytes.TrimSpace(plaintext.Of(text))) > 0 {
+			l.values.filled = append(l.values.filled, file)
+		}
 		lines, err := parse(file, text)
 		if err != nil {
 			return err

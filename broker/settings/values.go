@@ -66,6 +66,7 @@ type Values struct {
 	// Idle are the settings of RabbitMQ that mean nothing here, each with where it stands.
 	Idle []string
 
+	filled   []string // the files of settings that held anything, if only a comment
 	set      map[string]Value
 	defaults map[string]string // in place of the list's
 }
@@ -211,35 +212,6 @@ func (v *Values) All() (list []Value) {
 		}
 	}
 	return list
-}
-
-// Difference tells what a later Values changes: what a running broker takes, and what needs a start.
-func (v *Values) Difference(later *Values) (reload, restart []Value) {
-	before, changed := v.byKey(), later.byKey()
-	for key, old := range before {
-		if value, stays := changed[key]; !stays {
-			old.Text, old.Where = later.fallback(old.Setting), "default"
-			changed[key] = old
-		} else if value.Text == old.Text {
-			delete(changed, key)
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(changed)) {
-		if value := changed[key]; value.Setting.Reload {
-			reload = append(reload, value)
-		} else {
-			restart = append(restart, value)
-		}
-	}
-	return reload, restart
-}
-
-func (v *Values) byKey() map[string]Value {
-	m := map[string]Value{}
-	for _, value := range v.All() {
-		m[value.Key] = value
-	}
-	return m
 }
 
 // largestMessage is the most that max_message_size can be, as in RabbitMQ.

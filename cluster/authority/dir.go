@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/warrenmq/warren/store"
 )
 
 // Dir is the directory in which a node keeps what makes it one of a cluster:
@@ -133,7 +135,7 @@ func readFile(file string) ([]byte, error) {
 // WriteFile makes a file appear with all it holds, so that it outlives a power cut. Its directory is made if need be.
 func WriteFile(file string, data []byte) error {
 	dir := filepath.Dir(file)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := store.MakeDir(dir, 0o700); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(dir, ".new-*") // which only its user may read
@@ -147,9 +149,5 @@ func WriteFile(file string, data []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	d, err := os.Open(dir) // for the new name
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return store.SyncDir(dir)
 }

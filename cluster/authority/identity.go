@@ -1,12 +1,14 @@
 package authority
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // RenewAt is when a certificate is to be renewed: when two thirds of its life are over.
@@ -29,50 +31,55 @@ func (d Dir) Files() Files { return Files{d.NodeFile(), d.NodeFile(), d.CAFile()
 // Identity is what a node shows to others, and by what it knows them. A file that changes is read again with the next
 // connection; while it cannot be used, the certificate from before is shown. It is safe for concurrent use.
 type Identity struct {
+	// Failed is told once of files that have changed and cannot be used. It is set before the Identity is used; nil is nobody.
+	Failed func(error)
+
 	files Files
 	pool  *x509.CertPool
 
 	mu      sync.Mutex
-	seen    time.Time // when the file of the certificate was written
+	seen    [sha256.Size]byte // of the files
+	broken  bool              // what was seen could not be used
 	current *tls.Certificate
 }
 
 // Open reads an Identity.
 func Open(files Files) (*Identity, error) {
-	i := &Identity{files: files, pool: x509.NewCertPool()}
-	ca, err := readFile(files.CA)
+	if _, err := readFile(files.CA); err != nil {
+		return nil, err
+	}
+	pool, err := pemfile.Authorities(files.CA)
 	if err != nil {
 		return nil, err
 	}
-	if !i.pool.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("%s holds no certificate", files.CA)
-	}
-	if i.current, err = i.read(); err != nil {
+	i := &Identity{files: files, pool: pool, seen: pemfile.Sum(files.Certificate, files.Key)}
+	if err := i.read(); err != nil {
 		return nil, err
 	}
 	return i, nil
 }
 
-func (i *Identity) read() (*tls.Certificate, error) {
-	info, err := os.Stat(i.files.Certificate)
-	if err != nil {
-		return nil, err
+func (i *Identity) read() error {
+	c, err := pemfile.Pair(i.files.Certificate, i.files.Key, nil)
+	if err == nil && i.current != nil {
+		err = pemfile.Replaces(c.Leaf, i.current.Leaf, time.Now())
 	}
-	c, err := tls.LoadX509KeyPair(i.files.Certificate, i.files.Key)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", i.files.Certificate, err)
+	if err == nil {
+		i.current = &c
 	}
-	i.seen = info.ModTime()
-	return &c, nil
+	return err
 }
 
 // Certificate is the one of now.
 func (i *Identity) Certificate() *tls.Certificate {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if info, err := os.Stat(i.files.Certificate); err == nil && !info.ModTime().Equal(i.seen) {
-		if c, err := i.read(); err == nil {
-			i.current = c
+	seen := pemfile.Sum(i.files.Certificate, i.files.Key)
+	if changed := seen != i.seen; changed || i.broken {
+		err := i.read()
+		i.seen, i.broken = seen, err != nil
+		if i.broken && changed && i.Failed != nil {
+			i.Failed(fmt.Errorf("%s has changed and cannot be used, so that the old certificate stays: %w", i.files.Certificate, err))
 		}
 	}
 	return i.current

@@ -8,6 +8,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cluster/authority"
+	"github.com/warrenmq/warren/store"
 )
 
 // RabbitMQ's nodes on one machine differ in name and port, and share a base directory. Here the first has that directory itself, and says so in
@@ -32,7 +33,7 @@ func settle(from settings.Sources) (*settings.Values, error) {
 		return v, nil
 	}
 	if files, _ := os.ReadDir(filepath.Dir(file)); len(files) == 0 { // of nodes that start at once, one gets it; the store says what is wrong
-		_ = os.MkdirAll(filepath.Dir(file), 0o700)
+		_ = store.MakeDir(filepath.Dir(file), 0o700)
 		if f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			_, _ = f.WriteString(claim)
 			_ = f.Close()
@@ -43,7 +44,7 @@ func settle(from settings.Sources) (*settings.Values, error) {
 	if len(first) != 2 || first[0] == own[0] || first[1] == own[1] {
 		return v, nil
 	}
-	if err := os.MkdirAll(v.DirBeside(), 0o700); err != nil {
+	if err := store.MakeDir(v.DirBeside(), 0o700); err != nil {
 		return nil, err
 	}
 	return loadSettings(from)

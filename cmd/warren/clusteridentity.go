@@ -55,7 +55,7 @@ func (s *server) reissue() {
 }
 
 // etcdTLS is how etcd is spoken to: as the nodes are, unless the settings say otherwise.
-func etcdTLS(v *settings.Values, nodes *tls.Config) (*tls.Config, error) {
+func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Config, error) {
 	f := authority.Files{Certificate: v.Text("etcd_tls.certfile"), Key: v.Text("etcd_tls.keyfile"), CA: v.Text("etcd_tls.cacertfile")}
 	if f == (authority.Files{}) {
 		return nodes, nil
@@ -64,6 +64,7 @@ func etcdTLS(v *settings.Values, nodes *tls.Config) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd_tls: %w", err)
 	}
+	i.Failed = failed
 	return i.TLS(), nil
 }
 

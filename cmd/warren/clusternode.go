@@ -40,7 +40,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 		return err
 	}
 	s.reissue()
-	o, identity, err := clusterOptions(s.values, dir)
+	o, identity, err := clusterOptions(s.values, dir, s.warn)
 	if err != nil {
 		return err
 	}
@@ -166,8 +166,8 @@ func inBackground(f func(context.Context)) func() error {
 const reconciliation = "quorum_queue.continuous_membership_reconciliation."
 
 // clusterOptions are what the settings say of the cluster, and what warren cluster left in the directory. The Identity is nil
-// for a node whose certificate is not Warren's to renew.
-func clusterOptions(v *settings.Values, dir string) (o clustered.Options, own *authority.Identity, err error) {
+// for a node whose certificate is not Warren's to renew. failed is told of certificates that change and cannot be used; it may be nil.
+func clusterOptions(v *settings.Values, dir string, failed func(error)) (o clustered.Options, own *authority.Identity, err error) {
 	o = clustered.Options{
 		Dir: dir, Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
@@ -183,12 +183,12 @@ func clusterOptions(v *settings.Values, dir string) (o clustered.Options, own *a
 		if err != nil {
 			return o, nil, fmt.Errorf("cluster_tls: %w", err)
 		}
-		o.TLS = identity.TLS()
+		o.TLS, identity.Failed = identity.TLS(), failed
 		if ours {
 			own = identity
 		}
 	}
-	if o.EtcdTLS, err = etcdTLS(v, o.TLS); err != nil {
+	if o.EtcdTLS, err = etcdTLS(v, o.TLS, failed); err != nil {
 		return o, nil, err
 	}
 	if err := etcdOptions(v, &o, files); err != nil {

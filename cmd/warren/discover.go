@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/warrenmq/warren/broker/settings"
@@ -118,7 +117,7 @@ func prepareDir(dir string) error {
 	if errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrInUse) {
 		return err
 	}
-	return os.MkdirAll(dir, 0o700)
+	return store.MakeDir(dir, 0o700)
 }
 
 // due tells when the peers are to be asked; never, if there is no search.

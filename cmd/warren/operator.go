@@ -87,7 +87,7 @@ func (o *operator) authorise(next http.Handler) http.Handler {
 
 // reload does what SIGHUP does, and answers when that is done: whoever changes the master key deletes the old one next.
 func (o *operator) reload(w http.ResponseWriter, r *http.Request) {
-	err := o.server.awaitReload(r.Context())
+	err := o.server.inTurn(r.Context(), o.server.hangUp)
 	if _, reread := o.server.master.(*sealing.Master); reread && err == nil {
 		err = o.server.broker.Rewrap()
 	}

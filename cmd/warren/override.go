@@ -20,11 +20,8 @@ var overridable = map[string]string{
 }
 
 // override gives settings other values until the process ends, or refuses them; one without a value is again what it was at the start. The rest
-// is read again, as by SIGHUP. They are in force when it returns.
+// is read again, as by SIGHUP. They are in force when it succeeds, and forgotten when it fails.
 func (s *server) override(ctx context.Context, wishes map[string]string) error {
-	s.mu.Lock()
-	from := s.from
-	s.mu.Unlock()
 	set := map[string]string{}
 	for key, value := range wishes {
 		absolute, known := overridable[key]
@@ -43,24 +40,17 @@ func (s *server) override(ctx context.Context, wishes map[string]string) error {
 		}
 		set[key] = value
 	}
-	merge := func(flags map[string]string) map[string]string {
-		merged := maps.Clone(set)
-		for key, value := range flags {
-			if _, ours := set[key]; !ours {
-				merged[key] = value
+	return s.inTurn(ctx, func() error {
+		from := s.from
+		from.Flags = map[string]string{}
+		maps.Copy(from.Flags, s.from.Flags)
+		for key, value := range set {
+			if from.Flags[key] = value; value == "" {
+				delete(from.Flags, key)
 			}
 		}
-		maps.DeleteFunc(merged, func(key, value string) bool { _, ours := set[key]; return ours && value == "" })
-		return merged
-	}
-	from.Flags = merge(from.Flags)
-	if _, err := settings.Load(from); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	s.from.Flags = merge(s.from.Flags)
-	s.mu.Unlock()
-	return s.awaitReload(ctx)
+		return s.reload(from)
+	})
 }
 
 // shareOfMemory gives so many times the memory there is, in bytes. 0 is one byte: a limit that is always reached, and not

@@ -165,9 +165,10 @@ func (p *program) run(ctx context.Context) error {
 func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
-		stop: p.stop, damage: &p.damage, founds: p.founds, remote: p.remote, awaitReload: p.awaitReload,
+		stop: p.stop, damage: &p.damage, founds: p.founds, remote: p.remote, hangUp: p.reload,
 		takesNodes: p.takesNodes,
 	}
+	s.inTurn = func(ctx context.Context, do func() error) error { return p.inTurn(ctx, s, do) }
 	s.waits = func() error { // probes have to be answered, or the others may never be started
 		err := p.opened()
 		p.enlist(clusterAddress(p.values))
@@ -282,7 +283,7 @@ func (p *program) reload() error {
 	var err error
 	switch {
 	case p.running != nil:
-		err = p.running.reload()
+		err = p.running.reload(p.running.from)
 	case p.search != nil:
 		p.logger.Warn().Msg("the node waits for its peers: rabbitmqctl start_app reads the settings again")
 	default:
@@ -295,13 +296,20 @@ func (p *program) reload() error {
 	return errors.Join(reopened, err)
 }
 
-// awaitReload has run read the settings again. Any goroutine but that of run may call it.
-func (p *program) awaitReload(ctx context.Context) error {
+// inTurn has run do something for a broker, unless that has stopped by then. Any goroutine but that of run may call it.
+func (p *program) inTurn(ctx context.Context, s *server, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, operatorTime) // a broker that is being stopped waits for the request
 	defer cancel()
 	done := make(chan error, 1)
+	order := func(context.Context) {
+		if p.running != s {
+			done <- errors.New("the broker has stopped")
+			return
+		}
+		done <- do()
+	}
 	select {
-	case p.orders <- func(context.Context) { done <- p.reload() }:
+	case p.orders <- order:
 		return <-done
 	case <-ctx.Done():
 		return fmt.Errorf("the node is starting or stopping: %w", ctx.Err())

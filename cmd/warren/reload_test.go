@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -72,4 +73,84 @@ func TestAMistakeInTheSettingsDoesNotHideABroker(t *testing.T) {
 	t.Setenv("WARREN_CONFIG", write(t, dir, "c.conf", "channel_max = none\n"))
 	administer(t, data, "list_queues")
 	administer(t, "elsewhere", "--data-dir", data, "stop")
+}
+
+// inForce is what `warren ctl environment` says of a setting.
+func inForce(t *testing.T, data, key string) string {
+	t.Helper()
+	var all map[string]string
+	if err := json.Unmarshal([]byte(administer(t, data, "environment", "--formatter", "json")), &all); err != nil {
+		t.Fatal(err)
+	}
+	return all[key]
+}
+
+// TestAFileThatIsBeingRewrittenLiftsNoGuard when the logs are rotated just then.
+func TestAFileThatIsBeingRewrittenLiftsNoGuard(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	if err := os.Mkdir(filepath.Join(dir, "conf.d"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{
+		"c.conf": "include included\n", "included": "loopback_users.admin = true\n", "conf.d/a.conf": "login_failures_user = 3\n",
+	}
+	for name, text := range files {
+		write(t, dir, name, text)
+	}
+	run(t, dir, "--data-dir", data, "--config", filepath.Join(dir, "c.conf"))
+	for name, text := range files {
+		refusedCtl(t, data, write(t, dir, name, "\n")+" is empty", "rotate_logs")
+		if err := os.Remove(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+		refusedCtl(t, data, name, "rotate_logs")
+		if local, failures := inForce(t, data, "loopback_users.admin"), inForce(t, data, "login_failures_user"); local != "true" || failures != "3" {
+			t.Errorf("without %s: loopback_users.admin is %q, login_failures_user %q", name, local, failures)
+		}
+		write(t, dir, name, text)
+	}
+	write(t, dir, "included", "# nothing\n")
+	write(t, dir, "conf.d/b.conf", "heartbeat = 7\n")
+	administer(t, data, "rotate_logs")
+	write(t, dir, "included", "")
+	write(t, dir, "conf.d/b.conf", "")
+	administer(t, data, "rotate_logs")
+	if local, heartbeat := inForce(t, data, "loopback_users.admin"), inForce(t, data, "heartbeat"); local != "" || heartbeat != "60" {
+		t.Errorf("what was removed on purpose stays: loopback_users.admin is %q, heartbeat %q", local, heartbeat)
+	}
+}
+
+// TestWhatIsRefusedTakesNoEffect, neither in part nor later.
+func TestWhatIsRefusedTakesNoEffect(t *testing.T) {
+	dir, key := t.TempDir(), newKey(t, 1)
+	data := filepath.Join(dir, "data")
+	p := run(t, dir, "--data-dir", data, "--config", write(t, dir, "c.conf", ""), "--encryption-key-file", key)
+	write(t, dir, "c.conf", "log.connection.level = error\n")
+	write(t, filepath.Dir(key), "key", "half a key")
+	refusedCtl(t, data, "the master key in", "set_disk_free_limit", "1000TB")
+	p.dial()
+	eventually(t, "connections are logged as before", func() bool { return strings.Contains(p.stdout.String(), "connection open") })
+	if err := os.Rename(newKey(t, 1), key); err != nil {
+		t.Fatal(err)
+	}
+	limit := inForce(t, data, "disk_free_limit.absolute")
+	administer(t, data, "rotate_logs")
+	if now := inForce(t, data, "disk_free_limit.absolute"); now != limit {
+		t.Errorf("the limit was %s and is %s", limit, now)
+	}
+}
+
+// TestASettingThatNeedsAStartIsNotShownAsInForce, and every reload says that it waits.
+func TestASettingThatNeedsAStartIsNotShownAsInForce(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	p := run(t, dir, "--data-dir", data, "--config", write(t, dir, "c.conf", "vhost_max = 5\nheartbeat = 7\n"))
+	write(t, dir, "c.conf", "vhost_max = 6\nheartbeat = 8\n")
+	administer(t, data, "rotate_logs")
+	administer(t, data, "rotate_logs")
+	if vhosts, heartbeat := inForce(t, data, "vhost_max"), inForce(t, data, "heartbeat"); vhosts != "5" || heartbeat != "8" {
+		t.Errorf("vhost_max is %q, heartbeat %q", vhosts, heartbeat)
+	}
+	eventually(t, "both reloads have warned", func() bool { return strings.Count(p.stdout.String(), "holds from the next start on") == 2 })
 }

@@ -35,28 +35,29 @@ import (
 
 // server is a broker from its start to its stop.
 type server struct {
-	stop        context.CancelFunc
-	journal     *journal.Journal
-	logger      zerolog.Logger
-	broker      *broker.Broker
-	store       *store.Store    // nil if nothing is kept on disk
-	dir         string          // where that is, whatever the settings say later
-	logs        *raftlog.Host   // of the groups in it
-	cluster     *clustered.Node // nil if the node is alone
-	closeAll    []func() error  // in the order in which they were opened
-	pacer       *budget.Pacer
-	damage      *damage
-	remote      *remote
-	founds      bool                        // it makes itself a certificate if it is new, also without a cookie
-	master      sealing.Service             // nil: there are no encrypted vhosts
-	trusted     *truststore.Store           // nil: only authorities are trusted
-	awaitReload func(context.Context) error // does what SIGHUP does, and waits for it
-	waits       func() error                // is told that the node holds its data directory, and may wait long for the others
-	takesNodes  func(name string) error     // tells why no node can join this one now
-	typed       map[string]string           // the flags at the start
+	stop       context.CancelFunc
+	journal    *journal.Journal
+	logger     zerolog.Logger
+	broker     *broker.Broker
+	store      *store.Store    // nil if nothing is kept on disk
+	dir        string          // where that is, whatever the settings say later
+	logs       *raftlog.Host   // of the groups in it
+	cluster    *clustered.Node // nil if the node is alone
+	closeAll   []func() error  // in the order in which they were opened
+	pacer      *budget.Pacer
+	damage     *damage
+	remote     *remote
+	founds     bool                                      // it makes itself a certificate if it is new, also without a cookie
+	master     sealing.Service                           // nil: there are no encrypted vhosts
+	trusted    *truststore.Store                         // nil: only authorities are trusted
+	inTurn     func(context.Context, func() error) error // does something between the signals and orders of the process, and waits for it
+	hangUp     func() error                              // what SIGHUP does; it is called in turn
+	from       settings.Sources                          // of the settings in force; it is used in turn
+	waits      func() error                              // is told that the node holds its data directory, and may wait long for the others
+	takesNodes func(name string) error                   // tells why no node can join this one now
+	typed      map[string]string                         // the flags at the start
 
 	mu     sync.Mutex // guards what follows
-	from   settings.Sources
 	values *settings.Values
 }
 
@@ -147,16 +148,18 @@ func (s *server) logStart() {
 	}
 }
 
+// warn logs trouble that the broker lives with.
+func (s *server) warn(err error) { s.logger.Warn().Msg(err.Error()) }
+
 // configure makes the broker's Config, and begins to read what its listeners need.
 func (s *server) configure() (c broker.Config, err error) {
-	failed := func(err error) { s.logger.Warn().Msg(err.Error()) }
-	if s.trusted, err = configure.OpenTrustStore(s.values, failed); err != nil {
+	if s.trusted, err = configure.OpenTrustStore(s.values, s.warn); err != nil {
 		return c, err
 	}
 	if s.trusted != nil {
 		go s.trusted.Refresh()
 	}
-	c, err = configure.BrokerTrusting(s.values, s.trusted, failed)
+	c, err = configure.BrokerTrusting(s.values, s.trusted, s.warn)
 	c.Logins.Opened = auth.Opened{
 		Events: ctl.PluginEnabled(pluginsFile(), "rabbitmq_event_exchange"), Log: s.values.Said("log.exchange") && s.values.Boolean("log.exchange"),
 	}
@@ -220,57 +223,6 @@ func writeWhole(file, text string) error {
 		return err
 	}
 	return os.Rename(unfinished, file)
-}
-
-// reload takes what the files and the environment say now, as far as a running broker can.
-func (s *server) reload() error {
-	s.mu.Lock()
-	from := s.from
-	s.mu.Unlock()
-	values, err := loadSettings(from)
-	if err != nil {
-		return err
-	}
-	return s.take(values)
-}
-
-func (s *server) take(values *settings.Values) error {
-	config, err := configure.Broker(values, nil)
-	if err != nil {
-		return err
-	}
-	memory, err := budget.Memory(values)
-	if err != nil {
-		return err
-	}
-	budget.LimitHeap(memory)
-	s.pacer.Limit(memory)
-	changed, waiting := s.settings().Difference(values)
-	if err := s.journal.Reload(values); err != nil {
-		return err
-	}
-	if master, is := s.master.(*sealing.Master); is {
-		if err := master.Reload(context.Background()); err != nil {
-			return err
-		}
-	}
-	if err := s.broker.Reload(config); err != nil {
-		return err
-	}
-	for _, v := range changed {
-		s.logger.Info().Str("setting", v.Key).Str("value", v.Shown()).Msg("taken")
-	}
-	for _, v := range waiting {
-		s.logger.Warn().Str("setting", v.Key).Str("value", v.Shown()).Msg("holds from the next start on")
-	}
-	for _, warning := range values.Warnings {
-		s.logger.Warn().Msg(warning)
-	}
-	s.mu.Lock()
-	s.values = values
-	s.mu.Unlock()
-	s.logger.Info().Msg("settings read again")
-	return nil
 }
 
 func (s *server) close() error { return closeAll(s.closeAll) }

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Issuer is who signs tokens. It is made by NewIssuer.
@@ -112,7 +112,7 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 func (i *Issuer) HasKeys() bool { return i.files > 0 }
 
 func readKey(file, id string) (key jwkset.JWK, err error) {
-	text, err := os.ReadFile(file)
+	text, err := pemfile.Read(file)
 	if err != nil {
 		return key, err
 	}

@@ -109,7 +109,7 @@ func prepare(dir string) (made bool, err error) {
 	case len(names) > 0:
 		return false, fmt.Errorf("%s is not empty: a backup is restored into a directory of its own", dir)
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := store.MakeDir(dir, 0o750); err != nil {
 		return made, err
 	}
 	return made, os.WriteFile(filepath.Join(dir, unfinished), nil, 0o600)

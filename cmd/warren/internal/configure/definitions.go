@@ -20,6 +20,7 @@ import (
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // The settings that say where definitions are.
@@ -114,7 +115,7 @@ func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: v.Text("definitions.tls.verify") == "verify_none"} //nolint:gosec // the operator says so
 	if file := v.Text("definitions.tls.cacertfile"); file != "" {
 		var err error
-		if config.RootCAs, err = readAuthorities(file); err != nil {
+		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
 			return nil, err
 		}
 	}

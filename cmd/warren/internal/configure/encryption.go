@@ -16,6 +16,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // commandTime is how long a command has to say the master key.
@@ -68,7 +69,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 		},
 	}
 	if authorities := v.Text("encryption.transit.cacertfile"); authorities != "" {
-		pool, err := readAuthorities(authorities)
+		pool, err := pemfile.Authorities(authorities)
 		if err != nil {
 			return nil, fmt.Errorf("encryption.transit.cacertfile: %w", err)
 		}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // logins makes the back ends that the settings name, each once.
@@ -255,7 +255,7 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	}
 	if file := v.Text(prefix + ".cacertfile"); file != "" {
 		var err error
-		if config.RootCAs, err = readAuthorities(file); err != nil {
+		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
 			return wrong("cacertfile", err)
 		}
 	}
@@ -280,17 +280,4 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		}
 	}
 	return config, nil
-}
-
-// readAuthorities reads the certificates by which a server is trusted.
-func readAuthorities(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate", file)
-	}
-	return pool, nil
 }

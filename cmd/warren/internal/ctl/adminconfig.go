@@ -3,7 +3,6 @@ package ctl
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io/fs"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/plaintext"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // configKeys are the keys of rabbitmqadmin's file, of both versions, and the options that they stand for.
@@ -88,16 +88,13 @@ func unquoted(value string) string {
 func (cl *client) secure(flags map[string]string) error {
 	config := &tls.Config{InsecureSkipVerify: flags["ssl-insecure"] != ""} //nolint:gosec // it was asked for
 	if file := flags["ca"]; file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return usage("%s has no certificate", file)
+		var err error
+		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
+			return usage("%v", err)
 		}
 	}
 	if file := flags["cert"]; file != "" {
-		pair, err := tls.LoadX509KeyPair(file, cmp.Or(flags["key"], file))
+		pair, err := pemfile.Pair(file, cmp.Or(flags["key"], file), nil)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Commands about what is around a node, for whoever looks for a fault.
@@ -126,7 +128,7 @@ func ownCertificates(c *call) (output, error) {
 		if !strings.HasSuffix(key, "certfile") || settings[key] == "" {
 			continue
 		}
-		text, err := os.ReadFile(settings[key])
+		text, err := pemfile.Read(settings[key])
 		if err != nil {
 			return output{}, fail(exitUnavailable, "%s: %v", key, err)
 		}

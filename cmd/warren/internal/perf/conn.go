@@ -3,11 +3,9 @@ package perf
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/client"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // conn is a connection with one channel. It reads and writes frames itself: a client library would be what is measured.
@@ -87,17 +86,13 @@ func reach(u *amqp.URI) (net.Conn, error) {
 func secured(u *amqp.URI) (*tls.Config, error) {
 	config := &tls.Config{ServerName: u.ServerName}
 	if u.CACertFile != "" {
-		authorities, err := os.ReadFile(u.CACertFile)
-		if err != nil {
+		var err error
+		if config.RootCAs, err = pemfile.Authorities(u.CACertFile); err != nil {
 			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("%s has no certificate", u.CACertFile)
 		}
 	}
 	if u.CertFile != "" {
-		own, err := tls.LoadX509KeyPair(u.CertFile, u.KeyFile)
+		own, err := pemfile.Pair(u.CertFile, u.KeyFile, nil)
 		if err != nil {
 			return nil, err
 		}

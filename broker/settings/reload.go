@@ -1,0 +1,70 @@
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Difference tells what a later Values changes: what a running broker takes, and what needs a start.
+func (v *Values) Difference(later *Values) (reload, restart []Value) {
+	before, changed := v.byKey(), later.byKey()
+	for key, old := range before {
+		if value, stays := changed[key]; !stays {
+			old.Text, old.Where = later.fallback(old.Setting), "default"
+			changed[key] = old
+		} else if value.Text == old.Text {
+			delete(changed, key)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(changed)) {
+		if value := changed[key]; value.Setting.Reload {
+			reload = append(reload, value)
+		} else {
+			restart = append(restart, value)
+		}
+	}
+	return reload, restart
+}
+
+func (v *Values) byKey() map[string]Value {
+	m := map[string]Value{}
+	for _, value := range v.All() {
+		m[value.Key] = value
+	}
+	return m
+}
+
+// Taking gives what is in force in a broker that runs with v and takes later: a setting that needs a start stays as it is.
+func (v *Values) Taking(later *Values) *Values {
+	taken := *v
+	taken.Files, taken.Warnings, taken.Idle, taken.filled = later.Files, later.Warnings, later.Idle, later.filled
+	taken.set = maps.Clone(v.set)
+	maps.DeleteFunc(taken.set, func(_ string, value Value) bool { return value.Setting.Reload })
+	for key, value := range later.set {
+		if value.Setting.Reload {
+			taken.set[key] = value
+		}
+	}
+	return &taken
+}
+
+// guards begin the names of the settings that protect logins and are taken by a running broker.
+var guards = []string{"loopback_users", "login_failures_", "password_hash"}
+
+// Vanished refuses later values that change how logins are protected while a file has become empty or is gone. So it is for a moment
+// when a program rewrites it, and logs are rotated at any time.
+func (v *Values) Vanished(later *Values) error {
+	file := slices.IndexFunc(v.filled, func(file string) bool { return !slices.Contains(later.filled, file) })
+	if file < 0 {
+		return nil
+	}
+	changed, _ := v.Difference(later)
+	for _, value := range changed {
+		if slices.ContainsFunc(guards, func(guard string) bool { return strings.HasPrefix(value.Key, guard) }) {
+			return fmt.Errorf("%s is empty or no longer read, and %s would change; if you mean that, reload once with only a comment in the file", v.filled[file], value.Key)
+		}
+	}
+	return nil
+}

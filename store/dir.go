@@ -1,0 +1,41 @@
+package store
+
+import (
+	"errors"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// MakeDir makes a directory and those above it, and returns when their names are on the disk.
+func MakeDir(dir string, mode os.FileMode) error { return makeDirIn(vfs.Default, dir, mode) }
+
+func makeDirIn(fs vfs.FS, dir string, mode os.FileMode) error {
+	var changed []string
+	for at := fs.PathJoin(dir); at != fs.PathDir(at); at = fs.PathDir(at) {
+		if _, err := fs.Stat(at); !errors.Is(err, os.ErrNotExist) {
+			break
+		}
+		changed = append(changed, fs.PathDir(at))
+	}
+	if err := fs.MkdirAll(dir, mode); err != nil {
+		return err
+	}
+	for _, parent := range changed {
+		if err := syncDirIn(fs, parent); err != nil && !errors.Is(err, os.ErrPermission) { // one may write where one may not read
+			return err
+		}
+	}
+	return nil
+}
+
+// SyncDir returns when the names in a directory are on the disk.
+func SyncDir(dir string) error { return syncDirIn(vfs.Default, dir) }
+
+func syncDirIn(fs vfs.FS, dir string) error {
+	d, err := fs.OpenDir(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}

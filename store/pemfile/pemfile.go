@@ -1,0 +1,112 @@
+// Package pemfile owns how files of certificates and keys are read. The standard library skips a block that it cannot decode, so that a file which is
+// still being written passes for a shorter one.
+//
+//  1. Read refuses a file with a block that is cut short or damaged. Authorities and Pair read through it.
+//  2. Sum tells whether files have changed, and Replaces whether a new certificate may take the place of an old one.
+package pemfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"time"
+)
+
+const begin, byteOrderMark = "-----BEGIN", "\uFEFF"
+
+// Read gives the text of a file, without the byte order marks that editors put before each of the files that it was joined from.
+func Read(file string) ([]byte, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	text = bytes.ReplaceAll(text, []byte(byteOrderMark+begin), []byte(begin))
+	var block []byte // from a line that begins one to the next such line
+	first, number := 0, 0
+	for line := range bytes.Lines(text) {
+		if number++; bytes.HasPrefix(line, []byte(begin)) || bytes.HasPrefix([]byte(begin), line) {
+			if !whole(block) {
+				break
+			}
+			block, first = []byte{}, number
+		}
+		if block != nil {
+			block = append(block, line...)
+		}
+	}
+	if !whole(block) {
+		return nil, fmt.Errorf("%s:%d: the block that begins here is cut short or damaged", file, first)
+	}
+	return text, nil
+}
+
+// whole tells whether a text that begins a block has all of it. Nil begins none.
+func whole(text []byte) bool {
+	block, _ := pem.Decode(text)
+	return text == nil || block != nil
+}
+
+// Authorities reads the certificates by which others are trusted.
+func Authorities(file string) (*x509.CertPool, error) {
+	text, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	return Pool(file, text)
+}
+
+// Pool is Authorities for a file that has been read.
+func Pool(file string, text []byte) (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s holds no certificate", file)
+	}
+	return pool, nil
+}
+
+// Pair reads a chain of certificates and its private key. open decrypts the text of the key; nil takes it as it is.
+func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Certificate, error) {
+	cert, err := Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	if open != nil {
+		if key, err = open(key); err != nil {
+			return tls.Certificate{}, fmt.Errorf("%s: %w", keyFile, err)
+		}
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return pair, fmt.Errorf("%s and %s: %w", certFile, keyFile, err)
+	}
+	return pair, nil
+}
+
+// Sum changes when what the files hold does. Their size and time may stay, as they do in an image or after cp -p.
+func Sum(files ...string) (sum [sha256.Size]byte) {
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
+			continue
+		}
+		text, _ := os.ReadFile(file) // one that cannot be read counts as empty, and Read says why
+		sum = sha256.Sum256(append(text, sum[:]...))
+	}
+	return sum
+}
+
+// Replaces refuses a new certificate that is not valid now while the old one is: everybody would refuse it.
+func Replaces(fresh, old *x509.Certificate, now time.Time) error {
+	valid := func(c *x509.Certificate) bool { return !now.Before(c.NotBefore) && !now.After(c.NotAfter) }
+	if valid(fresh) || !valid(old) {
+		return nil
+	}
+	return fmt.Errorf("the certificate of %s is valid only from %s until %s", fresh.Subject, fresh.NotBefore.UTC().Format(time.RFC3339), fresh.NotAfter.UTC().Format(time.RFC3339))
+}
