@@ -182,7 +182,7 @@ func TestWhatIsWrongWithDefinitions(t *testing.T) {
 		{400, "{\"queues\":[{},\n 5]}", `{"error":"bad_request","reason":"queues should be a list of objects: the element at line 2, column 2, in queues"}`},
 		{400, `{"users":[{"name":"u"}]}`, `{"error":"bad_request","reason":"tags_not_present: the element at line 1, column 11, in users"}`},
 		{400, `{"users":[{"name":"u","password_hash":"!!","tags":""}]}`, `{"error":"bad_request","reason":"{not_base64,<<\"!!\">>}: the element at line 1, column 11, in users"}`},
-		{400, `{"queues":[{"name":"q","vhost":"none"}]}`, `{"error":"bad_request","reason":"Please create virtual host \"none\" prior to importing definitions.: the element at line 1, column 12, in queues"}`},
+		{400, `{"queues":[{"name":"q","vhost":"none"}]}`, `{"error":"bad_request","reason":"Please create virtual host \"none\" prior to importing definitions. See the element at line 1, column 12, in queues"}`},
 		{400, `{"queues":[{"name":"q","vhost":"/","arguments":{"x-expires":0}}]}`, `{"error":"bad_request","reason":"precondition_failed: invalid arg 'x-expires' for queue 'q' in vhost '/': {value_zero,0}: the element at line 1, column 12, in queues"}`},
 		{204, `{"queues":[{"name":"amq.q","vhost":"/"}]}`, ""},
 		{400, `{"exchanges":[{"name":"x","vhost":"/","type":"nope"}]}`, `{"error":"bad_request","reason":"precondition_failed: unknown exchange type 'nope': the element at line 1, column 15, in exchanges"}`},

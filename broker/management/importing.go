@@ -202,7 +202,12 @@ func located(err error, d definitions, list string, index int) error {
 	} else if reason == "null_not_allowed" {
 		fault = ", has an argument that is null"
 	}
-	return api.BadRequest(fmt.Sprintf("%s: the element at %s, in %s%s", strings.TrimSpace(reason), placeOf(d.file, list, index), list, fault))
+	if reason = strings.TrimSpace(reason); strings.HasSuffix(reason, ".") {
+		reason += " See"
+	} else {
+		reason += ":"
+	}
+	return api.BadRequest(fmt.Sprintf("%s the element at %s, in %s%s", reason, placeOf(d.file, list, index), list, fault))
 }
 
 // inTerms is what is wrong with a definition, as RabbitMQ tells it: in Erlang's terms.
