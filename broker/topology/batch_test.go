@@ -24,6 +24,8 @@ type etcdLike struct {
 	*meta.Memory
 	commits, spreads atomic.Int64
 	away             atomic.Bool
+	mute             atomic.Bool          // a transaction is made, and its answer lost
+	cutOff           atomic.Bool          // it cannot be known whether the other nodes have a change
 	before           func(meta.Txn) error // may refuse a transaction, or overtake it
 	pass             func(time.Duration)  // lets the test's own clock go on
 }
@@ -50,15 +52,22 @@ func (s *etcdLike) Commit(ctx context.Context, t meta.Txn, durable func(error)) 
 		}
 	}
 	s.commits.Add(1)
-	return s.Memory.Commit(ctx, t, durable)
+	revision, err := s.Memory.Commit(ctx, t, durable)
+	if s.mute.Load() {
+		return 0, errors.New("no answer")
+	}
+	return revision, err
 }
 
 // Newest implements Others.
 func (*etcdLike) Newest(context.Context) error { return nil }
 
 // Spread implements Others.
-func (s *etcdLike) Spread(context.Context, int64, bool) error {
+func (s *etcdLike) Spread(_ context.Context, _ int64, certain bool) error {
 	s.spreads.Add(1)
+	if certain && s.cutOff.Load() {
+		return errors.New("too many nodes are silent")
+	}
 	return nil
 }
 
@@ -224,6 +233,19 @@ func TestOneChangeDoesNotFailItsBatch(t *testing.T) {
 		heard := atOnce(100, func(name string) error { _, err := w.declareQueue(name); return err })
 		if heard["ok"] != 99 || w.vhost().QueueCount() != 99 {
 			t.Errorf("there are %d queues, and the clients heard %v", w.vhost().QueueCount(), heard)
+		}
+	})
+}
+
+// TestABindingWhoseAnswerWasLostWaitsForTheOtherNodes: one that routes without it would confirm messages that no queue gets.
+func TestABindingWhoseAnswerWasLostWaitsForTheOtherNodes(t *testing.T) {
+	inCluster(t, func(w *world, store *etcdLike) {
+		w.allHeardOK(atOnce(50, func(name string) error { _, err := w.declareQueue(name); return err }))
+		store.mute.Store(true)
+		store.cutOff.Store(true)
+		heard := atOnce(50, w.subscribe("x"))
+		if made := w.vhost().Exchange("x").outgoing.Len(); made != 50 || heard["ok"] > 0 {
+			t.Errorf("there are %d bindings, and the clients heard %v", made, heard)
 		}
 	})
 }

@@ -186,15 +186,24 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	if err := e.catchUp(ctx); err != nil {
 		return unavailable(err)
 	}
-	err := e.inTurn(ctx, durable, plan, e.batchable)
-	if errors.Is(err, errAlone) {
-		err = e.inTurn(ctx, durable, plan, func(*Catalog, meta.Txn) bool { return false })
+	w := &editing{plan: plan, durable: durable}
+	err := e.inTurn(ctx, w)
+	if w.alone = errors.Is(err, errAlone); w.alone {
+		err = e.inTurn(ctx, w)
 	}
 	return err
 }
 
+// editing is an edit under way.
+type editing struct {
+	plan    func(*Catalog) (meta.Txn, error)
+	durable func(error)
+	alone   bool // its batch has failed
+	planned bool // it had ops at first. If it has none now, its own transaction may have done that, and nobody has waited for the other nodes
+}
+
 // inTurn waits for the turn, and plans until a plan is carried out: in a batch, or alone when all batches have ended.
-func (e *Editor) inTurn(ctx context.Context, durable func(error), plan func(*Catalog) (meta.Txn, error), batchable func(*Catalog, meta.Txn) bool) error {
+func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 	select {
 	case e.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -205,24 +214,26 @@ func (e *Editor) inTurn(ctx context.Context, durable func(error), plan func(*Cat
 	for again := true; again; {
 		e.batches.forgetEnded()
 		c := e.Catalog()
-		txn, err := plan(c)
+		txn, err := w.plan(c)
 		if err == nil {
 			err = e.checkReleased(txn.Ops)
 		}
+		w.planned = w.planned || len(txn.Ops) > 0
 		switch {
 		case err != nil:
 			return err
 		case len(txn.Ops) == 0:
 			leave()
-			e.spreadGuarded(ctx, txn.Guards)
-			e.commits.settled(durable)
-			return nil
-		case batchable(c, txn):
-			again, err = e.ride(member{ctx, c, txn}, durable, leave)
+			if err = e.spreadGuarded(ctx, txn.Guards, w.planned); err == nil {
+				e.commits.settled(w.durable)
+				return nil
+			}
+		case !w.alone && e.batchable(c, txn):
+			again, err = e.ride(member{ctx, c, txn}, w.durable, leave)
 		case len(e.batches) > 0:
 			err = e.batches[len(e.batches)-1].await(ctx)
 		default:
-			again, err = e.carryOut(ctx, c, txn, durable, leave)
+			again, err = e.carryOut(ctx, c, txn, w.durable, leave)
 		}
 		if errors.Is(err, errAlone) {
 			return err

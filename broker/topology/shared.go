@@ -31,13 +31,17 @@ func (e *Editor) catchUp(ctx context.Context) error {
 func there(revision int64) meta.Txn { return meta.Txn{Guards: []meta.Guard{{Revision: revision}}} }
 
 // spreadGuarded waits until all nodes know of what is there already: somebody else may have made it just now, and waits for the same.
-func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) {
+// It fails only if that has to be certain.
+func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard, certain bool) error {
 	if e.Others == nil {
-		return
+		return nil
 	}
 	for _, g := range guards {
-		_ = e.Others.Spread(ctx, g.Revision, false) // which does not fail
+		if err := e.Others.Spread(ctx, g.Revision, certain); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // savesMessages tells whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
