@@ -181,6 +181,12 @@ func RemoveMember(ctx context.Context, client *clientv3.Client, name string, sto
 	if stopped && slices.ContainsFunc(list.Members[at].PeerURLs, listens) {
 		return true, fmt.Errorf("node %s is running: stop it first", name)
 	}
-	_, err = client.MemberRemove(ctx, list.Members[at].ID)
-	return true, err
+	began := time.Now()
+	return true, again(ctx, votePause, "removing a member of etcd", func(context.Context) (bool, error) {
+		_, err := client.MemberRemove(ctx, list.Members[at].ID)
+		return !errors.Is(err, rpctypes.ErrUnhealthy) || time.Since(began) > settleTime, err
+	})
 }
+
+// settleTime is how long a removal is tried that etcd finds unsafe: it does not count on a member that it has been connected to for less than 5 s.
+const settleTime = 7 * time.Second

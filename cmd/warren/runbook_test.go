@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
@@ -82,7 +83,7 @@ func (c *trio) healthy(i, nodes int) {
 	c.t.Helper()
 	within(c.t, clusterPatience, fmt.Sprint("nothing is wrong with nodes: ", nodes), func() bool {
 		said, _ := c.ctl(i, "doctor")
-		return strings.HasPrefix(said, fmt.Sprintf("nothing is wrong with %d nodes", nodes))
+		return strings.HasPrefix(said, "nothing is wrong with "+english.Count(nodes, "node")+" and ")
 	})
 }
 

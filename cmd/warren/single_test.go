@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 // guide is nodes on one machine that are started as RabbitMQ's guide to clustering says: with one cookie file, and a name and a port each.
@@ -69,7 +71,7 @@ func (g *guide) healthy(name string, nodes int) {
 	g.t.Helper()
 	within(g.t, clusterPatience, fmt.Sprint("nothing is wrong with nodes: ", nodes), func() bool {
 		said, _ := g.exec("rabbitmqctl -q doctor -n " + name)
-		return strings.HasPrefix(said, fmt.Sprintf("nothing is wrong with %d nodes", nodes))
+		return strings.HasPrefix(said, "nothing is wrong with "+english.Count(nodes, "node")+" and ")
 	})
 }
 
