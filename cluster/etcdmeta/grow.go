@@ -182,7 +182,7 @@ func RemoveMember(ctx context.Context, client *clientv3.Client, name string, sto
 		return true, fmt.Errorf("node %s is running: stop it first", name)
 	}
 	began := time.Now()
-	return true, again(ctx, votePause, "removing a member of etcd", func(context.Context) (bool, error) {
+	return true, again(ctx, growPause, "removing a member of etcd", func(context.Context) (bool, error) {
 		_, err := client.MemberRemove(ctx, list.Members[at].ID)
 		return !errors.Is(err, rpctypes.ErrUnhealthy) || time.Since(began) > settleTime, err
 	})

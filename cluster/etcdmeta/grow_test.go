@@ -1,0 +1,47 @@
+package etcdmeta
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/rs/zerolog"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// TestAMemberIsRemovedRightAfterTheStart, when etcd does not count on the others yet.
+func TestAMemberIsRemovedRightAfterTheStart(t *testing.T) {
+	var options [3]EmbedOptions
+	var members []string
+	for i := range options {
+		options[i] = EmbedOptions{
+			Name: fmt.Sprint("n", i), Dir: t.TempDir(), ClientURL: "http://" + freeAddress(t), PeerURL: "http://" + freeAddress(t), Logger: zerolog.Nop(),
+		}
+		members = append(members, options[i].Name+"="+options[i].PeerURL)
+	}
+	var starts sync.WaitGroup
+	for _, o := range options {
+		o.Members = strings.Join(members, ",")
+		starts.Go(func() {
+			running, err := Embed(t.Context(), o)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			t.Cleanup(func() { running.Close() })
+		})
+	}
+	starts.Wait()
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{options[0].ClientURL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if found, err := RemoveMember(t.Context(), client, "n2", false); !found || err != nil {
+		t.Fatalf("found %v: %v", found, err)
+	}
+	if list, err := client.MemberList(t.Context(), clientv3.WithSerializable()); err != nil || len(list.Members) != 2 {
+		t.Errorf("the members are %v: %v", list, err)
+	}
+}
