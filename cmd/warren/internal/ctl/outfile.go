@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/warrenmq/warren/store"
 )
 
 // writeFile has fill write a file, and calls it only if the file can be written. The file is there when it is whole and on the disk, with its name. A link,
@@ -40,12 +42,8 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 // syncName returns when the entry of a file in its directory is on the disk.
 func syncName(name string) error {
 	target, err := filepath.EvalSymlinks(name)
-	var dir *os.File
 	if err == nil {
-		dir, err = os.Open(filepath.Dir(target))
-	}
-	if err == nil {
-		err = errors.Join(dir.Sync(), dir.Close())
+		err = store.SyncDir(filepath.Dir(target))
 	}
 	if err != nil {
 		return fmt.Errorf("%s is written, but may be gone after a power cut: %w", name, err)
