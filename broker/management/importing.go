@@ -107,6 +107,9 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := q.Editor.CatchUp(q.Context()); err != nil { // what is there is skipped
+		return nil, err
+	}
 	q.nameUnknown(d)
 	work := &importing{request: q}
 	for _, of := range allImported {
@@ -327,8 +330,10 @@ func (q *request) importQueue(o api.Object, w []string) error {
 	q.Catalog = q.Editor.Catalog()
 	if v := q.Catalog.VHost(w[0]); v == nil {
 		return topology.ErrNoVHost
-	} else if v.Queue(w[1]) != nil || strings.HasPrefix(w[1], "amq.") {
+	} else if strings.HasPrefix(w[1], "amq.") {
 		return nil
+	} else if have := v.Queue(w[1]); have != nil {
+		return q.Editor.AwaitSpread(q.Context(), have)
 	}
 	if w[1] == "" { // each import would make another
 		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")

@@ -1,6 +1,8 @@
 package management
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -63,4 +65,26 @@ func TestAClusterNamesTheFirstObjectThatIsRefused(t *testing.T) {
 	if n := w.Editor.Catalog().VHost("/").QueueCount(); n != 500 {
 		t.Errorf("there are %d queues", n)
 	}
+}
+
+// apart are other nodes of which it cannot be known what they have, or what they have changed.
+type apart struct{ newest, spread error }
+
+// Newest implements topology.Others.
+func (a apart) Newest(context.Context) error { return a.newest }
+
+// Spread implements topology.Others.
+func (a apart) Spread(context.Context, int64, bool) error { return a.spread }
+
+// TestAnImportSkipsNoQueueThatOtherNodesMayLack: an import before it may have been refused for them, or one of them may have deleted the queue.
+func TestAnImportSkipsNoQueueThatOtherNodesMayLack(t *testing.T) {
+	const file = `{"queues":[{"name":"q"}]}`
+	w, silence := newWorld(t), errors.New("nobody answers")
+	w.do(204, "POST", "/definitions/%2F", file)
+	for _, others := range []apart{{spread: silence}, {newest: silence}} {
+		w.Editor.Others = others
+		w.do(503, "POST", "/definitions/%2F", file)
+	}
+	w.Editor.Others = apart{}
+	w.do(204, "POST", "/definitions/%2F", file)
 }

@@ -316,6 +316,11 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	if m.NoWait {
 		return
 	}
+	r.endBurst()
+	if err := r.env.Editor.AwaitSpread(r.acting(), q); err != nil {
+		r.fail(c, asRefusal(err), m.ID())
+		return
+	}
 	slot := newSlot(c.number)
 	r.order(func(w *writer) { w.promise(slot) })
 	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,4 +98,27 @@ func declareExpiring(t *testing.T, n *node) (*piped, *protocol.QueueDeclare) {
 	p.send(1, declare)
 	want[*protocol.QueueDeclareOk](p)
 	return p, declare
+}
+
+// silentOthers are nodes of which it cannot be known what they have.
+type silentOthers struct{ slowOthers }
+
+// Spread implements topology.Others.
+func (*silentOthers) Spread(context.Context, int64, bool) error { return errors.New("nobody answers") }
+
+// TestNoDeclareOkForAQueueThatOtherNodesMayLack: they would confirm its messages and drop them.
+func TestNoDeclareOkForAQueueThatOtherNodesMayLack(t *testing.T) {
+	for _, passive := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true})
+			want[*protocol.QueueDeclareOk](p)
+			n.editor.Others = &silentOthers{}
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Passive: passive})
+			if closed := want[*protocol.ChannelClose](p); closed.ReplyCode != protocol.CodeResourceLocked {
+				t.Errorf("passive %v: %s", passive, closed.ReplyText)
+			}
+		})
+	}
 }

@@ -25,7 +25,7 @@ type etcdLike struct {
 	commits, spreads atomic.Int64
 	away             atomic.Bool
 	mute             atomic.Bool          // a transaction is made, and its answer lost
-	cutOff           atomic.Bool          // it cannot be known whether the other nodes have a change
+	cutOffAt         atomic.Int64         // it cannot be known whether the other nodes have a change behind this revision; 0: it can
 	before           func(meta.Txn) error // may refuse a transaction, or overtake it
 	pass             func(time.Duration)  // lets the test's own clock go on
 }
@@ -63,9 +63,9 @@ func (s *etcdLike) Commit(ctx context.Context, t meta.Txn, durable func(error)) 
 func (*etcdLike) Newest(context.Context) error { return nil }
 
 // Spread implements Others.
-func (s *etcdLike) Spread(_ context.Context, _ int64, certain bool) error {
+func (s *etcdLike) Spread(_ context.Context, revision int64, certain bool) error {
 	s.spreads.Add(1)
-	if certain && s.cutOff.Load() {
+	if last := s.cutOffAt.Load(); certain && last != 0 && revision > last {
 		return errors.New("too many nodes are silent")
 	}
 	return nil
@@ -242,10 +242,12 @@ func TestABindingWhoseAnswerWasLostWaitsForTheOtherNodes(t *testing.T) {
 	inCluster(t, func(w *world, store *etcdLike) {
 		w.allHeardOK(atOnce(50, func(name string) error { _, err := w.declareQueue(name); return err }))
 		store.mute.Store(true)
-		store.cutOff.Store(true)
-		heard := atOnce(50, w.subscribe("x"))
-		if made := w.vhost().Exchange("x").outgoing.Len(); made != 50 || heard["ok"] > 0 {
-			t.Errorf("there are %d bindings, and the clients heard %v", made, heard)
+		store.cutOffAt.Store(w.Catalog().Revision)
+		for _, which := range []string{"first", "second"} {
+			heard := atOnce(50, w.subscribe("x"))
+			if made := w.vhost().Exchange("x").outgoing.Len(); made != 50 || heard["ok"] > 0 {
+				t.Errorf("there are %d bindings, and the %s time the clients heard %v", made, which, heard)
+			}
 		}
 	})
 }

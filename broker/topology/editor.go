@@ -183,8 +183,8 @@ const editTime = 5 * time.Second
 func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catalog) (meta.Txn, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, editTime)
 	defer cancel()
-	if err := e.catchUp(ctx); err != nil {
-		return unavailable(err)
+	if err := e.CatchUp(ctx); err != nil {
+		return err
 	}
 	w := &editing{plan: plan, durable: durable}
 	err := e.inTurn(ctx, w)
@@ -199,7 +199,6 @@ type editing struct {
 	plan    func(*Catalog) (meta.Txn, error)
 	durable func(error)
 	alone   bool // its batch has failed
-	planned bool // it had ops at first. If it has none now, its own transaction may have done that, and nobody has waited for the other nodes
 }
 
 // inTurn waits for the turn, and plans until a plan is carried out: in a batch, or alone when all batches have ended.
@@ -218,13 +217,12 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 		if err == nil {
 			err = e.checkReleased(txn.Ops)
 		}
-		w.planned = w.planned || len(txn.Ops) > 0
 		switch {
 		case err != nil:
 			return err
 		case len(txn.Ops) == 0:
 			leave()
-			if err = e.spreadGuarded(ctx, txn.Guards, w.planned); err == nil {
+			if err = e.spreadGuarded(ctx, txn.Guards); err == nil {
 				e.commits.settled(w.durable)
 				return nil
 			}
@@ -369,10 +367,13 @@ func (v *VHost) guard() meta.Guard {
 // deleteKey removes a key if isThere finds what it stands for. existed tells whether it did.
 func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog) bool) (existed bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
-		if existed = isThere(c); !existed {
-			return meta.Txn{}, nil
+		txn := meta.Txn{Ops: []meta.Op{drop(k)}}
+		if existed = isThere(c); existed {
+			return txn, nil
+		} else if savesMessages(txn.Ops) { // it may have been removed a moment ago
+			return there(c.Newest), nil
 		}
-		return meta.Txn{Ops: []meta.Op{drop(k)}}, nil
+		return meta.Txn{}, nil
 	})
 	return existed, err
 }

@@ -19,27 +19,43 @@ type Others interface {
 	Spread(ctx context.Context, revision int64, certain bool) error
 }
 
-// catchUp waits until the Catalog has everything that anybody was told is done.
-func (e *Editor) catchUp(ctx context.Context) error {
+// CatchUp waits until the Catalog has everything that anybody was told is done.
+func (e *Editor) CatchUp(ctx context.Context) error {
 	if e.Others == nil {
 		return nil
 	}
-	return e.Others.Newest(ctx)
+	if err := e.Others.Newest(ctx); err != nil {
+		return unavailable(err)
+	}
+	return nil
 }
 
 // there is the plan of somebody who wants what is there already, since a revision.
 func there(revision int64) meta.Txn { return meta.Txn{Guards: []meta.Guard{{Revision: revision}}} }
 
-// spreadGuarded waits until all nodes know of what is there already: somebody else may have made it just now, and waits for the same.
-// It fails only if that has to be certain.
-func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard, certain bool) error {
+// spreadGuarded waits until all nodes know of what is there already: it may have been made just now, by somebody who waits for the same or
+// was refused for want of it.
+func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) error {
 	if e.Others == nil {
 		return nil
 	}
 	for _, g := range guards {
-		if err := e.Others.Spread(ctx, g.Revision, certain); err != nil {
+		if err := e.Others.Spread(ctx, g.Revision, true); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// AwaitSpread waits until all nodes know of a queue, so that it may be said to be there.
+func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
+	if e.Others == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, editTime)
+	defer cancel()
+	if err := e.Others.Spread(ctx, q.Revision, true); err != nil {
+		return unavailable(err)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ type elsewhere struct {
 	watch  func(meta.Event)
 	behind []meta.Event
 	unsure error // what asking says
-	spread []int64
+	spread map[bool][]int64 // by whether it had to be certain
 }
 
 // Load implements meta.Store.
@@ -50,9 +50,10 @@ func (s *elsewhere) Newest(context.Context) error {
 
 // Spread implements Others.
 func (s *elsewhere) Spread(_ context.Context, revision int64, certain bool) error {
-	if !certain {
-		s.spread = append(s.spread, revision)
+	if s.spread == nil {
+		s.spread = map[bool][]int64{}
 	}
+	s.spread[certain] = append(s.spread[certain], revision)
 	return nil
 }
 
@@ -115,8 +116,9 @@ func TestWhatIsThereIsThereForEverybody(t *testing.T) {
 	other.queue("q")
 	other.exchange("x", "fanout")
 	other.bind(to("x", "q", ""))
-	if want := []int64{queue, exchange, w.Catalog().Newest}; !slices.Equal(node.spread, want) {
-		t.Errorf("what is there is spread at %v, not %v", node.spread, want)
+	w.must(other.AwaitSpread(ctx, w.vhost().Queue("q")))
+	if want := []int64{queue, exchange, w.Catalog().Newest, queue}; !slices.Equal(node.spread[true], want) {
+		t.Errorf("what is there is spread at %v, not with certainty at %v", node.spread, want)
 	}
 }
 
@@ -216,9 +218,13 @@ func TestAClearedPolicyHasToReachAllNodes(t *testing.T) {
 		w := newWorld(t)
 		w.write(key(policySection(operator), "/", "p"), `{"pattern":"","apply-to":"queues","definition":{"max-length":1}}`)
 		node := &elsewhere{Memory: w.memory}
-		existed, err := openBeside(t, node).DeletePolicy(ctx, "/", "p", operator)
-		if w.must(err); !existed || len(node.spread) > 0 {
-			t.Errorf("operator %v: it existed %v, and was answered without certainty at %v", operator, existed, node.spread)
+		editor := openBeside(t, node)
+		for _, first := range []bool{true, false} { // the operator may not have been answered
+			node.spread = nil
+			existed, err := editor.DeletePolicy(ctx, "/", "p", operator)
+			if w.must(err); existed != first || !slices.Equal(node.spread[true], []int64{w.Catalog().Revision}) {
+				t.Errorf("operator %v, first %v: it existed %v, and was spread at %v", operator, first, existed, node.spread)
+			}
 		}
 	}
 }

@@ -150,6 +150,7 @@ func (c *current) run(ctx context.Context) {
 		if now := sinceBoot(); !sure || now-probed >= probeEvery {
 			probed = now
 			c.node.runs.Go(func() { c.probeEtcd(ctx) })
+			c.node.runs.Go(func() { c.node.metadata.settleAll(ctx) })
 		}
 	}
 }
@@ -258,22 +259,6 @@ func (c *current) Wait(stop <-chan struct{}, patience time.Duration) bool {
 			Msg("messages that are published without confirms are dropped, and others refused: this node cannot know whether its metadata are the newest")
 	}
 	return false
-}
-
-// spreadTo waits until nobody routes by a picture without a change. If that need not be certain, it is not waited for longer than a node may do so
-// that is silent, and does not fail.
-func (c *current) spreadTo(ctx context.Context, revision int64, certain bool) error {
-	if !certain {
-		short, cancel := context.WithTimeout(ctx, rights.Lasts)
-		defer cancel()
-		_ = c.rights.Spread(short, revision)
-		return nil
-	}
-	err := c.rights.Spread(ctx, revision)
-	if errors.Is(err, rights.ErrUnknown) {
-		c.node.Logger.Warn().Strs("silent", c.silent()).Msg("a change of the metadata cannot be answered: too many nodes do not answer")
-	}
-	return err
 }
 
 // silent gives the names of the nodes that hold groups and cannot be reached.

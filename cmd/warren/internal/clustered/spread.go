@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cluster/rights"
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
@@ -21,10 +22,11 @@ import (
 // Messages between nodes: what it is, 1 byte, and the revision, 8 bytes.
 type spread struct {
 	*etcdmeta.Store
-	node *Node
+	node     *Node
+	settling sync.Mutex // held by settleAll
 
 	mu      sync.Mutex // guards what follows
-	waited  int64      // all changes up to this revision were waited for; what was there at the start has been there for long enough
+	settled int64      // nobody routes by an older picture than this revision. That is taken for granted of what was there at the start
 	reached map[uint64]int64
 	slow    map[uint64]bool
 	rises   chan struct{} // closed when somebody has reached more
@@ -39,7 +41,7 @@ const (
 )
 
 func newSpread(store *etcdmeta.Store, n *Node) *spread {
-	return &spread{Store: store, node: n, waited: store.Changed(), reached: map[uint64]int64{}, slow: map[uint64]bool{}, rises: make(chan struct{})}
+	return &spread{Store: store, node: n, settled: store.Changed(), reached: map[uint64]int64{}, slow: map[uint64]bool{}, rises: make(chan struct{})}
 }
 
 // newestTime is how long a node may not have known whether its metadata are the newest, until nothing is answered by them.
@@ -56,29 +58,59 @@ func (s *spread) Newest(ctx context.Context) error {
 	return errOutdated
 }
 
-// Spread implements topology.Others. What need not be certain is waited for once, with all that is known by then.
+// Spread implements topology.Others.
 func (s *spread) Spread(ctx context.Context, revision int64, certain bool) error {
-	if !certain {
-		if revision <= s.hasWaited(0) {
-			return nil
-		}
-		revision = max(revision, s.Changed())
-	}
-	if !s.node.current.on() {
+	switch {
+	case revision <= s.settle(0):
+	case !s.node.current.on():
+		revision = max(revision, s.Changed()) // what is known by now is not waited for again
 		s.everywhere(ctx, revision)
-	} else if err := s.node.current.spreadTo(ctx, revision, certain); err != nil {
+		s.settle(revision)
+	case !certain: // not for longer than a silent node may route by an older picture
+		_ = s.within(ctx, revision, rights.Lasts)
+	default:
+		err := s.certainly(ctx, revision)
+		if errors.Is(err, rights.ErrUnknown) {
+			s.node.Logger.Warn().Strs("silent", s.node.current.silent()).Msg("a change of the metadata cannot be answered: too many nodes do not answer")
+		}
 		return err
 	}
-	s.hasWaited(revision)
 	return nil
 }
 
-// hasWaited notes that a change was waited for, and gives up to which revision all were.
-func (s *spread) hasWaited(revision int64) int64 {
+// certainly waits until nobody routes by a picture without a revision.
+func (s *spread) certainly(ctx context.Context, revision int64) error {
+	err := s.node.current.rights.Spread(ctx, revision)
+	if err == nil {
+		s.settle(revision)
+	}
+	return err
+}
+
+// within is certainly for a while.
+func (s *spread) within(ctx context.Context, revision int64, d time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	return s.certainly(ctx, revision)
+}
+
+// settleAllTime is more than a change takes to spread while most voters answer.
+const settleAllTime = 2 * rights.Lasts
+
+// settleAll finds out that all nodes have what others have changed. So that is still said to be there when most of them cannot be asked any more.
+func (s *spread) settleAll(ctx context.Context) {
+	if revision := s.Changed(); revision > s.settle(0) && s.node.current.on() && s.settling.TryLock() {
+		defer s.settling.Unlock()
+		_ = s.within(ctx, revision, settleAllTime) // it is tried again
+	}
+}
+
+// settle notes that all nodes have a revision, and gives the newest of which that is known.
+func (s *spread) settle(revision int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waited = max(s.waited, revision)
-	return s.waited
+	s.settled = max(s.settled, revision)
+	return s.settled
 }
 
 // everywhere waits until the nodes that can be reached have a revision.
