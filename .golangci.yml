@@ -190,7 +190,7 @@ linters:
              github.com/warrenmq/warren/store/scratch$]}
         cluster-etcdmeta:
           {list-mode: lax, files: ["**/cluster/etcdmeta/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/cluster/etcdmeta$, github.com/warrenmq/warren/store/meta$]}
+           allow: [github.com/warrenmq/warren/cluster/etcdmeta$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/pemfile$]}
         cluster-rights:
           {list-mode: lax, files: ["**/cluster/rights/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/rights$]}
@@ -277,10 +277,12 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-revocation:
           {list-mode: lax, files: ["**/broker/revocation/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/revocation$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/revocation$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
+             github.com/warrenmq/warren/store/pemfile$]}
         broker-truststore:
           {list-mode: lax, files: ["**/broker/truststore/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/truststore$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+           allow: [github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/truststore$, github.com/warrenmq/warren/store/meta$,
+             github.com/warrenmq/warren/store/oplog$]}
         broker-listen:
           {list-mode: lax, files: ["**/broker/listen/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/listen$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,

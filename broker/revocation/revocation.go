@@ -27,6 +27,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // Checker knows lists of revoked certificates. It is safe for concurrent use.
@@ -186,19 +188,23 @@ func readDirectory(dir string, before files) (files, error) {
 		}
 		text, err := os.ReadFile(path)
 		if err == nil {
-			found[path], err = parse(text)
+			found[path], err = parse(path, text)
 		}
 		if err != nil {
-			found[path], failed = before[path], fmt.Errorf("%s: %w", path, err)
+			found[path], failed = before[path], err
 		}
 	}
 	return found, failed
 }
 
-func parse(text []byte) (lists []*x509.RevocationList, err error) {
-	block, rest := pem.Decode(text)
-	if block == nil {
-		block, rest = &pem.Block{Type: "X509 CRL", Bytes: text}, nil
+// parse reads a list in DER, or any number of them in PEM.
+func parse(from string, text []byte) (lists []*x509.RevocationList, err error) {
+	block, rest := &pem.Block{Type: "X509 CRL", Bytes: text}, []byte(nil)
+	if bytes.Contains(text, []byte("-----BEGIN")) {
+		if text, err = pemfile.Clean(from, text); err != nil {
+			return nil, err
+		}
+		block, rest = pem.Decode(text)
 	}
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "X509 CRL" {
@@ -206,12 +212,9 @@ func parse(text []byte) (lists []*x509.RevocationList, err error) {
 		}
 		list, err := parseDER(block.Bytes)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w", from, err)
 		}
 		lists = append(lists, list)
-	}
-	if bytes.Contains(rest, []byte("-----BEGIN")) {
-		return nil, errors.New("the text is cut short")
 	}
 	return lists, nil
 }
@@ -260,5 +263,5 @@ func (c *Checker) fetch(url string) ([]*x509.RevocationList, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parse(text)
+	return parse(url, text)
 }

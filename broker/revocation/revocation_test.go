@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -107,6 +108,8 @@ func TestWhatAListSays(t *testing.T) {
 	i := newIssuer(t)
 	forged := i.list(time.Hour)
 	forged[len(forged)-1]++
+	text := func(der []byte) string { return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})) }
+	own, others := text(i.list(time.Hour)), text(forged)
 	for _, c := range []struct {
 		what               string
 		list               []byte
@@ -114,6 +117,7 @@ func TestWhatAListSays(t *testing.T) {
 	}{
 		{"current", i.list(time.Hour), "in revoked", "in revoked"},
 		{"of version 1", i.firstVersion(), "in revoked", "in revoked"},
+		{"joined from files with byte order marks", []byte("\uFEFF" + others + "\uFEFF" + own + others), "in revoked", "in revoked"},
 		{"out of date", i.list(-time.Hour), "unknown revoked", "in revoked"},
 		{"only what has changed", i.list(time.Hour, pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}), "unknown revoked", "in revoked"},
 		{"forged", forged, "unknown unknown", "in in"},
@@ -140,11 +144,12 @@ func TestAListHoldsWhileTheNextCannotBeRead(t *testing.T) {
 	})
 	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.certificate.Raw}), pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
 	files, server := &Checker{Directories: []string{i.dir}}, &Checker{Fetch: true}
-	for _, written := range []int{len(text), 0, len(text) - 40} {
-		i.write(text[:written])
+	cut := text[:len(text)-40]
+	for _, written := range [][]byte{text, nil, cut, slices.Concat(cut, []byte("\n"), text[:bytes.LastIndex(text, []byte("-----BEGIN"))])} {
+		i.write(written)
 		for _, c := range []*Checker{files, server} {
 			if got := i.verdicts(c); got != "in revoked" {
-				t.Errorf("fetched %v, %d bytes written: %s", c.Fetch, written, got)
+				t.Errorf("fetched %v, %d bytes written: %s", c.Fetch, len(written), got)
 			}
 			age(c)
 		}

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/warrenmq/warren/broker/plaintext"
 )
 
 // Source is where certificates come from.
@@ -142,7 +144,7 @@ func (s *Store) tell(err error, told map[string]bool) {
 
 // parse reads the one certificate that a text holds.
 func parse(text []byte) (*x509.Certificate, error) {
-	block, rest := pem.Decode(text)
+	block, rest := pem.Decode(plaintext.Of(text))
 	if block == nil || block.Type != "CERTIFICATE" || strings.TrimSpace(string(rest)) != "" {
 		return nil, errors.New("wants one certificate as PEM, and nothing else")
 	}

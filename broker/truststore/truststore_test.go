@@ -67,6 +67,7 @@ func TestADirectory(t *testing.T) {
 	}{
 		{nil, false, false},
 		{map[string]string{"one.pem": text}, true, false},
+		{map[string]string{"one.pem": "\uFEFF" + strings.ReplaceAll(text, "\n", "\r\n")}, true, false},
 		{map[string]string{"one.pem": text, "two.pem": other, "notes": "none"}, true, true},
 		{map[string]string{"two.pem": other, "notes": "none"}, false, true},
 		{map[string]string{"one.pem": text + other, "notes": "none"}, false, false},

@@ -24,6 +24,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // CanEmbed tells whether this build has an etcd of its own.
@@ -163,6 +165,9 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		c.ClusterState = embed.ClusterStateFlagExisting
 	}
 	if t := o.TLS; t != nil {
+		if err := cmp.Or(pemfile.Unmarked(t.CertFile), pemfile.Unmarked(t.KeyFile), pemfile.Unmarked(t.CAFile)); err != nil {
+			return nil, fmt.Errorf("the embedded etcd cannot read %w", err)
+		}
 		c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile, c.ClientTLSInfo.TrustedCAFile = t.CertFile, t.KeyFile, t.CAFile
 		c.ClientTLSInfo.ClientCertAuth = true
 		c.PeerTLSInfo = c.ClientTLSInfo

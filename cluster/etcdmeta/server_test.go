@@ -79,3 +79,18 @@ func TestWhatCannotBeOpenedIsNotTakenForMissing(t *testing.T) {
 		t.Errorf("it has %d pairs", got)
 	}
 }
+
+// TestAByteOrderMarkIsNamed: etcd would skip the block behind it, and say only that it finds none or does not trust another member.
+func TestAByteOrderMarkIsNamed(t *testing.T) {
+	const block = "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n"
+	plain, marked := filepath.Join(t.TempDir(), "plain.pem"), filepath.Join(t.TempDir(), "marked.pem")
+	if err := errors.Join(os.WriteFile(plain, []byte(block), 0o600), os.WriteFile(marked, []byte(block+"\uFEFF"+block), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, files := range []EmbedTLS{{marked, plain, plain}, {plain, marked, plain}, {plain, plain, marked}} {
+		o := EmbedOptions{Name: "n1", Dir: t.TempDir(), ClientURL: "https://127.0.0.1:1", PeerURL: "https://127.0.0.1:2", TLS: &files}
+		if _, err := o.config(); err == nil || !strings.Contains(err.Error(), "marked.pem:3: the line begins with a byte order mark") {
+			t.Errorf("%v: %v", files, err)
+		}
+	}
+}

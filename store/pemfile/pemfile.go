@@ -18,12 +18,18 @@ import (
 
 const begin, byteOrderMark = "-----BEGIN", "\uFEFF"
 
-// Read gives the text of a file, without the byte order marks that editors put before each of the files that it was joined from.
+// Read gives the text of a file, as Clean does.
 func Read(file string) ([]byte, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+	return Clean(file, text)
+}
+
+// Clean checks the blocks of a text, and takes out the byte order marks that editors put before each of the files that it was joined from.
+// Its error begins with where the text is from.
+func Clean(from string, text []byte) ([]byte, error) {
 	text = bytes.ReplaceAll(text, []byte(byteOrderMark+begin), []byte(begin))
 	var block []byte // from a line that begins one to the next such line
 	first, number := 0, 0
@@ -39,9 +45,18 @@ func Read(file string) ([]byte, error) {
 		}
 	}
 	if !whole(block) {
-		return nil, fmt.Errorf("%s:%d: the block that begins here is cut short or damaged", file, first)
+		return nil, fmt.Errorf("%s:%d: the block that begins here is cut short or damaged", from, first)
 	}
 	return text, nil
+}
+
+// Unmarked refuses a file with a byte order mark, for those who read it themselves and would skip the block behind that.
+func Unmarked(file string) error {
+	text, err := os.ReadFile(file)
+	if before, _, marked := bytes.Cut(text, []byte(byteOrderMark+begin)); marked {
+		return fmt.Errorf("%s:%d: the line begins with a byte order mark: save the file without it", file, 1+bytes.Count(before, []byte("\n")))
+	}
+	return err
 }
 
 // whole tells whether a text that begins a block has all of it. Nil begins none.
