@@ -414,3 +414,34 @@ func TestJoiningEndsWithItsContext(t *testing.T) {
 		t.Error("it has joined nobody")
 	}
 }
+
+// TestATokenThatIsBeingWrittenStays: nodes that come by the cookie get their tokens at the same time. What a crash left goes later.
+func TestATokenThatIsBeingWrittenStays(t *testing.T) {
+	s := newSigner(t)
+	s.token(t)
+	begun := filepath.Join(s.Dir.tokens(), ".new-1")
+	if err := os.WriteFile(begun, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.token(t)
+	if _, err := os.Stat(begun); err != nil {
+		t.Error("the file of another token is taken away:", err)
+	}
+
+	if err := os.Chtimes(begun, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	s.pass(2 * time.Hour) // all have ended, and everybody who comes removes them
+	var asking sync.WaitGroup
+	for range slotsMax {
+		asking.Go(func() {
+			if _, err := s.Dir.NewToken(s.authority, s.time(), time.Hour); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	asking.Wait()
+	if left, err := os.ReadDir(s.Dir.tokens()); err != nil || len(left) != slotsMax {
+		t.Errorf("%d files are left of %d tokens: %v", len(left), slotsMax, err)
+	}
+}

@@ -132,13 +132,16 @@ func readFile(file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
+// unfinished begins the name of a file until all is in it.
+const unfinished = ".new-"
+
 // WriteFile makes a file appear with all it holds, so that it outlives a power cut. Its directory is made if need be.
 func WriteFile(file string, data []byte) error {
 	dir := filepath.Dir(file)
 	if err := store.MakeDir(dir, 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, ".new-*") // which only its user may read
+	f, err := os.CreateTemp(dir, unfinished+"*") // which only its user may read
 	if err != nil {
 		return err
 	}

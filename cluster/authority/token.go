@@ -86,12 +86,27 @@ func (d Dir) forget(now time.Time) error {
 		return nil
 	}
 	for _, entry := range list {
-		if s, err := d.stored(entry.Name()); err == nil && now.Before(s.Ends) {
+		if !d.isSpent(entry, now) {
 			continue
 		}
-		err = errors.Join(err, os.Remove(filepath.Join(d.tokens(), entry.Name())))
+		if failed := os.Remove(filepath.Join(d.tokens(), entry.Name())); !errors.Is(failed, os.ErrNotExist) { // else another was quicker
+			err = errors.Join(err, failed)
+		}
 	}
 	return err
+}
+
+// writeTime is more than it takes to write a token.
+const writeTime = time.Minute
+
+// isSpent tells whether a file may go. One that is new, and does not have its name yet, is being written, perhaps by another process.
+func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
+	if strings.HasPrefix(file.Name(), unfinished) {
+		info, err := file.Info()
+		return err == nil && time.Since(info.ModTime()) > writeTime
+	}
+	s, err := d.stored(file.Name())
+	return err != nil || !now.Before(s.Ends)
 }
 
 // Revoke ends all tokens that were given out.
