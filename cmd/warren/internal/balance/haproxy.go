@@ -1,10 +1,8 @@
 package balance
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -81,13 +79,13 @@ type service struct {
 	follows bool // whether a node serves is what the service amqp finds, where the node has that
 }
 
-// Write writes the configuration.
-func (h *HAProxy) Write(w io.Writer) error {
+// Config gives the configuration.
+func (h *HAProxy) Config() (string, error) {
 	if len(h.Nodes) == 0 {
-		return errors.New("the cluster has no running node that clients could be sent to")
+		return "", errors.New("the cluster has no running node that clients could be sent to")
 	}
 	if h.Zone != "" && !slices.ContainsFunc(h.Nodes, func(n Node) bool { return n.Zone == h.Zone }) {
-		return fmt.Errorf("no running node is in the zone %q", h.Zone)
+		return "", fmt.Errorf("no running node is in the zone %q", h.Zone)
 	}
 	amqps := service{name: "amqps", bind: 5671, port: func(n *Node) int { return n.AMQPS }, proxy: h.Proxy, follows: true}
 	if h.Certificate != "" {
@@ -102,22 +100,21 @@ func (h *HAProxy) Write(w io.Writer) error {
 		return !slices.ContainsFunc(h.Nodes, func(n Node) bool { return s.port(&n) != 0 })
 	})
 	if len(services) == 0 {
-		return errors.New("no node of the cluster listens for clients")
+		return "", errors.New("no node of the cluster listens for clients")
 	}
-	var out bytes.Buffer
+	var out strings.Builder
 	fmt.Fprintf(&out, proxyHead, line(h.Cluster), HealthPort, services[0].name)
 	for i := range services {
 		h.listen(&out, &services[i])
 	}
-	_, err := w.Write(out.Bytes())
-	return err
+	return out.String(), nil
 }
 
 // line is what a user has named, in a comment.
 func line(name string) string { return fmt.Sprintf("%.200q", name) }
 
 // listen writes a service: nodes outside the preferred zone are its reserve.
-func (h *HAProxy) listen(out *bytes.Buffer, s *service) {
+func (h *HAProxy) listen(out *strings.Builder, s *service) {
 	var servers strings.Builder
 	reserve := false
 	for i := range h.Nodes {

@@ -1,10 +1,8 @@
 package balance
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 )
@@ -36,24 +34,24 @@ type Keepalived struct {
 	Peers     []string // the other balancers; empty: they find each other by multicast
 }
 
-// Write writes the configuration.
-func (k *Keepalived) Write(w io.Writer) error {
+// Config gives the configuration.
+func (k *Keepalived) Config() (string, error) {
 	if len(k.Addresses) == 0 {
-		return errors.New("which addresses shall move? Such as --address 192.168.1.100/24")
+		return "", errors.New("which addresses shall move? Such as --address 192.168.1.100/24")
 	}
 	if len(k.Addresses) > mostRouters {
-		return fmt.Errorf("--address: no more than %d addresses can move in a network", mostRouters)
+		return "", fmt.Errorf("--address: no more than %d addresses can move in a network", mostRouters)
 	}
 	if k.Number != 1 && k.Number != 2 {
-		return errors.New("--number: two balancers are partners, this one is 1 or 2")
+		return "", errors.New("--number: two balancers are partners, this one is 1 or 2")
 	}
-	var out bytes.Buffer
+	var out strings.Builder
 	fmt.Fprintf(&out, moverHead, HealthPort)
 	routers := map[int]bool{}
 	for i, address := range k.Addresses {
 		ip, _, err := net.ParseCIDR(address)
 		if err != nil {
-			return fmt.Errorf("--address %q: it is an address with the length of its network, such as 192.168.1.100/24", address)
+			return "", fmt.Errorf("--address %q: it is an address with the length of its network, such as 192.168.1.100/24", address)
 		}
 		priority := 100
 		if i%2 == k.Number-1 {
@@ -63,15 +61,14 @@ func (k *Keepalived) Write(w io.Writer) error {
 	}
 	for _, peer := range k.Peers {
 		if net.ParseIP(peer) == nil {
-			return fmt.Errorf("--peers %q: it is the address of the other balancer", peer)
+			return "", fmt.Errorf("--peers %q: it is the address of the other balancer", peer)
 		}
 	}
-	_, err := w.Write(out.Bytes())
-	return err
+	return out.String(), nil
 }
 
 // instance writes an address that moves.
-func (k *Keepalived) instance(out *bytes.Buffer, number, router, priority int, address string) {
+func (k *Keepalived) instance(out *strings.Builder, number, router, priority int, address string) {
 	peers := ""
 	if len(k.Peers) > 0 {
 		peers = "    unicast_peer {\n        " + strings.Join(k.Peers, "\n        ") + "\n    }\n"

@@ -1,7 +1,6 @@
 package balance
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -17,13 +16,13 @@ func TestPairsHaveRoutersOfTheirOwn(t *testing.T) {
 		"fd00::a:1/64,fd00::b:1/64":               "[1 2]",
 	} {
 		for number := 1; number <= 2; number++ {
-			var out bytes.Buffer
 			k := Keepalived{Interface: "eth0", Number: number, Addresses: strings.Split(addresses, ",")}
-			if err := k.Write(&out); err != nil {
+			config, err := k.Config()
+			if err != nil {
 				t.Fatal(err)
 			}
 			var routers []string
-			for _, m := range regexp.MustCompile(`virtual_router_id (\d+)`).FindAllStringSubmatch(out.String(), -1) {
+			for _, m := range regexp.MustCompile(`virtual_router_id (\d+)`).FindAllStringSubmatch(config, -1) {
 				routers = append(routers, m[1])
 			}
 			if got := fmt.Sprint(routers); got != want {

@@ -38,29 +38,27 @@ func balancerConfig(c *call) (output, error) {
 }
 
 // balancer makes the configuration for the cluster as it is. See haproxy for known.
-func (c *call) balancer(known map[string]balance.Node) (string, error) {
-	var text bytes.Buffer
-	var err error
+func (c *call) balancer(known map[string]balance.Node) (text string, err error) {
 	switch c.args[0] {
 	case "haproxy":
 		var h *balance.HAProxy
 		if h, err = c.haproxy(known); err != nil {
 			return "", err
 		}
-		err = h.Write(&text)
+		text, err = h.Config()
 	case "keepalived":
 		k := &balance.Keepalived{Interface: cmp.Or(c.more["interface"], "eth0"), Number: 1, Addresses: list(c.more["address"]), Peers: list(c.more["peers"])}
 		if n := c.more["number"]; n != "" {
 			k.Number, _ = strconv.Atoi(n) // what is no number is none of the two
 		}
-		err = k.Write(&text)
+		text, err = k.Config()
 	default:
 		return "", fail(exitUsage, "there are configurations for haproxy and for keepalived, not for %q", c.args[0])
 	}
 	if err != nil {
 		return "", fail(exitData, "%v", err)
 	}
-	return text.String(), nil
+	return text, nil
 }
 
 func list(text string) []string {
@@ -96,7 +94,7 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 // balanced is the node as a balancer sees it.
 func (n *nodeOf) balanced(listeners []listener) balance.Node {
 	host, _, _ := net.SplitHostPort(n.Address) // a node that is alone has none
-	b := balance.Node{Name: n.Name, Zone: n.Zone}
+	ports := map[string]int{}
 	for _, l := range listeners {
 		if l.Node != n.Name {
 			continue
@@ -104,19 +102,12 @@ func (n *nodeOf) balanced(listeners []listener) balance.Node {
 		if ip := net.ParseIP(l.IP); ip != nil && !ip.IsUnspecified() { // it listens there alone
 			host = l.IP
 		}
-		switch l.Protocol {
-		case "amqp":
-			b.AMQP = l.Port
-		case "amqp/ssl":
-			b.AMQPS = l.Port
-		case "http":
-			b.HTTP = l.Port
-		case "https":
-			b.HTTPS = l.Port
-		}
+		ports[l.Protocol] = l.Port
 	}
-	b.Host = cmp.Or(host, "127.0.0.1")
-	return b
+	return balance.Node{
+		Name: n.Name, Zone: n.Zone, Host: cmp.Or(host, "127.0.0.1"),
+		AMQP: ports["amqp"], AMQPS: ports["amqp/ssl"], HTTP: ports["http"], HTTPS: ports["https"],
+	}
 }
 
 // replace replaces the file, and has the balancer read it.
