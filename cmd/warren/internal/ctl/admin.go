@@ -71,7 +71,7 @@ func runAdmin(i Invocation) int {
 			err = a.run(rest)
 		}
 	}
-	var wrong *adminUsage
+	var wrong adminUsage
 	switch {
 	case errors.As(err, &wrong):
 		fmt.Fprintf(i.Stderr, "\nERROR: %s\n\nrabbitmqadmin --help for help\n\n", err)
@@ -81,10 +81,8 @@ func runAdmin(i Invocation) int {
 		return 1
 	case flags["version"] != "":
 		fmt.Fprintln(i.Stdout, "rabbitmqadmin of", i.Version)
-		return 0
 	case flags["help"] != "" || len(rest) > 0 && rest[0] == "help":
 		fmt.Fprint(i.Stdout, adminHelp)
-		return 0
 	case len(rest) == 0:
 		fmt.Fprint(i.Stderr, adminHelp)
 		return 1
@@ -118,11 +116,11 @@ func adminOptions(args []string) (flags map[string]string, rest []string, err er
 }
 
 // adminUsage is what is wrong with the command line.
-type adminUsage struct{ text string }
+type adminUsage string
 
-func (u *adminUsage) Error() string { return u.text }
+func (u adminUsage) Error() string { return string(u) }
 
-func usage(format string, args ...any) error { return &adminUsage{fmt.Sprintf(format, args...)} }
+func usage(format string, args ...any) error { return adminUsage(fmt.Sprintf(format, args...)) }
 
 // adminTimeout is how long a request may take, if --timeout does not say.
 const adminTimeout = 2 * time.Minute
@@ -241,17 +239,10 @@ func (a *admin) explain(err error) error {
 	return err
 }
 
-// say tells what was done.
-func (a *admin) say(format string, args ...any) {
-	if !a.quiet {
+// done tells what was done, unless there is an error, which it gives back.
+func (a *admin) done(err error, format string, args ...any) error {
+	if err == nil && !a.quiet {
 		fmt.Fprintf(a.Stdout, format+"\n", args...)
-	}
-}
-
-// done says a text unless there is an error, which it gives back.
-func (a *admin) done(err error, text string) error {
-	if err == nil {
-		a.say("%s", text)
 	}
 	return err
 }
@@ -375,11 +366,8 @@ func (a *admin) export() error {
 		_, err := fmt.Fprintf(a.Stdout, "%s\n", raw)
 		return err
 	}
-	if err := writeFile(a.names[0], 0o600, content(raw)); err != nil {
-		return err
-	}
-	a.say("Exported definitions for %s to %q", a.where(), a.names[0])
-	return nil
+	err := writeFile(a.names[0], 0o600, content(raw))
+	return a.done(err, "Exported definitions for %s to %q", a.where(), a.names[0])
 }
 
 // definitions is the path of those of the vhost, or of all if none is named.
@@ -414,9 +402,6 @@ func (a *admin) load() error {
 		return err
 	}
 
-	if err := a.client.do(http.MethodPost, a.definitions(), text, nil); err != nil {
-		return err
-	}
-	a.say("Uploaded definitions from %q to %s. The import process may take some time. Consult server logs to track progress.", a.where(), a.names[0])
-	return nil
+	err = a.client.do(http.MethodPost, a.definitions(), text, nil)
+	return a.done(err, "Uploaded definitions from %q to %s. The import process may take some time. Consult server logs to track progress.", a.where(), a.names[0])
 }

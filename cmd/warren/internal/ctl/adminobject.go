@@ -12,25 +12,26 @@ import (
 
 // kind is a noun of rabbitmqadmin: where it is in the API, and what it takes.
 type kind struct {
-	path []string          // of the API: a word, or {key}
-	body map[string]string // further keys with their defaults; "" is none
-	must []string          // keys of the body that must be given
+	under string            // the first word of its path
+	keys  []string          // whose values are the others
+	body  map[string]string // further keys with their defaults; "" is none
+	must  []string          // keys of the body that must be given
 }
 
 var kinds = map[string]kind{
-	"queue":    {path: []string{"queues", "{vhost}", "{name}"}, body: map[string]string{"auto_delete": "false", "durable": "true", "arguments": "{}", "node": ""}},
-	"exchange": {path: []string{"exchanges", "{vhost}", "{name}"}, body: map[string]string{"type": "", "auto_delete": "false", "durable": "true", "internal": "false", "arguments": "{}"}, must: []string{"type"}},
-	"vhost":    {path: []string{"vhosts", "{name}"}, body: map[string]string{"tracing": "", "description": "", "tags": "", "default_queue_type": ""}},
-	"user":     {path: []string{"users", "{name}"}, body: map[string]string{"password": "", "password_hash": "", "hashing_algorithm": "", "tags": ""}, must: []string{"tags"}},
-	"permission": {path: []string{"permissions", "{vhost}", "{user}"}, body: map[string]string{"configure": "", "write": "", "read": ""},
+	"queue":    {under: "queues", keys: []string{"vhost", "name"}, body: map[string]string{"auto_delete": "false", "durable": "true", "arguments": "{}", "node": ""}},
+	"exchange": {under: "exchanges", keys: []string{"vhost", "name"}, body: map[string]string{"type": "", "auto_delete": "false", "durable": "true", "internal": "false", "arguments": "{}"}, must: []string{"type"}},
+	"vhost":    {under: "vhosts", keys: []string{"name"}, body: map[string]string{"tracing": "", "description": "", "tags": "", "default_queue_type": ""}},
+	"user":     {under: "users", keys: []string{"name"}, body: map[string]string{"password": "", "password_hash": "", "hashing_algorithm": "", "tags": ""}, must: []string{"tags"}},
+	"permission": {under: "permissions", keys: []string{"vhost", "user"}, body: map[string]string{"configure": "", "write": "", "read": ""},
 		must: []string{"configure", "write", "read"}},
-	"parameter": {path: []string{"parameters", "{component}", "{vhost}", "{name}"}, body: map[string]string{"value": ""}, must: []string{"value"}},
-	"policy": {path: []string{"policies", "{vhost}", "{name}"}, body: map[string]string{"pattern": "", "definition": "", "priority": "0", "apply-to": ""},
+	"parameter": {under: "parameters", keys: []string{"component", "vhost", "name"}, body: map[string]string{"value": ""}, must: []string{"value"}},
+	"policy": {under: "policies", keys: []string{"vhost", "name"}, body: map[string]string{"pattern": "", "definition": "", "priority": "0", "apply-to": ""},
 		must: []string{"pattern", "definition"}},
-	"operator_policy": {path: []string{"operator-policies", "{vhost}", "{name}"}, body: map[string]string{"pattern": "", "definition": "", "priority": "0", "apply-to": ""},
+	"operator_policy": {under: "operator-policies", keys: []string{"vhost", "name"}, body: map[string]string{"pattern": "", "definition": "", "priority": "0", "apply-to": ""},
 		must: []string{"pattern", "definition"}},
-	"vhost_limit": {path: []string{"vhost-limits", "{vhost}", "{name}"}, body: map[string]string{"value": ""}, must: []string{"value"}},
-	"user_limit":  {path: []string{"user-limits", "{user}", "{name}"}, body: map[string]string{"value": ""}, must: []string{"value"}},
+	"vhost_limit": {under: "vhost-limits", keys: []string{"vhost", "name"}, body: map[string]string{"value": ""}, must: []string{"value"}},
+	"user_limit":  {under: "user-limits", keys: []string{"user", "name"}, body: map[string]string{"value": ""}, must: []string{"value"}},
 }
 
 // decoders say which keys hold no text.
@@ -47,43 +48,36 @@ func decoded(text string) (any, error) {
 	return value, nil
 }
 
-// place is the path of what a noun means, with the values in it, and the keys of these.
-func (a *admin) place(noun string) (string, []string, error) {
+// place is the path of what a noun means, with the values in it.
+func (a *admin) place(noun string) (string, error) {
 	k, known := kinds[noun]
 	if !known {
-		return "", nil, usage("Type %s not recognised", noun)
+		return "", usage("Type %s not recognised", noun)
 	}
-	var words, used []string
-	for _, w := range k.path {
-		key, isKey := strings.CutPrefix(w, "{")
-		if !isKey {
-			words = append(words, w)
-			continue
-		}
-		key = strings.TrimSuffix(key, "}")
-		used = append(used, key)
+	words := []string{k.under}
+	for _, key := range k.keys {
 		value := a.values[key]
 		if key == "vhost" {
 			value = a.host()
 		}
 		if value == "" {
-			return "", nil, usage("mandatory argument %q is required", key)
+			return "", usage("mandatory argument %q is required", key)
 		}
 		words = append(words, value)
 	}
-	return api(words...), used, nil
+	return api(words...), nil
 }
 
 func (a *admin) declare(noun string) error {
 	if noun == "binding" {
 		return a.bind()
 	}
-	path, used, err := a.place(noun)
+	path, err := a.place(noun)
 	if err != nil {
 		return err
 	}
 	k := kinds[noun]
-	if err := a.only(slices.Concat(sorted(k.body), used, []string{"queue_type"})...); err != nil {
+	if err := a.only(slices.Concat(sorted(k.body), k.keys, []string{"queue_type"})...); err != nil {
 		return err
 	}
 	if _, err := a.want(k.must...); err != nil {
@@ -111,7 +105,7 @@ func (a *admin) declare(noun string) error {
 		}
 		arguments["x-queue-type"] = t
 	}
-	return a.done(a.client.put(path, body), noun+" declared")
+	return a.done(a.client.put(path, body), "%s declared", noun)
 }
 
 func (a *admin) bind() error {
@@ -150,7 +144,7 @@ func (a *admin) gone(err error, text string) error {
 	if a.values["idempotently"] == "true" {
 		err = ignoreMissing(err)
 	}
-	return a.done(err, text)
+	return a.done(err, "%s", text)
 }
 
 // boundAt is the path of a binding. The first version names it by its properties_key, the second by its routing key and its arguments.
@@ -187,11 +181,11 @@ func (a *admin) toRemove(noun string) (string, error) {
 	if noun == "binding" {
 		return a.boundAt()
 	}
-	path, used, err := a.place(noun)
+	path, err := a.place(noun)
 	if err != nil {
 		return "", err
 	}
-	return path, a.only(append(used, "idempotently")...)
+	return path, a.only(append([]string{"idempotently"}, kinds[noun].keys...)...)
 }
 
 func (a *admin) close(noun string) error {
@@ -280,8 +274,7 @@ func (a *admin) display(rows []object, columns []string) error {
 		return a.long(columns, texts)
 	}
 	if len(rows) == 0 {
-		a.say("No items")
-		return nil
+		return a.done(nil, "No items")
 	}
 	return writeBox(a.Stdout, columns, texts, true)
 }
