@@ -100,16 +100,11 @@ func (c *call) byCookie(member nodeOf, timeout time.Duration) (*client, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the cookie does not reach it: %w. It needs the same cookie, and listens where it does for AMQP; another port is written NAME@HOST:PORT",
 			cmp.Or(errors.Unwrap(err), err))
-	case name != "" && there != name && there+"@"+hostOf(name) != name:
+	case name != "" && there != name && there+"@"+nodes.Host(name) != name:
 		return nil, fmt.Errorf("the node at %s is called %s", address, there)
 	}
 	c.options.node = there
 	return far, nil
-}
-
-func hostOf(node string) string {
-	_, host, _ := strings.Cut(node, "@")
-	return host
 }
 
 // cookie is that of the command line, or else of the settings.

@@ -72,7 +72,7 @@ func Read(v *settings.Values) *Plan {
 	}
 	p.Defaults = map[string]string{"node_name": p.Self}
 	if !v.Said("cluster_listen") {
-		p.chooseAddresses(v, p.named(), hostOf(p.Self))
+		p.chooseAddresses(v, p.named(), nodes.Host(p.Self))
 	}
 	p.Obstacle = cmp.Or(p.Obstacle, contradiction(v))
 	return p
@@ -83,17 +83,12 @@ func ByHand(v *settings.Values, ip string) *Plan {
 	p := &Plan{Self: settings.WithHost(v.Text("node_name")), Defaults: map[string]string{}}
 	ip = cmp.Or(v.Text("distribution.listener.interface"), ip)
 	if ip == "" || net.ParseIP(ip).IsUnspecified() {
-		p.chooseAddresses(v, "0.0.0.0", hostOf(p.Self))
+		p.chooseAddresses(v, "0.0.0.0", nodes.Host(p.Self))
 	} else {
 		p.chooseAddresses(v, ip, ip)
 	}
 	p.Obstacle = cmp.Or(p.Obstacle, contradiction(v))
 	return p
-}
-
-func hostOf(node string) string {
-	_, host, _ := strings.Cut(node, "@")
-	return host
 }
 
 // ownName is what RabbitMQ would call the node.
@@ -167,7 +162,7 @@ const (
 
 // named is the interface that the node's name means: all, unless its host is one of them.
 func (p *Plan) named() string {
-	host := hostOf(p.Self)
+	host := nodes.Host(p.Self)
 	if _, err := netip.ParseAddr(host); err == nil {
 		return host
 	} else if host == "localhost" {

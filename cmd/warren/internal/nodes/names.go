@@ -10,6 +10,12 @@ import (
 // usualPort is where RabbitMQ's nodes listen for each other.
 const usualPort = "25672"
 
+// Host is that of NAME@HOST, "" if none is written.
+func Host(node string) string {
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
 // Called tells whether a node on this machine is meant by a name, NAME[@HOST]. As in RabbitMQ, a name without a host is one of this machine.
 func Called(node, wanted string) bool {
 	name, host, _ := strings.Cut(node, "@")
