@@ -36,7 +36,7 @@ const variableURL = "WARREN_URL"
 
 // connect finds the broker: by --url, by the variable, over the local socket.
 func connect(c *call) (*client, error) {
-	timeout, address := duration(c.seconds()), cmp.Or(c.url, c.Getenv(variableURL))
+	timeout, address := duration(c.seconds()), cmp.Or(c.more["url"], c.Getenv(variableURL))
 	if c.cmd.offline {
 		return nil, nil
 	}
@@ -307,9 +307,7 @@ func answering(c *call) error {
 // node gives the name of the node that answers, and checks that it is the one that is meant.
 func (c *call) node() (string, error) {
 	if c.client.nodeName == "" {
-		var o struct {
-			Node string `json:"node"`
-		}
+		var o struct{ Node string }
 		if err := c.client.get(api("overview"), &o); err != nil {
 			if c.client.relayTo != "" && status(err) == http.StatusServiceUnavailable {
 				err = failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v", c.client.relayTo, err)

@@ -43,7 +43,7 @@ var clusterCommands = []*command{
 	{name: "transfer_leadership", group: clusterGroup, args: "<group> <node>", least: 2, most: 2, help: "Makes a member the leader of a group, for good",
 		tools: queues, banner: says("Group {1} goes to {2} ..."),
 		run: request(http.MethodPost, "warren/groups/{1}/leader/{2}", exitData)},
-	{name: "list_groups", group: listsGroup, help: "Lists the groups of queues: who leads, and how far the members are", tools: diagnostics + " " + queues,
+	{name: "list_groups", group: healthGroup, help: "Lists the groups of queues: who leads, and how far the members are", tools: diagnostics + " " + queues,
 		banner: says("Listing groups ..."), run: listGroups},
 	{name: "doctor", group: healthGroup, help: "Says what is wrong, and what to do; exits with 1 if anything is", tools: diagnostics, run: doctor},
 }

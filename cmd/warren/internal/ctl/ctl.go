@@ -96,7 +96,7 @@ func Run(i Invocation) int {
 	if cmd == nil {
 		return unknown(i, args[0])
 	}
-	if o.help {
+	if o.has("help") {
 		cmd.explain(i, i.Stdout)
 		return exitOK
 	}

@@ -53,9 +53,7 @@ func importDefinitions(c *call) (output, error) {
 		return output{}, err
 	}
 	err = c.progress().during(func() error { return c.client.do(http.MethodPost, api("definitions"), text, nil) }, func() string {
-		var there struct {
-			Totals struct{ Queues, Exchanges int } `json:"object_totals"`
-		}
+		var there overviewOf
 		if c.client.get(api("overview"), &there) != nil {
 			return "the broker is busy"
 		}

@@ -13,12 +13,12 @@ import (
 
 // Commands that print what a broker says of itself while it happens. They read it from a queue of their own, over the HTTP API.
 var followCommands = []*command{
-	{name: "consume_event_stream", group: listsGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
+	{name: "consume_event_stream", group: healthGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
 		help: "Prints what happens in the broker, an object of JSON each; the pattern is that of a topic",
 		run: func(c *call) (output, error) {
 			return output{}, c.follow("amq.rabbitmq.event", cmp.Or(c.more["pattern"], "#"), eventLine)
 		}},
-	{name: "log_tail_stream", group: listsGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
+	{name: "log_tail_stream", group: healthGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
 		run: func(c *call) (output, error) {
 			return output{}, c.follow("amq.rabbitmq.log", "#", func(m *told) (string, error) { return m.Payload, nil })
 		}},
@@ -106,7 +106,7 @@ func peek(c *call) (output, error) {
 	path, from := api("queues", c.host(), c.args[0], "messages"), ""
 	for {
 		var page struct {
-			Messages []json.RawMessage
+			Messages []peekedMessage
 			Next     string
 		}
 		count := min(position, followCount)
@@ -114,7 +114,7 @@ func peek(c *call) (output, error) {
 			return output{}, noQueue(err)
 		}
 		if position <= len(page.Messages) {
-			return peekedMessage(page.Messages[position-1])
+			return page.Messages[position-1].table(), nil
 		}
 		position -= len(page.Messages)
 		if from = page.Next; from == "" {
@@ -123,15 +123,14 @@ func peek(c *call) (output, error) {
 	}
 }
 
-func peekedMessage(text json.RawMessage) (output, error) {
-	var m struct {
-		messageOf
-		Deliveries json.Number `json:"deliveries"`
-		Properties any         `json:"properties"`
-	}
-	if err := decode(text, &m); err != nil {
-		return output{}, err
-	}
+// peekedMessage is a message with what else peek shows of it.
+type peekedMessage struct {
+	messageOf
+	Deliveries json.Number `json:"deliveries"`
+	Properties any         `json:"properties"`
+}
+
+func (m *peekedMessage) table() output {
 	o := output{columns: []string{"keys", "values"}, rows: [][]any{
 		{"routing_keys", m.RoutingKey}, {"exchange", m.Exchange}, {fmt.Sprintf("payload (max %d bytes)", peeked), m.Payload},
 		{"header.x-delivery-count", cmp.Or(m.Deliveries.String(), "0")},
@@ -142,5 +141,5 @@ func peekedMessage(text json.RawMessage) (output, error) {
 			o.rows = append(o.rows, []any{"header." + name, headers[name]})
 		}
 	}
-	return o, nil
+	return o
 }

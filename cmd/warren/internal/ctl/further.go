@@ -44,7 +44,7 @@ var furtherCommands = slices.Concat([]*command{
 		run:    func(c *call) (output, error) { return output{}, c.control("trust-store", nil) }},
 	{name: "clear_auth_backend_cache", group: accessGroup, help: "Clears the cached answers of login back ends, on all nodes",
 		banner: says("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), needs: answering, run: forgetLogins},
-	{name: "list_trust_store_certificates", group: listsGroup, help: "Lists the certificates of the trust store", tools: diagnostics,
+	{name: "list_trust_store_certificates", group: healthGroup, help: "Lists the certificates of the trust store", tools: diagnostics,
 		banner: says("Listing trust store certificates on node {node}..."), needs: answering, run: trustedCertificates},
 	{name: "log_tail", group: healthGroup, args: "[--number|-N <number>]", help: "Prints the last N lines of the log on the node", tools: "!" + diagnostics, run: logTail},
 	{name: "restart_vhost", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Does nothing: a vhost runs as long as the node does",

@@ -29,8 +29,6 @@ type listing struct {
 	absent func(c *call) error
 }
 
-const listsGroup = "Monitoring, observability and health checks"
-
 // queueColumns are the columns of list_queues.
 const queueColumns = "arguments={} auto_delete consumer_capacity consumer_utilisation consumers disk_reads disk_writes durable " +
 	"effective_policy_definition exclusive exclusive_consumer_pid exclusive_consumer_tag head_message_timestamp leader members memory " +
@@ -44,34 +42,34 @@ const connectionColumns = "pid=name name port host peer_port peer_host ssl ssl_p
 	"recv_cnt send_oct send_cnt send_pend connected_at user_provided_name node held_back_by held_back_ms"
 
 var listings = []listing{
-	{name: "list_queues", group: listsGroup, args: "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...] [--timeout <timeout>]",
+	{name: "list_queues", group: healthGroup, args: "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...] [--timeout <timeout>]",
 		help: "Lists queues and their properties", path: "queues/{vhost}",
 		banner: func(c *call) string {
 			return fmt.Sprintf("Timeout: %.1f seconds ...\nListing queues for vhost %s ...", c.seconds(), c.host())
 		},
 		base: "name messages", more: queueColumns, absent: nothing, rows: queuesListed},
-	{name: "list_unresponsive_queues", group: listsGroup, args: "[--local] [--queue-timeout <seconds>] [<column> ...] [--no-table-headers]",
+	{name: "list_unresponsive_queues", group: healthGroup, args: "[--local] [--queue-timeout <seconds>] [<column> ...] [--no-table-headers]",
 		help: "Lists queues that do not answer", banner: says("Listing unresponsive queues for vhost {vhost} ..."),
 		base: "name", more: "durable auto_delete arguments={} pid=node", absent: nothing, rows: queuesAway},
-	{name: "list_exchanges", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists exchanges",
+	{name: "list_exchanges", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists exchanges",
 		path:   "exchanges/{vhost}",
 		banner: says("Listing exchanges for vhost {vhost} ..."),
 		base:   "name type", more: "name type durable auto_delete internal arguments={} policy user_who_performed_action vhost",
 		absent: nothing},
-	{name: "list_bindings", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all bindings on a vhost",
+	{name: "list_bindings", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all bindings on a vhost",
 		path:   "bindings/{vhost}",
 		banner: says("Listing bindings for vhost {vhost}..."),
 		base:   "source_name=source source_kind=~exchange destination_name=destination destination_kind=destination_type routing_key arguments={}",
 		absent: nothing},
-	{name: "list_connections", group: listsGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists AMQP connections for the node",
+	{name: "list_connections", group: healthGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists AMQP connections for the node",
 		path: "connections", banner: says("Listing connections ..."),
 		base: "user peer_host peer_port state", more: connectionColumns},
-	{name: "list_channels", group: listsGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists all channels in the node",
+	{name: "list_channels", group: healthGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists all channels in the node",
 		path: "channels", banner: says("Listing channels ..."),
 		base: "pid=name user consumer_count messages_unacknowledged",
 		more: "connection=connection_details.name name number vhost transactional confirm messages_uncommitted acks_uncommitted messages_unconfirmed " +
 			"prefetch_count global_prefetch_count state"},
-	{name: "list_consumers", group: listsGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all consumers for a vhost",
+	{name: "list_consumers", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all consumers for a vhost",
 		path:   "consumers/{vhost}",
 		banner: says("Listing consumers in vhost {vhost} ..."),
 		base:   "queue_name=queue.name channel_pid=channel_details.name consumer_tag ack_required prefetch_count active arguments={}",

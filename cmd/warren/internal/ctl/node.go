@@ -17,7 +17,7 @@ import (
 const nodesGroup, clusterGroup, configGroup = "Nodes", "Cluster", "Configuration and Environment"
 
 var nodeCommands = []*command{
-	{name: "status", group: listsGroup, help: "Displays status of a node", tools: diagnostics, run: nodeStatus,
+	{name: "status", group: healthGroup, help: "Displays status of a node", tools: diagnostics, run: nodeStatus,
 		banner: says("Status of node {process} ...")},
 	{name: "environment", group: configGroup, help: "Displays the settings in force", tools: diagnostics, run: environment,
 		banner: says("Application environment of node {node} ...")},
@@ -74,12 +74,12 @@ var nodeCommands = []*command{
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
 		run: func(c *call) (output, error) { return say("%s", cmp.Or(c.Compatible, c.Version)), nil }},
-	{name: "log_location", group: listsGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: says("Log file location(s) on node {node} ..."),
+	{name: "log_location", group: healthGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: says("Log file location(s) on node {node} ..."),
 		run: func(c *call) (output, error) {
 			_, n, err := c.self()
 			return output{text: strings.Join(n.LogFiles, "\n"), value: object{"paths": n.LogFiles}}, err
 		}},
-	{name: "report", group: listsGroup, help: "A server status report, for support", tools: diagnostics, run: report,
+	{name: "report", group: healthGroup, help: "A server status report, for support", tools: diagnostics, run: report,
 		banner: says("Reporting server status of node {node} ...")},
 }
 
@@ -88,12 +88,12 @@ const diskLimit = "disk_free_limit.absolute"
 
 // overviewOf is what a node says of the whole.
 type overviewOf struct {
-	Node      string                            `json:"node"`
-	Cluster   string                            `json:"cluster_name"`
-	Version   string                            `json:"rabbitmq_version"`
-	Product   string                            `json:"product_version"`
-	Totals    struct{ Connections, Queues int } `json:"object_totals"`
-	Listeners []listener                        `json:"listeners"`
+	Node      string                                       `json:"node"`
+	Cluster   string                                       `json:"cluster_name"`
+	Version   string                                       `json:"rabbitmq_version"`
+	Product   string                                       `json:"product_version"`
+	Totals    struct{ Connections, Exchanges, Queues int } `json:"object_totals"`
+	Listeners []listener                                   `json:"listeners"`
 }
 
 type listener struct {

@@ -10,11 +10,10 @@ import (
 
 // options are what stands before, behind and between a command's arguments.
 type options struct {
-	node, vhost, formatter, url string
-	timeout                     float64 // seconds; 0: none was given
-	quiet, silent, help         bool
-	noHeaders                   bool
-	more                        map[string]string // all that were given, by their long names
+	node, vhost, formatter string
+	timeout                float64 // seconds; 0: none was given
+	quiet                  bool
+	more                   map[string]string // all that were given, by their long names
 }
 
 // switches are options without a value, values those with one, by all their names.
@@ -104,9 +103,8 @@ func readTimeout(text string) (float64, error) {
 
 // interpret fills the fields from what was given, and refuses values that cannot be.
 func (o *options) interpret() (err error) {
-	o.node, o.vhost, o.formatter, o.url = o.more["node"], o.more["vhost"], o.more["formatter"], o.more["url"]
-	o.silent, o.help, o.noHeaders = o.has("silent"), o.has("help"), o.has("no-table-headers")
-	o.quiet = o.silent || o.has("quiet")
+	o.node, o.vhost, o.formatter = o.more["node"], o.more["vhost"], o.more["formatter"]
+	o.quiet = o.has("silent") || o.has("quiet")
 	if text, given := o.more["timeout"]; given && text != "infinity" {
 		if o.timeout, err = readTimeout(text); err != nil {
 			return err

@@ -88,7 +88,7 @@ func (o output) writeRows(c *call) error {
 		return writeBox(c.Stdout, o.columns, o.texts(), false)
 	}
 	rows := o.texts()
-	if !c.silent && !c.noHeaders {
+	if !c.has("silent") && !c.has("no-table-headers") {
 		rows = slices.Insert(rows, 0, o.columns)
 	}
 	var b strings.Builder
@@ -265,8 +265,6 @@ func writeBox(w io.Writer, columns []string, rows [][]string, centred bool) erro
 func writeTSV(w io.Writer, columns []string, rows [][]string) error {
 	out := csv.NewWriter(w)
 	out.Comma = '\t'
-	if err := out.Write(columns); err != nil {
-		return err
-	}
-	return out.WriteAll(each(rows, func(row []string) []string { return each(row, httpapi.Inert) }))
+	inert := each(rows, func(row []string) []string { return each(row, httpapi.Inert) })
+	return out.WriteAll(slices.Insert(inert, 0, columns))
 }

@@ -27,9 +27,9 @@ var surroundingCommands = []*command{
 			names := each(nodes, func(n nodeOf) string { return n.Name })
 			return output{text: strings.Join(names, "\n"), value: names}, err
 		}},
-	{name: "list_network_interfaces", group: listsGroup, help: "Lists the network interfaces of this machine", tools: "!" + diagnostics, offline: true,
+	{name: "list_network_interfaces", group: healthGroup, help: "Lists the network interfaces of this machine", tools: "!" + diagnostics, offline: true,
 		run: networkInterfaces},
-	{name: "cipher_suites", group: listsGroup, args: "[--format <openssl | go>] [--all]", help: "Lists the cipher suites that TLS connections may have; with --all the weak ones too",
+	{name: "cipher_suites", group: healthGroup, args: "[--format <openssl | go>] [--all]", help: "Lists the cipher suites that TLS connections may have; with --all the weak ones too",
 		tools: "!" + diagnostics, offline: true, banner: says("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
 	{name: "certificates", group: configGroup, help: "Displays the certificates that the listeners show", tools: "!" + diagnostics,
 		banner: says("Certificates of node {node} ..."), run: ownCertificates},
