@@ -163,7 +163,7 @@ func (c *clusterCall) init() error {
 	if c.authority == "" {
 		return c.token()
 	}
-	if o, _, err := clusterOptions(c.values, c.values.Text("data_dir"), nil); err == nil && begins(&o) && !clustered.Known(o.Dir) {
+	if o, _, err := clusterOptions(c.values, nil); err == nil && begins(&o) && !clustered.Known(o.Dir) {
 		fmt.Fprintln(c.out, "this node has joined no cluster, and begins a new one when it starts. If it is to be in one that exists, run warren cluster join "+
 			"before you start it. If no node there gives out tokens any more, run this command on one of them first")
 	}
@@ -238,7 +238,7 @@ func (c *clusterCall) join() error {
 
 // recover makes this node's member of etcd the only one, when most are lost for good.
 func (c *clusterCall) recover() error {
-	o, _, err := clusterOptions(c.values, c.values.Text("data_dir"), nil)
+	o, _, err := clusterOptions(c.values, nil)
 	if err != nil {
 		return err
 	}

@@ -23,21 +23,25 @@ func clusterDir(v *settings.Values) authority.Dir {
 	return authority.Dir(filepath.Join(v.Text("data_dir"), "cluster"))
 }
 
-// clusterFiles are those that the settings name, else those of warren cluster init and join; none if there are none.
-func clusterFiles(v *settings.Values, dir authority.Dir) (f authority.Files, own bool, err error) {
-	f = authority.Files{
-		Certificate: v.Text("cluster_tls.certfile"), Key: v.Text("cluster_tls.keyfile"), CA: v.Text("cluster_tls.cacertfile"),
+// namedFiles are those that the settings below cluster_tls or etcd_tls name; the zero value if they name none.
+func namedFiles(v *settings.Values, prefix string) authority.Files {
+	return authority.Files{Certificate: v.Text(prefix + ".certfile"), Key: v.Text(prefix + ".keyfile"), CA: v.Text(prefix + ".cacertfile")}
+}
+
+// clusterIdentity opens the files that the settings name, else those of warren cluster init and join, which are the node's own; nil if there are none.
+func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err error) {
+	if f := namedFiles(v, "cluster_tls"); f != (authority.Files{}) {
+		i, err = authority.Open(f)
+		return i, false, err
 	}
-	if f != (authority.Files{}) {
-		return f, false, nil
+	dir := clusterDir(v)
+	switch i, err = authority.Open(dir.Files()); {
+	case errors.Is(err, authority.ErrNone) && !there(dir.NodeFile()):
+		return nil, false, nil
+	case err != nil:
+		return nil, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)
 	}
-	if _, err := authority.Open(dir.Files()); err != nil {
-		if errors.Is(err, authority.ErrNone) && !there(dir.NodeFile()) {
-			return f, false, nil
-		}
-		return f, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)
-	}
-	return dir.Files(), true, nil
+	return i, true, nil
 }
 
 // reissue gives a node that can sign the certificate that it needs to start: its own may have ended, be lost, or be for another address.
@@ -56,7 +60,7 @@ func (s *server) reissue() {
 
 // etcdTLS is how etcd is spoken to: as the nodes are, unless the settings say otherwise.
 func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Config, error) {
-	f := authority.Files{Certificate: v.Text("etcd_tls.certfile"), Key: v.Text("etcd_tls.keyfile"), CA: v.Text("etcd_tls.cacertfile")}
+	f := namedFiles(v, "etcd_tls")
 	if f == (authority.Files{}) {
 		return nodes, nil
 	}
@@ -122,12 +126,11 @@ type signing struct {
 // doors are where nodes that want a certificate come in, and operators.
 func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
-	o := authority.Options{
+	a := authority.NewServer(authority.Options{
 		Dir: s.dir, Identity: s.identity, Life: s.values.Duration("cluster_tls.lifetime"), Tell: s.tell, Logger: s.journal.Area("default"),
 		Cookie: s.cookie, Shares: discovers(s.values) || there(chosenFile(s.values)), Node: n.Name, Others: n.Addresses,
 		Takes: func() error { return s.takesNodes(n.Name) },
-	}
-	a := authority.NewServer(o)
+	})
 	doors := map[string]transport.Door{
 		authority.JoinProtocol:   {TLS: a.JoinTLS(), Serve: a.ServeJoin},
 		authority.CookieProtocol: {TLS: a.CookieTLS(), Serve: a.ServeCookie},
@@ -150,11 +153,9 @@ func (s *signing) tell() authority.Joined {
 func (s *signing) run(ctx context.Context) {
 	failed := false
 	for {
-		timer := time.NewTimer(renewIn(s.identity.Certificate().Leaf, time.Now(), failed))
 		select {
-		case <-timer.C:
+		case <-time.After(renewIn(s.identity.Certificate().Leaf, time.Now(), failed)):
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
 		if !authority.Due(s.identity.Certificate().Leaf, time.Now()) {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/warrenmq/warren/broker"
@@ -27,7 +28,7 @@ import (
 const joinTime = 2 * time.Minute
 
 // openCluster makes the broker a node of a cluster.
-func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, logs raftlog.Options, config *broker.Config) error {
+func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog.Options, config *broker.Config) error {
 	config.NoClients = s.values.Text("role") == "backend"
 	if err := cmp.Or(s.tryListeners(config), tryReadyFile(s.values.Text("ready_file"))); err != nil {
 		return err
@@ -40,7 +41,7 @@ func (s *server) openCluster(ctx context.Context, dir string, local meta.Store, 
 		return err
 	}
 	s.reissue()
-	o, identity, err := clusterOptions(s.values, dir, s.warn)
+	o, identity, err := clusterOptions(s.values, s.warn)
 	if err != nil {
 		return err
 	}
@@ -150,14 +151,11 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 // inBackground runs f until what it gives is called, which waits for it.
 func inBackground(f func(context.Context)) func() error {
 	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f(ctx)
-	}()
+	var runs sync.WaitGroup
+	runs.Go(func() { f(ctx) })
 	return func() error {
 		stop()
-		<-done
+		runs.Wait()
 		return nil
 	}
 }
@@ -167,31 +165,27 @@ const reconciliation = "quorum_queue.continuous_membership_reconciliation."
 
 // clusterOptions are what the settings say of the cluster, and what warren cluster left in the directory. The Identity is nil
 // for a node whose certificate is not Warren's to renew. failed is told of certificates that change and cannot be used; it may be nil.
-func clusterOptions(v *settings.Values, dir string, failed func(error)) (o clustered.Options, own *authority.Identity, err error) {
+func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options, own *authority.Identity, err error) {
 	o = clustered.Options{
-		Dir: dir, Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
+		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
 		Size: int(v.Number("quorum_queue.initial_cluster_size")), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
 		Reconciles: v.Boolean(reconciliation + "enabled"), Target: int(v.Number(reconciliation + "target_group_size")),
 	}
-	files, ours, err := clusterFiles(v, clusterDir(v))
+	identity, ours, err := clusterIdentity(v)
 	if err != nil {
 		return o, nil, fmt.Errorf("cluster_tls: %w", err)
 	}
-	if files != (authority.Files{}) {
-		identity, err := authority.Open(files)
-		if err != nil {
-			return o, nil, fmt.Errorf("cluster_tls: %w", err)
-		}
+	if identity != nil {
 		o.TLS, identity.Failed = identity.TLS(), failed
-		if ours {
-			own = identity
-		}
+	}
+	if ours {
+		own = identity
 	}
 	if o.EtcdTLS, err = etcdTLS(v, o.TLS, failed); err != nil {
 		return o, nil, err
 	}
-	if err := etcdOptions(v, &o, files); err != nil {
+	if err := etcdOptions(v, &o); err != nil {
 		return o, nil, err
 	}
 	if what := inTheClear(&o); what != "" && !v.Boolean("cluster_insecure") {
@@ -201,7 +195,7 @@ func clusterOptions(v *settings.Values, dir string, failed func(error)) (o clust
 }
 
 // etcdOptions are where etcd is: in this process, where the settings say, where a node that joined was told.
-func etcdOptions(v *settings.Values, o *clustered.Options, files authority.Files) error {
+func etcdOptions(v *settings.Values, o *clustered.Options) error {
 	joined, err := clusterDir(v).Joined()
 	if err != nil && !errors.Is(err, authority.ErrNone) {
 		return err
@@ -221,6 +215,7 @@ func etcdOptions(v *settings.Values, o *clustered.Options, files authority.Files
 			o.Embed.PeerAddress = etcdURL(o.TLS, at)
 		}
 		if o.TLS != nil {
+			files := cmp.Or(namedFiles(v, "cluster_tls"), clusterDir(v).Files())
 			o.Embed.TLS = &etcdmeta.EmbedTLS{CertFile: files.Certificate, KeyFile: files.Key, CAFile: files.CA}
 			o.EtcdTLS = o.TLS
 		}
@@ -248,10 +243,6 @@ func etcdURL(secure *tls.Config, address string) string {
 }
 
 func loopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	host, _, _ := net.SplitHostPort(address) // what is none has no host
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }

@@ -244,6 +244,6 @@ func (p *program) clusteredWith(ctx context.Context, name string) bool {
 	if !slices.Contains(p.last.Others, name) {
 		return false
 	}
-	o, _, err := clusterOptions(p.values, p.values.Text("data_dir"), nil)
+	o, _, err := clusterOptions(p.values, nil)
 	return err != nil || !clustered.Removed(ctx, o, p.last)
 }

@@ -12,11 +12,7 @@ import (
 )
 
 // operator is what a running broker answers on the control socket: the HTTP API, and under /control what is about this node alone.
-type operator struct {
-	server   *server
-	user     string
-	password string
-}
+type operator struct{ server *server }
 
 func (o *operator) handler() http.Handler {
 	mux := http.NewServeMux()
@@ -76,10 +72,11 @@ func (o *operator) relay(next http.Handler) http.Handler {
 
 // authorise lets requests be the operator's, unless they bring credentials of their own to be checked.
 func (o *operator) authorise(next http.Handler) http.Handler {
+	user, password := o.server.broker.Operator()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.RemoteAddr = "127.0.0.1:0"
 		if r.Header.Get("Authorization") == "" {
-			r.SetBasicAuth(o.user, o.password)
+			r.SetBasicAuth(user, password)
 		}
 		next.ServeHTTP(w, auth.ForOperator(r))
 	})

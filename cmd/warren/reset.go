@@ -79,7 +79,7 @@ func (p *program) finishAside() error {
 
 // depart leaves the cluster, and gives what of the data directory belongs to it.
 func (p *program) depart(ctx context.Context, force bool) (names []string, err error) {
-	o, identity, err := clusterOptions(p.values, p.values.Text("data_dir"), nil)
+	o, identity, err := clusterOptions(p.values, nil)
 	if err != nil {
 		return nil, err
 	}

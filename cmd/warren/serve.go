@@ -169,8 +169,7 @@ func (s *server) configure() (c broker.Config, err error) {
 // announce lets the operator in, over the socket if there is one, and writes the file that others wait for.
 func (s *server) announce(socket *controlSocket) error {
 	if socket != nil {
-		o := &operator{server: s}
-		o.user, o.password = s.broker.Operator()
+		o := &operator{s}
 		s.closeAll = append(s.closeAll, socket.attach(o.handler()))
 	}
 	if s.store != nil {
@@ -182,32 +181,24 @@ func (s *server) announce(socket *controlSocket) error {
 	if file == "" {
 		return nil
 	}
-	text := ""
-	for _, l := range s.listeners() {
-		text += fmt.Sprintf("%s=%s\n", l.name, l.addr)
-	}
-	if err := writeWhole(file, text); err != nil {
+	if err := writeWhole(file, s.readyText()); err != nil {
 		return err
 	}
 	s.closeAll = append(s.closeAll, func() error { return removeIfThere(file) })
 	return nil
 }
 
-// listener is an address of the process by the name that a ready file has for it.
-type listener struct{ name, addr string }
-
-func (s *server) listeners() (list []listener) {
+// readyText is what a ready file holds: NAME=ADDRESS for each listener, and from the second of a kind on NAME_2=ADDRESS.
+func (s *server) readyText() (text string) {
 	seen := map[string]int{}
-	add := func(name, addr string) {
+	for _, l := range s.broker.Listeners() {
+		name := readyNames[l.Protocol]
 		if seen[name]++; seen[name] > 1 {
 			name = fmt.Sprintf("%s_%d", name, seen[name])
 		}
-		list = append(list, listener{name, addr})
+		text += fmt.Sprintf("%s=%s\n", name, l.Addr)
 	}
-	for _, l := range s.broker.Listeners() {
-		add(readyNames[l.Protocol], l.Addr.String())
-	}
-	return list
+	return text
 }
 
 // readyNames are the names of listeners in a ready file, by their protocols.
@@ -253,7 +244,8 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	budget.SizeStore(memory, &options)
 	budget.FitFiles(limits.FilesKept(), &options)
 	config.DiskReserve = budget.FitDisk(budget.DiskSize(dir), &options)
-	if s.values.Text("cluster_listen") != "" {
+	alone := s.values.Text("cluster_listen") == ""
+	if !alone {
 		options.Begins = format.V2 // the cluster says in which format it is
 	}
 	if err := config.Validate(); err != nil {
@@ -262,13 +254,13 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	if err := backup.Check(dir); err != nil {
 		return err
 	}
-	if s.values.Text("cluster_listen") == "" {
+	if alone {
 		if err := clustered.CheckAlone(dir); err != nil {
 			return err
 		}
 	}
 	metadata, err := s.openData(ctx, dir, &options, config)
-	if errors.Is(err, store.ErrDamaged) && s.values.Text("cluster_listen") != "" && clustered.Known(dir) {
+	if errors.Is(err, store.ErrDamaged) && !alone && clustered.Known(dir) {
 		if err = s.beginAnew(dir, err); err == nil {
 			metadata, err = s.openData(ctx, dir, &options, config)
 		}
@@ -276,25 +268,24 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	if err != nil {
 		return err
 	}
-	opened := s.store
 	s.dir = dir
-	s.closeAll, config.Stuck = append(s.closeAll, opened.Close), opened.Stuck
+	s.closeAll, config.Stuck = append(s.closeAll, s.store.Close), s.store.Stuck
 	logs := raftlog.Options{
-		Node: config.Node, Store: opened, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
+		Node: config.Node, Store: s.store, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
 	}
 	budget.SizeLog(memory, &logs)
-	config.Storage = func() metrics.Storage { return usage(opened, s.logs) }
-	if s.values.Text("cluster_listen") != "" {
-		return s.openCluster(ctx, dir, metadata, logs, config)
+	config.Storage = func() metrics.Storage { return usage(s.store, s.logs) }
+	if !alone {
+		return s.openCluster(ctx, metadata, logs, config)
 	}
-	upgrade := &upgrade{server: s, store: opened}
+	upgrade := upgrade{s}
 	if err := upgrade.begin(); err != nil {
 		return err
 	}
 	config.Upgrade = upgrade
 	s.logs = raftlog.NewHost(logs)
 	s.closeAll = append(s.closeAll, s.logs.Close)
-	groups, err := entries.Groups(opened.DB)
+	groups, err := entries.Groups(s.store.DB)
 	if err != nil {
 		return err
 	}

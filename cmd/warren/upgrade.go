@@ -3,16 +3,12 @@ package main
 import (
 	"context"
 
-	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/format"
 )
 
 // upgrade is how a broker that is alone goes over to a newer format, as a format.Upgrade: by the second start in a row with this
 // version, unless finalise_upgrade says otherwise.
-type upgrade struct {
-	server *server
-	store  *store.Store
-}
+type upgrade struct{ *server }
 
 // Choices of finalise_upgrade.
 const (
@@ -22,20 +18,20 @@ const (
 )
 
 // begin goes over to the newest format if it is time for that.
-func (u *upgrade) begin() error {
+func (u upgrade) begin() error {
 	now := u.store.Format()
 	if now == format.Newest {
 		return nil
 	}
-	due := u.server.values.Text("finalise_upgrade") == finaliseAtOnce
-	if u.server.values.Text("finalise_upgrade") == finaliseSecondStart {
+	due := u.values.Text("finalise_upgrade") == finaliseAtOnce
+	if u.values.Text("finalise_upgrade") == finaliseSecondStart {
 		var err error
 		if due, err = u.store.Tried(); err != nil {
 			return err
 		}
 	}
 	if !due {
-		u.server.logger.Info().Uint32("format", uint32(now)).Uint32("newest", uint32(format.Newest)).
+		u.logger.Info().Uint32("format", uint32(now)).Uint32("newest", uint32(format.Newest)).
 			Msg("the data directory stays in the format of the version before, and the way back open; rabbitmqctl enable_feature_flag all finalises the upgrade")
 		return nil
 	}
@@ -43,25 +39,25 @@ func (u *upgrade) begin() error {
 }
 
 // Format implements format.Upgrade.
-func (u *upgrade) Format() format.Version { return u.store.Format() }
+func (u upgrade) Format() format.Version { return u.store.Format() }
 
 // Raised implements format.Upgrade: nobody else leads the groups.
-func (u *upgrade) Raised(format.Version) {}
+func (u upgrade) Raised(format.Version) {}
 
 // Held implements format.Upgrade.
-func (u *upgrade) Held() []string { return nil }
+func (u upgrade) Held() []string { return nil }
 
 // Finalise implements format.Upgrade.
-func (u *upgrade) Finalise(context.Context) error {
+func (u upgrade) Finalise(context.Context) error {
 	if u.store.Format() == format.Newest {
 		return nil
 	}
 	if err := u.store.Raise(format.Newest); err != nil {
 		return err
 	}
-	u.server.logger.Info().Uint32("format", uint32(format.Newest)).Msg("this format is in force: versions that do not know it refuse the data directory")
-	if u.server.broker != nil {
-		u.server.broker.Raise()
+	u.logger.Info().Uint32("format", uint32(format.Newest)).Msg("this format is in force: versions that do not know it refuse the data directory")
+	if u.broker != nil {
+		u.broker.Raise()
 	}
 	return nil
 }
