@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -19,8 +20,8 @@ import (
 type remote struct {
 	logger   zerolog.Logger
 	admitted chan net.Conn
-	closed   chan struct{}
-	closing  sync.Once
+	open     context.Context // ends with Close
+	close    context.CancelFunc
 	entering chan struct{} // a place for each who has not been admitted yet; who finds none is hung up on
 	runs     sync.WaitGroup
 
@@ -37,7 +38,9 @@ const (
 )
 
 func newRemote(logger zerolog.Logger) *remote {
-	return &remote{logger: logger, admitted: make(chan net.Conn), closed: make(chan struct{}), entering: make(chan struct{}, enteringMax)}
+	r := &remote{logger: logger, admitted: make(chan net.Conn), entering: make(chan struct{}, enteringMax)}
+	r.open, r.close = context.WithCancel(context.Background())
+	return r
 }
 
 // admitBy lets in who has a cookie at an address from now on; "" admits nobody.
@@ -97,16 +100,9 @@ func (r *remote) enter(gate *authority.Gate, conn *tls.Conn) {
 		_ = conn.NetConn().Close()
 		return
 	}
-	decided := make(chan struct{})
-	r.runs.Go(func() { // a stranger does not delay the end of the process
-		select {
-		case <-r.closed:
-			_ = conn.NetConn().Close()
-		case <-decided:
-		}
-	})
 	r.runs.Go(func() {
-		defer func() { close(decided); <-r.entering }()
+		defer func() { <-r.entering }()
+		defer context.AfterFunc(r.open, func() { _ = conn.NetConn().Close() })() // a stranger does not delay the end of the process
 		if !gate.Admits(conn) || !r.handOn(conn) {
 			_ = conn.Close()
 		}
@@ -118,7 +114,7 @@ func (r *remote) handOn(conn *tls.Conn) bool {
 	case r.admitted <- struct{ net.Conn }{conn}: // net/http hangs up on TLS with a protocol that it does not know
 		r.logger.Info().Stringer("from", conn.RemoteAddr()).Msg("an operator has shown the cookie")
 		return true
-	case <-r.closed:
+	case <-r.open.Done():
 	case <-time.After(enterTime): // the first start takes long
 	}
 	return false
@@ -129,7 +125,7 @@ func (r *remote) Accept() (net.Conn, error) {
 	select {
 	case conn := <-r.admitted:
 		return conn, nil
-	case <-r.closed:
+	case <-r.open.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -139,7 +135,7 @@ func (r *remote) Addr() net.Addr { return &net.TCPAddr{} }
 
 // Close implements net.Listener.
 func (r *remote) Close() error {
-	r.closing.Do(func() { close(r.closed) })
+	r.close()
 	return nil
 }
 
