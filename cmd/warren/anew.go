@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -19,15 +20,11 @@ type damage struct {
 	hopeless chan error // one place: the node has given up its groups because of it
 }
 
-func (d *damage) init() { d.hopeless = make(chan error, 1) }
-
 // note keeps the first.
 func (d *damage) note(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.met == nil {
-		d.met = err
-	}
+	d.met = cmp.Or(d.met, err)
 }
 
 func (d *damage) stuck() error {

@@ -183,15 +183,14 @@ const startAppTime = 30 * time.Second
 
 // awaitPeers asks until the broker has started, if the node waits.
 func (p *program) awaitPeers(ctx context.Context) error {
-	late := time.NewTimer(startAppTime)
-	defer late.Stop()
+	late := time.After(startAppTime)
 	for p.search != nil {
 		select {
 		case <-p.search.due():
 			if err := p.askPeers(ctx); err != nil {
 				return err
 			}
-		case <-late.C:
+		case <-late:
 			return errors.New("the node starts as soon as it has found its cluster: " + p.search.reason)
 		case <-ctx.Done():
 			return ctx.Err()

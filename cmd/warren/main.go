@@ -28,6 +28,13 @@ func main() {
 	os.Exit(call(name, os.Args[1:]))
 }
 
+// subcommands are those that take their arguments as they are, and give an error.
+var subcommands = map[string]func(args []string) error{
+	"config": config, "cluster": func(args []string) error { return clusterCommand(args, os.Stdout) },
+	"store": datatools.Store, "backup": datatools.Backup, "restore": datatools.Restore,
+	"send": talk.Send, "receive": talk.Receive, "perf": perf.Run,
+}
+
 // call does what the command of that name does, and gives the exit code.
 func call(name string, args []string) int {
 	switch name {
@@ -60,22 +67,6 @@ func call(name string, args []string) int {
 			return complain(errors.New("usage: warren lb config haproxy|keepalived [FLAGS]"))
 		}
 		return control("warren ctl", append([]string{"lb_config"}, args[1:]...), configure.OwnSources())
-	case "config":
-		return complain(config(args))
-	case "cluster":
-		return complain(clusterCommand(args, os.Stdout))
-	case "store":
-		return complain(datatools.Store(args))
-	case "backup":
-		return complain(datatools.Backup(args))
-	case "restore":
-		return complain(datatools.Restore(args))
-	case "send":
-		return complain(talk.Send(args))
-	case "receive":
-		return complain(talk.Receive(args))
-	case "perf":
-		return complain(perf.Run(args))
 	case "help":
 		help()
 		return 0
@@ -83,15 +74,16 @@ func call(name string, args []string) int {
 		fmt.Println(version())
 		return 0
 	}
+	if run := subcommands[command]; run != nil {
+		return complain(run(args))
+	}
 	return complain(fmt.Errorf("unexpected argument %q; see warren --help", command))
 }
 
 // complain says on standard error what went wrong, in one line.
 func complain(err error) int {
 	switch {
-	case err == nil:
-		return 0
-	case errors.Is(err, pflag.ErrHelp): // it was printed
+	case err == nil, errors.Is(err, pflag.ErrHelp): // which pflag has printed
 		return 0
 	case errors.Is(err, settings.ErrHelp):
 		help()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -62,7 +63,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	}
 	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
 	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
-	p.damage.init()
+	p.damage.hopeless = make(chan error, 1)
 	if p.values, err = settle(from); err != nil {
 		return err
 	}
@@ -336,8 +337,8 @@ func (p *program) close() (err error) {
 
 // closeAll ends what is open, the last first.
 func closeAll(opened []func() error) (err error) {
-	for i := len(opened) - 1; i >= 0; i-- {
-		err = errors.Join(err, opened[i]())
+	for _, end := range slices.Backward(opened) {
+		err = errors.Join(err, end())
 	}
 	return err
 }

@@ -82,21 +82,7 @@ func (s *server) holders() []string {
 func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
 	to := r.PostFormValue("to")
-	var err error
-	switch {
-	case !filepath.IsAbs(to):
-		err = errors.New("a backup needs an absolute path to go to")
-	case o.server.store == nil:
-		err = errors.New("this broker keeps nothing on disk")
-	default:
-		if err = o.server.roomFor(to); err != nil {
-			break
-		}
-		if err = o.server.store.Checkpoint(to); err == nil {
-			err = errors.Join(clustered.CopyOwnFiles(o.server.dir, to), os.Chmod(to, 0o750)) //nolint:gosec // like the original
-		}
-	}
-	if err != nil {
+	if err := o.server.copyData(to); err != nil {
 		answer(w, errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")))
 		return
 	}
@@ -104,13 +90,22 @@ func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// roomFor tells what is missing for a copy of the data directory, where that can be known.
-func (s *server) roomFor(to string) error {
+// copyData copies the data directory, unless it is known that there is no room for it.
+func (s *server) copyData(to string) error {
+	switch {
+	case !filepath.IsAbs(to):
+		return errors.New("a backup needs an absolute path to go to")
+	case s.store == nil:
+		return errors.New("this broker keeps nothing on disk")
+	}
 	needs := s.store.Usage().DiskBytes
 	if free, _, err := limits.DiskSpace(filepath.Dir(to)); err == nil && free < needs {
 		return fmt.Errorf("a backup takes %d bytes, and %d are free where %s is to be", needs, free, to)
 	}
-	return nil
+	if err := s.store.Checkpoint(to); err != nil {
+		return err
+	}
+	return errors.Join(clustered.CopyOwnFiles(s.dir, to), os.Chmod(to, 0o750)) //nolint:gosec // like the original
 }
 
 // Bounds of one request with messages to import.
