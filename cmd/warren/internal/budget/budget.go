@@ -38,12 +38,9 @@ func Memory(v *settings.Values) (uint64, error) {
 		memory, _, err := configure.Alarms(v)
 		return memory, err
 	}
-	total := v.Size("total_memory_available_override_value")
-	if total == 0 {
-		var err error
-		if total, err = limits.TotalMemory(); err != nil {
-			return 0, nil // nobody asked for a limit
-		}
+	total, err := configure.TotalMemory(v)
+	if err != nil {
+		return 0, nil // nobody asked for a limit
 	}
 	return uint64(budgetShare * float64(total)), nil
 }

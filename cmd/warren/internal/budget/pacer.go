@@ -65,13 +65,12 @@ func (c *Pacer) run() {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(samples)
 	set, before := 100, samples[1].Value.Uint64()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	tick := time.Tick(time.Second)
 	for {
 		select {
 		case <-c.stop:
 			return
-		case <-tick.C:
+		case <-tick:
 		}
 		metrics.Read(samples)
 		live, all := samples[0].Value.Uint64(), samples[1].Value.Uint64()

@@ -57,10 +57,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	}
 	c.Session.Heartbeat = uint16(v.Number("heartbeat"))
 	c.NoHeartbeat = c.Session.Heartbeat == 0
-	names, allowed := v.Each("auth_mechanisms.$name")
-	for _, name := range names {
-		c.Mechanisms = append(c.Mechanisms, allowed[name].Text)
-	}
+	c.Mechanisms = texts(v, "auth_mechanisms.$name")
 	c.Session.ConnectionRates = connectionRates(v)
 	c.Usage = broker.UsageSettings{On: v.Boolean("usage.enabled"), Keep: v.Duration("usage.keep")}
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
@@ -99,6 +96,15 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c.MetricsIfFree = !v.Said("metrics_listen") && !v.Said("metrics_listen_tls") && !v.Said("prometheus.tcp.listener") &&
 		!saidAny(v, "prometheus.tcp") && !saidAny(v, "prometheus.ssl")
 	return c, err
+}
+
+// texts are the values of a setting with an open name, in the order of the words that stand for it.
+func texts(v *settings.Values, name string) (list []string) {
+	words, values := v.Each(name)
+	for _, word := range words {
+		list = append(list, values[word].Text)
+	}
+	return list
 }
 
 // anonymous is whom ANONYMOUS logs in: nobody without a password.

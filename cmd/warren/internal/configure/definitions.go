@@ -18,9 +18,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
-	"github.com/warrenmq/warren/broker/listen"
 	"github.com/warrenmq/warren/broker/settings"
-	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // The settings that say where definitions are.
@@ -113,18 +111,8 @@ func markOf(list []broker.Definitions, algorithm string) string {
 // fetchDefinitions gets them from a server, whose certificate is checked unless the settings say otherwise.
 func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: v.Text("definitions.tls.verify") == "verify_none"} //nolint:gosec // the operator says so
-	if file := v.Text("definitions.tls.cacertfile"); file != "" {
-		var err error
-		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
-			return nil, err
-		}
-	}
-	if file := v.Text("definitions.tls.certfile"); file != "" {
-		pair, err := (listen.Pair{Cert: file, Key: v.Text("definitions.tls.keyfile")}).Load(v.Text("definitions.tls.password"))
-		if err != nil {
-			return nil, err
-		}
-		config.Certificates = []tls.Certificate{pair}
+	if _, err := loadFiles(v, "definitions.tls", config); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, definitionTime)
 	defer cancel()

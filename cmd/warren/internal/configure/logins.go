@@ -246,25 +246,12 @@ func (l *logins) bind(key string) directory.Bind {
 // clientTLS is how a server is spoken to. Its certificate is checked unless the settings say otherwise.
 func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: orNone(v.Text(prefix + ".sni"))}
-	wrong := func(key string, err error) (*tls.Config, error) {
-		return nil, fmt.Errorf("%s.%s: %w", prefix, key, err)
-	}
 	config.InsecureSkipVerify = v.Text(prefix+".verify") == "verify_none"
 	if older := prefix + ".peer_verification"; v.Said(older) && !v.Said(prefix+".verify") {
 		config.InsecureSkipVerify = v.Text(older) == "verify_none"
 	}
-	if file := v.Text(prefix + ".cacertfile"); file != "" {
-		var err error
-		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
-			return wrong("cacertfile", err)
-		}
-	}
-	if file := v.Text(prefix + ".certfile"); file != "" {
-		pair, err := (listen.Pair{Cert: file, Key: v.Text(prefix + ".keyfile")}).Load(v.Text(prefix + ".password"))
-		if err != nil {
-			return wrong("certfile", err)
-		}
-		config.Certificates = []tls.Certificate{pair}
+	if key, err := loadFiles(v, prefix, config); err != nil {
+		return nil, fmt.Errorf("%s: %w", key, err)
 	}
 	spoken, err := spokenTLS(v, prefix)
 	if err != nil {
@@ -280,4 +267,21 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		}
 	}
 	return config, nil
+}
+
+// loadFiles gives a client the authorities that it trusts and the certificate that it shows. If that fails, key is the setting that names the file.
+func loadFiles(v *settings.Values, prefix string, config *tls.Config) (key string, err error) {
+	if file := v.Text(prefix + ".cacertfile"); file != "" {
+		if config.RootCAs, err = pemfile.Authorities(file); err != nil {
+			return prefix + ".cacertfile", err
+		}
+	}
+	if file := v.Text(prefix + ".certfile"); file != "" {
+		pair, err := (listen.Pair{Cert: file, Key: v.Text(prefix + ".keyfile")}).Load(v.Text(prefix + ".password"))
+		if err != nil {
+			return prefix + ".certfile", err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return "", nil
 }

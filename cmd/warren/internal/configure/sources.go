@@ -1,6 +1,7 @@
 package configure
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 
@@ -16,13 +17,10 @@ func OwnSources() settings.Sources {
 // on all interfaces, and keep the data in /var/lib/rabbitmq.
 func ContainerSources() settings.Sources {
 	s := settings.Sources{Environ: os.Environ(), Files: []string{"/etc/rabbitmq/rabbitmq.conf"}, EnvFile: "/etc/rabbitmq/rabbitmq-env.conf"}
-	host, err := os.Hostname()
-	if err != nil || host == "" {
-		host = "localhost"
-	}
+	host, _ := os.Hostname() // without one, there is localhost
 	s.Defaults = map[string]string{
 		"config_dir": "/etc/rabbitmq/conf.d", "listen": ":5672", "management_listen": ":15672", "metrics_listen": ":15692",
-		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + host,
+		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + cmp.Or(host, "localhost"),
 	}
 	if home := os.Getenv("HOME"); home != "" {
 		s.Defaults["distributed_cookie_file"] = filepath.Join(home, ".erlang.cookie")

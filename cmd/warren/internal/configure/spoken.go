@@ -1,6 +1,7 @@
 package configure
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"slices"
@@ -21,33 +22,29 @@ var versions = map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.Ver
 
 // spokenTLS reads versions and ciphers, each from the first prefix that has any.
 func spokenTLS(v *settings.Values, prefixes ...string) (s spoken, err error) {
-	for _, prefix := range prefixes {
-		names, values := v.Each(prefix + ".versions.$n")
-		for _, name := range names {
-			version := versions[values[name].Text]
-			if s.least == 0 {
-				s.least = version
+	first := func(key string) (prefix string, said []string) {
+		for _, prefix := range prefixes {
+			if said := texts(v, prefix+key); len(said) > 0 {
+				return prefix, said
 			}
-			s.least, s.most = min(s.least, version), max(s.most, version)
 		}
-		if len(names) > 0 {
-			break
-		}
+		return "", nil
+	}
+	_, names := first(".versions.$n")
+	for _, name := range names {
+		version := versions[name]
+		s.least, s.most = min(cmp.Or(s.least, version), version), max(s.most, version)
 	}
 	s.least = max(s.least, tls.VersionTLS12)
-	for _, prefix := range prefixes {
-		names, values := v.Each(prefix + ".ciphers.$n")
-		if len(names) == 0 {
-			continue
-		}
-		var wanted []string
-		for _, name := range names {
-			wanted = append(wanted, strings.ToUpper(values[name].Text))
-		}
-		if err := s.narrow(wanted); err != nil {
-			return s, fmt.Errorf("%s.ciphers: %w", prefix, err)
-		}
-		break
+	prefix, wanted := first(".ciphers.$n")
+	if len(wanted) == 0 {
+		return s, nil
+	}
+	for i := range wanted {
+		wanted[i] = strings.ToUpper(wanted[i])
+	}
+	if err := s.narrow(wanted); err != nil {
+		return s, fmt.Errorf("%s.ciphers: %w", prefix, err)
 	}
 	return s, nil
 }

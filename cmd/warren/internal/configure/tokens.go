@@ -19,8 +19,7 @@ const oauth = "auth_oauth2"
 func (l *logins) tokens() (auth.Backend, error) {
 	v := l.values
 	issuers := map[string]*tokens.Issuer{}
-	names := namesBelow(v, oauth+".oauth_providers")
-	for _, name := range names {
+	for _, name := range namesBelow(v, oauth+".oauth_providers") {
 		issuer, err := l.issuer(oauth + ".oauth_providers." + name)
 		if err != nil {
 			return nil, err
@@ -33,11 +32,7 @@ func (l *logins) tokens() (auth.Backend, error) {
 	}
 	issuers[""] = own
 	first := &tokens.Server{ID: v.Text(oauth + ".resource_server_id")}
-	if v.Said(oauth + ".scope_prefix") {
-		first.Prefix = v.Text(oauth + ".scope_prefix")
-	} else if first.ID != "" {
-		first.Prefix = first.ID + "."
-	}
+	first.Prefix = first.ID + "."
 	readServer(v, oauth, first)
 	provider := v.Text(oauth + ".default_oauth_provider")
 	t := &tokens.Tokens{}
@@ -53,9 +48,6 @@ func (l *logins) tokens() (auth.Backend, error) {
 		s.ID = cmp.Or(v.Text(key+".id"), name)
 		if !v.Said(oauth + ".scope_prefix") {
 			s.Prefix = s.ID + "."
-		}
-		if v.Said(key + ".scope_prefix") {
-			s.Prefix = v.Text(key + ".scope_prefix")
 		}
 		readServer(v, key, &s)
 		id := cmp.Or(v.Text(key+".oauth_provider_id"), provider)
@@ -109,6 +101,9 @@ func ordered(v *settings.Values, prefix string) (list []string) {
 
 // readServer takes what is said for a resource server. What is not said stays.
 func readServer(v *settings.Values, key string, s *tokens.Server) {
+	if v.Said(key + ".scope_prefix") {
+		s.Prefix = v.Text(key + ".scope_prefix")
+	}
 	if v.Said(key + ".resource_server_type") {
 		s.Type = v.Text(key + ".resource_server_type")
 	}
