@@ -26,7 +26,7 @@ type consumer struct {
 }
 
 // newConsumer returns when the broker has the consumer: what is published from now on, it gets.
-func (t *test) newConsumer(i int, queue string) (*consumer, error) {
+func (t *test) newConsumer(i int) (*consumer, error) {
 	qos := t.qos
 	if t.stream && qos == 0 { // without one it may not be read
 		qos = streamQoS
@@ -43,7 +43,7 @@ func (t *test) newConsumer(i int, queue string) (*consumer, error) {
 			_, err = c.Call(channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
 		}
 		if err == nil {
-			_, err = c.Call(channel, &protocol.BasicConsume{Queue: queue, NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()})
+			_, err = c.Call(channel, &protocol.BasicConsume{Queue: t.plan.queueOf(i), NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()})
 		}
 		return err
 	})

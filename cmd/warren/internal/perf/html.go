@@ -45,22 +45,11 @@ func (r *result) writeHTML(w io.Writer) error {
 		for at, count := range []uint64{n.Counts.Sent, n.Counts.Confirmed, n.Counts.Received} {
 			rates[at].Values = append(rates[at].Values, float64(count)/n.Lasted)
 		}
-		for _, of := range []struct {
-			list []series
-			l    *latency
-		}{{delivery, n.Delivery}, {confirm, n.Confirm}} {
-			median, high := math.NaN(), math.NaN()
-			if of.l != nil {
-				median, high = float64(of.l.P50)/1000, float64(of.l.P99)/1000
-			}
-			of.list[0].Values, of.list[1].Values = append(of.list[0].Values, median), append(of.list[1].Values, high)
-		}
+		n.Delivery.addTo(delivery)
+		n.Confirm.addTo(confirm)
 	}
 	var p page
-	before, behind, _ := strings.Cut(reportHead, "TITLE")
-	p.out.WriteString(before)
-	p.write("%s", r.ID)
-	p.out.WriteString(behind)
+	p.out.WriteString(strings.Replace(reportHead, "TITLE", html.EscapeString(r.ID), 1))
 	r.tables(&p)
 	r.draw(&p, "Messages a second", "", rates)
 	if r.Delivery != nil {
@@ -71,6 +60,15 @@ func (r *result) writeHTML(w io.Writer) error {
 	}
 	_, err := w.Write(p.out.Bytes())
 	return err
+}
+
+// addTo adds the median and the 99th percentile, in milliseconds, to their lines. Nil leaves a gap.
+func (l *latency) addTo(lines []series) {
+	median, high := math.NaN(), math.NaN()
+	if l != nil {
+		median, high = float64(l.P50)/1000, float64(l.P99)/1000
+	}
+	lines[0].Values, lines[1].Values = append(lines[0].Values, median), append(lines[1].Values, high)
 }
 
 // tables writes what was counted and measured over the whole load.

@@ -60,11 +60,11 @@ func (o *options) run(ctx context.Context, out io.Writer) (err error) {
 
 // connect opens a connection for each consumer, and then one for each producer.
 func (t *test) connect() (err error) {
-	t.meters = newMeters(len(t.plan.consumers) + len(t.plan.producers))
-	if t.consumers, err = connectAll("consumer", t.plan.consumers, t.newConsumer); err != nil {
+	t.meters = newMeters(t.options.consumers + t.options.producers)
+	if t.consumers, err = connectAll("consumer", t.options.consumers, t.newConsumer); err != nil {
 		return err
 	}
-	t.producers, err = connectAll("producer", t.plan.producers, t.newProducer)
+	t.producers, err = connectAll("producer", t.options.producers, t.newProducer)
 	return err
 }
 
@@ -72,13 +72,13 @@ func (t *test) connect() (err error) {
 const connectMost = 16
 
 // connectAll gives those that have connected before the first failure, and that failure.
-func connectAll[T any](role string, queues []string, connect func(i int, queue string) (T, error)) (list []T, err error) {
+func connectAll[T any](role string, count int, connect func(i int) (T, error)) (list []T, err error) {
 	var mu sync.Mutex // guards list and err
-	for from := 0; from < len(queues) && err == nil; from += connectMost {
+	for from := 0; from < count && err == nil; from += connectMost {
 		var wave sync.WaitGroup
-		for i := from; i < min(from+connectMost, len(queues)); i++ {
+		for i := from; i < min(from+connectMost, count); i++ {
 			wave.Go(func() {
-				one, failure := connect(i, queues[i])
+				one, failure := connect(i)
 				mu.Lock()
 				defer mu.Unlock()
 				if failure == nil {

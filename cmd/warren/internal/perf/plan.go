@@ -11,13 +11,14 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// plan says who publishes where, and who consumes from where.
+// plan says which queues the load has.
 type plan struct {
-	queues    []string
-	producers []string // the queue of each
-	consumers []string
-	mine      bool // the queues go when the load is over
+	queues []string
+	mine   bool // they go when the load is over
 }
+
+// queueOf gives that of producer or consumer number i.
+func (p *plan) queueOf(i int) string { return p.queues[i%len(p.queues)] }
 
 func (o *options) plan() (plan, error) {
 	p := plan{queues: []string{o.queue}}
@@ -37,12 +38,6 @@ func (o *options) plan() (plan, error) {
 			return p, errors.New("--predeclared: which queue is it? See --queue")
 		}
 		p.queues, p.mine = []string{"perf-" + o.id}, true
-	}
-	for i := range o.producers {
-		p.producers = append(p.producers, p.queues[i%len(p.queues)])
-	}
-	for i := range o.consumers {
-		p.consumers = append(p.consumers, p.queues[i%len(p.queues)])
 	}
 	return p, nil
 }
@@ -80,7 +75,7 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 		arguments["x-queue-type"] = "stream"
 	}
 	// A queue whose consumers come later must not go before they do; one that nobody consumes from goes with the load.
-	autoDelete := t.autoDelete && !lasts && len(t.plan.consumers) > 0
+	autoDelete := t.autoDelete && !lasts && t.options.consumers > 0
 	if _, err := ch.QueueDeclare(q, t.persistent() || lasts, autoDelete, false, false, arguments); err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ type producer struct {
 	ended  error   // why nothing more is read
 }
 
-func (t *test) newProducer(i int, queue string) (*producer, error) {
+func (t *test) newProducer(i int) (*producer, error) {
 	c, err := t.dial(i, func(c *client.Conn) error {
 		if t.confirm <= 0 {
 			return nil
@@ -54,10 +54,10 @@ func (t *test) newProducer(i int, queue string) (*producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{test: t, conn: c, meter: t.meterOf(len(t.plan.consumers) + i), size: -1, lowest: 1, next: 1}
+	p := &producer{test: t, conn: c, meter: t.meterOf(t.options.consumers + i), size: -1, lowest: 1, next: 1}
 	p.room.L = &p.mu
 	p.turn = time.Duration(rand.Float64() * float64(t.startDelay))
-	queues := []string{queue}
+	queues := []string{t.plan.queueOf(i)}
 	if t.everyQueue {
 		queues = t.plan.queues
 	}

@@ -182,12 +182,11 @@ func toFile(name string, write func(io.Writer) error) error {
 }
 
 func (r *result) writeCSV(w io.Writer) error {
-	c := csv.NewWriter(w)
-	_ = c.Write([]string{
+	rows := [][]string{{
 		"id", "time (s)", "published (msg/s)", "returned (msg/s)", "confirmed (msg/s)", "nacked (msg/s)", "received (msg/s)",
 		"min consumer latency (µs)", "median consumer latency (µs)", "75th p. consumer latency (µs)", "95th p. consumer latency (µs)", "99th p. consumer latency (µs)",
 		"min confirm latency (µs)", "median confirm latency (µs)", "75th p. confirm latency (µs)", "95th p. confirm latency (µs)", "99th p. confirm latency (µs)",
-	})
+	}}
 	for i := range r.Intervals {
 		n := &r.Intervals[i]
 		row := []string{r.ID, strconv.FormatFloat(n.Seconds, 'f', 3, 64)}
@@ -203,8 +202,7 @@ func (r *result) writeCSV(w io.Writer) error {
 				row = append(row, strconv.FormatInt(v, 10))
 			}
 		}
-		_ = c.Write(row) // Flush keeps the error
+		rows = append(rows, row)
 	}
-	c.Flush()
-	return c.Error()
+	return csv.NewWriter(w).WriteAll(rows)
 }
