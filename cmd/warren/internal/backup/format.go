@@ -108,6 +108,8 @@ type reader struct {
 	r      io.Reader
 	at     int64 // how far it is
 	blocks uint64
+	group  uint64 // of the last block that was whole
+	place  int    // how often that has changed
 	ended  bool
 	data   []byte
 }
@@ -141,6 +143,9 @@ func (r *reader) next() (b block, err error) {
 	r.blocks++
 	if b.data = r.data; binary.LittleEndian.Uint32(head[13:]) != crc32.Checksum(b.data, castagnoli) {
 		return b, &spot{from, b.kind, b.group}
+	}
+	if b.group != r.group {
+		r.group, r.place = b.group, r.place+1
 	}
 	if b.kind == kindEnd {
 		r.ended = true

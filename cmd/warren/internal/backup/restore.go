@@ -12,8 +12,6 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/cluster/raftlog"
 	"github.com/warrenmq/warren/store"
@@ -173,13 +171,11 @@ type filler struct {
 	partly bool
 	tell   Progress
 	result *Result
-	group  int
 
 	revision uint64 // of the newest metadata
 }
 
 func (f *filler) run() error {
-	last := uint64(0)
 	for {
 		b, err := f.in.next()
 		if errors.Is(err, io.EOF) {
@@ -192,14 +188,11 @@ func (f *filler) run() error {
 		if err != nil {
 			return err
 		}
-		if b.group != last {
-			f.group, last = f.group+1, b.group
-		}
 		if err := f.take(&b); err != nil {
 			return err
 		}
 		f.result.Bytes = f.in.at
-		f.tell(f.in.at, f.group, len(f.result.Groups))
+		f.tell(f.in.at, f.in.place, len(f.result.Groups))
 	}
 	for _, group := range f.result.Groups {
 		if err := raftlog.Alone(f.store, group, 1); err != nil {
@@ -254,12 +247,10 @@ func (f *filler) become() error {
 		return err
 	}
 	name := keys.Meta("global/" + topology.ClusterID)
-	value, closer, err := f.store.DB.Get(name)
-	if err == nil {
+	value, there, err := f.store.Get(name)
+	if there {
 		own, failed := json.Marshal(topology.RandomName("rabbitmq-cluster-id-"))
-		err = errors.Join(failed, b.Set(name, append(value[:8:8], own...), nil), closer.Close())
-	} else if errors.Is(err, pebble.ErrNotFound) {
-		err = nil
+		err = errors.Join(failed, b.Set(name, append(value[:8:8], own...), nil))
 	}
 	if err != nil {
 		return err

@@ -189,9 +189,7 @@ func (t *taking) end() {
 	t.over = true
 	t.idle.Stop()
 	t.letGo()
-	if t.reading != nil {
-		t.reading.close()
-	}
+	t.reading.close()
 	if t.at != nil {
 		_ = t.at.Close() // it was read
 	}
@@ -222,9 +220,7 @@ func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
 			return errors.New("it was not taken yet")
 		}
 		if t.reading == nil || t.reading.group != group {
-			if t.reading != nil {
-				t.reading.close()
-			}
+			t.reading.close()
 			if t.reading, err = s.read(t, group); err != nil {
 				return err
 			}
@@ -259,8 +255,9 @@ func (s *Source) read(t *taking, group uint64) (*reading, error) {
 	return r, nil
 }
 
+// close lets go of the iterator, if there is a reading that has one.
 func (r *reading) close() {
-	if r.it != nil {
+	if r != nil && r.it != nil {
 		_ = r.it.Close() // what it met was told
 		r.it = nil
 	}

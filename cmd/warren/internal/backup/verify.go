@@ -17,15 +17,14 @@ func Verify(from io.Reader, tell Progress) (r Result, err error) {
 	if r.Head, err = readHead(in); err != nil {
 		return r, err
 	}
-	group, last, queues := 0, uint64(0), queuesOf{}
+	queues := queuesOf{}
 	for {
 		b, err := in.next()
 		r.Bytes = in.at
-		var damaged *spot
-		switch {
+		switch damaged, isSpot := errors.AsType[*spot](err); {
 		case errors.Is(err, io.EOF):
 			return r, nil
-		case errors.As(err, &damaged):
+		case isSpot:
 			r.Missing = append(r.Missing, damaged.Error()+queues.in(damaged.group))
 			continue
 		case err != nil:
@@ -37,10 +36,7 @@ func Verify(from io.Reader, tell Progress) (r Result, err error) {
 				return r, err
 			}
 		}
-		if b.group != last {
-			group, last = group+1, b.group
-		}
-		tell(in.at, group, len(r.Groups))
+		tell(in.at, in.place, len(r.Groups))
 	}
 }
 
