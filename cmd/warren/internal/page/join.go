@@ -3,6 +3,7 @@ package page
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,15 +36,12 @@ var (
 // join writes all modules into one, and leaves that alone in the list.
 func join(list map[string]*file) {
 	var all strings.Builder
-	var names []string
-	for name := range list {
-		if module, is := strings.CutSuffix(name, ".js"); is && module != early {
-			names = append(names, module)
+	for _, path := range slices.Sorted(maps.Keys(list)) {
+		name, is := strings.CutSuffix(path, ".js")
+		if !is || name == early {
+			continue
 		}
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		text := list[name+".js"].plain
+		text := list[path].plain
 		var given []string
 		for _, match := range exports.FindAllSubmatch(text, -1) {
 			given = append(given, string(match[2]))
@@ -57,10 +55,8 @@ func join(list map[string]*file) {
 			bug("%s.js has a line that cannot be joined: %s", name, line)
 		}
 		fmt.Fprintf(&all, "%s() {\n%s\nreturn { %s };\n},\n", name, text, strings.Join(given, ", "))
-	}
-	for _, name := range names {
 		if name != entry {
-			delete(list, name+".js")
+			delete(list, path)
 		}
 	}
 	list[entry+".js"].plain = fmt.Appendf(nil, joined, all.String())

@@ -5,7 +5,6 @@ import (
 	"crypto/cipher"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"net"
 	"net/http"
 	"strconv"
@@ -28,8 +27,6 @@ func (c *credentials) show(r *http.Request) {
 	}
 	r.SetBasicAuth(c.User, c.Password)
 }
-
-var errSession = errors.New("no session of this cluster")
 
 // sealer makes what encrypts sessions.
 func (p *Page) sealer() cipher.AEAD {
@@ -57,19 +54,17 @@ func (p *Page) seal(c *credentials) string {
 	return base64.RawURLEncoding.EncodeToString(p.sealer().Seal(nil, nil, text, nil)) //nolint:gosec // it makes a nonce
 }
 
-func (p *Page) open(sealed string) (c credentials, err error) {
+// open gives what a session holds; ok is false if it is none of this cluster, or has ended.
+func (p *Page) open(sealed string) (c credentials, ok bool) {
 	data, err := base64.RawURLEncoding.DecodeString(sealed)
 	if err != nil {
-		return c, errSession
+		return c, false
 	}
 	text, err := p.sealer().Open(nil, nil, data, nil)
-	if err != nil {
-		return c, errSession
+	if err != nil || json.Unmarshal(text, &c) != nil {
+		return c, false
 	}
-	if err = json.Unmarshal(text, &c); err == nil && p.Clock().Unix() >= c.Until {
-		err = errSession
-	}
-	return c, err
+	return c, p.Clock().Unix() < c.Until
 }
 
 // A browser keeps 4,096 bytes in a cookie: a session that is longer, because its token is, goes into several.
@@ -123,7 +118,7 @@ func (p *Page) lend(r *http.Request) {
 	if sealed.Len() == 0 || r.Header.Get("Authorization") != "" {
 		return
 	}
-	if c, err := p.open(sealed.String()); err == nil { // else the API says that nobody is logged in
+	if c, ok := p.open(sealed.String()); ok { // else the API says that nobody is logged in
 		c.show(r)
 	}
 }
