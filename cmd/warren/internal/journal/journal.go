@@ -109,8 +109,7 @@ func (j *Journal) Reload(v *settings.Values) error {
 				j.SetOutput(i, zerolog.InfoLevel)
 			}
 		}
-	}
-	if _, ok := levels["default"]; !ok {
+	} else {
 		levels["default"] = zerolog.InfoLevel
 	}
 	for _, area := range append([]string{"default"}, logs.Areas...) {

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"time"
 )
@@ -49,7 +50,7 @@ func (o *outlet) add(line []byte) chan struct{} {
 		o.missing++
 		return nil
 	}
-	o.waiting, o.bytes = append(o.waiting, append([]byte(nil), line...)), o.bytes+len(line)
+	o.waiting, o.bytes = append(o.waiting, slices.Clone(line)), o.bytes+len(line)
 	if o.drained == nil {
 		o.drained = make(chan struct{})
 		go o.drain()
@@ -99,12 +100,10 @@ func (o *outlet) flush() {
 }
 
 func closesWithin(c chan struct{}, patience time.Duration) bool {
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
 	select {
 	case <-c:
 		return true
-	case <-timer.C:
+	case <-time.After(patience):
 		return false
 	}
 }
