@@ -35,7 +35,6 @@ type Controller struct {
 	Again  <-chan struct{}
 	Logger zerolog.Logger
 
-	news  chan struct{}
 	since map[uint64]stable
 }
 
@@ -60,23 +59,22 @@ const attempt = 5 * time.Second
 
 // Run looks after the cluster until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
-	c.news, c.since = make(chan struct{}, 1), map[uint64]stable{}
+	c.since = map[uint64]stable{}
+	news, tick := make(chan struct{}, 1), time.Tick(every)
 	c.Registry.Listen(func(*membership.View) {
 		select {
-		case c.news <- struct{}{}:
+		case news <- struct{}{}:
 		default:
 		}
 	})
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
 	for {
 		c.Step(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.news:
+		case <-news:
 		case <-c.Again:
-		case <-ticker.C:
+		case <-tick:
 		}
 	}
 }

@@ -21,7 +21,8 @@ func Leaders(v *membership.View) map[uint64]uint64 {
 			leads[g.Prefer]++
 		}
 	}
-	slices.SortStableFunc(ids, func(x, y uint64) int { return cmp.Compare(choice(v, x), choice(v, y)) })
+	choice := func(id uint64) int { return min(len(v.Groups[id].Members), 2) } // groups that only one node can lead come first: the others make up for them
+	slices.SortStableFunc(ids, func(x, y uint64) int { return cmp.Compare(choice(x), choice(y)) })
 	for _, id := range ids {
 		members := v.Groups[id].Members
 		if len(members) == 0 || list[id] != 0 {
@@ -38,14 +39,6 @@ func Leaders(v *membership.View) map[uint64]uint64 {
 		leads[members[best]]++
 	}
 	return list
-}
-
-// choice is 0 for a group that only one node can lead: those come first, and the others make up for them.
-func choice(v *membership.View, group uint64) int {
-	if len(v.Groups[group].Members) == 1 {
-		return 0
-	}
-	return 1
 }
 
 // rank is how late a node's turn to lead comes: it is spared, or in a zone that is not to lead. Nodes of the format before know nothing of zones

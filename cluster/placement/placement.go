@@ -14,6 +14,8 @@ const (
 	DefaultSize = 3
 	// MaxSize is the most: every further copy slows a group down, and each size has groups of its own.
 	MaxSize = 7
+	// perNode is how many groups of the usual size there are for each node that holds some. Of other sizes there is one.
+	perNode = 2
 )
 
 // Round gives the size of the groups for queues that are to lie on so many nodes: an even number counts as the next odd one,
@@ -31,9 +33,8 @@ func Reachable(size, nodes int) int {
 
 // Wishes bound the decision.
 type Wishes struct {
-	Size    int  // members of a group of which nobody has said how many. Default DefaultSize
-	PerNode int  // groups of that size for each node that holds some. Default 2. Of other sizes there is one for each node
-	Even    bool // where nothing else is to change, one member moves to a node that has less to do
+	Size int  // members of a group of which nobody has said how many. Default DefaultSize
+	Even bool // where nothing else is to change, one member moves to a node that has less to do
 	// Targets are how many members groups grow to, whatever their size. What they gain so stays, as if an operator had added it.
 	Targets map[uint64]int
 }
@@ -42,7 +43,6 @@ type Wishes struct {
 // one that was forgotten is replaced, one that is vacated if another node can take its place, and one that is drained if nobody else has what it has.
 // Zones are spread over before nodes, and nodes evenly, by the groups of each size and by all.
 func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
-	w.Size, w.PerNode = Round(cmp.Or(w.Size, DefaultSize)), cmp.Or(w.PerNode, 2)
 	a := newAssignment(v, w)
 	if len(a.nodes) == 0 {
 		return nil
@@ -50,7 +50,7 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	for _, id := range a.ids {
 		a.mend(id)
 	}
-	a.add(w.Size, w.PerNode*len(a.nodes))
+	a.add(a.size, perNode*len(a.nodes))
 	for _, size := range slices.Sorted(maps.Keys(v.Sizes)) {
 		a.add(Round(size), len(a.nodes))
 	}
@@ -146,7 +146,7 @@ func (a *assignment) mend(id uint64) {
 	if want == 1 && size > 1 {
 		most = 2 // two are no majority more than one, but they have the messages twice
 	}
-	members := slices.DeleteFunc(slices.Clone(g.Members), func(node uint64) bool { return !slices.Contains(a.nodes, node) })
+	members := among(g.Members, a.nodes)
 	for len(members) > most && len(among(g.Added, members)) == 0 {
 		members = a.without(members, size)
 	}
