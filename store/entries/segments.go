@@ -60,7 +60,6 @@ func (s *Segments) Account(index uint64, bytes int64) {
 	g := s.find(index)
 	if g == nil {
 		bug("entry %d is in no segment, and %d bytes of it are said to be live", index, bytes)
-		return
 	}
 	g.live += bytes
 	s.Live += bytes
@@ -149,7 +148,6 @@ func (s *Segments) Packed(first uint64, bytes int64) {
 	g := s.find(first)
 	if g == nil || g.First != first {
 		bug("no segment begins at entry %d", first)
-		return
 	}
 	s.Bytes += bytes - g.Bytes
 	g.Bytes = bytes

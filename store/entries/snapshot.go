@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -109,10 +110,7 @@ func (s *Store) headIn(r pebble.Reader) (h Head, ok bool, err error) {
 // writer to write to. Parts are not synced, nor does anything refer to them: they are on the disk when the batch is, and if
 // the process ends before, the old snapshot holds and the next one removes what was left.
 func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) error) error {
-	w := &partWriter{store: s, index: h.Index, size: s.PartBytes}
-	if w.size == 0 {
-		w.size = partSize
-	}
+	w := &partWriter{store: s, index: h.Index, size: cmp.Or(s.PartBytes, partSize)}
 	if err := state(w); err != nil {
 		return err
 	}

@@ -69,11 +69,8 @@ func (s *Store) Era() (uint64, error) {
 // Current gives the entries in the space that counts: the one the newest snapshot names, or, where that cannot be read, the
 // oldest that has something.
 func (s *Store) Current() *Store {
-	if head, ok, err := s.SnapshotHead(); err == nil {
-		if !ok {
-			return s.InGeneration(0)
-		}
-		return s.InGeneration(head.Generation)
+	if head, _, err := s.SnapshotHead(); err == nil {
+		return s.InGeneration(head.Generation) // 0 if there is none
 	}
 	for _, b := range s.InGeneration(0).generation.Bounds() {
 		if any, err := s.anyIn(b[0], b[1]); any || err != nil {
@@ -84,8 +81,8 @@ func (s *Store) Current() *Store {
 	if err != nil {
 		return s.InGeneration(0)
 	}
-	number, ok := uint64(0), it.First()
-	if ok {
+	var number uint64
+	if it.First() {
 		number, _ = keys.SpaceNumber(it.Key())
 	}
 	_ = it.Close()
