@@ -162,12 +162,13 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	if !ok {
 		return
 	}
+	name = topology.CleanName(name) // before the permission: it is about the queue that goes
 	refusal := r.principal.Authorize(r.catalog(), r.vhost, topology.Configure, "queue", name)
 	if refusal != nil {
 		r.fail(c, refusal, m.ID())
 		return
 	}
-	q, refusal := r.find(topology.CleanName(name))
+	q, refusal := r.find(name)
 	switch {
 	case refusal != nil && refusal.Code == protocol.CodeNotFound:
 		if !r.catchUp() { // it may be there
