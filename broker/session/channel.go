@@ -82,31 +82,31 @@ func (r *reader) expectStrays(c *channel) {
 }
 
 // newChannel handles a frame for a channel that is not open.
-func (r *reader) newChannel(f protocol.Frame) error {
+func (r *reader) newChannel(f protocol.Frame) {
 	if r.isStray(f) {
-		return nil
+		return
 	}
 	if f.Type != protocol.FrameMethod {
 		r.refuse(protocol.Errorf(protocol.CodeChannelError, "expected 'channel.open'"), 0)
-		return nil
+		return
 	}
 	id, args := protocol.SplitMethod(f.Payload)
+	if !id.Known() {
+		r.refuse(protocol.Errorf(protocol.CodeCommandInvalid, "unknown method"), 0)
+		return
+	}
 	if id != protocol.ChannelOpenID {
-		if !id.Known() {
-			r.refuse(protocol.Errorf(protocol.CodeCommandInvalid, "unknown method"), 0)
-			return nil
-		}
 		r.refuse(protocol.Errorf(protocol.CodeChannelError, "expected 'channel.open'"), id)
-		return nil
+		return
 	}
 	var open protocol.ChannelOpen
 	if err := open.Decode(args); err != nil {
 		r.refuse(asRefusal(err), id)
-		return nil
+		return
 	}
 	if refusal := r.allowChannel(); refusal != nil {
 		r.refuse(refusal, 0)
-		return nil
+		return
 	}
 	c := &channel{number: f.Channel, base: r.lives << livesShift, tally: r.openTally(f.Channel), closed: &closedChannel{}}
 	c.next = c.base + 1
@@ -118,7 +118,6 @@ func (r *reader) newChannel(f protocol.Frame) error {
 		w.openOutlet(c)
 		w.reply(c.number, &protocol.ChannelOpenOk{})
 	})
-	return nil
 }
 
 // livesShift makes the numbers of messages of one channel lie apart from those of the next: a confirm that comes after

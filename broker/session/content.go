@@ -32,27 +32,19 @@ type content struct {
 	claimed    int64 // of the budget for bodies
 }
 
-func (c *content) method() protocol.MethodID {
-	if c.stage == wantsHeader || c.stage == wantsBody {
-		return protocol.BasicPublishID
-	}
-	return 0
-}
-
 // bodyMax is the largest body there can be, whatever is configured.
 const bodyMax = 512 << 20
 
 const classBasic = 60
 
 // basicPublish begins a content.
-func (r *reader) basicPublish(c *channel, args []byte) error {
+func (r *reader) basicPublish(c *channel, args []byte) {
 	if err := c.content.Decode(args); err != nil {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
-		return nil
+		return
 	}
 	c.content.stage = wantsHeader
 	r.borrow(c)
-	return nil
 }
 
 // borrow notes that the channel's content borrows from the buffer, once a burst.
@@ -63,24 +55,22 @@ func (r *reader) borrow(c *channel) {
 	}
 }
 
-func unexpectedInContent(c *channel) *protocol.Error {
-	text := "expected content body, got non content body frame instead"
-	if c.content.stage == wantsHeader {
-		text = "expected content header for class 60, got non content header frame instead"
+// unexpected is the refusal of a frame that belongs to another stage.
+func (s stage) unexpected() *protocol.Error {
+	refusal := &protocol.Error{Code: protocol.CodeUnexpectedFrame, Method: protocol.BasicPublishID}
+	switch s {
+	case idle:
+		refusal.Text, refusal.Method = "expected method frame, got non method frame instead", 0
+	case wantsHeader:
+		refusal.Text = "expected content header for class 60, got non content header frame instead"
+	case wantsBody:
+		refusal.Text = "expected content body, got non content body frame instead"
 	}
-	return &protocol.Error{Code: protocol.CodeUnexpectedFrame, Text: text}
+	return refusal
 }
 
 func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 	ct := &c.content
-	switch ct.stage {
-	case idle:
-		r.refuse(&protocol.Error{Code: protocol.CodeUnexpectedFrame, Text: "expected method frame, got non method frame instead"}, 0)
-		return
-	case wantsBody:
-		r.refuse(unexpectedInContent(c), ct.method())
-		return
-	}
 	if r.env.Alarms.Active() {
 		r.waitForRoom()
 	}
@@ -89,7 +79,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		err = r.checkHeader(&h)
 	}
 	if err != nil {
-		r.refuse(asRefusal(err), ct.method())
+		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
 	if h.BodySize > r.env.MaxMessageSize && !ct.Immediate { // which is refused first
@@ -97,7 +87,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		return
 	}
 	if ct.properties, err = protocol.ParseProperties(h.Properties); err != nil {
-		r.refuse(asRefusal(err), ct.method())
+		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
 	if len(r.rates.sizes) > 0 {
@@ -143,7 +133,7 @@ func (r *reader) checkHeader(h *protocol.ContentHeader) error {
 	case h.Class != classBasic:
 		return protocol.Errorf(protocol.CodeUnexpectedFrame, "expected content header for class 60, got one for class %d instead", h.Class)
 	case h.Weight != 0:
-		return protocol.Errorf(protocol.CodeUnexpectedFrame, "expected content header for class 60, got non content header frame instead")
+		return wantsHeader.unexpected()
 	case h.BodySize > bodyMax:
 		return protocol.Errorf(protocol.CodeFrameError, "content body size %d exceeds maximum allowed size %d", h.BodySize, bodyMax)
 	}
@@ -159,16 +149,8 @@ func tooLarge(size, limit uint64) *protocol.Error {
 
 func (r *reader) contentBody(c *channel, f protocol.Frame) {
 	ct := &c.content
-	switch ct.stage {
-	case idle:
-		r.refuse(&protocol.Error{Code: protocol.CodeUnexpectedFrame, Text: "expected method frame, got non method frame instead"}, 0)
-		return
-	case wantsHeader:
-		r.refuse(unexpectedInContent(c), ct.method())
-		return
-	}
 	if uint64(len(ct.body))+uint64(len(f.Payload)) > ct.size {
-		r.refuse(protocol.Errorf(protocol.CodeFrameError, "content body frame exceeds remaining content size"), ct.method())
+		r.refuse(protocol.Errorf(protocol.CodeFrameError, "content body frame exceeds remaining content size"), protocol.BasicPublishID)
 		return
 	}
 	if ct.body == nil && uint64(len(f.Payload)) == ct.size {

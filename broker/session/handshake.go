@@ -321,7 +321,7 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 		return nil
 	}
 	m, err := protocol.DecodeMethod(f.Payload)
-	switch m := m.(type) {
+	switch m.(type) {
 	case *protocol.ConnectionCloseOk:
 		if r.closing.Load() {
 			return r.part(true)
@@ -333,19 +333,15 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 			return nil
 		}
 		return r.connectionClose()
-	case *protocol.ConnectionUpdateSecret:
-		if !r.closing.Load() {
-			r.updateSecret(m)
-			return nil
-		}
 	}
-	if r.closing.Load() {
-		return nil
-	}
-	if err != nil {
+	switch update, is := m.(*protocol.ConnectionUpdateSecret); {
+	case r.closing.Load():
+	case err != nil:
 		r.refuse(asRefusal(err), 0)
-		return nil
+	case is:
+		r.updateSecret(update)
+	default:
+		r.refuse(unexpected("running", m), 0)
 	}
-	r.refuse(unexpected("running", m), 0)
 	return nil
 }

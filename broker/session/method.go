@@ -8,32 +8,33 @@ import (
 )
 
 // method handles a method on an open channel.
-func (r *reader) method(c *channel, id protocol.MethodID, args []byte) error {
+func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 	switch id {
 	case protocol.BasicPublishID:
-		return r.basicPublish(c, args)
+		r.basicPublish(c, args)
+		return
 	case protocol.BasicAckID, protocol.BasicNackID, protocol.BasicRejectID:
 		if err := r.acknowledge(c, id, args); err != nil {
 			r.refuse(asRefusal(err), id)
 		}
-		return nil
+		return
 	}
 	m, err := protocol.NewMethod(id)
 	if err != nil {
 		r.refuse(asRefusal(err), id)
-		return nil
+		return
 	}
 	if err := r.borne(m.Decode(args)); err != nil {
 		r.refuse(asRefusal(err), 0) // it names the method itself, where RabbitMQ does
-		return nil
+		return
 	}
 	if declares(id) {
 		if r.settle(); c.failed.Load() { // for a wrong acknowledgement, which only the writer can tell
-			return nil
+			return
 		}
 		if r.env.Abandoned != nil && r.env.Abandoned(r.conn.Conn) { // it may have gone on elsewhere, and this would undo that
 			r.refuse(protocol.Errorf(protocol.CodeConnectionForced, "the client has left while the node was frozen"), id)
-			return nil
+			return
 		}
 	}
 	r.other(c, m)
@@ -41,7 +42,6 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) error {
 		r.take(c, topology.DeclareRate, 1, time.Now())
 		r.pay(c)
 	}
-	return nil
 }
 
 // other handles what is not on the hot path.

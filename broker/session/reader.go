@@ -295,42 +295,37 @@ func (r *reader) frame(f protocol.Frame) error {
 	if r.closing.Load() {
 		return nil
 	}
-	c := r.last
-	if c == nil || c.number != f.Channel {
-		if c = r.channels[f.Channel]; c == nil {
-			return r.newChannel(f)
-		}
-		r.last = c
+	if r.last == nil || r.last.number != f.Channel {
+		r.last = r.channels[f.Channel]
 	}
-	if c.parked && !c.overtakes(f) {
+	switch c := r.last; {
+	case c == nil:
+		r.newChannel(f)
+	case c.parked && !c.overtakes(f):
 		r.keep(c, f)
-		return nil
+	case c.failed.Load():
+		r.afterFailure(c, f)
+	default:
+		r.channelFrame(c, f)
 	}
-	return r.channelFrame(c, f)
+	return nil
 }
 
-// channelFrame handles a frame of an open channel.
-func (r *reader) channelFrame(c *channel, f protocol.Frame) error {
-	if c.failed.Load() {
-		r.afterFailure(c, f)
-		return nil
-	}
-	switch f.Type {
-	case protocol.FrameMethod:
+// channelFrame handles a frame of an open channel, if it is the one that the channel waits for.
+func (r *reader) channelFrame(c *channel, f protocol.Frame) {
+	switch stage := c.content.stage; {
+	case f.Type == protocol.FrameMethod && stage == idle:
 		id, args := protocol.SplitMethod(f.Payload)
-		if c.content.stage != idle {
-			r.refuse(unexpectedInContent(c), c.content.method())
-			return nil
-		}
-		return r.method(c, id, args)
-	case protocol.FrameHeader:
+		r.method(c, id, args)
+	case f.Type == protocol.FrameHeader && stage == wantsHeader:
 		r.contentHeader(c, f)
-	case protocol.FrameBody:
+	case f.Type == protocol.FrameBody && stage == wantsBody:
 		r.contentBody(c, f)
+	case f.Type == protocol.FrameMethod, f.Type == protocol.FrameHeader, f.Type == protocol.FrameBody:
+		r.refuse(stage.unexpected(), 0)
 	default:
 		r.refuse(protocol.UnexpectedFrame(f), 0)
 	}
-	return nil
 }
 
 // afterFailure ignores everything on a channel that was closed for an error, but what ends the closing.
