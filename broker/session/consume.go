@@ -1,7 +1,6 @@
 package session
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -96,7 +95,7 @@ type consumerWish struct {
 
 // check reads the consumer's arguments.
 func (w *consumerWish) check(q *topology.Queue) *protocol.Error {
-	where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.VHost)
+	where := check.QueueName(q.VHost, q.Name)
 	if refusal := check.ConsumerArguments(q.Type, where, w.Arguments); refusal != nil {
 		return refusal
 	}
@@ -158,12 +157,11 @@ func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
 }
 
 func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
-	name, ok := r.named(c, m.Queue, m.ID())
-	if !ok {
-		return
-	}
+	name, refusal := c.nameOf(m.Queue)
 	name = topology.CleanName(name) // before the permission: it is about the queue that goes
-	refusal := r.principal.Authorize(r.catalog(), r.vhost, topology.Configure, "queue", name)
+	if refusal == nil {
+		refusal = r.principal.Authorize(r.catalog(), r.vhost, topology.Configure, "queue", name)
+	}
 	if refusal != nil {
 		r.fail(c, refusal, m.ID())
 		return

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -70,10 +71,8 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 	if refusal == nil {
 		refusal = r.principal.AuthorizeAny(r.catalog(), r.vhost, "exchange", name)
 	}
-	if refusal == nil {
-		if v := r.catalog().VHost(r.vhost); v == nil || v.Exchange(name) == nil {
-			refusal = protocol.NotFound("no exchange '%s' in vhost '%s'", name, r.vhost)
-		}
+	if refusal == nil && r.catalog().VHost(r.vhost).Exchange(name) == nil {
+		refusal = protocol.NotFound("no exchange '%s' in vhost '%s'", name, r.vhost)
 	}
 	if refusal != nil {
 		r.fail(c, refusal, m.ID())
@@ -130,16 +129,7 @@ func (r *reader) rebind(c *channel, id protocol.MethodID, answer protocol.Method
 	})
 }
 
-// named gives the queue that a method means: "" is the last one declared on the channel.
-func (r *reader) named(c *channel, name string, id protocol.MethodID) (string, bool) {
-	name, refusal := c.nameOf(name)
-	if refusal != nil {
-		r.fail(c, refusal, id)
-		return "", false
-	}
-	return name, true
-}
-
+// nameOf gives the queue that a method means: "" is the last one declared on the channel.
 func (c *channel) nameOf(given string) (string, *protocol.Error) {
 	switch {
 	case given != "":
@@ -151,29 +141,28 @@ func (c *channel) nameOf(given string) (string, *protocol.Error) {
 }
 
 func (r *reader) queueBind(c *channel, m *protocol.QueueBind) {
-	name, ok := r.named(c, m.Queue, m.ID())
-	if !ok {
-		return
+	if w, ok := r.toQueue(c, m.ID(), r.bindingRequest(m.Exchange, m.Queue, m.RoutingKey, m.Arguments)); ok {
+		r.rebind(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), r.env.Editor.Bind, w)
 	}
-	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
-	r.rebind(c, m.ID(), unless(m.NoWait, &protocol.QueueBindOk{}), r.env.Editor.Bind, w)
-}
-
-// bindingKey: a key left empty along with the queue name is the queue's name too.
-func bindingKey(given, key, name string) string {
-	if given == "" && key == "" {
-		return name
-	}
-	return key
 }
 
 func (r *reader) queueUnbind(c *channel, m *protocol.QueueUnbind) {
-	name, ok := r.named(c, m.Queue, m.ID())
-	if !ok {
-		return
+	if w, ok := r.toQueue(c, m.ID(), r.bindingRequest(m.Exchange, m.Queue, m.RoutingKey, m.Arguments)); ok {
+		r.unbind(c, m.ID(), &protocol.QueueUnbindOk{}, w)
 	}
-	w := r.bindingRequest(m.Exchange, name, bindingKey(m.Queue, m.RoutingKey, name), m.Arguments)
-	r.unbind(c, m.ID(), &protocol.QueueUnbindOk{}, w)
+}
+
+// toQueue completes a binding whose queue is not named, or fails the channel. A key left empty along with the queue name is the queue's name too.
+func (r *reader) toQueue(c *channel, id protocol.MethodID, w topology.BindingRequest) (topology.BindingRequest, bool) {
+	name, refusal := c.nameOf(w.Destination)
+	if refusal != nil {
+		r.fail(c, refusal, id)
+		return w, false
+	}
+	if w.Destination == "" {
+		w.Destination, w.Key = name, cmp.Or(w.Key, name)
+	}
+	return w, true
 }
 
 func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
@@ -293,13 +282,7 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 }
 
 // queue gives a queue as the Catalog shows it, nil if there is none.
-func (r *reader) queue(name string) *topology.Queue {
-	v := r.catalog().VHost(r.vhost)
-	if v == nil {
-		return nil
-	}
-	return v.Queue(name)
-}
+func (r *reader) queue(name string) *topology.Queue { return r.catalog().VHost(r.vhost).Queue(name) }
 
 func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	name := topology.CleanName(m.Queue)

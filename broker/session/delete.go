@@ -72,7 +72,7 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 // refuseDeletion gives up the place that was promised for the answer, and lets the channel go on to its end.
 func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Error) {
 	w.keep(s, nil)
-	w.refuseMethod(o, refusal, (*protocol.QueueDelete)(nil).ID())
+	w.refuseMethod(o, refusal, protocol.QueueDeleteID)
 	w.resume(o.number)
 }
 
