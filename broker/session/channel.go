@@ -198,8 +198,5 @@ func (r *reader) waitResumed() bool {
 	r.mu.Unlock()
 	r.resumeChannels()
 	r.flushCounts()
-	if err := r.handIn(); err != nil {
-		return false
-	}
-	return !over
+	return r.handIn() == nil && !over
 }

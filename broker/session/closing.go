@@ -94,13 +94,18 @@ func (w *writer) refuse(refusal *protocol.Error) {
 		w.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("connection refused")
 	}
 	_ = w.conn.SetWriteDeadline(time.Now().Add(closePatience))
-	w.out = protocol.AppendMethodFrame(w.out, 0, &protocol.ConnectionClose{
-		ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
-	})
+	w.sayOfConnection(closeFor(refusal))
 	w.write()
 	w.mute = true
 	if !begun { // else the reader has, and knows
 		w.interrupt()
+	}
+}
+
+// closeFor is the connection.close that tells a refusal; channel.close has the same fields.
+func closeFor(refusal *protocol.Error) *protocol.ConnectionClose {
+	return &protocol.ConnectionClose{
+		ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
 	}
 }
 

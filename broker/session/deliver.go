@@ -178,7 +178,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 			w.env.Events.Delivered(w.passing(o.number, &m), c.name, d.Redelivered)
 		}
 		if w.env.Tracer != nil {
-			w.spanDelivered(c, &m, d.Tag, c.noAck)
+			w.spanDelivered(c, &m, d.Tag)
 		}
 		if len(d.Body) <= bodyShort {
 			w.out = c.prefix.Append(w.out, &d, w.frameMax)
@@ -234,7 +234,7 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 	first := o.next
 	o.next += uint64(e.Count)
 	c.seen = e.Number + uint64(e.Count) - 1
-	w.countOf(c, c.handedOver(c.noAck), int(e.Count))
+	w.countOf(c, c.handedOver(), int(e.Count))
 	if e.Redelivered {
 		w.countOf(c, stats.Redeliver, int(e.Count))
 	}

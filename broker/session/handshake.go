@@ -38,9 +38,7 @@ func (r *reader) handshake() error {
 // refuseHandshake sends connection.close before there is a running connection, and waits for the client to have read it.
 func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	r.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Msg("connection refused")
-	r.write(0, &protocol.ConnectionClose{
-		ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
-	})
+	r.write(0, closeFor(refusal))
 	r.listenFor(lingerTime)
 	if !r.awaitCloseOk() {
 		r.linger()

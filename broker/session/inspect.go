@@ -113,14 +113,11 @@ const expirationMax = 315360000000
 func readExpiration(m *message.Message, text []byte) *protocol.Error {
 	s := string(text)
 	digits := strings.TrimLeft(s, "+-")
-	end := 0
-	for end < len(digits) && digits[end] >= '0' && digits[end] <= '9' {
-		end++
-	}
-	if end == 0 || len(s)-len(digits) > 1 {
+	rest := strings.TrimLeft(digits, "0123456789")
+	if rest == digits || len(s)-len(digits) > 1 {
 		return protocol.PreconditionFailed("invalid expiration '%s': no_integer", s)
 	}
-	if rest := digits[end:]; rest != "" {
+	if rest != "" {
 		return badExpiration(s, "leftover_string", strconv.Quote(rest))
 	}
 	n, _ := new(big.Int).SetString(digits, 10)

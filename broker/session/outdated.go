@@ -8,16 +8,8 @@ import (
 // mayRoute looks, once for what was read from the socket together, whether somebody may have been told of a queue or binding that
 // the Catalog lacks. Whatever the client had heard when it published was said before it was read.
 func (r *reader) mayRoute(c *channel) bool {
-	if r.env.MayRoute == nil {
-		return true
-	}
-	if r.looked && !r.outdated {
-		return true
-	}
-	if r.ownQueue(c) {
-		return true
-	}
-	return r.catchUp()
+	known := r.env.MayRoute == nil || r.looked && !r.outdated
+	return known || r.ownQueue(c) || r.catchUp()
 }
 
 // catchUp waits, once for what was read from the socket together, until the Catalog has everything that anybody was told is done. It gives false if
@@ -58,14 +50,10 @@ func (r *reader) rejectUnrouted(c *channel) {
 
 // unsent notes that a message was refused, if it is numbered.
 func (r *reader) unsent(properties protocol.Properties) {
-	headers, ok := properties.Headers()
-	if !ok || r.producer == 0 {
-		return
-	}
-	if value, ok := headers.Lookup("x-producer-seq"); ok {
-		if n, ok := sequence(value); ok {
-			r.door.Unsent(n)
-		}
+	headers, _ := properties.Headers()
+	value, _ := headers.Lookup("x-producer-seq")
+	if n, ok := sequence(value); ok && r.producer != 0 {
+		r.door.Unsent(n)
 	}
 }
 

@@ -382,8 +382,7 @@ func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.Metho
 
 // asRefusal makes any error one that can go to the client.
 func asRefusal(err error) *protocol.Error {
-	var refusal *protocol.Error
-	if errors.As(err, &refusal) {
+	if refusal, is := errors.AsType[*protocol.Error](err); is {
 		return refusal
 	}
 	return &protocol.Error{Code: protocol.CodeInternalError, Text: err.Error()}

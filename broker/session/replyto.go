@@ -277,13 +277,12 @@ func (r *reader) cancelReplies(c *channel, m *protocol.BasicCancel) bool {
 	}
 	c.replies = false
 	r.env.Replies.add(c.replyName, replyChannel{session: r.Session, channel: c, deaf: true})
-	tag, noWait := m.ConsumerTag, m.NoWait
 	r.order(func(w *writer) {
 		if o := w.channel(c.number); o != nil {
 			o.reply = ""
 		}
-		if !noWait {
-			w.reply(c.number, &protocol.BasicCancelOk{ConsumerTag: tag})
+		if !m.NoWait {
+			w.reply(c.number, &protocol.BasicCancelOk{ConsumerTag: m.ConsumerTag})
 		}
 	})
 	return true

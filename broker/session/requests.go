@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -92,16 +93,8 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 	})
 }
 
-// prefetch is a consumer's limit in the queue's machine: its own, or the one it shares with the others of its channel.
-func prefetch(own, all uint16) uint32 {
-	switch {
-	case own == 0:
-		return uint32(all)
-	case all == 0:
-		return uint32(own)
-	}
-	return uint32(min(own, all))
-}
+// prefetch is a consumer's limit in the queue's machine: the lower of its own and the one it shares with the others of its channel. 0 is none.
+func prefetch(own, all uint16) uint32 { return uint32(cmp.Or(min(own, all), own, all)) }
 
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	c := &consumer{id: w.number(), outlet: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}

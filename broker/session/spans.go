@@ -25,10 +25,7 @@ type headers struct{ protocol.RawTable }
 
 // Get implements propagation.TextMapCarrier.
 func (h headers) Get(key string) string {
-	value, ok := h.Lookup(key)
-	if !ok {
-		return ""
-	}
+	value, _ := h.Lookup(key)
 	text, _ := value.Bytes()
 	return string(text)
 }
@@ -81,7 +78,7 @@ func (r *reader) spanPublished(route *routing.Route, m *message.Message, began, 
 }
 
 // spanDelivered tells of a message that is on its way to the socket, and remembers it until it is settled.
-func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64, noAck bool) {
+func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	ctx, wanted := traceOf(m)
 	if !wanted {
 		return
@@ -90,7 +87,7 @@ func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64, noAc
 		attribute.String("messaging.consumer.id", c.tag))...)
 	span.End()
 	o := c.outlet
-	if noAck || len(o.spans) >= spansMax {
+	if c.noAck || len(o.spans) >= spansMax {
 		return
 	}
 	if o.spans == nil {

@@ -216,13 +216,13 @@ func (w *writer) flushCounts() {
 }
 
 // handedOver is the kind of delivery that a consumer gets.
-func (c *consumer) handedOver(noAck bool) stats.Kind {
+func (c *consumer) handedOver() stats.Kind {
 	switch {
-	case c.getter && noAck:
+	case c.getter && c.noAck:
 		return stats.GetNoAck
 	case c.getter:
 		return stats.Get
-	case noAck:
+	case c.noAck:
 		return stats.DeliverNoAck
 	}
 	return stats.Deliver

@@ -210,9 +210,7 @@ func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	w.promiseAnswer(o, last)
 	tell := func() {
 		if !last.kept {
-			w.keep(last, &protocol.ChannelClose{
-				ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
-			})
+			w.keep(last, (*protocol.ChannelClose)(closeFor(refusal)))
 		}
 	}
 	late := time.AfterFunc(errorTime, func() { w.box.order(func(*writer) { tell() }) })
