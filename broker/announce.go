@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
@@ -45,11 +44,6 @@ func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announ
 	b.announcer.announcer.Store(a)
 	b.editor.Changed = a.Done
 	return a
-}
-
-// announcing makes the exchanges for it.
-func (b *Broker) announcing(ctx context.Context) error {
-	return b.editor.Announcing(ctx, b.config.Defaults.VHost, events.Exchanges...)
 }
 
 // tellAlarm says that an alarm was raised or cleared.

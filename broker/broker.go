@@ -6,6 +6,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/events"
 	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/jobs"
@@ -140,7 +142,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.bootstrap(ctx); err != nil {
 		return fmt.Errorf("making the first vhost and user: %w", err)
 	}
-	if err := b.announcing(ctx); err != nil {
+	if err := editor.Announcing(ctx, c.Defaults.VHost, events.Exchanges...); err != nil {
 		return fmt.Errorf("making the exchanges for events: %w", err)
 	}
 	b.watch(c.MemoryLimit, c.DiskFreeLimit)
@@ -264,10 +266,7 @@ func (b *Broker) startGroups() error {
 	}
 	b.groups.workers = jobs.New(&jobs.Env{Catalog: b.editor.Catalog, Clock: c.Clock, Keys: b.keys, Rates: &b.registry.Rates, MayRoute: b.groups.env.MayRoute, Logger: c.area("queue")})
 	direct := oplog.DirectHost{Clock: c.Clock}
-	durable := c.Log
-	if durable == nil {
-		durable = direct
-	}
+	durable := cmp.Or[oplog.Host](c.Log, direct)
 	var delivered func()
 	if c.Delivered != nil {
 		delivered = sync.OnceFunc(c.Delivered)

@@ -250,9 +250,7 @@ func (c *Config) setDefaults() {
 	setIfZero(&c.Node, 1)
 	setIfZero(&c.NodeName, "rabbit@localhost")
 	setIfZero(&c.ClusterName, c.NodeName)
-	if c.Upgrade == nil {
-		c.Upgrade = format.Done{}
-	}
+	setIfZero[format.Upgrade](&c.Upgrade, format.Done{})
 	setIfZero(&c.Groups, 2)
 	setIfZero(&c.TransientGroups, 2)
 	s := &c.Session
@@ -278,9 +276,7 @@ func (c *Config) setDefaults() {
 	setIfZero(&c.Usage.Keep, 35*24*time.Hour)
 	setIfZero(&c.Anonymous, "guest")
 	setIfZero(&c.AnonymousPassword, "guest")
-	if c.Logger == nil {
-		c.Logger = new(zerolog.Nop())
-	}
+	setIfZero(&c.Logger, new(zerolog.Nop()))
 	if c.Clock == nil {
 		c.Clock = steadyClock()
 	}

@@ -67,9 +67,6 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 // depositedIn finds a message's queue, nil if there is none. Exports of the first release do not say that an exchange held a message: its delay does.
 func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 	v := c.VHost(m.VHost)
-	if v == nil {
-		return nil
-	}
 	if q := v.Queue(m.Queue); q != nil && !m.Held {
 		return q
 	}

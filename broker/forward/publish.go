@@ -113,9 +113,6 @@ func (f *Forwarder) notTaken(err error, group uint64) {
 // published with. If a cycle leads through a deduplicating exchange, that does not hold the letter: it would release it into the cycle.
 func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte, deaths protocol.Array) *routing.Route {
 	v := c.VHost(from.VHost)
-	if v == nil {
-		return &routing.Route{}
-	}
 	x := v.Exchange(from.Config.DeadLetterExchange)
 	if x == nil {
 		return &routing.Route{}

@@ -22,9 +22,6 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 		m.Props = spent(m.Props)
 	}
 	v := c.VHost(from.VHost)
-	if v == nil {
-		return letter{}
-	}
 	x := v.Exchange(from.Config.RelayExchange)
 	if x == nil {
 		return letter{}
@@ -80,9 +77,6 @@ func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *top
 func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Door) {
 	m.Flags &^= message.FlagProducer | message.FlagLetter
 	v := env.Catalog().VHost(e.VHost)
-	if v == nil {
-		return
-	}
 	route := &routing.Route{}
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {

@@ -73,8 +73,8 @@ func (k Key) limit(c *topology.Catalog) int64 {
 			n, _ = v.Limit(k.What.String())
 		}
 	case OfQueue:
-		if v := c.VHost(k.In); v != nil && v.Queue(k.Name) != nil {
-			n = v.Queue(k.Name).Rate(k.What)
+		if q := c.VHost(k.In).Queue(k.Name); q != nil {
+			n = q.Rate(k.What)
 		}
 	}
 	return max(n, 0)

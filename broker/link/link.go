@@ -84,9 +84,7 @@ func New(env Env) *Links {
 	if env.After == nil {
 		env.After = afterFunc
 	}
-	if env.Upgrade == nil {
-		env.Upgrade = format.Done{}
-	}
+	env.Upgrade = cmp.Or[format.Upgrade](env.Upgrade, format.Done{})
 	env.Patience, env.Backlog = cmp.Or(env.Patience, DefaultPatience), cmp.Or(env.Backlog, attach.DefaultBacklog)
 	l := &Links{Env: env, met: map[uint64]uint64{}}
 	l.running, l.stop = context.WithCancel(context.Background())

@@ -8,6 +8,7 @@ package logs
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -91,11 +92,7 @@ func New(levels Levels, outputs ...Output) *Book {
 
 // Area gives the logger of an area.
 func (b *Book) Area(name string) zerolog.Logger {
-	a := b.areas[name]
-	if a == nil {
-		a = b.areas[rest]
-	}
-	return b.out.Hook(a)
+	return b.out.Hook(cmp.Or(b.areas[name], b.areas[rest]))
 }
 
 // SetLevels sets the levels of all areas.

@@ -3,6 +3,7 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -76,9 +77,7 @@ const (
 
 // New makes Brokers.
 func New(env Env) *Brokers {
-	if env.Upgrade == nil {
-		env.Upgrade = format.Done{}
-	}
+	env.Upgrade = cmp.Or[format.Upgrade](env.Upgrade, format.Done{})
 	b := &Brokers{Env: env, open: map[uint64]request{}, ended: make(chan struct{})}
 	b.Handle(sayCounts, b.Told)
 	for first, take := range map[byte]func(from uint64, r *Reader) error{

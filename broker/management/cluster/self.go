@@ -123,9 +123,7 @@ type Self struct {
 
 // NewSelf makes it, for all rooms of the API together.
 func NewSelf(b Broker) *Self {
-	if b.Upgrade == nil {
-		b.Upgrade = format.Done{}
-	}
+	b.Upgrade = cmp.Or[format.Upgrade](b.Upgrade, format.Done{})
 	b.Nodes = cmp.Or(b.Nodes, Alone(b.Node, 1))
 	s := &Self{Broker: b, answerers: map[string]answerer{}}
 	s.askEntry = NewQuestion(s, "entry", 0, s.entryHere)
