@@ -50,7 +50,7 @@ func (c *cache) decoy(catalog *topology.Catalog, name string) (algorithm string)
 }
 
 // sum is a hash that nobody outside can compute.
-func (c *cache) sum(words ...string) (d digestSum) {
+func (c *cache) sum(words ...string) digestSum {
 	c.once.Do(func() {
 		c.key = make([]byte, sha256.Size)
 		rand.Read(c.key)
@@ -60,8 +60,7 @@ func (c *cache) sum(words ...string) (d digestSum) {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(word))))
 		h.Write([]byte(word))
 	}
-	copy(d[:], h.Sum(nil))
-	return d
+	return digestSum(h.Sum(nil))
 }
 
 // digests is something about each of some digests.

@@ -2,7 +2,9 @@ package dispatch
 
 import (
 	"errors"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/warrenmq/warren/broker/limits"
@@ -308,11 +310,7 @@ func (d *Door) answered(group, seq uint64) (ready []behind) {
 func (d *Door) Visited() []uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	list := make([]uint64, 0, len(d.links))
-	for group := range d.links {
-		list = append(list, group)
-	}
-	return list
+	return slices.Collect(maps.Keys(d.links))
 }
 
 // Close ends all waiting. What is under way counts no more: nobody will tell when it is applied.

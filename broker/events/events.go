@@ -10,7 +10,6 @@ package events
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +65,6 @@ type Announcer struct {
 	publishers map[string]*dispatch.Publisher // by vhost; owner: run, as of the next
 	seen       *topology.Catalog              // they are of it, or of a newer one
 	pairs      *sealing.Pairs
-	once       sync.Once
 }
 
 // announcement is one message, or a change.
@@ -119,11 +117,9 @@ func (a *Announcer) Close() {
 	if a == nil {
 		return
 	}
-	a.once.Do(func() {
-		a.stop()
-		a.door.Close()
-		<-a.done
-	})
+	a.stop()
+	a.door.Close()
+	<-a.done
 }
 
 // Post implements group.Inbox.

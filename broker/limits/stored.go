@@ -92,8 +92,8 @@ func (r *Rates) fill() {
 			if rate == nil {
 				continue
 			}
-			if kept, limit, near := rate.keep(r.total[name]); near {
-				r.Logger.Warn().Str("limit", rate.With(limit)).Int64("stored", kept).Msg("a quota is nearly used: who publishes beyond it is held back")
+			if limit, near := rate.keep(r.total[name]); near {
+				r.Logger.Warn().Str("limit", rate.With(limit)).Int64("stored", r.total[name]).Msg("a quota is nearly used: who publishes beyond it is held back")
 			}
 		}
 	}
@@ -129,12 +129,12 @@ func (r *Rates) everywhere() map[string]int64 {
 }
 
 // keep notes how much is stored. near tells that it is nearly too much, and was not before.
-func (r *Rate) keep(kept int64) (now, limit int64, near bool) {
+func (r *Rate) keep(kept int64) (limit int64, near bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	was := r.near()
 	r.kept = kept
-	return kept, r.limit, r.near() && !was
+	return r.limit, r.near() && !was
 }
 
 func (r *Rate) near() bool { return r.limit > 0 && float64(r.kept) >= quotaNear*float64(r.limit) }

@@ -105,11 +105,10 @@ func (b *Brokers) Receive(from uint64, data []byte) {
 // Close ends what was asked, and waits for those who answer.
 func (b *Brokers) Close() {
 	b.mu.Lock()
-	closed := b.closed
-	b.closed = true
-	b.mu.Unlock()
-	if !closed {
+	if !b.closed {
+		b.closed = true
 		close(b.ended)
 	}
+	b.mu.Unlock()
 	b.answerer.Wait()
 }

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -23,10 +24,7 @@ type Latencies struct {
 
 // Note counts one time.
 func (l *Latencies) Note(took time.Duration) {
-	at := 0
-	for at < len(LatencyLimits) && took > LatencyLimits[at] {
-		at++
-	}
+	at, _ := slices.BinarySearch(LatencyLimits[:], took)
 	l.buckets[at].Add(1)
 	l.sum.Add(int64(took))
 }
@@ -49,10 +47,7 @@ func Quantile(buckets *[LatencyBuckets]int64, part float64) (took time.Duration,
 		return 0, false
 	}
 	wanted, least := part*float64(all), time.Duration(0)
-	for i, n := range buckets {
-		if i == len(LatencyLimits) {
-			break
-		}
+	for i, n := range buckets[:len(LatencyLimits)] {
 		if wanted <= float64(n) {
 			return least + time.Duration(float64(LatencyLimits[i]-least)*wanted/float64(n)), true
 		}

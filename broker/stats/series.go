@@ -2,6 +2,7 @@ package stats
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -70,11 +71,7 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 		t.push(s, values)
 		t.trim(s, nowMs, keep)
 	})
-	for key, s := range t.series {
-		if s.round != t.round {
-			delete(t.series, key)
-		}
-	}
+	maps.DeleteFunc(t.series, func(_ K, s *series) bool { return s.round != t.round })
 }
 
 // push adds a sample. Its values take no memory if they are those of the sample before, or of the thing before: idle things are alike.

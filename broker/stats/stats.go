@@ -7,6 +7,7 @@
 package stats
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 )
@@ -159,9 +160,5 @@ func (b *Board) Prune(exists func(vhost, exchange string, isVHost bool) bool) {
 			delete(b.vhosts, name)
 		}
 	}
-	for key := range b.exchanges {
-		if !exists(key[0], key[1], false) {
-			delete(b.exchanges, key)
-		}
-	}
+	maps.DeleteFunc(b.exchanges, func(key [2]string, _ *Shared) bool { return !exists(key[0], key[1], false) })
 }

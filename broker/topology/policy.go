@@ -128,8 +128,7 @@ func (b *builder) applyPolicy(q *Queue, v *VHost) {
 // share gives a queue's configuration, in memory once for all that are made alike one after the other.
 func (b *builder) share(config queue.Config) *queue.Config {
 	if b.next.shared == nil || *b.next.shared != config {
-		own := config
-		b.next.shared = &own
+		b.next.shared = new(config)
 	}
 	return b.next.shared
 }
