@@ -135,25 +135,23 @@ func (a *Authority) Mechanisms(secure bool) string {
 
 // Login checks a SASL response. state is that of TLS, nil without it. The user name in question comes back with an error too,
 // where there was one.
-func (a *Authority) Login(mechanism string, response []byte, peer net.Addr, state *tls.ConnectionState) (p Principal, err error) {
-	defer func() { a.overAMQP.note(err) }()
-	if !a.Offers(mechanism) {
-		wrong := "unknown"
-		if slices.Contains(Mechanisms, mechanism) && mechanism != External {
-			wrong = "invalid"
-		}
-		err = fmt.Errorf("%s %w '%s'", wrong, ErrMechanism, mechanism)
-		a.record(Principal{}, peer, mechanism, err)
-		return Principal{}, err
-	}
-	p, err = a.login(mechanism, response, peer, state)
+func (a *Authority) Login(mechanism string, response []byte, peer net.Addr, state *tls.ConnectionState) (Principal, error) {
+	p, err := a.login(mechanism, response, peer, state)
 	a.record(p, peer, mechanism, err)
+	a.overAMQP.note(err)
 	return p, err
 }
 
 // login finds user and password, whichever way they come: nobody becomes somebody without a password that is right now, or a
 // certificate.
 func (a *Authority) login(mechanism string, response []byte, peer net.Addr, state *tls.ConnectionState) (Principal, error) {
+	if !a.Offers(mechanism) {
+		wrong := "unknown"
+		if slices.Contains(Mechanisms, mechanism) && mechanism != External {
+			wrong = "invalid"
+		}
+		return Principal{}, fmt.Errorf("%s %w '%s'", wrong, ErrMechanism, mechanism)
+	}
 	user, password := a.Anonymous, a.AnonymousPassword
 	var err error
 	switch mechanism {
