@@ -3,10 +3,9 @@ package management
 import (
 	"hash/crc32"
 	"sync"
-	"sync/atomic"
 
-	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -21,7 +20,7 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 		lanes[lane] = append(lanes[lane], i)
 	}
 	var mu sync.Mutex
-	var working sync.WaitGroup
+	var working cluster.TaskGroup
 	refused = len(objects)
 	due := func(i int) bool {
 		mu.Lock()
@@ -39,13 +38,10 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 			mu.Unlock()
 		}
 	}
-	var bug atomic.Pointer[logs.Bug]
 	for _, lane := range lanes {
-		working.Go(func() { bug.CompareAndSwap(nil, logs.Catch(func() { take(lane) })) })
+		working.Go(func() { take(lane) })
 	}
-	if working.Wait(); bug.Load() != nil {
-		bug.Load().Again()
-	}
+	working.Wait()
 	return refused, err
 }
 

@@ -146,9 +146,7 @@ func (q *request) conditions() sessionsAsked {
 	}
 	if own := q.Principal.Name(); !q.Monitors() {
 		if asked.User != nil && *asked.User != own {
-			nobody := ""
-			asked.User = &nobody
-			return asked
+			own = "" // nobody has that name
 		}
 		asked.User = &own
 	}

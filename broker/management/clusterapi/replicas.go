@@ -16,11 +16,7 @@ import (
 
 // setReplica gives a queue of a type a replica on the node of the body, or takes it away. A replica can be taken from a node that is down.
 func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
-	return func(q *request) (*api.Answer, error) {
-		body, err := q.Body("node")
-		if err != nil {
-			return nil, err
-		}
+	return api.WithBody(func(q *request, body api.Object) (*api.Answer, error) {
 		one, err := queueOf(kind)(q)
 		if err != nil {
 			return nil, err
@@ -41,7 +37,7 @@ func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
 			return nil, api.BadRequest("last_node")
 		}
 		return api.Done(api.Wrong(q.Nodes.SetMember(q.Context(), one.Group, n.ID, on)))
-	}
+	}, "node")
 }
 
 // holders tells which nodes are to hold a group, as of now.

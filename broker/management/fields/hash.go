@@ -23,10 +23,8 @@ type termHasher uint32
 // hashConst begins every mixing; the n-th of its multiples tells kinds of terms apart.
 const hashConst = 0x9e3779b9
 
-func multiple(n uint32) uint32 {
-	c := uint32(hashConst) // wraps around on purpose
-	return c * n
-}
+// multiple wraps around on purpose.
+func multiple(n uint32) uint32 { return hashConst * n }
 
 // mix is the mixing step of Jenkins' hash.
 func mix(a, b, c uint32) uint32 {
