@@ -106,24 +106,28 @@ func (g *groups) inTouch(node uint64) bool {
 // answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue. A byte more says that
 // it is doomed, which the first release takes for no such queue.
 func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
-	if len(asked) != 8 {
-		done(nil, true)
-		return
-	}
-	id := queue.ID(binary.LittleEndian.Uint64(asked))
-	if g.Ask(func(s *queue.Set) {
+	answerOfQueue(g, asked, done, func(s *queue.Set, id queue.ID) []byte {
 		c := b.groups.counts(g, s, id)
 		if c.Absent {
-			done(nil, true)
-			return
+			return nil
 		}
 		le := binary.LittleEndian
 		said := le.AppendUint32(le.AppendUint64(le.AppendUint64(nil, c.Ready), c.Unacked), c.Consumers)
 		if c.Doomed {
 			said = append(said, 1)
 		}
-		done(said, true)
-	}) != nil {
+		return said
+	})
+}
+
+// answerOfQueue answers a request that names a queue in 8 bytes with what the group's machine says of it.
+func answerOfQueue(g *group.Group, asked []byte, done func([]byte, bool), say func(*queue.Set, queue.ID) []byte) {
+	if len(asked) != 8 {
+		done(nil, true)
+		return
+	}
+	id := queue.ID(binary.LittleEndian.Uint64(asked))
+	if g.Ask(func(s *queue.Set) { done(say(s, id), true) }) != nil {
 		done(nil, false)
 	}
 }

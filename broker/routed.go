@@ -76,18 +76,10 @@ func (b *Broker) askOutbox(ctx context.Context, q *topology.Queue) (first, next 
 	return 0, 0, false
 }
 
-// answerOutbox answers askOutbox, which names a queue in 8 bytes: 8 bytes for each number.
+// answerOutbox answers askOutbox: 8 bytes for each number.
 func answerOutbox(g *group.Group, asked []byte, done func([]byte, bool)) {
-	le := binary.LittleEndian
-	if len(asked) != 8 {
-		done(nil, true)
-		return
-	}
-	id := queue.ID(le.Uint64(asked))
-	if g.Ask(func(s *queue.Set) {
+	answerOfQueue(g, asked, done, func(s *queue.Set, id queue.ID) []byte {
 		first, next := s.OutboxNumbers(id)
-		done(le.AppendUint64(le.AppendUint64(nil, first), next), true)
-	}) != nil {
-		done(nil, false)
-	}
+		return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, first), next)
+	})
 }
