@@ -57,7 +57,7 @@ var levels = map[string]string{
 func LevelName(name string) string { return levels[name] }
 
 // check tells why the setting cannot have a value.
-func (s *Setting) check(value string) error {
+func (s *Setting) check(value string) (err error) {
 	switch s.Kind {
 	case Number:
 		return s.checkNumber(value)
@@ -68,11 +68,9 @@ func (s *Setting) check(value string) error {
 		}
 		return err
 	case Boolean:
-		_, err := boolean(value)
-		return err
+		_, err = boolean(value)
 	case Size:
-		_, err := sizeOf(value)
-		return err
+		_, err = sizeOf(value)
 	case Duration:
 		if d, err := time.ParseDuration(value); err != nil || d < 0 {
 			return errors.New("is no time; write one like 500ms, 30s or 1h")
@@ -86,21 +84,17 @@ func (s *Setting) check(value string) error {
 			return errors.New("is no log level; there are debug, info, warning, error and none")
 		}
 	case Address:
-		_, err := address(value)
-		return err
+		_, err = address(value)
 	case Addresses:
-		_, err := each(value, address)
-		return err
+		_, err = each(value, address)
 	case Networks:
-		_, err := each(value, network)
-		return err
+		_, err = each(value, network)
 	case Pattern:
 		if _, err := pattern.Compile(value); err != nil {
 			return fmt.Errorf("is no regular expression: %w", err)
 		}
 	case Span:
-		_, err := spanOf(value)
-		return err
+		_, err = spanOf(value)
 	case Secure:
 		if u, err := url.Parse(value); err != nil || u.Scheme != "https" || u.Host == "" {
 			return errors.New("is no URL that begins with https://")
@@ -110,7 +104,7 @@ func (s *Setting) check(value string) error {
 		return cmp.Or(err, s.checkBounds(int64(n)))
 	case Text, Words:
 	}
-	return nil
+	return err
 }
 
 // idle says why a value of RabbitMQ's has no effect here, "" if it has.
