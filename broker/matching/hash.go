@@ -130,10 +130,8 @@ func (x *consistentHash) Match(m *Message, visit func(*Target)) {
 func (s *hashSource) of(m *Message) []byte {
 	switch {
 	case s.header != "":
-		if value, ok := m.Headers.Lookup(s.header); ok {
-			return value.Data
-		}
-		return nil
+		value, _ := m.Headers.Lookup(s.header)
+		return value.Data
 	case s.property == "correlation_id":
 		value, _ := m.Properties.CorrelationID()
 		return value
