@@ -143,7 +143,7 @@ func (r *reader) awaitCloseOk() bool {
 		case protocol.ConnectionCloseOkID:
 			return true
 		case protocol.ConnectionCloseID: // both sides close at the same time
-			r.write(0, &protocol.ConnectionCloseOk{})
+			r.write(&protocol.ConnectionCloseOk{})
 		}
 	}
 }

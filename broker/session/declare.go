@@ -13,7 +13,7 @@ import (
 
 // change runs a change of the metadata for a channel. edit gets what to call once its effect survives a crash; the
 // answer goes out then, at its place among the channel's answers, while the channel itself goes on at once.
-func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method, edit func(durable func(error)) error) bool {
+func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method, edit func(durable func(error)) error) {
 	var slot *slot
 	if answer != nil {
 		slot = newSlot(c.number)
@@ -30,13 +30,12 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 		r.writer.box.order(func(w *writer) { w.keep(slot, answer) })
 	})
 	if err == nil {
-		return true
+		return
 	}
 	if slot != nil {
 		r.order(func(w *writer) { w.keep(slot, nil) })
 	}
 	r.fail(c, asRefusal(err), id)
-	return false
 }
 
 // unless gives m, or nil if the client wants no answer.

@@ -38,7 +38,7 @@ func (r *reader) handshake() error {
 // refuseHandshake sends connection.close before there is a running connection, and waits for the client to have read it.
 func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	r.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Msg("connection refused")
-	r.write(0, closeFor(refusal))
+	r.write(closeFor(refusal))
 	r.listenFor(lingerTime)
 	if !r.awaitCloseOk() {
 		r.linger()
@@ -49,11 +49,11 @@ func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 // handshakeBytes is room for what the broker says in one step of the handshake.
 const handshakeBytes = 1 << 10
 
-// write sends a method at once: until the connection is open the writer has nothing to say.
-func (r *reader) write(channel uint16, m protocol.Method) {
+// write sends a method on channel 0 at once: until the connection is open the writer has nothing to say.
+func (r *reader) write(m protocol.Method) {
 	out := scratch.Get(handshakeBytes)
 	defer scratch.Put(out)
-	if _, err := r.conn.Write(protocol.AppendMethodFrame(out[:0], channel, m)); err != nil {
+	if _, err := r.conn.Write(protocol.AppendMethodFrame(out[:0], 0, m)); err != nil {
 		r.logger.Debug().Err(err).Msg("writing failed")
 	}
 }
@@ -126,7 +126,7 @@ func (r *reader) borne(err error) error {
 }
 
 func (r *reader) start() error {
-	r.write(0, &protocol.ConnectionStart{
+	r.write(&protocol.ConnectionStart{
 		VersionMajor: 0, VersionMinor: 9, ServerProperties: protocol.AppendTable(make([]byte, 0, handshakeBytes/2), r.serverProperties()),
 		Mechanisms: r.env.Authority.Mechanisms(r.secured() != nil), Locales: "en_US",
 	})
@@ -208,7 +208,7 @@ func (r *reader) serverProperties() protocol.Table {
 
 // tune agrees on the connection's limits. A client may lower what is offered, but not below what is of use.
 func (r *reader) tune() error {
-	r.write(0, &protocol.ConnectionTune{
+	r.write(&protocol.ConnectionTune{
 		ChannelMax: r.env.ChannelMax, FrameMax: r.env.FrameMax, Heartbeat: r.env.Heartbeat,
 	})
 	ok, err := expect[*protocol.ConnectionTuneOk](r, "tuning")
@@ -264,7 +264,7 @@ func (r *reader) open() error {
 	r.pays(r.door)
 	r.expireLogin()
 	r.tellOpened()
-	r.write(0, &protocol.ConnectionOpenOk{})
+	r.write(&protocol.ConnectionOpenOk{})
 	heartbeat := r.heartbeat
 	r.writer.box.order(func(w *writer) {
 		w.heartbeat, w.wrote = heartbeat, time.Now()
@@ -327,7 +327,7 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 	case *protocol.ConnectionClose:
 		r.finishKept()
 		if r.closing.Swap(true) { // both sides close at the same time
-			r.write(0, &protocol.ConnectionCloseOk{})
+			r.write(&protocol.ConnectionCloseOk{})
 			return nil
 		}
 		return r.connectionClose()
