@@ -26,8 +26,12 @@ func (q *importing) importOwnPolicy(o api.Object, w []string) error {
 	return q.planPolicy(w[0], w[1], operator, o)
 }
 
-// planPolicy checks a policy, and keeps it.
+// planPolicy checks a policy, and keeps it. Operator policies that may not be changed stay as they are: an export has them too, and has to come back.
 func (q *importing) planPolicy(vhost, name string, operator bool, o api.Object) error {
+	if operator && q.FixedOperatorPolicies && !q.Principal.IsOperator() {
+		q.Logger.Warn().Str("vhost", vhost).Str("name", name).Msg("an operator policy of the definitions is left out: they may not be changed over HTTP")
+		return nil
+	}
 	p, err := q.Editor.PlanPolicy(vhost, name, operator, policyWish(o))
 	if err == nil {
 		q.policies = append(q.policies, p)

@@ -78,3 +78,23 @@ func TestParametersAreNoWayAround(t *testing.T) {
 	w.do(405, "PUT", policy, bodies[policy])
 	w.do(405, "DELETE", policy, "")
 }
+
+// TestAnImportLeavesFixedOperatorPoliciesAlone, in whichever list it has them.
+func TestAnImportLeavesFixedOperatorPoliciesAlone(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/operator-policies/%2F/p", `{"pattern":".*","definition":{"max-length":1}}`)
+	before := w.do(200, "GET", "/operator-policies", "").body
+	w.FixedOperatorPolicies = true
+	const lifted = `"pattern":".*","definition":{"max-length":1000}`
+	for _, file := range []string{
+		`{"parameters":[{"vhost":"/","component":"operator_policy","name":"p","value":{` + lifted + `}}]}`,
+		`{"` + ownPolicies + `":[{"vhost":"/","name":"p","operator":true,` + lifted + `}]}`,
+	} {
+		for _, path := range []string{"/definitions", "/definitions/%2F"} {
+			w.do(204, "POST", path, file)
+			if now := w.do(200, "GET", "/operator-policies", "").body; now != before {
+				t.Fatalf("%s makes %s", file, now)
+			}
+		}
+	}
+}

@@ -140,7 +140,7 @@ var furtherSettings = []Setting{
 	{Name: "management.login_session_timeout", Kind: Number, Default: "480", Least: 1, Text: "minutes after which users of the page log in again"},
 	{Name: "management.http.max_body_size", Kind: Number, Least: 1, Text: "bytes of the largest body that the HTTP API takes; without it 20 MiB, and 256 MiB of definitions"},
 	{Name: "management.require_auth_for_api_reference", Kind: Boolean, Default: "false", Text: "only users may read the description of the HTTP API"},
-	{Name: "management.restrictions.operator_policy_changes.disabled", Kind: Boolean, Default: "false", Text: "nobody may change operator policies over HTTP; rabbitmqctl on the node can"},
+	{Name: "management.restrictions.operator_policy_changes.disabled", Kind: Boolean, Default: "false", Text: "nobody may change operator policies over HTTP, and imports there skip them; rabbitmqctl on the node can"},
 	{Name: "management.restrictions.quorum_queue_replica_operations.disabled", Kind: Boolean, Default: "false", Text: "nobody may add or remove replicas over HTTP; rabbitmq-queues on a node can"},
 	{Name: "management.hsts.policy", Text: "the header Strict-Transport-Security of its answers"},
 	{Name: "management.csp.policy", Text: "the header Content-Security-Policy"},
