@@ -59,7 +59,7 @@ func TestTheFirstGroupCounts(t *testing.T) {
 	publish := func(times int, r *routing.Route) {
 		t.Helper()
 		for range times {
-			if _, err := p.Publish(1, 0, r, m); err != nil {
+			if err := p.Publish(1, 0, r, m); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -2,8 +2,7 @@
 //
 //  1. Publisher.Exchange finds the exchange and refuses whom it is not for.
 //  2. Publisher.Route gives the queues, from memory while neither key nor Catalog changed.
-//  3. Publisher.Publish appends the message once for each group to that group's open batch and says how many answers are
-//     to be expected.
+//  3. Publisher.Publish appends the message once for each group to that group's open batch.
 //  4. Door.Flush hands the batches in at the end of a burst; Door.Wait holds the session back while too much is under way.
 package dispatch
 
@@ -147,33 +146,22 @@ func (p *Publisher) remember(k *known, key string, r *routing.Route) {
 	k.last, k.lastKey = r, key
 }
 
-// targetsMax is how many queues one publish command names.
-const targetsMax = 60000
-
-// Answers is how many answers come from a group for one message: one for each command.
-func Answers(g *routing.GroupQueues) int { return (len(g.Queues) + targetsMax - 1) / targetsMax }
-
-// Publish appends a message to the open batch of every group on its route. number is the channel's count of the message,
-// 0 if nobody waits. It gives how many confirms will come; the message is borrowed only until it returns.
-func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *message.Message) (answers int, err error) {
+// Publish appends a message to the open batch of every group on its route; each of them answers once. number is the channel's count of the
+// message, 0 if nobody waits. The message is borrowed only until it returns.
+func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *message.Message) error {
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		backend, err := p.Backend(g.Group)
 		if err != nil {
-			return answers, err
+			return err
 		}
 		if m.Flags&message.FlagProducer != 0 && (p.Old == nil || !p.Old()) {
 			p.tellUnsent(backend)
 		}
-		for rest := g.Queues; len(rest) > 0; {
-			n := min(len(rest), targetsMax)
-			backend.batch.CountElsewhere(answers > 0 && p.Counting()) // the first does
-			backend.SendMessage(channel, number, rest[:n], m)
-			answers++
-			rest = rest[n:]
-		}
+		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first does
+		backend.SendMessage(channel, number, g.Queues, m)
 	}
-	return answers, nil
+	return nil
 }
 
 // Traced tells whether the vhost wants a copy of what is published to the exchange that Exchange gave last.

@@ -2,7 +2,9 @@ package dispatch
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/auth"
@@ -12,6 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // house is a vhost and a user who publishes in it.
@@ -169,34 +172,39 @@ func TestRememberedRoutesAreBounded(t *testing.T) {
 	}
 }
 
-// TestPublishTellsHowManyAnswersCome: one for each group, and one more for each command beyond the first.
-func TestPublishTellsHowManyAnswersCome(t *testing.T) {
+// TestAGroupConfirmsOnceForAllItsQueues, also for more than 16 bits can count.
+func TestAGroupConfirmsOnceForAllItsQueues(t *testing.T) {
 	h := newHouse(t)
 	m := &message.Message{Head: message.Head{Priority: message.NoPriority}, Body: []byte("b")}
-	ids := func(n int) []queue.ID {
-		list := make([]queue.ID, n)
-		for i := range list {
-			list[i] = queue.ID(i + 1)
-		}
-		return list
+	var declarations queue.Batch
+	ids := make([]queue.ID, 70_000)
+	for i := range ids {
+		ids[i] = queue.ID(i + 1)
+		declarations.Add(&queue.Declare{Queue: ids[i], Config: queue.DefaultConfig()})
 	}
-	for _, c := range []struct {
-		route   routing.Route
-		answers int
-	}{
-		{routing.Route{}, 0},
-		{routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: ids(1)}}}, 1},
-		{routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: ids(50)}, {Group: 2, Queues: ids(1)}}}, 2},
-		{routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: ids(targetsMax)}, {Group: 2, Queues: ids(targetsMax + 1)}}}, 3},
-	} {
-		answers, err := h.Publish(1, 1, &c.route, m)
-		if err != nil || answers != c.answers {
-			t.Errorf("%d groups: %d answers, %v; want %d", len(c.route.Groups), answers, err, c.answers)
+	h.must(h.Publish(1, 1, &routing.Route{Groups: []routing.GroupQueues{{Group: 1, Queues: ids}}}, m))
+	h.must(h.Flush())
+
+	e, err := oplog.ParseEntry(1, oplog.AppendEntry(nil, 1, append([]oplog.Batch{{Data: declarations.Bytes()}}, h.groups.batches[1]...)), nil)
+	h.must(err)
+	set := queue.NewSet(func(uint64, int64) {})
+	effects, err := set.Apply(&e, nil)
+	h.must(err)
+	if confirms := slices.DeleteFunc(effects, func(e queue.Effect) bool { return e.Kind != queue.Confirm }); len(confirms) != 1 {
+		t.Errorf("the confirms are %+v", confirms)
+	}
+	for _, id := range ids {
+		if n, _ := set.Counts(id); n.Ready != 1 {
+			t.Fatalf("queue %d has %d messages", id, n.Ready)
 		}
 	}
+}
+
+func TestAGroupThatIsAwayTakesNoMessage(t *testing.T) {
+	h := newHouse(t)
 	h.groups.away[9] = true
-	if _, err := h.Publish(1, 1, &routing.Route{Groups: []routing.GroupQueues{{Group: 9, Queues: ids(1)}}}, m); err == nil {
-		t.Error("a group that is away takes it")
+	if err := h.Publish(1, 1, &routing.Route{Groups: []routing.GroupQueues{{Group: 9, Queues: []queue.ID{1}}}}, &message.Message{}); !errors.Is(err, errAway) {
+		t.Errorf("it says %v", err)
 	}
 }
 
@@ -212,7 +220,7 @@ func BenchmarkPublish(b *testing.B) {
 		if refusal != nil || more != nil {
 			b.Fatal(refusal, more)
 		}
-		if _, err := h.Publish(1, uint64(i), r, m); err != nil {
+		if err := h.Publish(1, uint64(i), r, m); err != nil {
 			b.Fatal(err)
 		}
 		if i%1000 == 999 {

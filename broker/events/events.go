@@ -301,7 +301,7 @@ func (a *Announcer) publish(one *announcement) {
 		return
 	}
 	m.Sealer = keys.Sealer
-	if _, err := p.Publish(0, 0, route, &m); err != nil {
+	if err := p.Publish(0, 0, route, &m); err != nil {
 		a.Logger.Error().Err(err).Str("exchange", one.exchange).Msg("an announcement was not taken")
 	}
 }

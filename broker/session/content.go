@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/routing"
@@ -287,27 +286,18 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 		}
 		return
 	}
-	answers, err := r.publisher.Publish(c.number, number, route, m)
-	if err != nil {
+	if err := r.publisher.Publish(c.number, number, route, m); err != nil {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
 	r.published.add(route, len(m.Props)+len(m.Body))
-	if answers > 1 && c.confirm {
-		groups := answering(route, answers)
+	if len(route.Groups) > 1 && c.confirm {
+		groups := make([]uint64, len(route.Groups))
+		for i := range groups {
+			groups[i] = route.Groups[i].Group
+		}
 		r.order(func(w *writer) { w.expect(c.number, number, groups) })
 	}
-}
-
-// answering lists the groups that answer for a message, each as often as it does: more than once if very many of its queues are on the route.
-func answering(route *routing.Route, answers int) []uint64 {
-	groups := make([]uint64, 0, answers)
-	for i := range route.Groups {
-		for range dispatch.Answers(&route.Groups[i]) {
-			groups = append(groups, route.Groups[i].Group)
-		}
-	}
-	return groups
 }
 
 // appendReturn appends the frames that return a mandatory message which no queue takes.
