@@ -51,6 +51,7 @@ type memberView struct {
 	cluster.GroupMember        // as it says itself
 	answers             bool   // it says something
 	voter               bool   // as the leader, or else whoever is known, has it
+	drained             bool   // its node is about to be stopped
 	state               string // follower, leader, learner, silent, down, absent
 	lag                 uint64 // entries that it does not have yet
 	silentMs            int64
@@ -66,9 +67,9 @@ func (s *API) groupViews(ctx context.Context) []*groupView {
 	asking.Go(func() { refused = s.askRefused.All(ctx, struct{}{}) })
 	said := s.askGroups.All(ctx, struct{}{})
 	asking.Wait()
-	alive := map[uint64]bool{}
+	alive, drained := map[uint64]bool{}, map[uint64]bool{}
 	for _, n := range s.Nodes.Nodes() {
-		alive[n.ID] = n.Alive
+		alive[n.ID], drained[n.ID] = n.Alive, n.Drained
 	}
 	var list []*groupView
 	wanted := s.Nodes.Wanted()
@@ -78,6 +79,9 @@ func (s *API) groupViews(ctx context.Context) []*groupView {
 			if slices.Contains(refused[node], id) {
 				g.refused = append(g.refused, node)
 			}
+		}
+		for node, m := range g.members {
+			m.drained = drained[node]
 		}
 		g.miss(said, alive)
 		list = append(list, g)
@@ -192,21 +196,22 @@ func (g *groupView) moving() bool {
 	return false
 }
 
-// critical tells whether the group could not go on without a node.
+// critical tells whether the group could not go on without a node: it needs the vote of one that lags, too. Other nodes that are
+// drained are not counted on.
 func (g *groupView) critical(node uint64) bool {
-	if m := g.members[node]; m == nil || !m.serves() {
+	if m := g.members[node]; m == nil || !m.voter || !m.answers {
 		return false
 	}
-	voters, serving := 0, 0
-	for _, m := range g.members {
+	voters, staying := 0, 0
+	for id, m := range g.members {
 		if m.voter {
 			voters++
 		}
-		if m.serves() {
-			serving++
+		if id != node && m.serves() && !m.drained {
+			staying++
 		}
 	}
-	return 2*(serving-1) <= voters
+	return 2*staying <= voters
 }
 
 // sorted gives the numbers of a group's members by their names.
@@ -276,11 +281,11 @@ func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 // queuesNamed is how many queues a health check names.
 const queuesNamed = 100
 
-// affected gives quorum queues of groups, as health checks name them.
+// affected gives queues of groups, as health checks name them.
 func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool) []api.Object {
 	list := []api.Object{}
 	for _, q := range s.AllQueues() {
-		if q.Type != "classic" && groups[q.Group] && wanted(q) && len(list) < queuesNamed {
+		if groups[q.Group] && wanted(q) && len(list) < queuesNamed {
 			list = append(list, api.Object{
 				"name": q.Name, "virtual_host": q.VHost, "type": q.Type, "readable_name": "queue '" + q.Name + "' in vhost '" + q.VHost + "'",
 			})
@@ -289,7 +294,7 @@ func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool
 	return list
 }
 
-// checkCritical fails if queues could not go on without this node.
+// checkCritical fails if queues could not go on without this node. Durable classic queues are in the same groups as quorum queues.
 func (q *request) checkCritical() (*api.Answer, error) {
 	s, groups := q.API, map[uint64]bool{}
 	if s.Nodes.Single() || len(s.Nodes.Nodes()) == 1 {

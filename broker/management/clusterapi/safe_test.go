@@ -1,0 +1,113 @@
+package clusterapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/store/meta"
+)
+
+// scene is a cluster with one group, 7, and a durable queue in it. Node 1 is the one that is asked.
+type scene struct {
+	nodes               []uint64 // that belong to the cluster. Default 1, 2 and 3
+	down, mute, drained []uint64
+	wish                cluster.GroupWish
+	said                map[uint64]cluster.GroupMember
+	queueType           string
+}
+
+// request makes a request to node 1, about the group or node 3.
+func (c scene) request(t *testing.T) *request {
+	t.Helper()
+	editor, err := topology.Open(t.Context(), meta.NewMemory(nil, 0), topology.Options{
+		Node: 1, DefaultQueueType: c.queueType, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 7 },
+	})
+	if err == nil {
+		_, err = editor.PutVHost(t.Context(), "/", nil)
+	}
+	if err == nil {
+		_, err = editor.DeclareQueue(t.Context(), topology.QueueDeclaration{VHost: "/", Name: "q", Durable: true}, topology.Unlimited("test"), nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.nodes == nil {
+		c.nodes = []uint64{1, 2, 3}
+	}
+	nodes := api.Each(c.nodes, func(id uint64) cluster.Node {
+		return cluster.Node{ID: id, Name: fmt.Sprint("n", id), Holds: true, Alive: !slices.Contains(c.down, id), Drained: slices.Contains(c.drained, id)}
+	})
+	apis := map[uint64]*API{}
+	for _, id := range c.nodes {
+		apis[id] = New(cluster.NewSelf(cluster.Broker{Editor: editor, Nodes: &cluster.Cluster{
+			Self: id, Nodes: func() []cluster.Node { return nodes },
+			Wanted: func() map[uint64]cluster.GroupWish { return map[uint64]cluster.GroupWish{7: c.wish} },
+			Forget: func(context.Context, uint64) error { return nil },
+			Groups: func() []cluster.GroupMember {
+				if m, open := c.said[id]; open {
+					m.Group = 7
+					return []cluster.GroupMember{m}
+				}
+				return nil
+			},
+			Ask: func(ctx context.Context, node uint64, question []byte) ([]byte, error) {
+				if said, ok := apis[node].Answer(ctx, question); ok && !slices.Contains(c.mute, node) {
+					return said, nil
+				}
+				return nil, cluster.ErrNoAnswer
+			},
+		}}))
+	}
+	values := map[string]string{"group": "7", "node": "n3"}
+	return &request{&api.Request{HTTP: httptest.NewRequest(http.MethodGet, "/", nil), Catalog: editor.Catalog(), Values: values}, apis[1]}
+}
+
+// refusal is why a request has failed, "" if it has not.
+func refusal(_ *api.Answer, err error) string {
+	if f, is := errors.AsType[*api.Failure](err); is {
+		return fmt.Sprint(f.Reason, f.Body)
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// TestANodeIsCriticalIfTheOthersAreNoMajority, whatever the type of the queues, and however far its own copy is.
+func TestANodeIsCriticalIfTheOthersAreNoMajority(t *testing.T) {
+	voters := []uint64{1, 2, 3}
+	at := func(last uint64) cluster.GroupMember {
+		return cluster.GroupMember{Leader: 2, Term: 5, Voters: voters, Last: last}
+	}
+	all := map[uint64]cluster.GroupMember{1: at(5000), 2: at(5000), 3: at(5000)}
+	behind := map[uint64]cluster.GroupMember{1: at(100), 2: at(5000), 3: at(5000)}
+	for _, c := range []struct {
+		what     string
+		scene    scene
+		critical bool
+	}{
+		{"all run", scene{said: all}, false},
+		{"another is down", scene{said: all, down: []uint64{3}}, true},
+		{"another does not answer", scene{said: all, mute: []uint64{3}}, true},
+		{"it is behind", scene{said: behind}, false},
+		{"it is behind, and another is down", scene{said: behind, down: []uint64{3}}, true},
+		{"it is drained", scene{said: all, drained: []uint64{1}}, false},
+		{"another is drained", scene{said: all, drained: []uint64{3}}, true},
+	} {
+		c.scene.wish = cluster.GroupWish{Members: voters, Size: 3, Reachable: 3}
+		for _, c.scene.queueType = range []string{"quorum", "classic"} {
+			if said := refusal(c.scene.request(t).checkCritical()); strings.Contains(said, "queue 'q'") != c.critical {
+				t.Errorf("%s, with a %s queue: %q", c.what, c.scene.queueType, said)
+			}
+		}
+	}
+}
