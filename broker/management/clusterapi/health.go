@@ -165,10 +165,11 @@ func (q *request) checkReady() (*api.Answer, error) {
 }
 
 // checkTarget fails if the cluster has fewer nodes than it is to have, or a group has fewer members than these nodes allow: of
-// groups that have one here, those that vote.
+// groups that have one here, those that vote. A node that was forgotten votes until it is replaced, and does not count.
 func (q *request) checkTarget() (*api.Answer, error) {
-	nodes, online := q.Nodes.Nodes(), 0
+	nodes, online, belongs := q.Nodes.Nodes(), 0, map[uint64]bool{}
 	for _, n := range nodes {
+		belongs[n.ID] = true
 		if n.Alive {
 			online++
 		}
@@ -181,18 +182,19 @@ func (q *request) checkTarget() (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return q.fine()
 	}
-	voters := map[uint64]int{}
+	voters := map[uint64][]uint64{}
 	for _, g := range q.Nodes.Groups() {
-		voters[g.Group] = len(g.Voters)
+		voters[g.Group] = g.Voters
 	}
 	small := []api.Object{}
 	wanted := q.Nodes.Wanted()
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
 		w := wanted[id]
-		members, here := voters[id]
+		holders, here := voters[id]
 		if !here {
-			members = len(w.Members)
+			holders = w.Members
 		}
+		members := len(slices.DeleteFunc(slices.Clone(holders), func(node uint64) bool { return !belongs[node] }))
 		if w.Short(members) {
 			small = append(small, api.Object{"group": id, "size": w.Size, "members": members})
 		}

@@ -111,3 +111,16 @@ func TestANodeIsCriticalIfTheOthersAreNoMajority(t *testing.T) {
 		}
 	}
 }
+
+// TestAForgottenVoterIsNoReplica: it stays a voter until the node that takes its place has everything.
+func TestAForgottenVoterIsNoReplica(t *testing.T) {
+	for voter, reached := range map[uint64]bool{3: false, 4: true} {
+		c := scene{
+			nodes: []uint64{1, 2, 4}, wish: cluster.GroupWish{Members: []uint64{1, 2, 4}, Size: 3, Reachable: 3},
+			said: map[uint64]cluster.GroupMember{1: {Voters: []uint64{1, 2, voter}}},
+		}
+		if said := refusal(c.request(t).checkTarget()); (said == "") != reached {
+			t.Errorf("with voter %d: %q", voter, said)
+		}
+	}
+}
