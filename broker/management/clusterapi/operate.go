@@ -79,6 +79,9 @@ func (q *request) forgetNode() (*api.Answer, error) {
 	}
 	name := q.Values["node"]
 	if n, is := q.Named(name); is {
+		if id := q.lastCopyOn(n); id != 0 {
+			return nil, api.BadRequest(fmt.Sprintf("no other node shows a copy of group %d: start node %s, or see give_up_group", id, n.Name))
+		}
 		return api.Done(api.Wrong(q.Nodes.Forget(q.Context(), n.ID)))
 	}
 	if q.Nodes.ForgetRest != nil {
@@ -87,6 +90,25 @@ func (q *request) forgetNode() (*api.Answer, error) {
 		}
 	}
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
+}
+
+// lastCopyOn gives a group that only a node which is down may have, 0 if there is none. The metadata do not tell: they name the nodes that
+// took the places of forgotten ones, which get nothing while the group has no majority. What they do tell, Cluster.Forget refuses.
+func (q *request) lastCopyOn(n cluster.Node) uint64 {
+	if n.Alive {
+		return 0
+	}
+	nodes := q.Nodes.Nodes()
+	for _, g := range q.groupViews(q.Context()) {
+		mayHave := func(other cluster.Node) bool {
+			m := g.members[other.ID]
+			return other.ID != n.ID && m != nil && (m.holds() || !other.Alive)
+		}
+		if g.wanted.Alone == 0 && g.members[n.ID] != nil && !slices.ContainsFunc(nodes, mayHave) {
+			return g.id
+		}
+	}
+	return 0
 }
 
 // moveLeader makes a member lead a group, for good: also after this node has seen it, nobody hands it back.

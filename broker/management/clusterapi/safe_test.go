@@ -124,3 +124,26 @@ func TestAForgottenVoterIsNoReplica(t *testing.T) {
 		}
 	}
 }
+
+// TestTheLastCopyIsNotForgotten, also if other nodes were given the places of those that were forgotten before: without a majority nobody fills them.
+func TestTheLastCopyIsNotForgotten(t *testing.T) {
+	blank := map[uint64]cluster.GroupMember{1: {}, 2: {}}
+	for _, c := range []struct {
+		what    string
+		scene   scene
+		members []uint64
+		refused bool
+	}{
+		{"the others have nothing", scene{said: blank, down: []uint64{3}}, []uint64{1, 2, 3}, true},
+		{"the others are forgotten", scene{down: []uint64{3}}, []uint64{3, 4, 5}, true},
+		{"another does not say what it has", scene{said: blank, down: []uint64{3}, mute: []uint64{2}}, []uint64{1, 2, 3}, true},
+		{"another has a copy", scene{said: map[uint64]cluster.GroupMember{1: {}, 2: {Voters: []uint64{2, 3, 4}}}, down: []uint64{3}}, []uint64{1, 2, 3}, false},
+		{"another is down, and may have one", scene{said: blank, down: []uint64{2, 3}}, []uint64{1, 2, 3}, false},
+		{"it is no member", scene{said: blank, down: []uint64{3}}, []uint64{1, 2}, false},
+	} {
+		c.scene.wish = cluster.GroupWish{Members: c.members, Size: 3, Reachable: 3}
+		if said := refusal(c.scene.request(t).forgetNode()); strings.Contains(said, "group 7") != c.refused {
+			t.Errorf("%s: %q", c.what, said)
+		}
+	}
+}
