@@ -93,8 +93,8 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 		return nil, l, nil, api.Missing(fmt.Sprintf("there is no group %s", q.Values["group"]))
 	}
 	names := s.Names()
-	kept := g.wanted.Kept
-	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && len(m.Voters) < 2) {
+	kept := g.wanted.Kept // it stays for good, and may be of an earlier recovery
+	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && g.wanted.Alone == kept && len(m.Voters) < 2) {
 		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // it has been done, or is about to be
 	}
 	l, err = g.loss(names)

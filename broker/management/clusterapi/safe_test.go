@@ -147,3 +147,20 @@ func TestTheLastCopyIsNotForgotten(t *testing.T) {
 		}
 	}
 }
+
+// TestAnEarlierRecoveryIsNotTakenForThisOne: the group remembers for good with whose copy it has gone on.
+func TestAnEarlierRecoveryIsNotTakenForThisOne(t *testing.T) {
+	wish := cluster.GroupWish{Members: []uint64{2, 3, 4}, Size: 3, Reachable: 3, Era: 1, Kept: 2}
+	c := scene{nodes: []uint64{1, 2, 3, 4}, down: []uint64{3, 4}, mute: []uint64{2}, wish: wish}
+	if said := refusal(c.request(t).recoverGroup()); !strings.Contains(said, "do not answer") {
+		t.Errorf("the node that was kept does not answer: %q", said)
+	}
+	c.mute = nil
+	if said := refusal(c.request(t).giveUpGroup()); !strings.Contains(said, "--force") {
+		t.Errorf("it has no copy any more: %q", said)
+	}
+	c.wish.Alone = 2
+	if said := refusal(c.request(t).recoverGroup()); said != "" {
+		t.Errorf("it is about to go on: %q", said)
+	}
+}
