@@ -113,6 +113,7 @@ type groupOf struct {
 	Members []struct {
 		Node  string `json:"node"`
 		State string `json:"state"`
+		Voter bool   `json:"voter"`
 		Lag   uint64 `json:"lag"`
 	} `json:"members"`
 	RefusedOn []string `json:"refused_on"`

@@ -2,8 +2,11 @@ package ctl
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
+
+	"github.com/warrenmq/warren/broker/english"
 )
 
 // Commands of runbooks that move replicas. Queues share groups: what is done for one is done for all of its group.
@@ -43,13 +46,28 @@ func shrink(c *call) (output, error) {
 	if err := c.client.remove(api("queues", "quorum", "replicas", "on", c.args[0], "shrink")); err != nil {
 		return output{}, asData(err)
 	}
-	return c.afterMoves(func(q *replicated) string {
+	out, err := c.afterMoves(func(q *replicated) string {
 		if slices.Contains(q.Members, c.args[0]) {
-			return "error: the replica stays until another node can take it"
+			return replicaStays
 		}
 		return "ok"
 	})
+	if err != nil {
+		return out, err
+	}
+	groups, err := c.groups() // for classic queues, which show no members
+	for i := range groups {
+		g := &groups[i]
+		for _, m := range g.Members {
+			if m.Node == c.args[0] && m.Voter && g.Queues > 0 {
+				out.rows = append(out.rows, []any{"", fmt.Sprintf("group %d (%s)", g.Group, english.Count(g.Queues, "queue")), len(g.Members), replicaStays})
+			}
+		}
+	}
+	return out, err
 }
+
+const replicaStays = "error: the replica stays until another node can take it"
 
 // awaitMoves waits until no replica is on its way.
 func (c *call) awaitMoves() error {

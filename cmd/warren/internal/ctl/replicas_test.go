@@ -36,3 +36,17 @@ func TestRunbooksForNodes(t *testing.T) {
 		t.Errorf("while replicas move: exit code %d, %s", code, stderr)
 	}
 }
+
+// TestShrinkListsTheGroupsThatStay: classic queues show no members, and would not be named otherwise.
+func TestShrinkListsTheGroupsThatStay(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"GET /api/overview": `{"node":"a"}`, "DELETE /api/queues/quorum/replicas/on/c/shrink": "202 ",
+		"GET /api/queues?columns=vhost,name,members": `[{"vhost":"/","name":"classic"}]`,
+		"GET /api/warren/groups": `[{"group":1,"queues":1,"members":[{"node":"c","voter":true}]},{"group":2,"members":[{"node":"c","voter":true}]},
+			{"group":3,"queues":1,"members":[{"node":"a","voter":true},{"node":"c"}]}]`,
+	})
+	stdout, stderr, _ := f.run(queues, "shrink", "c", "--errors-only")
+	if !strings.Contains(stdout, "group 1 (1 queue)\t1\terror") || strings.Count(stdout, "error") != 1 {
+		t.Errorf("%s%s", stdout, stderr)
+	}
+}
