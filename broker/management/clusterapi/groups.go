@@ -156,6 +156,8 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 			m.state = "learner" // or is about to be one
 		case m.silentMs > silentMax:
 			m.state = "silent"
+		case m.voter && m.answers && !m.holds(): // its copy is being replaced, and few entries may be many bytes
+			m.state = "learner"
 		}
 	}
 }

@@ -49,6 +49,8 @@ func TestHowAGroupIs(t *testing.T) {
 			0, 1, "lagging", "12", "c lacks 4900 entries"},
 		{"one is being filled", map[uint64]cluster.GroupMember{1: filled, 2: member(1, 5, 5000), 3: member(1, 5, 10)}, 0, 1, "below strength", "12", "c is being filled"},
 		{"one is about to be filled", map[uint64]cluster.GroupMember{1: about, 2: member(1, 5, 5000), 3: {Group: 7}}, 0, 1, "below strength", "12", "c is being filled"},
+		{"one has dropped its copy of a short log", map[uint64]cluster.GroupMember{1: member(1, 5, 900), 2: member(1, 5, 900), 3: {Group: 7, Leader: 1, Term: 5}},
+			0, 1, "below strength", "12", "c is being filled"},
 		{"nobody leads", map[uint64]cluster.GroupMember{2: member(0, 6, 5000)}, 1, 0, "no leader", "2", "has no leader"},
 	} {
 		said, alive := map[uint64][]cluster.GroupMember{}, map[uint64]bool{1: true, 2: true, 3: true}
