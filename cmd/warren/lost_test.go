@@ -260,3 +260,28 @@ func TestAGroupIsGivenUp(t *testing.T) {
 	}
 	l.holds(queues, 1)
 }
+
+// TestTheLastMemberOfAGroupIsNotForgotten: new nodes were given the places of the other two, and have nothing.
+func TestTheLastMemberOfAGroupIsNotForgotten(t *testing.T) {
+	l := startLosing(t)
+	l.fill(1, 1)
+	for i := range l.nodes {
+		l.must(i, "drain", "revive") // waits until the metadata know that the groups which began on it alone are elsewhere too
+	}
+	for i := range l.nodes {
+		l.lose(i)
+	}
+	l.wait(0, 1, 2)
+	l.nodes = append(l.nodes, l.front, nil, nil)
+	for i := fourth + 1; i < len(l.nodes); i++ {
+		l.begin(i)
+		l.nodes[i].ready()
+	}
+	l.says("", 0, "forget_cluster_node", "n1")
+	l.says("", 0, "forget_cluster_node", "n2")
+	within(t, clusterPatience, "the new nodes are to hold the first group", func() bool {
+		members := fmt.Sprint(l.rows(fourth, "list_groups")[0]["members"])
+		return strings.Contains(members, "n5") && strings.Contains(members, "n6")
+	})
+	l.says("no other node shows a copy of group 1", 69, "forget_cluster_node", "n3")
+}
