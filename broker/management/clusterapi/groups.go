@@ -296,16 +296,18 @@ func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool
 	return list
 }
 
-// checkCritical fails if queues could not go on without this node. Durable classic queues are in the same groups as quorum queues.
+// checkCritical fails if queues could not go on without this node. Durable classic queues are in the same groups as quorum queues. They count
+// where waiting can help: with fewer than three members it never does.
 func (q *request) checkCritical() (*api.Answer, error) {
 	s, groups := q.API, map[uint64]bool{}
 	if s.Nodes.Single() || len(s.Nodes.Nodes()) == 1 {
 		return api.OK(api.Object{"status": "ok", "reason": "single node cluster"})
 	}
+	members := map[uint64]int{}
 	for _, g := range s.groupViews(q.Context()) {
-		groups[g.id] = g.critical(s.Nodes.Self)
+		groups[g.id], members[g.id] = g.critical(s.Nodes.Self), len(g.wanted.Members)
 	}
-	list := s.affected(groups, func(*topology.Queue) bool { return true })
+	list := s.affected(groups, func(one *topology.Queue) bool { return one.Type != "classic" || members[one.Group] >= 3 })
 	return q.check(len(list) == 0, "There are quorum queues that would lose their quorum if the target node is shut down", api.Object{"queues": list})
 }
 

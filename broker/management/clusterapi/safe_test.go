@@ -112,6 +112,18 @@ func TestANodeIsCriticalIfTheOthersAreNoMajority(t *testing.T) {
 	}
 }
 
+// TestNoNodeWaitsForEverForClassicQueues: their group always needs it if it has fewer than three members, and in RabbitMQ they hold up no node.
+func TestNoNodeWaitsForEverForClassicQueues(t *testing.T) {
+	voters := []uint64{1, 2}
+	member := cluster.GroupMember{Leader: 2, Term: 5, Voters: voters}
+	c := scene{nodes: voters, wish: cluster.GroupWish{Members: voters, Size: 3, Reachable: 1}, said: map[uint64]cluster.GroupMember{1: member, 2: member}}
+	for _, c.queueType = range []string{"quorum", "classic"} {
+		if said := refusal(c.request(t).checkCritical()); (said == "") != (c.queueType == "classic") {
+			t.Errorf("with a %s queue: %q", c.queueType, said)
+		}
+	}
+}
+
 // TestAForgottenVoterIsNoReplica: it stays a voter until the node that takes its place has everything.
 func TestAForgottenVoterIsNoReplica(t *testing.T) {
 	for voter, reached := range map[uint64]bool{3: false, 4: true} {
