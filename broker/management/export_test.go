@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -93,12 +94,19 @@ func TestAnExportPassesOverWhatHasLeftTheQueue(t *testing.T) {
 			return func(_ oplog.Span, data []byte) ([]byte, error) { return []byte(strings.Repeat("\xff", len(data))), err }
 		}
 	}
+	givenUp := func(w *world) fault { // the queue is there again, and empty
+		var era atomic.Uint64
+		w.Nodes.Wanted = func() map[uint64]cluster.GroupWish { return map[uint64]cluster.GroupWish{1: {Era: era.Load()}} }
+		purged := after("DELETE", "/queues/%2F/q/contents")(w)
+		return func(s oplog.Span, data []byte) ([]byte, error) { era.Store(1); return purged(s, data) }
+	}
 	for name, c := range map[string]struct {
 		fault  func(*world) fault
 		status int
 	}{
 		"purged":           {after("DELETE", "/queues/%2F/q/contents"), 200},
 		"deleted":          {after("DELETE", "/queues/%2F/q"), 404},
+		"given up":         {givenUp, 409},
 		"a missing entry":  {always(oplog.ErrGone), 500},
 		"a damaged entry":  {always(oplog.ErrDamaged), 500},
 		"a damaged record": {always(nil), 500},

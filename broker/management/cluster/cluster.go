@@ -83,6 +83,14 @@ func Alone(name string, self uint64) *Cluster {
 // Single tells that there are no other nodes, and never are.
 func (c *Cluster) Single() bool { return c.Wanted == nil }
 
+// Era is how often a group has begun anew.
+func (c *Cluster) Era(group uint64) uint64 {
+	if c.Single() {
+		return 0
+	}
+	return c.Wanted()[group].Era
+}
+
 // ErrAlone is for whoever wants something that takes a cluster.
 var ErrAlone = api.BadRequest("this node belongs to no cluster")
 

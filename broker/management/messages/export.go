@@ -57,8 +57,11 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	}
 	slices.SortFunc(asked.Messages, byPlace)
 	q.record("queue.export", one, asked.Match)
+	era := q.Nodes.Era(one.Group)
 	body := &exportBody{more: func(ctx context.Context) (part exportPart, err error) {
-		if part, err = cluster.AtFollower(ctx, q.askExport, one.Group, asked); err == nil {
+		if part, err = cluster.AtFollower(ctx, q.askExport, one.Group, asked); q.Nodes.Era(one.Group) != era {
+			return part, errBegunAnew
+		} else if err == nil {
 			asked.From, asked.Last = part.Next, part.Last
 		}
 		return part, err
@@ -113,6 +116,10 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 var errUnexported = &api.Failure{
 	Status: http.StatusInternalServerError, Kind: "unreadable",
 	Reason: "a message of the queue cannot be read; the log has more, and warren store export writes those that can be read",
+}
+
+var errBegunAnew = &api.Failure{
+	Status: http.StatusConflict, Kind: "conflict", Reason: "the queue's group was recovered or given up meanwhile, and may have lost messages: export it again",
 }
 
 // exportBody is an export on its way to whoever asked for it, one part after another.
