@@ -115,6 +115,23 @@ does('a vhost is encrypted, and gets another key', async ({ page }) => {
   await api('DELETE', 'vhosts/payments');
 });
 
+does('a policy is deleted by somebody who is told for how many queues it holds', async ({ page }) => {
+  await api('POST', 'definitions', {
+    vhosts: [{ name: 'ruled' }], permissions: [{ vhost: 'ruled', user: 'guest', configure: '.*', write: '.*', read: '.*' }],
+    queues: ['short', 'long'].map((name) => ({ vhost: 'ruled', name })),
+  });
+  for (const kind of ['policies', 'operator-policies']) {
+    await api('PUT', `${kind}/ruled/limit`, { pattern: '^short$', definition: { 'max-length': 1 } });
+    await go(page, `${kind}/ruled/limit`);
+    await press('Delete');
+    await dialog().getByText('It is in force for 1 of 2 queues in ruled.').waitFor();
+    await press('Delete it', dialog());
+    await page.getByText('^short$').waitFor({ state: 'detached' });
+    assert.deepEqual(await api('GET', `${kind}/ruled`), []);
+  }
+  await api('DELETE', 'vhosts/ruled');
+});
+
 does('definitions are imported', async ({ page }) => {
   await go(page, 'definitions');
   await press('Import definitions …');
