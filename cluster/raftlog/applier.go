@@ -28,6 +28,7 @@ type applier struct {
 	list    []oplog.Entry
 	batches []oplog.Batch
 	changes []confChange
+	ended   chan struct{} // closed when run returns
 
 	mu      sync.Mutex // guards the inbox
 	arrived *sync.Cond
@@ -46,7 +47,7 @@ type task struct {
 const cacheEntries = 1 << 13
 
 func newApplier(m *member, machine oplog.Machine) *applier {
-	a := &applier{member: m, machine: machine, entries: m.entries, conf: m.log.conf}
+	a := &applier{member: m, machine: machine, entries: m.entries, conf: m.log.conf, ended: make(chan struct{})}
 	a.arrived = sync.NewCond(&a.mu)
 	cache, err := lru.NewLRU(cacheEntries, func(_ uint64, b oplog.Bytes) { a.cached -= b.Size() })
 	if err != nil {
@@ -95,21 +96,28 @@ func (a *applier) add(t task) {
 	a.member.host.nudge()
 }
 
-// stop ends the applier once its tasks are done, and waits for the last snapshot.
-func (a *applier) stop() {
+// lastSnapshot takes a snapshot behind the tasks that there are, and waits for it.
+func (a *applier) lastSnapshot() {
 	done := make(chan struct{})
 	a.add(task{do: func() {
 		a.ending = true
 		a.snapshot(func() { close(done) })
 	}})
 	<-done
+}
+
+// stop returns when the applier has done its tasks, and ended. Until then it may remove entries and write snapshots, at keys that are
+// the next member's once the group is dropped or opened again.
+func (a *applier) stop() {
 	a.mu.Lock()
 	a.stopped = true
 	a.mu.Unlock()
 	a.arrived.Signal()
+	<-a.ended
 }
 
 func (a *applier) run() {
+	defer close(a.ended)
 	var tasks []task
 	for {
 		a.mu.Lock()

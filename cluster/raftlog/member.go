@@ -230,7 +230,7 @@ func (m *member) endIfDrained() {
 	m.drained = nil
 }
 
-// Close implements oplog.Log: it applies what is under way, takes a snapshot, and stops.
+// Close implements oplog.Log: it applies what is under way, takes a snapshot, and stops. Nothing of the group is written afterwards.
 func (m *member) Close() error {
 	m.mu.Lock()
 	closed := m.closing
@@ -244,7 +244,7 @@ func (m *member) Close() error {
 	m.worker.call(func() { m.drained = drained })
 	m.worker.proposal(m)
 	<-drained
-	m.applier.stop()
+	m.applier.lastSnapshot()
 	done := make(chan struct{})
 	m.worker.call(func() {
 		m.closed = true
@@ -253,6 +253,7 @@ func (m *member) Close() error {
 		close(done)
 	})
 	<-done
+	m.applier.stop() // the worker gives it no more entries
 	m.host.forget(m.group)
 	return nil
 }

@@ -1,0 +1,40 @@
+package raftlog
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestAClosedMemberWritesNoMore: a member is closed for a new era while a state comes in, which its machine is slow to restore. What it then
+// removes as outdated lies where the new era has its entries.
+func TestAClosedMemberWritesNoMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, small).long()
+		leader := c.leader(0)
+		away := leader%nodes + 1
+		c.stop(away)
+		time.Sleep(2 * time.Second) // until the leader keeps little for it
+		for from := uint64(0); from < 4; from, _ = c.reaches(leader) {
+			c.propose(leader, 100)
+		}
+		c.start(away)
+		n := c.nodes[away]
+		slow := func() { time.Sleep(5 * time.Second) }
+		c.must(n.log.Do(slow))
+		time.Sleep(time.Second) // the state is here, and waits for the applier
+		machine := n.machine
+		c.must(n.log.Do(func() {
+			slow() // it is placed meanwhile, and restored behind the last snapshot
+			machine.changed = slow
+		}))
+		n.begins = []uint64{away}
+		c.advance(away, 1, false, away)
+		c.proposed = 0
+		c.propose(away, 2)
+		time.Sleep(time.Minute)
+		c.stop(away)
+		c.start(away)
+		c.readable(away)
+	})
+}
