@@ -78,6 +78,9 @@ func (m *member) change(list []confChange) {
 		}
 		m.log.conf, m.log.confIndex = m.raft.ApplyConfChange(c.change), c.index
 		m.changed, m.awaiting = true, 0
+		if c.change.GetType() == raftpb.ConfChangeRemoveNode {
+			m.log.removal.Store(c.index)
+		}
 		if !isMember(m.log.conf, m.host.Node) {
 			m.logger.Info().Msg("this node is no longer a member of the group")
 		}

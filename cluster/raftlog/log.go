@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
@@ -15,13 +16,14 @@ import (
 )
 
 // raftLog is the log as raft reads it: what is behind the newest snapshot, and what of the rest other members may still
-// lack; the newest part of it from memory. owner: worker
+// lack; the newest part of it from memory. owner: worker, but for removal
 type raftLog struct {
 	entries    *entries.Store
 	hard       entries.HardState
 	hardOwed   bool // hard is not written yet
 	conf       *raftpb.ConfState
 	confIndex  uint64                       // up to here conf has all changes
+	removal    atomic.Uint64                // index of the newest of these that removes a member: see outdated
 	head       *entries.Head                // newest snapshot
 	base       uint64                       // the log begins behind it
 	compacted  struct{ index, term uint64 } // entries up to here can no longer be had
@@ -286,7 +288,7 @@ func (l *raftLog) FirstIndex() (uint64, error) { return l.compacted.index + 1, n
 // Snapshot implements raft.Storage. It gives what describes the newest snapshot; the rest is sent beside raft's messages.
 // One that does not know all of today's members is not sent: who joins has to find itself in it.
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
-	if l.head == nil || l.head.Index < l.unreadable {
+	if l.head == nil || l.head.Index < l.unreadable || l.outdated(l.head) {
 		l.wanted = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
@@ -302,6 +304,10 @@ func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	}
 	return snapshot, nil
 }
+
+// outdated tells whether a member was removed since a snapshot was taken. Then it must not be sent: that member may have dropped its
+// copy, and would take up its old place without the entries that it has acknowledged in it. From any goroutine.
+func (l *raftLog) outdated(head *entries.Head) bool { return head.Index < l.removal.Load() }
 
 // describe gives a snapshot's head in raft's words.
 func describe(head *entries.Head) (*raftpb.Snapshot, *raftpb.ConfState, error) {

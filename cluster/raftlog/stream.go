@@ -87,7 +87,7 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 	if err != nil {
 		return err
 	}
-	if !isMember(conf, message.GetTo()) || !m.leads() {
+	if !isMember(conf, message.GetTo()) || m.log.outdated(&view.Head) || !m.leads() {
 		return errStreamEnded
 	}
 	message.Snapshot = snapshot
