@@ -42,7 +42,9 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		if m.log.blank() {
 			return false // what an earlier member of that number had promised is not known to this one
 		}
-		m.tellStranger(r, from)
+		if message.GetIndex() <= m.raft.BasicStatus().Applied { // else the candidate may have been added by entries that are not applied here
+			m.tellStranger(r, from)
+		}
 		if isMember(m.log.conf, from) {
 			m.meetCandidate(message)
 		}
