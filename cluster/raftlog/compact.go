@@ -205,6 +205,10 @@ func (a *applier) behind(bytes int64) uint64 {
 
 // snapshotWritten notes a snapshot that is on the disk, and lets the applier compact what nobody lacks. owner: worker
 func (m *member) snapshotWritten(head *entries.Head, held hold) {
+	if !m.closed && m.raft.BasicStatus().Applied < head.Index { // raft hears of that later in this pass; until then a campaign reads these entries
+		m.worker.call(func() { m.snapshotWritten(head, held) })
+		return
+	}
 	a := m.applier
 	upTo := uint64(0)
 	if head.Generation == m.entries.Space() {

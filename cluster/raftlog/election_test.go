@@ -237,3 +237,24 @@ func ledByTheFirstWith(t *testing.T, o Options) *play {
 	must(t, p.run(2))
 	return p
 }
+
+// TestACampaignRightBehindASnapshot: a worker that was held up hears of a snapshot, and campaigns, before raft hears that its entries are applied.
+// Raft reads these entries then.
+func TestACampaignRightBehindASnapshot(t *testing.T) {
+	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1000})
+	a := p.stage.actors[2]
+	a.lags = true
+	must(t, p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: make([]byte, 2000)}))
+	must(t, p.run(3))
+	a.member.applier.pass(&a.tasks)
+	written := make(chan struct{})
+	a.store.AfterCommits(func() { close(written) })
+	<-written
+	a.member.worker.call(a.member.campaign)
+	a.lags = false
+	must(t, p.stage.settle())
+	if from := a.member.applier.progress.snapshot.Load(); from != a.member.log.last {
+		t.Errorf("the snapshot is of entry %d, and the log ends with %d", from, a.member.log.last)
+	}
+	must(t, p.stage.end())
+}
