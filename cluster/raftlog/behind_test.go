@@ -131,3 +131,37 @@ func appends(list [][]byte) (messages []*raftpb.Message) {
 	}
 	return messages
 }
+
+// TestLargeEntriesAreSentAFewAtATime to a member that catches up: a connection on which too much waits is given up, with all that waits.
+func TestLargeEntriesAreSentAFewAtATime(t *testing.T) {
+	const size, most = 4 << 20, 40 << 20
+	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
+	s := p.stage
+	for _, a := range s.actors {
+		a.machine.over() // it need not keep copies
+	}
+	p.cut([]uint64{3}, true)
+	must(t, s.lost(3))
+	for seq := range uint64(13) {
+		must(t, s.actors[1].propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: seq + 1}, Data: make([]byte, size)}))
+		must(t, p.run(1))
+	}
+	p.cut([]uint64{3}, false)
+	for range 10 {
+		must(t, s.actors[1].tick())
+		waiting := 0
+		for _, data := range s.link(1, 3).messages {
+			waiting += len(data)
+		}
+		if waiting > most {
+			t.Errorf("%d bytes are under way", waiting)
+		}
+		for _, way := range [][2]uint64{{1, 2}, {2, 1}, {1, 3}, {3, 1}} {
+			must(t, s.carry(way[0], way[1], 1<<20))
+		}
+	}
+	if s.actors[3].member.log.last != s.actors[1].member.log.last {
+		t.Errorf("it has not caught up:\n%s", p.status())
+	}
+	must(t, s.end())
+}
