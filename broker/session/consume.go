@@ -1,8 +1,6 @@
 package session
 
 import (
-	"time"
-
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
@@ -136,7 +134,7 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 	if q == nil {
 		return
 	}
-	r.take(c, topology.DeliverRate, 1, time.Now())
+	r.takeGet(c, q)
 	r.park(c)
 	r.before(func(w *writer) { w.get(c, q, m.NoAck) })
 }

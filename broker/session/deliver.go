@@ -3,14 +3,12 @@ package session
 import (
 	"net"
 	"slices"
-	"time"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/ledger"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/stats"
-	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/scratch"
 )
@@ -291,7 +289,7 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 	frames = protocol.AppendContent(frames, o.number, m.Props, m.Body, w.frameMax)
 	w.answer(o, frames)
 	w.hand(c, e)
-	w.rates.take(nil, topology.DeliverBytesRate, len(m.Props)+len(m.Body), time.Now()) // the reader counts the message
+	w.takeGot(c, len(m.Props)+len(m.Body))
 }
 
 // answer sends the frames of an answer, behind those that were promised before.

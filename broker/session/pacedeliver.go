@@ -91,6 +91,30 @@ func (w *writer) pay(c *consumer, e *group.Event, now time.Time) (n uint32, wait
 	return n, wait, due
 }
 
+// takeGet counts a basic.get. Its channel also rests for what the writer has counted of earlier messages: only that knows their size, and
+// whether the queue had any.
+func (r *reader) takeGet(c *channel, q *topology.Queue) {
+	r.take(c, topology.DeliverRate, 1, time.Now())
+	for _, rate := range r.rates.of[topology.DeliverBytesRate] {
+		c.debts = append(c.debts, rate.Owed())
+	}
+	if r.local || !q.Paced() {
+		return
+	}
+	for _, rate := range r.env.Registry.Rates.OfQueue(r.catalog(), q, deliverLimits...) {
+		c.debts = append(c.debts, rate.Owed())
+	}
+}
+
+// takeGot counts what takeGet could not: a message of so many bytes that basic.get has found.
+func (w *writer) takeGot(c *consumer, size int) {
+	now := time.Now()
+	w.rates.take(nil, topology.DeliverBytesRate, size, now)
+	for _, rate := range c.paced {
+		takeFrom(rate, size, now)
+	}
+}
+
 // cut takes the first messages off an event.
 func cut(e *group.Event, n uint32) group.Event {
 	part := *e
