@@ -236,6 +236,9 @@ func (r *reader) publish(c *channel) {
 			r.confirmUnrouted(c.number, c.next)
 			c.next++
 		}
+		if r.rates.any {
+			r.payReply(c)
+		}
 		return
 	}
 	if (r.rates.any || route.Paced != nil) && !r.admitMessage(c, route) {

@@ -116,6 +116,15 @@ func (r *reader) admitMessage(c *channel, route *routing.Route) (admitted bool) 
 	return true
 }
 
+// payReply counts a direct reply that a channel has published. It is stored nowhere, so no quota holds it.
+func (r *reader) payReply(c *channel) {
+	now := time.Now()
+	r.take(c, topology.PublishRate, 1, now)
+	r.take(c, topology.PublishBytesRate, len(c.content.properties)+len(c.content.body), now)
+	c.blocks = false
+	r.pay(c)
+}
+
 // exceeds tells whether a limit forbids to take anything now.
 func (r *reader) exceeds(bounds []*limits.Rate, now time.Time) bool {
 	for _, rate := range bounds {

@@ -3,6 +3,11 @@ package session
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestANameForRepliesSaysWhereItIsFrom, but for those that older nodes understand, which do not know their vhost.
@@ -26,5 +31,37 @@ func TestANameForRepliesSaysWhereItIsFrom(t *testing.T) {
 		if ok != c.ok || ok && node != 1<<40 {
 			t.Errorf("%s in %s: node %d, %v", c.name, c.vhost, node, ok)
 		}
+	}
+}
+
+// TestDirectRepliesAreHeldToTheRatesOfPublishing, though they pass no queue.
+func TestDirectRepliesAreHeldToTheRatesOfPublishing(t *testing.T) {
+	const all, size = 300, 100
+	for limit, to := range map[topology.Rate]int{topology.PublishRate: 20, topology.PublishBytesRate: 20 * (size + 2)} {
+		t.Run(limit.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				n.limitUser(limit, to)
+				asker, server := n.pipe(0), n.pipe(0)
+				asker.send(1, &protocol.BasicConsume{Queue: topology.DirectReplyTo, NoAck: true})
+				want[*protocol.BasicConsumeOk](asker)
+				for name := range n.env.Replies.list {
+					server.floodTo(name, 1, all, size)
+				}
+				got, began := 0, time.Now()
+				for range all {
+					want[*protocol.BasicDeliver](asker)
+					asker.frame()
+					asker.frame()
+					if time.Since(began) < 10*time.Second {
+						got++
+					}
+				}
+				if !near(got, 200) {
+					t.Errorf("%d replies in ten seconds", got)
+				}
+				time.Sleep(time.Second)
+			})
+		})
 	}
 }
