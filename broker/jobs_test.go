@@ -231,3 +231,15 @@ func TestADepositTakesNoExchangeForAMissingQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobKeepsToLimitsBehindADelay(t *testing.T) {
+	for size, want := range map[string]string{"5": oneMoved, "4": oneForbidden} {
+		p := startMover(t, `{"x-delay":1000}`)
+		p.call("guest", "PUT", "/exchanges/a/later", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"fanout"}}`)
+		p.call("guest", "POST", "/bindings/a/e/later/q/to", "{}")
+		p.call("guest", "PUT", "/policies/a/p", `{"pattern":"^to$","definition":{"max-message-size":`+size+`}}`)
+		if got := p.outcome(p.move("ann", `{"to":{"exchange":"later"}}`)); got != want {
+			t.Errorf("with a limit of %s: %s", size, got)
+		}
+	}
+}

@@ -22,7 +22,8 @@ type router struct {
 	move    *queue.Move
 	targets map[string]uint32 // those in move, by what they are
 	taken   int
-	why     queue.Stay // of the last message that route found no place for
+	why     queue.Stay        // of the last message that route found no place for
+	behind  []*topology.Queue // limited queues that the last message reaches after a delay
 }
 
 func (r *router) full() bool { return r.taken >= stepMost }
@@ -33,7 +34,7 @@ func (r *router) take(m *browse.Message) bool {
 		r.move.Stayed[queue.StayHeld]++
 		return true
 	}
-	r.why = queue.StayNowhere
+	r.why, r.behind = queue.StayNowhere, nil
 	to, ok := r.route(m)
 	if !ok || !r.withinLimits(m, &to) {
 		r.move.Stayed[r.why]++
@@ -105,6 +106,7 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	if route.Delays {
 		want.Due = true
 		route = routing.Find(v, x, want)
+		r.behind = route.Paced
 	}
 	return !route.Unroutable && !slices.Contains(queuesOf(route), r.from.ID)
 }
@@ -128,7 +130,7 @@ func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
 	if (vhost != r.from.VHost || len(to.Queues) > 1) && r.rates.UsedUp(r.catalog, r.task.User, vhost) != nil {
 		return r.forbid()
 	}
-	sizes := limits.SizesOf(r.catalog, r.task.User, vhost)
+	sizes := limits.SizesOf(r.catalog, r.task.User, vhost).With(r.behind...)
 	for _, id := range to.Queues {
 		if q := r.catalog.QueueByID(uint64(id)); q != nil {
 			sizes = sizes.With(q)

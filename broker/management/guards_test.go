@@ -168,3 +168,18 @@ func TestAnImportEndsWithItsUsersPermission(t *testing.T) {
 		t.Errorf("%d messages are imported: %s", len(*imported), out.Body)
 	}
 }
+
+func TestAHeldMessageIsImportedWithinTheLimitsOfItsQueues(t *testing.T) {
+	w, imported := withTenants(t)
+	w.do(201, "PUT", "/exchanges/mine/later", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"fanout"}}`)
+	w.do(201, "POST", "/bindings/mine/e/later/q/q", "{}")
+	w.do(201, "PUT", "/policies/mine/small", `{"pattern":"^q$","definition":{"max-message-size":4}}`)
+	var text strings.Builder
+	for _, body := range []string{"1234", "12345"} {
+		m := jsonline.Message{VHost: "mine", Queue: "later", Held: true, Message: message.Message{Props: []byte{0, 0}, Body: []byte(body)}}
+		w.must(jsonline.NewWriter(&text).Write(&m))
+	}
+	if got := w.as("management", "POST", "/messages/import", text.String()); len(*imported) != 1 || !strings.Contains(got.body, "max-message-size") {
+		t.Errorf("%d messages are imported: %s", len(*imported), got.body)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/erlang"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -41,10 +42,31 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 		}
 	}
 	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
-	if refusal == nil {
+	if refusal == nil && route.Held {
 		route.Hold(m)
+		r.paceBehind(route, m, more)
 	}
 	return route, refusal
+}
+
+// paceBehind adds to a route the limited queues behind the exchanges that hold the message: once these let it go, nobody can be refused or slowed.
+// Such a route is found anew for each message, and so is not shared.
+func (r *reader) paceBehind(route *routing.Route, m *message.Message, more []string) {
+	v := r.catalog().VHost(r.vhost)
+	if v == nil || !v.Paces() {
+		return
+	}
+	x := v.Exchange(string(m.Exchange))
+	if x == nil {
+		return
+	}
+	want := routing.NewMessage(string(m.RoutingKey), m.Props)
+	want.More, want.Through, want.Due = more, true, true
+	for _, q := range routing.Find(v, x, want).Paced {
+		if !slices.ContainsFunc(route.Paced, func(have *topology.Queue) bool { return have.ID == q.ID }) {
+			route.Paced = append(route.Paced, q)
+		}
+	}
 }
 
 // prioritise notes the priority that a message has.

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -59,4 +60,35 @@ func TestMessagesThatAreTooLargeAreRefused(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestAQueueHasItsLimitsBehindAnExchangeThatHoldsMessages.
+func TestAQueueHasItsLimitsBehindAnExchangeThatHoldsMessages(t *testing.T) {
+	for kind, arguments := range map[string]protocol.Table{
+		"x-delayed-message":       {{Key: "x-delayed-type", Value: "direct"}},
+		"x-message-deduplication": {{Key: "x-cache-size", Value: int32(10)}},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				n.limitQueue("max-message-size", 50)
+				p := n.pipe(0)
+				p.send(1, &protocol.QueueDeclare{Queue: "q", NoWait: true}, &protocol.ExchangeDeclare{Exchange: "x", Type: kind, Arguments: arguments.Raw(), NoWait: true},
+					&protocol.QueueBind{Queue: "q", Exchange: "x", RoutingKey: "k"})
+				want[*protocol.QueueBindOk](p)
+				headers := protocol.Table{{Key: "x-delay", Value: int32(1000)}}
+				props := (&protocol.PropertyList{Present: protocol.FlagHeaders, Headers: headers.Raw()}).Append(nil)
+				publish := func(size int) {
+					out := protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{Exchange: []byte("x"), RoutingKey: []byte("k")})
+					p.write(protocol.AppendMethodFrame(protocol.AppendContent(out, 1, props, make([]byte, size), 131072), 1, &protocol.BasicQos{}))
+				}
+				publish(50)
+				want[*protocol.BasicQosOk](p)
+				publish(51)
+				if said := want[*protocol.ChannelClose](p); !strings.Contains(said.ReplyText, "max-message-size (50) of queue 'q'") {
+					t.Error(said.ReplyText)
+				}
+			})
+		})
+	}
 }
