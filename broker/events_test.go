@@ -28,3 +28,31 @@ func TestAPolicyOverManyQueues(t *testing.T) {
 		return q.Messages == 2*queues
 	})
 }
+
+// TestAPolicyLeadsNoEventsAstray: who makes policies in the vhost need not be allowed to listen to what tells of all vhosts.
+func TestAPolicyLeadsNoEventsAstray(t *testing.T) {
+	b := start(t)
+	ch := confirming(t, b)
+	fill(t, ch, "events", nil, 0)
+	fill(t, ch, "rest", nil, 0)
+	ok(t, ch.QueueBind("events", "queue.created", "amq.rabbitmq.event", false, nil))
+	ok(t, ch.QueueBind("rest", "", "amq.fanout", false, nil))
+	wish := topology.PolicyWish{Pattern: ".*", Definition: map[string]any{"alternate-exchange": "amq.fanout"}}
+	must[bool](t)(b.Editor().PutPolicy(t.Context(), "/", "p", false, wish))
+	must[bool](t)(b.Editor().PutVHost(t.Context(), "secret", nil))
+	fill(t, ch, "last", nil, 0)
+	ready := func(name string) int {
+		q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
+		ok(t, err)
+		return q.Messages
+	}
+	eventually(t, "the last event is there", func() bool { return ready("events") > 0 })
+	if n := ready("rest"); n > 0 {
+		t.Errorf("%d events have gone to the alternate exchange", n)
+	}
+	for name, want := range map[string]string{"amq.rabbitmq.event": "", "amq.rabbitmq.log": "", "amq.topic": "amq.fanout"} {
+		if got := b.Editor().Catalog().VHost("/").Exchange(name).Alternate; got != want {
+			t.Errorf("the alternate exchange of %s is %q", name, got)
+		}
+	}
+}

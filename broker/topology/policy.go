@@ -137,9 +137,15 @@ func (x *Exchange) setPolicy(p *Policy) {
 	x.Policy, x.Alternate = p, ""
 	if value, ok := x.Table.Get(argAlternate); ok {
 		x.Alternate, _ = value.(string)
-	} else if name, ok := x.Policy.text(argAlternate); ok {
+	} else if name, ok := x.Policy.text(argAlternate); ok && !x.tellsOfAllVHosts() {
 		x.Alternate = name
 	}
+}
+
+// tellsOfAllVHosts is true of the exchanges for events and for the log. They have no alternate: whoever makes policies for one vhost
+// would read there what only those may who can bind to them.
+func (x *Exchange) tellsOfAllVHosts() bool {
+	return x.Name == "amq.rabbitmq.event" || x.Name == "amq.rabbitmq.log"
 }
 
 const argAlternate = "alternate-exchange"
