@@ -186,6 +186,8 @@ func (q *request) deprecated(asked func(name string) bool) (*api.Answer, error) 
 // partitionsMax bounds the streams that one request declares.
 const partitionsMax = 1000
 
+var errPartitions = api.BadRequest(fmt.Sprintf("there may be 1 to %d partitions", partitionsMax))
+
 // putSuperStream declares a stream for each partition, and a direct exchange before them.
 func (q *request) putSuperStream(body api.Object) (*api.Answer, error) {
 	vhost, name := q.Values["vhost"], q.Values["name"]
@@ -220,7 +222,11 @@ func (q *request) putSuperStream(body api.Object) (*api.Answer, error) {
 // partitionKeys are the routing keys of a super stream: given between commas, or as many numbers.
 func partitionKeys(body api.Object) ([]string, error) {
 	if given, isText := body["binding-keys"].(string); isText && given != "" {
-		return readTags(given)
+		keys, err := readTags(given)
+		if len(keys) > partitionsMax {
+			return nil, errPartitions
+		}
+		return keys, err
 	}
 	n := int64(3)
 	if given := body["partitions"]; given != nil { // a number, or a text that is one
@@ -230,7 +236,7 @@ func partitionKeys(body api.Object) ([]string, error) {
 		}
 	}
 	if n < 1 || n > partitionsMax {
-		return nil, api.BadRequest(fmt.Sprintf("there may be 1 to %d partitions", partitionsMax))
+		return nil, errPartitions
 	}
 	keys := make([]string, n)
 	for i := range keys {
