@@ -271,7 +271,12 @@ func (q *request) importOwnTopicPermission(_ api.Object, w []string) error {
 	return q.Editor.RestoreTopicPermission(q.Context(), w[0], w[1], w[2], w[3], w[4])
 }
 
-func (q *request) importUserLimits(o api.Object, w []string) error {
+// importUserLimits leaves those of a protected user as they are, as importUser does.
+func (q *importing) importUserLimits(o api.Object, w []string) error {
+	if q.protectsIn(q.before, w[0]) {
+		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and keeps its limits")
+		return nil
+	}
 	return q.setUserLimits(w[0], o["limits"])
 }
 

@@ -111,7 +111,7 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 		return nil, err
 	}
 	q.nameUnknown(d)
-	work := &importing{request: q}
+	work := &importing{request: q, before: q.Editor.Catalog()}
 	for _, of := range allImported {
 		if vhost != "" && !of.inVHost {
 			continue
@@ -267,8 +267,8 @@ type importer struct {
 func (i importer) Name() string { return i.name }
 
 // importUser leaves a protected user as it is: an export has such users too, and has to come back.
-func (q *request) importUser(o api.Object, w []string) error {
-	if q.protects(w[0]) {
+func (q *importing) importUser(o api.Object, w []string) error {
+	if q.protectsIn(q.before, w[0]) {
 		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and stays as it is")
 		return nil
 	}

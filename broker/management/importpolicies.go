@@ -14,6 +14,7 @@ import (
 type importing struct {
 	*request
 	policies []topology.PlannedPolicy // not written yet
+	before   *topology.Catalog        // when the file was read: a protected user that the file brings is not in it
 }
 
 func (q *importing) importPolicy(o api.Object, w []string) error {

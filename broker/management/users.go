@@ -51,8 +51,11 @@ func (q *request) user() (*topology.User, error) { return api.Found(q.Catalog.Us
 func (q *request) getUser(u *topology.User) (*api.Answer, error) { return api.OK(userObject(u)) }
 
 // protects tells whether a user has the tag that leaves changing and deleting it to who administers the broker from its own machine.
-func (q *request) protects(user string) bool {
-	u := q.Catalog.User(user)
+// It asks the newest Catalog: the body of a request may have taken any time to come.
+func (q *request) protects(user string) bool { return q.protectsIn(q.Editor.Catalog(), user) }
+
+func (q *request) protectsIn(c *topology.Catalog, user string) bool {
+	u := c.User(user)
 	return u != nil && u.HasTag("protected") && !q.Principal.IsOperator()
 }
 
@@ -237,6 +240,9 @@ func (q *request) getUserLimits(u *topology.User) (*api.Answer, error) {
 }
 
 func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
+	if q.protects(q.Values["user"]) {
+		return nil, errProtected
+	}
 	err := q.Editor.SetUserLimit(q.Context(), q.Values["user"], q.Values["limit"], body["value"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.BadRequest([]any{"no_such_user", q.Values["user"]})
@@ -245,6 +251,9 @@ func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
 }
 
 func (q *request) deleteUserLimit() (*api.Answer, error) {
+	if q.protects(q.Values["user"]) {
+		return nil, errProtected
+	}
 	err := q.Editor.ClearUserLimit(q.Context(), q.Values["user"], q.Values["limit"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.ErrNoVHost // RabbitMQ's words for it

@@ -2,7 +2,9 @@ package management
 
 import (
 	"fmt"
+	"io"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/auth"
@@ -57,5 +59,45 @@ func TestANewUserGetsThePermissionsThatComeWithIt(t *testing.T) {
 	for _, wrong := range []string{`"all"`, `{"/":{"read":".*"}}`, `{"none":{"configure":"","write":"","read":""}}`, `{"/":{"configure":"(","write":"","read":""}}`} {
 		w.do(400, "PUT", "/users/half", `{"tags":"","permissions":`+wrong+`}`)
 		w.do(404, "GET", "/users/half", "")
+	}
+}
+
+// TestTheLimitsOfAProtectedUserStay; a protected user that an import brings gets all of its own.
+func TestTheLimitsOfAProtectedUserStay(t *testing.T) {
+	w := newWorld(t)
+	const file = `{"users":[{"name":"kept","tags":"protected","limits":{"max-channels":%[1]d}}],"queues":[{"vhost":"/","name":"q"}],
+		"warren_user_limits":[{"user":"kept","limits":{"max-publish-rate":%[1]d}}]}`
+	for _, c := range []struct {
+		status             int
+		method, path, body string
+	}{
+		{204, "POST", "/definitions", fmt.Sprintf(file, 5)},
+		{204, "POST", "/definitions", fmt.Sprintf(file, 1)},
+		{400, "PUT", "/user-limits/kept/max-connections", `{"value":0}`},
+		{400, "DELETE", "/user-limits/kept/max-channels", ""},
+	} {
+		got := w.as("guest", c.method, c.path, c.body)
+		if limits := fmt.Sprint(at(w.get("/users/kept"), "limits")); got.status != c.status || limits != "map[max-channels:5 max-publish-rate:5]" {
+			t.Errorf("%s %s: %d, and the limits are %s", c.method, c.path, got.status, limits)
+		}
+	}
+}
+
+// TestAUserIsProtectedFromARequestThatHasBegun: its body may take any time to come.
+func TestAUserIsProtectedFromARequestThatHasBegun(t *testing.T) {
+	for _, c := range []struct{ method, path, body string }{
+		{"PUT", "/users/kept", `{"tags":""}`},
+		{"POST", "/users/bulk-delete", `{"users":["kept"]}`},
+		{"POST", "/definitions", `{"users":[{"name":"kept","tags":""}]}`},
+	} {
+		w := newWorld(t)
+		protect := meanwhile(func() { w.user("kept", "protected") })
+		r := httptest.NewRequest(c.method, "/api"+c.path, io.MultiReader(protect, strings.NewReader(c.body)))
+		r.Header.Set("Content-Type", "application/json")
+		r.SetBasicAuth("guest", "guest")
+		w.ServeHTTP(httptest.NewRecorder(), r)
+		if u := w.Editor.Catalog().User("kept"); u == nil || !u.HasTag("protected") {
+			t.Errorf("%s %s has changed the user", c.method, c.path)
+		}
 	}
 }
