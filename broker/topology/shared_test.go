@@ -16,7 +16,7 @@ type elsewhere struct {
 	*meta.Memory
 	watch  func(meta.Event)
 	behind []meta.Event
-	unsure error // what asking says
+	unsure error            // what asking says
 	spread map[bool][]int64 // by whether it had to be certain
 }
 
