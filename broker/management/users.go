@@ -240,9 +240,6 @@ func (q *request) getUserLimits(u *topology.User) (*api.Answer, error) {
 }
 
 func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
-	if q.protects(q.Values["user"]) {
-		return nil, errProtected
-	}
 	err := q.Editor.SetUserLimit(q.Context(), q.Values["user"], q.Values["limit"], body["value"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.BadRequest([]any{"no_such_user", q.Values["user"]})
@@ -251,9 +248,6 @@ func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
 }
 
 func (q *request) deleteUserLimit() (*api.Answer, error) {
-	if q.protects(q.Values["user"]) {
-		return nil, errProtected
-	}
 	err := q.Editor.ClearUserLimit(q.Context(), q.Values["user"], q.Values["limit"])
 	if errors.Is(err, topology.ErrNoUser) {
 		return nil, api.ErrNoVHost // RabbitMQ's words for it

@@ -62,25 +62,18 @@ func TestANewUserGetsThePermissionsThatComeWithIt(t *testing.T) {
 	}
 }
 
-// TestTheLimitsOfAProtectedUserStay; a protected user that an import brings gets all of its own.
-func TestTheLimitsOfAProtectedUserStay(t *testing.T) {
+// TestAnImportLeavesTheLimitsOfAProtectedUser; one that it brings gets all of its own. The route for limits changes them.
+func TestAnImportLeavesTheLimitsOfAProtectedUser(t *testing.T) {
 	w := newWorld(t)
 	const file = `{"users":[{"name":"kept","tags":"protected","limits":{"max-channels":%[1]d}}],"queues":[{"vhost":"/","name":"q"}],
 		"warren_user_limits":[{"user":"kept","limits":{"max-publish-rate":%[1]d}}]}`
-	for _, c := range []struct {
-		status             int
-		method, path, body string
-	}{
-		{204, "POST", "/definitions", fmt.Sprintf(file, 5)},
-		{204, "POST", "/definitions", fmt.Sprintf(file, 1)},
-		{400, "PUT", "/user-limits/kept/max-connections", `{"value":0}`},
-		{400, "DELETE", "/user-limits/kept/max-channels", ""},
-	} {
-		got := w.as("guest", c.method, c.path, c.body)
-		if limits := fmt.Sprint(at(w.get("/users/kept"), "limits")); got.status != c.status || limits != "map[max-channels:5 max-publish-rate:5]" {
-			t.Errorf("%s %s: %d, and the limits are %s", c.method, c.path, got.status, limits)
+	for _, limit := range []int{5, 1} {
+		w.do(204, "POST", "/definitions", fmt.Sprintf(file, limit))
+		if limits := fmt.Sprint(at(w.get("/users/kept"), "limits")); limits != "map[max-channels:5 max-publish-rate:5]" {
+			t.Errorf("after a file with %d the limits are %s", limit, limits)
 		}
 	}
+	w.do(204, "PUT", "/user-limits/kept/max-channels", `{"value":6}`)
 }
 
 // TestAUserIsProtectedFromARequestThatHasBegun: its body may take any time to come.
