@@ -231,6 +231,7 @@ func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
 	forgotten := s.outdated || last < s.last || ended && last == 0 && slices.ContainsFunc(s.pending, func(p pending) bool { return p.handed && !p.applied })
 	switch {
 	case !forgotten || s.key.Node == queue.Forwarders:
+		s.noteUnheard(last)
 		c.handInFrom(s, 0)
 		s.trim()
 	case c.Owner != 0: // the node has come back before anybody has seen that it was gone

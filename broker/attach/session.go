@@ -14,6 +14,7 @@ type session struct {
 	key       queue.SessionKey
 	pending   []pending
 	last      uint64 // number of the last batch that was applied
+	doubted   uint64 // and of the last that the leader had applied at the attachment, see unheard.go
 	base      uint64 // number of the session's last batch before its numbers began anew, see transient.go
 	newest    uint64 // and of its last one
 	stale     bool   // the group may know the session under its old numbers
@@ -49,6 +50,7 @@ type pending struct {
 	requests []uint32          // without an answer
 	attaches map[uint32]uint32 // the consumer that begins, by request
 	detaches map[uint32]uint32 // the consumer that ends, by request
+	unheard  map[numbered]bool // messages whose answers may be lost, see unheard.go
 	down     *queue.Down       // it ends sessions
 	cost     int               // what it counts for in the backlog
 }
@@ -150,7 +152,7 @@ func (s *session) resumption() group.ResumingSession {
 func (s *session) take(events []group.Event) []group.Event {
 	kept := events[:0]
 	for i := range events {
-		if e := &events[i]; saidAgain(e) && !s.awaits(events[i:]) {
+		if e := &events[i]; !s.hears(e) && saidAgain(e) && !s.awaits(events[i:]) {
 			continue
 		}
 		if s.takes(&events[i]) {
@@ -193,6 +195,9 @@ func (s *session) takes(e *group.Event) bool {
 		}
 		delete(s.consumers, e.Consumer)
 	case queue.Applied:
+		if s.lacksAnswers(e.Number) {
+			return false
+		}
 		s.applied(e.Number)
 		e.Number += s.base
 	case queue.Answer, queue.Got:

@@ -1,0 +1,61 @@
+package attach
+
+import (
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+)
+
+// A batch of which some messages wait for their queue is answered in parts, and queue.Applied comes with the last. If an attachment lies between
+// them, the first may be lost, and comes only when the batch is applied again. So a batch from before the attachment counts as applied only once
+// each of its messages has been answered since.
+
+// numbered is a message that is to be confirmed.
+type numbered struct {
+	channel uint16
+	number  uint64
+}
+
+// noteUnheard notes the messages of the batches that the leader has applied, up to last, and the session has not heard so.
+func (s *session) noteUnheard(last uint64) {
+	s.doubted = last
+	for i := range s.pending {
+		p := &s.pending[i]
+		if p.unheard = nil; p.applied || p.batch.From.Seq > last {
+			continue
+		}
+		p.unheard = map[numbered]bool{}
+		_ = queue.Publishes(p.batch.Data, func(channel uint16, number uint64, count uint32) { // which the machine has read
+			for n := range uint64(count) {
+				p.unheard[numbered{channel, number + n}] = true
+			}
+		})
+	}
+}
+
+// hears takes the messages that an event answers off these notes, and tells whether any was there.
+func (s *session) hears(e *group.Event) bool {
+	if e.Kind != queue.Confirm && e.Kind != queue.Refuse {
+		return false
+	}
+	for i := 0; i < len(s.pending) && s.pending[i].batch.From.Seq <= s.doubted; i++ {
+		unheard := s.pending[i].unheard
+		before := len(unheard)
+		for n := uint64(0); n < uint64(e.Count) && len(unheard) > 0; n++ {
+			delete(unheard, numbered{e.Channel, e.Number + n})
+		}
+		if len(unheard) < before {
+			return true
+		}
+	}
+	return false
+}
+
+// lacksAnswers tells whether messages of a batch are still noted.
+func (s *session) lacksAnswers(seq uint64) bool {
+	for i := 0; i < len(s.pending) && seq <= s.doubted; i++ {
+		if p := &s.pending[i]; p.batch.From.Seq == seq {
+			return len(p.unheard) > 0
+		}
+	}
+	return false
+}
