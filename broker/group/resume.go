@@ -56,7 +56,7 @@ func (g *Group) resume(callers []ResumingSession, all bool, ready func(last []ui
 		return
 	}
 	for i := range callers {
-		behind := g.dropBehind(&callers[i], all)
+		behind := append(g.dropBehind(&callers[i], all), g.dropHeld(&callers[i])...)
 		for _, e := range g.readable(s, s.Resume(callers[i].Key, callers[i].Seen, nil)) {
 			g.say(Event{Effect: e, Group: g.ID}, nil)
 		}
@@ -95,17 +95,12 @@ func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect
 		return nil
 	}
 	for id, l := range s.lines {
-		if !all && !slices.ContainsFunc(of.Seen, func(named queue.Seen) bool { return named.Consumer == id }) {
+		if !all && !of.names(id) {
 			continue
 		}
 		delete(s.lines, id)
 		g.unpin(&l.front)
-		l.rest.each(func(e *queue.Effect) {
-			g.unpin(e)
-			if !carries(e.Kind) {
-				others = append(others, *e)
-			}
-		})
+		l.rest.each(func(e *queue.Effect) { others = g.withdraw(e, others) })
 	}
 	if len(s.lines) == 0 {
 		delete(g.backlog.sessions, of.Key)
@@ -113,4 +108,31 @@ func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect
 	g.backlog.lines = slices.DeleteFunc(g.backlog.lines, func(l *line) bool { return l.of == s && s.lines[l.consumer] != l })
 	heap.Init(&g.backlog.lines)
 	return others
+}
+
+// dropHeld is dropBehind for what is held back until the metadata of a queue are gone.
+func (g *Group) dropHeld(of *ResumingSession) (others []queue.Effect) {
+	if held := g.held[of.Key]; held != nil {
+		g.held[of.Key] = slices.DeleteFunc(held, func(e Event) bool {
+			named := of.names(e.Consumer)
+			if named {
+				others = g.withdraw(&e.Effect, others)
+			}
+			return named
+		})
+	}
+	return others
+}
+
+// withdraw takes back an effect that waited, and appends it to others unless a resumption says it anew. A second Resumed would set the consumer
+// back, and it would be given the same messages twice.
+func (g *Group) withdraw(e *queue.Effect, others []queue.Effect) []queue.Effect {
+	if g.unpin(e); carries(e.Kind) || e.Kind == queue.Resumed {
+		return others
+	}
+	return append(others, *e)
+}
+
+func (r *ResumingSession) names(consumer uint32) bool {
+	return slices.ContainsFunc(r.Seen, func(named queue.Seen) bool { return named.Consumer == consumer })
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/format"
 )
 
@@ -195,5 +196,28 @@ func TestResumingOneConsumerLeavesTheOthersAlone(t *testing.T) {
 	}
 	if want := []string{delivery(1, "a", 1), delivery(1, "b", 2), fmt.Sprintf("%v 1 of c to 3", queue.Got)}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestTwoResumptionsBehindAnAnswerThatWaits: only the last is said. Each sets the consumer back, which would be given its messages twice.
+func TestTwoResumptionsBehindAnAnswerThatWaits(t *testing.T) {
+	w := newWorld(t)
+	q := w.declareAs(topology.QueueDeclaration{VHost: "/", Name: "q", AutoDelete: true})
+	busy := w.declare("busy")
+	w.group.Follow([]topology.QueueChange{{After: q}, {After: busy}})
+	w.attach(1, q.ID, false)
+	w.attach(2, busy.ID, false)
+	w.propose(&queue.Detach{Consumer: 1, Request: 3})
+	w.publish(0, busy.ID, "a")
+	w.want()
+	for range 2 {
+		w.must(w.group.Resume([]ResumingSession{{Key: me, Seen: []queue.Seen{{Consumer: 2}}}}, func([]uint64) bool { return true }))
+	}
+	w.want()
+	(<-w.gone)()
+	w.want("answer to 3", fmt.Sprintf("kind %v of consumer 2", queue.Resumed), delivery(1, "a", 2))
+	w.propose(&queue.Settle{Consumer: 2, From: 1, To: 1})
+	if pinned := w.pinned(); pinned != 0 {
+		t.Errorf("%d bytes are pinned", pinned)
 	}
 }
