@@ -24,7 +24,7 @@ type parkedRun struct {
 	unsent  Numbers // what its session had refused itself when it came; from format.V3 on
 }
 
-// parkedMost bounds the runs that wait. What comes beyond that is refused.
+// parkedMost bounds the runs that wait. What comes beyond that is refused, but see mustWait.
 const parkedMost = 1 << 16
 
 // parkedRuns are the messages that wait, by queue.
@@ -80,7 +80,7 @@ func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate 
 	if p.confirm && s.format >= format.V3 && s.missing(p) > 1 {
 		pieces = r.Count // each message is answered for by itself
 	}
-	if err != nil || s.parked.count+int(pieces) > parkedMost {
+	if err != nil || s.parked.count+int(pieces) > parkedMost && !s.mustWait(p, head) {
 		return refused
 	}
 	if !p.confirm || all != taken {
@@ -105,6 +105,13 @@ func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate 
 		return refused
 	}
 	return waits
+}
+
+// mustWait tells whether a message has a producer's number, and a publisher that would send it again. No queue is here to note its refusal, and it
+// would then be dropped as a copy. The windows of their sessions bound such messages. From format.V3 on.
+func (s *Set) mustWait(p *publish, head []byte) bool {
+	var h message.Head
+	return s.format >= format.V3 && p.confirm && message.ParseHead(head, &h) == nil && h.Flags&message.FlagProducer != 0
 }
 
 // separate lets each message that waits be answered for by itself, as hold does from format.V3 on.
