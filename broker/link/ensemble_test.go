@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,8 @@ type ensemble struct {
 	held     bool             // nothing is committed
 	live     map[uint64]int64 // bytes that each member needs
 	running  sync.WaitGroup
+
+	unreadable atomic.Bool // no entry can be read
 }
 
 var errNotLeading = errors.New("this member does not lead")
@@ -162,7 +165,7 @@ func (r *replica) Propose(b oplog.Batch) error {
 func (r *replica) Read(s oplog.Span) ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.dropped(s.Index) {
+	if r.dropped(s.Index) || r.unreadable.Load() {
 		return nil, oplog.ErrGone
 	}
 	return r.entries[s.Index-1].Data[s.Offset : s.Offset+s.Length], nil

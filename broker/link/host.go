@@ -50,6 +50,7 @@ func (h *host) pass(to queue.SessionKey, events []group.Event) bool {
 	if !elsewhere {
 		return false
 	}
+	replaceOutcome(events, queue.Unavailable, unreadable)
 	h.mu.Lock()
 	epoch, attached := h.server.Send(node, to, bytesOf(events))
 	h.mu.Unlock()

@@ -207,6 +207,19 @@ func (r reader) event(m *eventsMessage) group.Event {
 	return e
 }
 
+// unreadable stands on the wire for queue.Unavailable, by which a group answers a Get of a message that it cannot read. Nodes of every version
+// drop a message that has that outcome, with all its events. No answer has this one otherwise.
+const unreadable = queue.TimedOut
+
+// replaceOutcome changes the answers that have an outcome.
+func replaceOutcome(events []group.Event, from, to queue.Outcome) {
+	for i := range events {
+		if e := &events[i]; e.Kind == queue.Answer && e.Outcome == from {
+			e.Outcome = to
+		}
+	}
+}
+
 // sound tells whether an event is one that a group sends, and has the records that it says it has.
 func sound(e *group.Event) bool {
 	if e.Kind < queue.Deliver || e.Kind > queue.Active || e.Outcome > queue.TimedOut || e.Number+uint64(e.Count) < e.Number {
