@@ -188,10 +188,7 @@ func (s *session) refuseRequests(id uint64, count *Refusals) (said []group.Event
 			continue
 		}
 		count.Requests += turned.Requests
-		if len(rest) == 0 { // its number is taken
-			rest = queue.Encode(&queue.Credit{})
-		}
-		p.batch.Data = rest
+		p.keepOnly(rest)
 	}
 	return said
 }

@@ -50,6 +50,7 @@ type pending struct {
 	requests []uint32          // without an answer
 	attaches map[uint32]uint32 // the consumer that begins, by request
 	detaches map[uint32]uint32 // the consumer that ends, by request
+	deletes  []uint32          // the requests that delete a queue
 	unheard  map[numbered]bool // messages whose answers may be lost, see unheard.go
 	down     *queue.Down       // it ends sessions
 	cost     int               // what it counts for in the backlog
@@ -70,6 +71,8 @@ func (s *session) note(b oplog.Batch, place uint64) error {
 			note(&p.attaches, request, command.Consumer)
 		case *queue.Detach:
 			note(&p.detaches, request, command.Consumer)
+		case *queue.Delete:
+			p.deletes = append(p.deletes, request)
 		case *queue.Leave:
 			for _, seen := range command.Seen {
 				delete(s.consumers, seen.Consumer)
@@ -273,6 +276,9 @@ func (s *session) answered(e *group.Event) bool {
 			continue
 		}
 		p.requests = slices.Delete(p.requests, at, at+1)
+		if slices.Contains(p.deletes, e.Request) {
+			p.dropDeletion(e.Request)
+		}
 		if id, ok := p.detaches[e.Request]; ok {
 			delete(s.consumers, id)
 		}
@@ -283,6 +289,21 @@ func (s *session) answered(e *group.Event) bool {
 		return true
 	}
 	return false
+}
+
+// dropDeletion takes a deletion that is answered out of its batch, which may still be handed in again. The machine would try it anew, and
+// delete a queue of which the client has heard that it stays.
+func (p *pending) dropDeletion(request uint32) {
+	rest, _ := queue.WithoutDeletion(p.batch.Data, request) // which was read when it came
+	p.keepOnly(rest)
+}
+
+// keepOnly replaces the commands of a batch. One without any keeps its number.
+func (p *pending) keepOnly(rest []byte) {
+	if len(rest) == 0 {
+		rest = queue.Encode(&queue.Credit{})
+	}
+	p.batch.Data = rest
 }
 
 // attached notes that a consumer is there. If that was said before, some of its deliveries may be lost.

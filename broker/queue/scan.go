@@ -187,6 +187,21 @@ func (t *RejectedParts) publish(command []byte, say func(Effect)) error {
 	return nil
 }
 
+// WithoutDeletion gives a batch without the Delete of a request. data is borrowed.
+func WithoutDeletion(data []byte, request uint32) (rest []byte, err error) {
+	var s Set
+	err = each(data, func(op Op, command []byte) error {
+		if op == OpDelete {
+			if c, err := s.open(op, command); err != nil || RequestOf(c) == request {
+				return err
+			}
+		}
+		rest = append(rest, command...)
+		return nil
+	})
+	return rest, err
+}
+
 // RequestOf gives the number of the request that a command is answered under, 0 if nobody waits for an answer.
 func RequestOf(c Command) uint32 {
 	switch c := c.(type) {
