@@ -1,5 +1,6 @@
 // Package attach owns the protocol between the sessions of a node and a group that may be led anywhere. A batch is applied exactly once
-// and in order; what the group answers and delivers arrives exactly once and in order, whichever leaders and connections are lost.
+// and in order; what the group answers and delivers arrives exactly once and in order, whichever leaders and connections are lost. Only the
+// confirm of a message may come twice, if others of its batch have waited for their queue.
 //
 // Its two cores decide and never act. Client is the sessions' side of one group, Server the leader's. Both are told what has happened by
 // their methods and give what is to be done as Actions, which broker/link carries out in order. There is no lock, goroutine, clock or I/O
