@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
@@ -54,6 +55,8 @@ type member struct {
 	incoming  *incoming         // was offered to raft
 	wish      []uint64          // who should be voters; nil: nobody has said
 	awaiting  uint64            // the tick at which a change of members is proposed anew; 0: none is under way
+	holds     int               // commits of changes of members that are not synced: see hold
+	held      []*raftpb.Message // wait for these
 	dismissed bool              // others say that this node is no member any more
 	forgetful bool              // it does not have what it has promised
 	fullUntil uint64            // tick until which entries are left out for lack of room; 0: none were

@@ -12,6 +12,9 @@ import (
 func (m *member) ready(r *round) {
 	for m.raft.HasReady() {
 		rd := m.raft.Ready()
+		if m.leading && m.log.hard.Commit < m.log.lastChange && m.log.lastChange <= rd.GetCommit() {
+			m.hold(r)
+		}
 		if rd.SoftState != nil {
 			m.follow(r, rd.SoftState)
 		}
@@ -41,6 +44,25 @@ func (m *member) ready(r *round) {
 	if m.log.wanted {
 		m.log.wanted = false
 		m.applier.do(m.applier.snapshotWanted)
+	}
+}
+
+// heldMax is how many messages wait for a commit to be synced. More are dropped, and raft sends them again.
+const heldMax = 1024
+
+// hold keeps a leader's messages back until the round is on the disk, in which it commits a change of members. A member that hears of its
+// removal drops its copy, and a leader that had lost the commit in a crash would wait for its vote.
+func (m *member) hold(r *round) {
+	m.holds++
+	r.answers = append(r.answers, step{member: m, endsHold: true})
+}
+
+// endHold sends what was kept back, unless another hold has begun.
+func (m *member) endHold(r *round) {
+	held := m.held
+	m.holds, m.held = m.holds-1, nil
+	for _, message := range held {
+		r.send(m, message)
 	}
 }
 

@@ -35,6 +35,7 @@ import (
 //	crash 1 keep=N, start 1          keep: how much of what was not synced is kept, in percent
 //	release 1 3 term=N               asks 1, which leads, to do without 3, whose copy is damaged and which is closed
 //	wipe 1, drop-group 1             after a crash: the disk is empty, or the group is removed from it
+//	leave 1                          drops the group and opens it anew, if the member counts as having left
 //	hang 1, unhang 1                 the disk's syncs wait
 //	lag 1, unlag 1                   its machine applies nothing for a while
 //	status                           what each node applies and knows
@@ -171,6 +172,11 @@ func (p *play) toOne(d *datadriven.TestData, id uint64) (string, error) {
 		}
 		a.begins = nil
 		return "", a.dropGroup()
+	case "leave":
+		if !a.host.Left(theGroup) {
+			return "it stays\n", nil
+		}
+		return "dropped\n", a.empty(p.random)
 	case "lag", "unlag":
 		a.lags = d.Cmd == "lag"
 		return "", p.stage.settle()

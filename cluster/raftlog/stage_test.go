@@ -459,3 +459,12 @@ func (a *actor) dropGroup() error {
 	h := newHost(Options{Node: a.id, Store: s, Logger: zerolog.Nop()})
 	return errors.Join(h.Drop(theGroup), h.Close(), s.Close())
 }
+
+// empty drops the group of a node that runs, and has it join anew.
+func (a *actor) empty(random *rand.Rand) error {
+	if err := a.crash(random, 100); err != nil {
+		return err
+	}
+	a.begins = nil
+	return errors.Join(a.dropGroup(), a.start())
+}

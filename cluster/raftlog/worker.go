@@ -34,6 +34,7 @@ type worker struct {
 // messages here is done before them.
 type step struct {
 	member   *member
+	endsHold bool         // the commit of a change of members is on the disk
 	placed   *incoming    // what another member has sent is on the disk, and counts
 	changes  []confChange // were applied
 	arrived  *incoming    // what another member has sent is here
@@ -98,6 +99,12 @@ func (r *round) send(m *member, message *raftpb.Message) {
 		m.logger.Debug().Stringer("message", message.GetType()).Msg("nobody to send to")
 		return
 	}
+	if m.holds > 0 {
+		if len(m.held) < heldMax {
+			m.held = append(m.held, message)
+		}
+		return
+	}
 	if r.out == nil {
 		r.out = outbox{}
 	}
@@ -154,6 +161,9 @@ func (w *worker) hear(r *round, s *step) {
 	m := s.member
 	if m.closed {
 		return
+	}
+	if s.endsHold {
+		m.endHold(r)
 	}
 	if placed := s.placed; placed != nil {
 		m.applier.do(func() { m.applier.install(placed) })
