@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/confchange"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -81,10 +82,19 @@ func (m *member) change(list []confChange) {
 		if c.change.GetType() == raftpb.ConfChangeRemoveNode {
 			m.log.removal.Store(c.index)
 		}
+		leader := m.raft.BasicStatus().Lead
+		m.changeTold = leader != raft.None && leader != m.host.Node
 		if !isMember(m.log.conf, m.host.Node) {
 			m.logger.Info().Msg("this node is no longer a member of the group")
 		}
 	}
+}
+
+// removed tells whether the log is proof that the group does without this member. A later change in it may have added the member again. And a removal
+// that it has not heard from a leader may be known to nobody else: it has committed that itself, perhaps before a restart. In both cases it
+// has to ask (askIfMember).
+func (m *member) removed() bool {
+	return m.changeTold && !isMember(m.log.conf, m.host.Node) && m.log.lastChange <= m.log.confIndex
 }
 
 // Reach tells which nodes should be a group's voters; nil: those that are. Every member is to be told: whoever leads goes

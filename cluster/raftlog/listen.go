@@ -111,7 +111,7 @@ func (m *member) tellStranger(r *round, node uint64) {
 // is a member again.
 func (m *member) dismiss(term uint64) {
 	now := m.raft.BasicStatus()
-	if now.Lead != raft.None || term < now.GetTerm() || !m.log.blank() && !isMember(m.log.conf, m.host.Node) {
+	if now.Lead != raft.None || term < now.GetTerm() || m.removed() {
 		return
 	}
 	m.dismissed, m.changed = true, true

@@ -42,32 +42,33 @@ type member struct {
 	closed  bool
 	drained chan struct{} // Close waits for it
 
-	early     early
-	followed  followed
-	retry     retry
-	leading   bool
-	handing   int    // ticks since it began to hand over, and nobody has taken it
-	term      uint64 // in which it leads
-	told      bool   // the machine knows that it leads
-	since     uint64 // at which tick it began to lead, or ended
-	time      logTime
-	probe     probe
-	incoming  *incoming         // was offered to raft
-	wish      []uint64          // who should be voters; nil: nobody has said
-	awaiting  uint64            // the tick at which a change of members is proposed anew; 0: none is under way
-	holds     int               // commits of changes of members that are not synced: see hold
-	held      []*raftpb.Message // wait for these
-	dismissed bool              // others say that this node is no member any more
-	forgetful bool              // it does not have what it has promised
-	fullUntil uint64            // tick until which entries are left out for lack of room; 0: none were
-	heard     map[uint64]uint64 // at which tick other members were last heard
-	serves    map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
-	nextBeat  map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
-	excused   map[uint64]uint64 // until which tick members may close that the group would do without
-	leaves    map[uint64]uint64 // until which tick members count as such that give up their copies
-	changed   bool              // since view was made
-	view      atomic.Pointer[Status]
-	gone      chan struct{} // closed when the member is
+	early      early
+	followed   followed
+	retry      retry
+	leading    bool
+	handing    int    // ticks since it began to hand over, and nobody has taken it
+	term       uint64 // in which it leads
+	told       bool   // the machine knows that it leads
+	since      uint64 // at which tick it began to lead, or ended
+	time       logTime
+	probe      probe
+	incoming   *incoming         // was offered to raft
+	wish       []uint64          // who should be voters; nil: nobody has said
+	awaiting   uint64            // the tick at which a change of members is proposed anew; 0: none is under way
+	holds      int               // commits of changes of members that are not synced: see hold
+	held       []*raftpb.Message // wait for these
+	changeTold bool              // another member led when the newest change of members was applied
+	dismissed  bool              // others say that this node is no member any more
+	forgetful  bool              // it does not have what it has promised
+	fullUntil  uint64            // tick until which entries are left out for lack of room; 0: none were
+	heard      map[uint64]uint64 // at which tick other members were last heard
+	serves     map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
+	nextBeat   map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
+	excused    map[uint64]uint64 // until which tick members may close that the group would do without
+	leaves     map[uint64]uint64 // until which tick members count as such that give up their copies
+	changed    bool              // since view was made
+	view       atomic.Pointer[Status]
+	gone       chan struct{} // closed when the member is
 
 	mu        sync.Mutex // guards what follows
 	waiting   []oplog.Batch

@@ -172,6 +172,7 @@ func (m *member) appendEntries(b *pebble.Batch, list []*raftpb.Entry) {
 		m.entries.AppendTo(b, &entries.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Kind: entries.Kind(e.GetType()), Data: e.GetData()})
 	}
 	m.log.append(list)
+	m.changed = m.changed || m.log.lastChange >= list[0].GetIndex() // it may be a member again: see removed
 	if m.leading {
 		m.probe.begin(m.log.last)
 	} else {

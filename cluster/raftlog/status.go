@@ -61,7 +61,7 @@ func (m *member) look() {
 	b := m.raft.BasicStatus()
 	s := &Status{
 		Group: m.group, Era: m.era, LastTerm: m.log.lastTerm, Leader: b.Lead, Term: b.GetTerm(), Voters: m.log.conf.Voters, Learners: m.log.conf.Learners, Last: m.log.last,
-		Committed: b.GetCommit(), Left: m.dismissed || !m.log.blank() && !isMember(m.log.conf, m.host.Node),
+		Committed: b.GetCommit(), Left: m.dismissed || m.removed(),
 	}
 	if m.dismissed {
 		s.Voters = slices.DeleteFunc(slices.Clone(s.Voters), func(id uint64) bool { return id == m.host.Node })
