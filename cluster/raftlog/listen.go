@@ -50,6 +50,11 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		}
 	case raftpb.MsgApp:
 		return m.hasRoomFor(message)
+	case raftpb.MsgAppResp:
+		// A member that has nothing would be sent a snapshot. It may have dropped its copy for a removal that is not applied here yet: see outdated.
+		if message.GetReject() && message.GetRejectHint() == 0 {
+			return m.raft.BasicStatus().Applied >= min(m.log.lastChange, m.log.last)
+		}
 	case raftpb.MsgHeartbeatResp:
 		if started := !message.GetReject(); started != m.serves[from] {
 			m.serves[from], m.changed = started, true
