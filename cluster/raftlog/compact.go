@@ -146,9 +146,15 @@ func (a *applier) snapshot(done func()) {
 	})
 }
 
-// renewSoon has the next entry bring a snapshot.
-func (a *applier) renewSoon() {
-	a.do(func() { a.since = sinceMax * a.member.host.SnapshotBytes })
+// renewSnapshot has the next entry bring a snapshot, and proposes an empty one: the group may be idle, and no snapshot is written in place of
+// one of the same entry. From any goroutine.
+func (m *member) renewSnapshot() {
+	m.applier.do(func() { m.applier.since = sinceMax * m.host.SnapshotBytes })
+	m.worker.call(func() {
+		if !m.closed && m.leading && m.raft.Propose(nil) == nil { // else the entry of a new leader will do
+			m.worker.goRoundFor(m)
+		}
+	})
 }
 
 // snapshotWanted takes a snapshot for a member that lacks what the newest does not have; raft asks again.

@@ -163,7 +163,7 @@ func (m *member) damaged(err error) {
 	m.mu.Unlock()
 	switch {
 	case first && alone:
-		m.applier.renewSoon() // it may be the snapshot
+		m.renewSnapshot() // it may be the snapshot
 		m.logger.Error().Err(err).Msg("some of what is stored of the group is damaged, and nobody else has it: the group goes on without")
 	case first:
 		m.logger.Error().Err(err).Msg("the group refuses: what is stored of it is damaged")

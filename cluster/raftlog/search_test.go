@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -41,5 +42,27 @@ func TestASearchFindsDamage(t *testing.T) {
 		must(t, err)
 		written = head.Index > before
 	}
+	n.stop()
+}
+
+// TestADamagedSnapshotOfAnIdleGroupIsWrittenAnew: the machine has the only whole state, and the group could not be opened again.
+func TestADamagedSnapshotOfAnIdleGroupIsWrittenAnew(t *testing.T) {
+	fs := vfs.NewMem()
+	n := start(t, fs, Options{SnapshotBytes: 100})
+	m := n.notes(1)
+	propose(t, m.log, 1, 1, strings.Repeat("x", 200))
+	m.wait(1)
+	on(t, m.log, func() {}) // behind the snapshot
+	n.store.CommitAndWait(entries.New(n.store, 1).NewBatch())
+	must(t, n.store.DB.Delete(keys.Generation{Group: 1}.SnapshotPart(snapshotIndex(t, n.store, 1), 0), nil))
+	done := make(chan struct{})
+	n.host.Search([]uint64{1}, func() { close(done) })
+	<-done
+	if err := m.log.Damage(); !errors.Is(err, oplog.ErrPartly) {
+		t.Error(err)
+	}
+	n.stop()
+	n = start(t, fs, Options{})
+	n.notes(1).wait(1)
 	n.stop()
 }
