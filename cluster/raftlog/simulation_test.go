@@ -42,6 +42,7 @@ type simulation struct {
 	kept     map[uint64]*vfs.MemFS // what the disks were a while ago
 	voters   []uint64              // who shall be
 	next     uint64                // number of the next node
+	restless bool                  // members change often, see move
 	crashes  int
 	changes  int
 }
@@ -53,6 +54,9 @@ func newSimulation(seed uint64, planted bugs) *simulation {
 		voters: []uint64{1, 2, 3}, next: 4,
 	}
 	s.planted = planted
+	if s.restless = seed%2 == 1 && planted == (bugs{}); s.restless && seed%4 == 1 {
+		s.options.SnapshotBytes, s.options.GarbageBytes = 1<<30, 1<<30 // snapshots are taken only for those who join, and grow old
+	}
 	s.looks = func(a *actor) {
 		if m := a.member; m.leading {
 			s.told.leader(m.term, a.id)
@@ -86,7 +90,7 @@ func (s *simulation) play() (err error) {
 				return err
 			}
 		}
-		if err := errors.Join(s.fault(), s.round(3), s.propose()); err != nil {
+		if err := errors.Join(s.fault(), s.move(), s.round(3), s.propose()); err != nil {
 			return err
 		}
 	}
@@ -345,11 +349,7 @@ func (s *simulation) dismiss(a *actor) error {
 	if len(s.agreed()) == 0 || slices.Contains(s.voters, a.id) || a.host == nil {
 		return nil
 	}
-	if err := a.crash(s.random, 100); err != nil {
-		return err
-	}
-	a.begins = nil
-	return errors.Join(a.dropGroup(), a.start())
+	return a.empty(s.random)
 }
 
 // reorganise says who shall vote: two or three of all nodes, or two and one that is new.
