@@ -169,7 +169,8 @@ func (m *member) reach() {
 }
 
 // step decides what to do next: in this order, whoever is missing learns, whoever has learned votes, who should not learn
-// goes, and once all who should vote do, so do those who should not.
+// goes, and once all who should vote do, so do those who should not. A learner needs all changes of members to become a voter: without the one that
+// added it, it may count as having left (removed).
 func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
 	for _, id := range m.wish {
@@ -186,7 +187,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	for _, id := range conf.Learners {
 		if pr := known[id]; !slices.Contains(m.wish, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
-		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.last {
+		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.last && pr.Match >= m.log.confIndex {
 			return raftpb.ConfChangeAddNode, id, true
 		}
 	}

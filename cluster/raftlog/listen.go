@@ -51,9 +51,8 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	case raftpb.MsgApp:
 		return m.hasRoomFor(message)
 	case raftpb.MsgAppResp:
-		// A member that has nothing would be sent a snapshot. It may have dropped its copy for a removal that is not applied here yet: see outdated.
 		if message.GetReject() && message.GetRejectHint() == 0 {
-			return m.raft.BasicStatus().Applied >= min(m.log.lastChange, m.log.last)
+			return m.mayFill(from)
 		}
 	case raftpb.MsgHeartbeatResp:
 		if started := !message.GetReject(); started != m.serves[from] {
@@ -76,6 +75,17 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		}
 	}
 	return true
+}
+
+// mayFill tells whether raft is to hear that a member has nothing, and so sends it a snapshot. Not while a change of members is not applied here:
+// the member may have dropped its copy for that (see outdated). Nor if it is a learner that has dropped what it had acknowledged, before it knew
+// that it was added again: raft would never send it that again, so it is removed, and joins anew.
+func (m *member) mayFill(node uint64) bool {
+	if pr := m.progress()[node]; m.told && pr.IsLearner && pr.Match > 0 {
+		m.release(node, true)
+		return false
+	}
+	return m.raft.BasicStatus().Applied >= min(m.log.lastChange, m.log.last)
 }
 
 // forgot is for a leader that knows this member to have entries which it has not: what is stored here is an old copy. It takes no
