@@ -33,7 +33,7 @@ type Groups interface {
 type Member interface {
 	// Has tells whether a copy of a group is stored here, or may be: what cannot be read counts.
 	Has(id uint64) bool
-	// Left tells whether a group's own log says that this node is no longer a member.
+	// Left tells whether a group's own log says that this node is no longer a member, or said so when it was closed.
 	Left(id uint64) bool
 	// Era gives which era of a group is open here, and Advance makes what is stored of one that is closed part of an era: see
 	// raftlog.Host.Advance.
@@ -178,15 +178,23 @@ func (c *Copies) dropLeft(l *Layout) error {
 		if l.Holds(id, c.Node) || !c.Member.Left(id) {
 			continue
 		}
-		c.Logger.Info().Uint64("group", id).Msg("this node has left the group")
-		if err := c.Groups.Close(id); err != nil {
-			return err
-		}
-		if err := c.Member.Drop(id); err != nil {
+		if err := c.leave(id, l); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// leave closes a copy and drops it, unless it was added again meanwhile: its leader may know a newer layout.
+func (c *Copies) leave(id uint64, l *Layout) error {
+	if err := c.Groups.Close(id); err != nil {
+		return err
+	}
+	if !c.Member.Left(id) {
+		return c.openLeaving(id, l)
+	}
+	c.Logger.Info().Uint64("group", id).Msg("this node has left the group")
+	return c.Member.Drop(id)
 }
 
 // open has a group served from its copy. One that is damaged is noted.

@@ -34,6 +34,7 @@ type node struct {
 	hidden  map[uint64]error // damage of served copies that only a search finds
 	forgot  uint64           // the group whose term cannot be read
 	unknown []uint64         // groups that were never opened
+	closing func()           // happens while a group is being closed
 	done    []string
 	answers []func()
 }
@@ -80,6 +81,9 @@ func (n *node) Open(id uint64, members []uint64) error {
 func (n *node) Close(id uint64) error {
 	if _, is := n.served[id]; !is {
 		n.t.Errorf("group %d is not open", id)
+	}
+	if n.closing != nil {
+		n.closing()
 	}
 	delete(n.served, id)
 	n.note("close %d", id)

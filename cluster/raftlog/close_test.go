@@ -38,3 +38,21 @@ func TestAClosedMemberWritesNoMore(t *testing.T) {
 		c.readable(away)
 	})
 }
+
+// TestAClosedMemberTellsWhetherItHadLeft at the end: it may be added again while it is being closed, and must not be dropped then.
+func TestAClosedMemberTellsWhetherItHadLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, small).long()
+		c.reach(1)
+		for _, id := range []uint64{2, 3} {
+			c.wait("it to know that it has left", func() bool { return c.nodes[id].host.Left(1) })
+		}
+		c.reach(1, 2)
+		for id, left := range map[uint64]bool{2: false, 3: true} {
+			n := c.nodes[id]
+			if c.must(n.log.Close()); n.host.Left(1) != left {
+				t.Errorf("node %d has left: %v", id, !left)
+			}
+		}
+	})
+}

@@ -71,6 +71,7 @@ type Host struct {
 	open      map[uint64]*member
 	streams   map[uint64][]sending // that wait, of nodes that one is on its way to
 	receiving map[uint64]bool      // groups
+	left      map[uint64]bool      // closed groups that had this node no more at their end
 	ended     bool
 	many      atomic.Int64 // open groups
 
@@ -103,7 +104,10 @@ func newHost(o Options) *Host {
 	if o.Forgot == nil {
 		o.Forgot = o.Fatal
 	}
-	h := &Host{Options: o, open: map[uint64]*member{}, streams: map[uint64][]sending{}, receiving: map[uint64]bool{}, soon: afterAWhile, closed: make(chan struct{})}
+	h := &Host{
+		Options: o, open: map[uint64]*member{}, streams: map[uint64][]sending{}, receiving: map[uint64]bool{}, left: map[uint64]bool{},
+		soon: afterAWhile, closed: make(chan struct{}),
+	}
 	for range o.Workers {
 		h.workers = append(h.workers, newWorker(h))
 	}
@@ -177,9 +181,10 @@ func (h *Host) Drop(group uint64) error {
 	return nil
 }
 
-func (h *Host) forget(group uint64) {
+func (h *Host) forget(group uint64, left bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.left[group] = left
 	delete(h.open, group)
 	h.many.Store(int64(len(h.open)))
 }

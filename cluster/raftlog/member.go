@@ -260,6 +260,6 @@ func (m *member) Close() error {
 	})
 	<-done
 	m.applier.stop() // the worker gives it no more entries
-	m.host.forget(m.group)
+	m.host.forget(m.group, m.view.Load().Left)
 	return nil
 }

@@ -49,10 +49,14 @@ func (h *Host) Status() []Status {
 	return list
 }
 
-// Left tells whether a group that is open here has this node no more, by its log or by what others say.
+// Left tells whether a group has this node no more, by its log or by what others say. Of a closed one it tells how that was at its end.
 func (h *Host) Left(group uint64) bool {
-	m, err := h.member(group)
-	return err == nil && m.view.Load().Left
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if m := h.open[group]; m != nil {
+		return m.view.Load().Left
+	}
+	return h.left[group]
 }
 
 // look makes the view that others see. owner: worker
