@@ -130,20 +130,46 @@ func TestANodeThatWasBehindHearsOfDeletions(t *testing.T) {
 	}
 }
 
+// copied is what a node makes of its metadata when all their pairs are written anew.
+func (w *world) copied() Change {
+	w.t.Helper()
+	pairs, revision := w.pairs()
+	e := meta.Event{Revision: revision + 1}
+	for _, key := range slices.Sorted(maps.Keys(pairs)) {
+		e.Changes = append(e.Changes, meta.KV{Key: key, Value: pairs[key].Value, Revision: e.Revision, Created: e.Revision})
+	}
+	change, err := build(w.Catalog(), e, w.Node)
+	w.must(err)
+	return change
+}
+
 // TestMetadataThatWereOnlyCopied cost no queue, though all their pairs are new.
 func TestMetadataThatWereOnlyCopied(t *testing.T) {
 	for _, d := range deletions {
 		w := newWorld(t)
 		d.make(w)
-		pairs, revision := w.pairs()
-		e := meta.Event{Revision: revision + 1}
-		for _, key := range slices.Sorted(maps.Keys(pairs)) {
-			e.Changes = append(e.Changes, meta.KV{Key: key, Value: pairs[key].Value, Revision: e.Revision, Created: e.Revision})
-		}
-		change, err := build(w.Catalog(), e, w.Node)
-		w.must(err)
+		change := w.copied()
 		if list := gone(Change{Queues: change.Queues}); len(list) > 0 {
 			t.Errorf("%s: %q have gone", d.name, list)
+		}
+	}
+}
+
+// TestACopiedExchangeKeepsWhatItHolds, and gives its bindings nothing a second time.
+func TestACopiedExchangeKeepsWhatItHolds(t *testing.T) {
+	for _, kind := range []string{"x-delayed-message", "x-message-deduplication", "x-recent-history"} {
+		w := newWorld(t)
+		w.exchange("x", kind, func(d *ExchangeDeclaration) {
+			d.Arguments = fields("x-delayed-type", "direct", "x-cache-size", int32(10))
+		})
+		w.queue("q")
+		w.bind(to("x", "q", ""), toX("amq.fanout", "x", ""))
+		change := w.copied()
+		if list := gone(Change{Queues: change.Queues}); len(list) > 0 || len(change.Bound) > 0 {
+			t.Errorf("%s: %q have gone, and %d bindings are new", kind, list, len(change.Bound))
+		}
+		if x := change.Catalog.VHost("/").Exchange("x"); x.Revision != change.Catalog.Revision || x.outgoing.Len() != 1 || x.incoming.Len() != 1 {
+			t.Errorf("%s: the copy is\n%s", kind, dumpHidden(change.Catalog))
 		}
 	}
 }

@@ -210,6 +210,12 @@ func (b *builder) putExchange(v *VHost, kv parsedKV) error {
 	if err := json.Unmarshal(kv.Value, &x.ExchangeRecord); err != nil {
 		return err
 	}
+	if have := v.Exchange(x.Name); have != nil && have.Behind != nil && x.Behind != nil && *have.Behind == *x.Behind {
+		same := *have // the metadata were only copied: its memory keeps its messages
+		same.Revision = kv.Revision
+		v.exchanges = v.exchanges.Set(x.Name, &same)
+		return nil
+	}
 	kind, ok := matching.Lookup(x.Type)
 	if !ok {
 		return fmt.Errorf("exchange type %q is not known", x.Type)
