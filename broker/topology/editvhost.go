@@ -99,7 +99,9 @@ func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, er
 		return v.removal(), nil
 	})
 	if err == nil && existed && v.Encrypted() && e.Encryption.Deleted != nil {
-		e.Encryption.Deleted(v)
+		if err = e.Settled(context.WithoutCancel(ctx)); err == nil { // until then a crash brings it back
+			e.Encryption.Deleted(v)
+		}
 	}
 	return existed, err
 }

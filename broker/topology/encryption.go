@@ -11,7 +11,7 @@ import (
 type Encryption struct {
 	// NewKey makes a key for a vhost beside those that it has, or refuses. nil: nobody can.
 	NewKey func(ctx context.Context, vhost string, has []VHostKey) (VHostKey, error)
-	// Deleted is told of an encrypted vhost that somebody has deleted. nil: nobody wants to know.
+	// Deleted is told of an encrypted vhost that somebody has deleted, once that survives a crash. nil: nobody wants to know.
 	Deleted func(*VHost)
 	// Always: a vhost is encrypted if nobody says whether it is to be.
 	Always bool
