@@ -62,6 +62,11 @@ func (list *batches) forgetEnded() {
 	})
 }
 
+// overlap tells whether one of them overlaps a transaction.
+func (list *batches) overlap(txn meta.Txn) bool {
+	return slices.ContainsFunc(*list, func(b *batch) bool { return b.overlaps(txn) })
+}
+
 // batchable tells whether a plan that was made of c is right whatever else this node does meanwhile with other keys.
 func (e *Editor) batchable(c *Catalog, txn meta.Txn) bool {
 	if e.Others == nil || !e.finalised() || c.orphans.Len() > 0 || len(txn.Guards)+len(txn.Ops) > batchSize/4 {
@@ -101,7 +106,7 @@ func (x *Exchange) Ordered() bool { return x.routing.Ranked || x.Remembering() =
 
 // join puts a change into a batch. It gives nil if one that has not ended is in the way.
 func (e *Editor) join(m member) *batch {
-	if slices.ContainsFunc(e.batches, func(b *batch) bool { return b.overlaps(m.txn) }) {
+	if e.batches.overlap(m.txn) {
 		return nil
 	}
 	var before *batch
@@ -177,7 +182,7 @@ func (e *Editor) commitBatch(b *batch) error {
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), first)
 	defer cancel()
-	revision, err := e.store.Commit(ctx, decidingFirst(txn), nil)
+	revision, err := e.send(ctx, decidingFirst(txn), nil)
 	if err != nil && (len(b.members) > 1 || errors.Is(err, meta.ErrConflict)) {
 		return errAlone // it may be the fault of one, and a full etcd still takes deletions
 	} else if err != nil {

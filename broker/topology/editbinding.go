@@ -41,7 +41,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		}
 		edge := w.edge()
 		if have, exists := source.outgoing.Get(edge.key); exists {
-			return there(have.Revision), nil
+			return there(edge.key, have.Revision), nil
 		}
 		if refusal := check.Overlong("routing key", w.Key); refusal != nil {
 			return meta.Txn{}, refusal

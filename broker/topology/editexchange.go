@@ -50,7 +50,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 			return meta.Txn{}, refusal
 		}
 		if have := v.Exchange(d.Name); have != nil && !c.leaves(have) {
-			return there(have.Revision), orNil(equivalentExchange(have, d))
+			return there(have.key(), have.Revision), orNil(equivalentExchange(have, d))
 		}
 		if refusal := check.Overlong("exchange name", d.Name); refusal != nil {
 			return meta.Txn{}, refusal

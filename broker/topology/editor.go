@@ -95,6 +95,7 @@ type Editor struct {
 	turn    chan struct{} // holds a token while a change is planned and committed, or put into a batch
 	batches batches
 	line    line
+	doubts  doubts
 	pending pendingDeletions
 
 	mu         sync.Mutex // guards what follows
@@ -217,19 +218,21 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 		if err == nil {
 			err = e.checkReleased(txn.Ops)
 		}
-		switch {
+		switch doubted := e.doubts.first(txn.Guards); {
 		case err != nil:
 			return err
-		case len(txn.Ops) == 0:
+		case len(txn.Ops) == 0 && doubted == nil && !e.batches.overlap(txn):
 			leave()
 			if err = e.spreadGuarded(ctx, txn.Guards); err == nil {
 				e.commits.settled(w.durable)
 				return nil
 			}
-		case !w.alone && e.batchable(c, txn):
+		case len(txn.Ops) > 0 && !w.alone && e.batchable(c, txn):
 			again, err = e.ride(member{ctx, c, txn}, w.durable, leave)
 		case len(e.batches) > 0:
 			err = e.batches[len(e.batches)-1].await(ctx)
+		case len(txn.Ops) == 0:
+			err = e.verify(ctx, c, *doubted)
 		default:
 			again, err = e.carryOut(ctx, c, txn, w.durable, leave)
 		}
@@ -371,7 +374,7 @@ func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog)
 		if existed = isThere(c); existed {
 			return txn, nil
 		} else if savesMessages(txn.Ops) { // it may have been removed a moment ago
-			return there(c.Newest), nil
+			return missing(c, k), nil
 		}
 		return meta.Txn{}, nil
 	})

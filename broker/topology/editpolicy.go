@@ -102,18 +102,18 @@ func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []Plan
 		if v == nil {
 			return meta.Txn{}, ErrNoVHost
 		}
-		txn, newest := meta.Txn{Guards: []meta.Guard{v.guard()}}, int64(0)
+		txn, found := meta.Txn{Guards: []meta.Guard{v.guard()}}, meta.Txn{}
 		for i, p := range planned {
 			switch have := v.policy(p.operator, p.name); {
 			case last[p.key()] != i:
 			case have.says(&p.record):
-				newest = max(newest, have.Revision)
+				found.Guards = append(found.Guards, meta.Guard{Key: p.key(), Revision: have.Revision})
 			default:
 				txn.Ops = append(txn.Ops, p.op())
 			}
 		}
 		if len(txn.Ops) == 0 {
-			return there(newest), nil
+			return found, nil
 		}
 		return txn, nil
 	})

@@ -70,7 +70,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		}
 		if have := v.Queue(name); have != nil {
 			found = have
-			return there(have.Revision), orNil(equivalentQueue(have, want))
+			return there(key(sectionQueue, v.Name, name), have.Revision), orNil(equivalentQueue(have, want))
 		}
 		if refusal := check.Overlong("queue name", name); refusal != nil {
 			return meta.Txn{}, refusal

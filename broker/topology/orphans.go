@@ -130,7 +130,7 @@ func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err err
 		txn.Guards = append(txn.Guards, c.unused(k, revision))
 		txn.Ops = append(txn.Ops, drop(k))
 	}
-	return e.store.Commit(ctx, txn, nil)
+	return e.send(ctx, txn, nil)
 }
 
 // sweepBehind removes what a change has left together with one of another node: each may have taken away one of the last two bindings of an
@@ -178,7 +178,7 @@ func (e *Editor) commit(ctx context.Context, c *Catalog, txn meta.Txn, durable f
 			return 0, true, nil
 		}
 	} else {
-		revision, err = e.store.Commit(ctx, decidingFirst(txn), durable)
+		revision, err = e.send(ctx, decidingFirst(txn), durable)
 	}
 	if errors.Is(err, meta.ErrConflict) {
 		return 0, true, e.waitBeyond(ctx, c.Revision)

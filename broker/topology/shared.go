@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -31,20 +32,23 @@ func (e *Editor) CatchUp(ctx context.Context) error {
 }
 
 // there is the plan of somebody who wants what is there already, since a revision.
-func there(revision int64) meta.Txn { return meta.Txn{Guards: []meta.Guard{{Revision: revision}}} }
+func there(key string, revision int64) meta.Txn {
+	return meta.Txn{Guards: []meta.Guard{{Key: key, Revision: revision}}}
+}
+
+// missing is the plan of somebody who wants a pair gone that c lacks. Its newest change may have removed it.
+func missing(c *Catalog, key string) meta.Txn {
+	return meta.Txn{Guards: []meta.Guard{{Key: key}, {Revision: c.Newest}}}
+}
 
 // spreadGuarded waits until all nodes know of what is there already: it may have been made just now, by somebody who waits for the same or
 // was refused for want of it.
 func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) error {
-	if e.Others == nil {
+	if e.Others == nil || len(guards) == 0 {
 		return nil
 	}
-	for _, g := range guards {
-		if err := e.Others.Spread(ctx, g.Revision, true); err != nil {
-			return err
-		}
-	}
-	return nil
+	newest := slices.MaxFunc(guards, func(a, b meta.Guard) int { return cmp.Compare(a.Revision, b.Revision) })
+	return e.Others.Spread(ctx, newest.Revision, true)
 }
 
 // AwaitSpread waits until all nodes know of a queue, so that it may be said to be there.
@@ -63,10 +67,15 @@ func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 // savesMessages tells whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
 // policy drops. None is for anything else that is removed.
 func savesMessages(ops []meta.Op) bool {
-	if section, _ := splitKey(ops[0].Key); len(ops) == 1 && (section == sectionPolicy || section == sectionOperator) {
+	if len(ops) == 1 && isPolicy(ops[0].Key) {
 		return true
 	}
 	return slices.ContainsFunc(ops, func(o meta.Op) bool { return !o.Delete })
+}
+
+func isPolicy(key string) bool {
+	section, _ := splitKey(key)
+	return section == sectionPolicy || section == sectionOperator
 }
 
 // nearLimit is how close to a limit a count has to be for its guard. Further away nodes do not hold each other up, and etcd looks at no range of keys.

@@ -68,6 +68,31 @@ func TestALateTransactionUndoesNothing(t *testing.T) {
 	}
 }
 
+// TestGuardsAloneAreJudgedBehindALateDeletion: if they hold it does not come any more, and if it has come the watch has told it.
+func TestGuardsAloneAreJudgedBehindALateDeletion(t *testing.T) {
+	s := newServer(t)
+	for _, made := range []bool{false, true} {
+		a := s.open(Options{})
+		a.commit(meta.Txn{Ops: []meta.Op{put("x", "kept")}})
+		guards := []meta.Guard{{Key: "x", Revision: a.Changed()}}
+		late := meta.Txn{Guards: guards, Ops: []meta.Op{remove("x")}}
+		way := a.loses(late, true)
+		if made {
+			s.open(Options{}).commit(late)
+		}
+		if _, err := a.Commit(t.Context(), meta.Txn{Guards: guards}, nil); made != errors.Is(err, meta.ErrConflict) || !made && err != nil {
+			t.Errorf("made %v: the guards hear %v", made, err)
+		}
+		here := a.all()
+		if _, err := way.kept.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		if there := s.open(Options{}).all(); made != (len(here) == 0) || !slices.Equal(here, there) {
+			t.Errorf("made %v: the node has %q, etcd %q", made, here, there)
+		}
+	}
+}
+
 // loses commits a transaction whose first sending gets no answer.
 func (n *node) loses(txn meta.Txn, givenUp bool) *frozen {
 	n.t.Helper()
