@@ -126,9 +126,7 @@ func (w *writer) closeSettling() {
 		}
 		b.Do(command)
 	}
-	if c.gone && c.unacked == 0 {
-		delete(w.consumers, c.id)
-	}
+	w.forget(c)
 }
 
 // earlyFrom is how often a consumer waits for the disk before its acknowledgements go ahead of it. That has a price: after a crash some
@@ -207,9 +205,7 @@ func (w *writer) giveBack(o *writerChannel, cause queue.Cause) {
 	w.mark(o)
 	for _, c := range order {
 		w.propose(c.group, &queue.Return{Consumer: c.id, To: holders[c], Cause: cause})
-		if c.gone && c.unacked == 0 {
-			delete(w.consumers, c.id)
-		}
+		w.forget(c)
 	}
 }
 

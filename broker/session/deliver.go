@@ -57,6 +57,7 @@ func (w *writer) holdBack(o *writerChannel, c *consumer) {
 		}
 		if c.gone {
 			w.returnHeld(c)
+			w.forget(c)
 		}
 	}
 }
@@ -343,7 +344,12 @@ func (w *writer) dropConsumer(c *consumer) {
 	if c.outlet.consumers[c.tag] == c {
 		delete(c.outlet.consumers, c.tag)
 	}
-	if c.unacked == 0 {
+	w.forget(c)
+}
+
+// forget drops a consumer that is gone and holds nothing. Until then the end of its channel has to find it, to give back what it holds.
+func (w *writer) forget(c *consumer) {
+	if c.gone && c.unacked == 0 && !c.held {
 		delete(w.consumers, c.id)
 	}
 }

@@ -36,6 +36,7 @@ type node struct {
 	listener net.Listener
 	bugs     atomic.Int64  // that were logged
 	away     atomic.Bool   // the metadata store takes nothing
+	slow     atomic.Bool   // what it takes is on the disk after syncTime
 	damaged  atomic.Bool   // there is no way to the group
 	refuses  atomic.Bool   // the group takes nothing new
 	deaf     time.Duration // after which the group hears of changes of the metadata
@@ -50,16 +51,21 @@ type node struct {
 	onHandle atomic.Pointer[func()] // called when a session asks for its way to the group
 }
 
-// store is metadata that is away at times.
+const syncTime = time.Second
+
+// store is metadata that is away at times, or slow.
 type store struct {
 	*meta.Memory
-	away *atomic.Bool
+	away, slow *atomic.Bool
 }
 
 // Commit implements meta.Store.
 func (s store) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
 	if s.away.Load() {
 		return 0, meta.ErrUnavailable
+	}
+	if done := durable; done != nil && s.slow.Load() {
+		durable = func(err error) { time.AfterFunc(syncTime, func() { done(err) }) }
 	}
 	return s.Memory.Commit(ctx, t, durable)
 }
@@ -81,7 +87,7 @@ func newSilentNode(t *testing.T) *node {
 			t.Fatal(err)
 		}
 	}
-	editor, err := topology.Open(context.Background(), store{meta.NewMemory(nil, 0), &n.away}, topology.Options{
+	editor, err := topology.Open(context.Background(), store{meta.NewMemory(nil, 0), &n.away, &n.slow}, topology.Options{
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
 	})
 	must(err)

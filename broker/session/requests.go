@@ -162,9 +162,7 @@ func (w *writer) detach(c *consumer, then func(queue.Outcome)) bool {
 		if w.consumers[c.id] == c && e.Outcome != queue.Unavailable { // else it goes with its channel
 			c.gone = true
 			w.returnHeld(c)
-			if c.unacked == 0 {
-				delete(w.consumers, c.id)
-			}
+			w.forget(c)
 		}
 		then(e.Outcome)
 	})

@@ -1,0 +1,54 @@
+package session
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// slowRequest is answered when the metadata are on the disk. Its channel goes on meanwhile.
+var slowRequest = &protocol.ExchangeDeclare{Exchange: "x", Type: "direct", Durable: true}
+
+// fill declares a queue with so many messages, which have no body.
+func (p *piped) fill(queue string, messages int) {
+	p.t.Helper()
+	p.send(1, &protocol.QueueDeclare{Queue: queue, Durable: true})
+	want[*protocol.QueueDeclareOk](p)
+	if messages > 0 {
+		p.floodTo(queue, 1, messages, 0)
+	}
+	synctest.Wait()
+}
+
+// TestAConsumerThatIsCancelledBeforeItsConsumeOk has left: what it was given goes back with its channel, flagged if the client has seen it.
+func TestAConsumerThatIsCancelledBeforeItsConsumeOk(t *testing.T) {
+	for name, seen := range map[string]bool{"closed behind the delivery": true, "closed at once": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.fill("q", 1)
+				n.slow.Store(true)
+				p.send(1, slowRequest, &protocol.BasicConsume{Queue: "q", ConsumerTag: "c"}, &protocol.BasicCancel{ConsumerTag: "c"})
+				if !seen {
+					p.send(1, &protocol.ChannelClose{})
+				}
+				want[*protocol.ExchangeDeclareOk](p)
+				want[*protocol.BasicConsumeOk](p)
+				if seen {
+					want[*protocol.BasicDeliver](p)
+					p.frame() // the header
+					p.send(1, &protocol.ChannelClose{})
+				}
+				want[*protocol.BasicCancelOk](p)
+				want[*protocol.ChannelCloseOk](p)
+				p.send(2, &protocol.ChannelOpen{}, &protocol.BasicGet{Queue: "q"})
+				want[*protocol.ChannelOpenOk](p)
+				if got := want[*protocol.BasicGetOk](p); got.Redelivered != seen {
+					t.Errorf("redelivered is %v", got.Redelivered)
+				}
+			})
+		})
+	}
+}
