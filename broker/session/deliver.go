@@ -283,23 +283,13 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 	if w.traced() {
 		w.env.Events.Delivered(w.passing(o.number, &m), c.name, redelivered)
 	}
-	frames := protocol.AppendMethodFrame(nil, o.number, &protocol.BasicGetOk{
+	w.out = protocol.AppendMethodFrame(w.out, o.number, &protocol.BasicGetOk{
 		DeliveryTag: o.next, Redelivered: redelivered,
 		Exchange: m.Exchange, RoutingKey: m.RoutingKey, MessageCount: uint32(e.Ready),
 	})
-	frames = protocol.AppendContent(frames, o.number, m.Props, m.Body, w.frameMax)
-	w.answer(o, frames)
+	w.out = protocol.AppendContent(w.out, o.number, m.Props, m.Body, w.frameMax)
 	w.hand(c, e)
 	w.takeGot(c, len(m.Props)+len(m.Body))
-}
-
-// answer sends the frames of an answer, behind those that were promised before.
-func (w *writer) answer(o *writerChannel, frames []byte) {
-	if len(o.slots) > 0 {
-		w.promiseAnswer(o, &slot{channel: o.number, frames: frames, kept: true})
-		return
-	}
-	w.out = append(w.out, frames...)
 }
 
 // cancelled tells the client that a consumer has lost its queue, if the client understands that.

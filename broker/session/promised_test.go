@@ -3,6 +3,7 @@ package session
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -51,4 +52,33 @@ func TestAConsumerThatIsCancelledBeforeItsConsumeOk(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestAGetOkThatWaitsHasNoTagYet: a delivery passes it, and who acknowledges all up to that one does not mean a message that is still to come.
+func TestAGetOkThatWaitsHasNoTagYet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 1)
+		p.send(1, &protocol.QueueDeclare{Queue: "other"}, &protocol.BasicConsume{Queue: "other"})
+		want[*protocol.QueueDeclareOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		n.slow.Store(true)
+		p.send(1, slowRequest, &protocol.BasicGet{Queue: "q"})
+		time.Sleep(syncTime / 2)
+		n.pipe(0).floodTo("other", 1, 1, 0)
+		delivered := want[*protocol.BasicDeliver](p).DeliveryTag
+		p.frame() // the header
+		p.send(1, &protocol.BasicAck{DeliveryTag: delivered, Multiple: true})
+		want[*protocol.ExchangeDeclareOk](p)
+		if got := want[*protocol.BasicGetOk](p).DeliveryTag; got != delivered+1 {
+			t.Errorf("tag %d comes behind %d", got, delivered)
+		}
+		p.frame()
+		p.send(1, &protocol.ChannelClose{})
+		want[*protocol.ChannelCloseOk](p)
+		if n.ready("q") != 1 {
+			t.Error("the message that was not acknowledged is gone")
+		}
+	})
 }

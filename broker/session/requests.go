@@ -203,26 +203,36 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		if w.unheard(o, c.queue, &e, since, again) {
 			return
 		}
-		w.resume(o.number)
-		if o.closed {
-			return
+		switch {
+		case o.closed:
+			w.resume(o.number)
+		case e.Kind == queue.Got && len(o.slots) > 0:
+			w.answerGetLater(o, c, e)
+		default:
+			w.answerGet(o, c, &e)
 		}
-		if e.Kind == queue.Got {
-			w.got(o, c, &e)
-		}
-		if c.unacked == 0 {
-			delete(w.consumers, c.id)
-		}
-		w.gotNothing(o, c, &e)
 	})
 	if b := w.backend(c.group); b != nil {
 		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.forgotten, Automatic: c.noAck && !c.forgotten})
 	}
 }
 
-func (w *writer) gotNothing(o *writerChannel, c *consumer, e *group.Event) {
+// answerGetLater answers behind what was promised before. The message gets its tag only then: deliveries pass it meanwhile, and an acknowledgement
+// of all up to one of them must not cover it.
+func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
+	w.promiseAnswer(o, &slot{channel: o.number, kept: true, then: func(w *writer) {
+		if !o.left || e.NoAck { // else it has gone back, and the channel waits no more
+			w.answerGet(o, c, &e)
+		}
+	}})
+}
+
+// answerGet answers basic.get with what its queue has said.
+func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
+	w.resume(o.number)
 	switch {
 	case e.Kind == queue.Got:
+		w.got(o, c, e)
 	case e.Outcome == queue.Empty:
 		w.countOf(c, stats.GetEmpty, 1)
 		w.reply(o.number, &protocol.BasicGetEmpty{})
@@ -232,6 +242,9 @@ func (w *writer) gotNothing(o *writerChannel, c *consumer, e *group.Event) {
 		w.refuseMethod(o, w.unavailable(c.name), protocol.BasicGetID)
 	default:
 		w.refuseMethod(o, w.missing(c.name), protocol.BasicGetID)
+	}
+	if c.unacked == 0 {
+		delete(w.consumers, c.id)
 	}
 }
 
