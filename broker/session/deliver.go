@@ -45,7 +45,7 @@ func (w *writer) deliverTo(c *consumer, e *group.Event) {
 
 // holdBack keeps the deliveries to a new consumer while its consume-ok waits behind answers that were promised before.
 func (w *writer) holdBack(o *writerChannel, c *consumer) {
-	if len(o.slots) == 0 {
+	if len(o.slots) == 0 || o.closed {
 		return
 	}
 	c.held = true

@@ -112,7 +112,7 @@ func (w *writer) attached(o *writerChannel, c *consumer, wish *consumerWish, out
 	if outcome == queue.Done {
 		w.tellConsumer(c, wish)
 		if !wish.NoWait {
-			w.reply(o.number, &protocol.BasicConsumeOk{ConsumerTag: c.tag})
+			w.replyOn(o, &protocol.BasicConsumeOk{ConsumerTag: c.tag})
 			w.holdBack(o, c)
 		}
 		return
@@ -143,7 +143,7 @@ func (w *writer) cancel(ch *channel, tag string, noWait bool) {
 		case outcome == queue.Unavailable:
 			w.refuseMethod(o, w.unavailable(c.name), protocol.BasicCancelID)
 		case !noWait:
-			w.reply(o.number, &protocol.BasicCancelOk{ConsumerTag: tag})
+			w.replyOn(o, &protocol.BasicCancelOk{ConsumerTag: tag})
 		}
 	}
 	if c == nil || !w.detach(c, answer) {
@@ -235,7 +235,7 @@ func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
 		w.got(o, c, e)
 	case e.Outcome == queue.Empty:
 		w.countOf(c, stats.GetEmpty, 1)
-		w.reply(o.number, &protocol.BasicGetEmpty{})
+		w.replyOn(o, &protocol.BasicGetEmpty{})
 	case e.Outcome == queue.SingleActive:
 		w.refuseMethod(o, protocol.ResourceLocked("cannot obtain access to locked queue '%s' in vhost '%s'. basic.get operations are not supported by <<\"quorum\">> queues with single active consumer", c.name, w.vhost), protocol.BasicGetID)
 	case e.Outcome == queue.Unavailable:
@@ -274,7 +274,7 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 		default:
 			w.audit("queue.purge", q.Name, e.Ready)
 			if !noWait {
-				w.reply(o.number, &protocol.QueuePurgeOk{MessageCount: uint32(e.Ready)})
+				w.replyOn(o, &protocol.QueuePurgeOk{MessageCount: uint32(e.Ready)})
 			}
 		}
 	})

@@ -212,7 +212,7 @@ func (w *writer) commit(ch *channel, t *transaction) {
 			w.refuseMethod(o, partial(), protocol.TxCommitID)
 			return
 		}
-		w.reply(o.number, &protocol.TxCommitOk{})
+		w.replyOn(o, &protocol.TxCommitOk{})
 	}
 	w.closeSettling()
 	w.out = append(w.out, t.returns...)

@@ -167,14 +167,16 @@ func (w *writer) keep(s *slot, m protocol.Method) {
 }
 
 // reply answers, behind the answers that were promised before.
-func (w *writer) reply(number uint16, m protocol.Method) {
-	o := w.channel(number)
+func (w *writer) reply(number uint16, m protocol.Method) { w.replyOn(w.channel(number), m) }
+
+// replyOn is reply for what a group has answered: the channel that asked may have failed since, and another may have its number.
+func (w *writer) replyOn(o *writerChannel, m protocol.Method) {
 	switch {
 	case o == nil || o.closed:
 	case len(o.slots) > 0:
-		w.promiseAnswer(o, &slot{channel: number, frames: protocol.AppendMethodFrame(nil, number, m), kept: true})
+		w.promiseAnswer(o, &slot{channel: o.number, frames: protocol.AppendMethodFrame(nil, o.number, m), kept: true})
 	default:
-		w.out = protocol.AppendMethodFrame(w.out, number, m)
+		w.out = protocol.AppendMethodFrame(w.out, o.number, m)
 	}
 }
 
