@@ -74,8 +74,8 @@ func (w *writer) release(o *writerChannel) {
 			return
 		}
 		if room >= int64(h.event.Count) {
+			o.waiting = o.waiting[1:] // first: a message that cannot be read ends its consumer, which changes the list
 			w.pass(h.consumer, &h.event)
-			o.waiting = o.waiting[1:]
 			continue
 		}
 		part := cut(&h.event, uint32(room))
@@ -118,12 +118,17 @@ func (w *writer) returnAllHeld() {
 	}
 }
 
+// returnUnseen returns what a consumer that is gone has not been sent. None of that is sent afterwards, wherever it still waits.
 func (w *writer) returnUnseen(c *consumer) {
+	c.withdrawn = true
 	w.propose(c.group, &queue.Return{Consumer: c.id, From: c.seen + 1, To: queue.Everything, Cause: queue.CauseUndelivered})
 }
 
 // send sends the messages of one event. One that cannot be read is left out.
 func (w *writer) send(c *consumer, e *group.Event) {
+	if c.withdrawn && !e.NoAck {
+		return
+	}
 	sent, err := w.encode(c, e)
 	if err == nil {
 		w.sent(c, e)

@@ -68,6 +68,7 @@ type consumer struct {
 	creditDue bool      // half of the window has left: more is granted at the end of the round
 	seen      uint64    // number of the last message that was sent to the client
 	gone      bool
+	withdrawn bool // all behind seen has gone back to its queue
 
 	mayGoAhead bool // its acknowledgements may come to be applied ahead of the disk: see queue.SettleEarly
 	waited     int  // how often it has waited for the disk, up to earlyFrom
