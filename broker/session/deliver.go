@@ -97,23 +97,25 @@ func (w *writer) returnHeld(c *consumer) {
 }
 
 // returnAllHeld does so at the end of the session, which would return it all as if it had been delivered. Consumers are detached
-// first: they would get it again.
-func (w *writer) returnAllHeld() {
+// first: they would get it again. When the broker stops, those of auto-delete queues are left to queue.Down, which keeps their queues.
+func (w *writer) returnAllHeld(stopping bool) {
+	withdraw := func(c *consumer) {
+		if q := w.env.Editor.Catalog().QueueByID(c.queue); c.gone || stopping && q != nil && q.AutoDelete {
+			return
+		}
+		c.gone = true
+		w.propose(c.group, &queue.Detach{Consumer: c.id})
+		w.returnUnseen(c)
+	}
 	for _, o := range w.channels {
 		for i := range o.waiting {
-			if c := o.waiting[i].consumer; !c.gone {
-				c.gone = true
-				w.propose(c.group, &queue.Detach{Consumer: c.id})
-				w.returnUnseen(c)
-			}
+			withdraw(o.waiting[i].consumer)
 		}
 		o.waiting = nil
 	}
 	for _, c := range w.consumers {
 		if w.endsResting(c) {
-			c.gone = true
-			w.propose(c.group, &queue.Detach{Consumer: c.id})
-			w.returnUnseen(c)
+			withdraw(c)
 		}
 	}
 }

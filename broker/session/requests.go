@@ -295,7 +295,8 @@ func (w *writer) teardown(then func()) {
 		}
 	}
 	w.closeSettling()
-	w.returnAllHeld()
+	lost := w.env.Registry.isClosed()
+	w.returnAllHeld(lost)
 	open := 1
 	done := func() {
 		if open--; open > 0 {
@@ -303,7 +304,6 @@ func (w *writer) teardown(then func()) {
 		}
 		w.dropExclusive(then)
 	}
-	lost := w.env.Registry.isClosed()
 	for _, id := range w.visited() {
 		request := w.request(func(group.Event) { done() })
 		if w.propose(id, &queue.Down{Node: w.env.Node, First: w.id, Last: w.id + 1, Lost: lost, Request: request}) {

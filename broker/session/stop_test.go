@@ -1,0 +1,48 @@
+package session
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestAStopKeepsAnAutoDeleteQueue with its messages, whatever holds back deliveries to its consumer.
+func TestAStopKeepsAnAutoDeleteQueue(t *testing.T) {
+	for name, prepare := range map[string]func(*node, *piped){
+		"nothing": func(*node, *piped) {},
+		"a rate":  func(n *node, _ *piped) { n.limitUser(topology.DeliverRate, 1) },
+		"the channel's prefetch": func(_ *node, p *piped) {
+			p.fill("other", 1)
+			p.send(1, &protocol.BasicQos{PrefetchCount: 1, Global: true}, &protocol.BasicConsume{Queue: "other"})
+			want[*protocol.BasicQosOk](p)
+			want[*protocol.BasicConsumeOk](p)
+			want[*protocol.BasicDeliver](p)
+			p.frame() // the header
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const all = 10
+				n := newSilentNode(t)
+				n.env.GlobalQoS = true
+				p := n.pipe(0)
+				p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, AutoDelete: true})
+				want[*protocol.QueueDeclareOk](p)
+				prepare(n, p)
+				p.send(1, &protocol.BasicConsume{Queue: "q"})
+				want[*protocol.BasicConsumeOk](p)
+				go p.deliveries(new(atomic.Int64))
+				p.flood(1, all, 0)
+				synctest.Wait()
+				n.env.Registry.Close(protocol.Errorf(protocol.CodeConnectionForced, "shutdown"))
+				synctest.Wait()
+				if ready := n.ready("q"); ready != all {
+					t.Errorf("%d of %d messages are in the queue", ready, all)
+				}
+			})
+		})
+	}
+}
