@@ -315,7 +315,7 @@ func (w *writer) cancelled(e *group.Event) {
 	w.returnHeld(c)
 	w.dropConsumer(c)
 	if e.Outcome == queue.Empty { // its queue has it still
-		w.propose(c.group, &queue.Detach{Consumer: c.id})
+		w.dismiss(c, func() { w.returnUnseen(c) })
 	}
 	switch {
 	case c.outlet.closed:

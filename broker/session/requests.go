@@ -169,6 +169,26 @@ func (w *writer) detach(c *consumer, then func(queue.Outcome)) bool {
 	return w.propose(c.group, &queue.Detach{Consumer: c.id, Request: request})
 }
 
+// dismissPause is how long dismiss waits before it asks again.
+const dismissPause = time.Second
+
+// dismiss is detach for a consumer that the broker cancels. No client can be refused, so a group without a leader is asked until it has one.
+func (w *writer) dismiss(c *consumer, then func()) {
+	if w.torn {
+		return
+	}
+	asked := w.detach(c, func(outcome queue.Outcome) {
+		if outcome != queue.Unavailable {
+			then()
+			return
+		}
+		time.AfterFunc(dismissPause, func() { w.box.order(func(w *writer) { w.dismiss(c, then) }) })
+	})
+	if !asked {
+		then()
+	}
+}
+
 // get takes one message.
 func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 	o := w.open(ch)

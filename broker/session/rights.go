@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
-	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -100,13 +99,11 @@ func (w *writer) stopDelivering(c *consumer) {
 		}
 	}
 	if c.noAck {
-		if !w.detach(c, func(queue.Outcome) { tell() }) {
-			tell()
-		}
+		w.dismiss(c, tell)
 		return
 	}
 	tell()
-	w.detach(c, func(queue.Outcome) { w.returnUnseen(c) })
+	w.dismiss(c, func() { w.returnUnseen(c) })
 	c.gone, c.early = true, nil
 	w.returnHeld(c)
 }

@@ -1,0 +1,48 @@
+package session
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// TestAConsumerThatTheBrokerCancelsWithoutALeader leaves its queue when there is one. Else it would be given messages that nobody gets.
+func TestAConsumerThatTheBrokerCancelsWithoutALeader(t *testing.T) {
+	forbid := func(n *node) {
+		n.env.Registry.Each(func(s *Session) {
+			s.writer.box.order(func(w *writer) { w.cancelForbidden(func(string) bool { return false }) })
+		})
+	}
+	for name, c := range map[string]struct {
+		noAck  bool
+		cancel func(*node)
+		left   int // in the queue, beside the last message
+	}{
+		"it may read no more":     {false, forbid, 0},
+		"the same with no-ack":    {true, forbid, 0},
+		"a message without a key": {false, func(n *node) { n.put("q", 1, foreignKey{}) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.send(1, &protocol.QueueDeclare{Queue: "q"}, &protocol.BasicConsume{Queue: "q", NoAck: c.noAck})
+				want[*protocol.QueueDeclareOk](p)
+				want[*protocol.BasicConsumeOk](p)
+				go p.deliveries(new(atomic.Int64))
+				n.refuses.Store(true)
+				c.cancel(n)
+				time.Sleep(time.Minute)
+				n.refuses.Store(false)
+				time.Sleep(time.Minute)
+				n.put("q", 2, nil)
+				if ready := n.ready("q"); ready != c.left+1 {
+					t.Errorf("%d of %d messages are ready", ready, c.left+1)
+				}
+			})
+		})
+	}
+}
