@@ -42,9 +42,9 @@ func Receive(args []string) error {
 	}
 	out := newPrinter(os.Stdout)
 	if *follow {
-		return untilInterrupted(func(ctx context.Context) error { return s.follow(ctx, rest[0], *count, out) })
+		return untilInterrupted(func(ctx context.Context) error { return s.lost(s.follow(ctx, rest[0], *count, out)) })
 	}
-	return s.take(rest[0], *count, out)
+	return s.lost(s.take(rest[0], *count, out))
 }
 
 // take prints what there is.
@@ -52,7 +52,7 @@ func (s *session) take(queue string, count int, out *printer) error {
 	for n := range count {
 		m, there, err := s.channel.Get(queue, false)
 		if err != nil {
-			return s.lost(err)
+			return err
 		}
 		if !there && n == 0 {
 			return ErrEmpty
@@ -107,11 +107,11 @@ func (s *session) follow(ctx context.Context, queue string, count int, out *prin
 			return nil
 		case m, more := <-messages:
 			if !more {
-				return s.lost(fmt.Errorf("the queue %q was deleted, or is not available", queue))
+				return fmt.Errorf("the queue %q was deleted, or is not available", queue)
 			}
 			if n == count {
 				if err := s.channel.Cancel(consumerTag, false); err != nil {
-					return s.lost(err)
+					return err
 				}
 			}
 			if err := out.print(&m); err != nil || n == count {

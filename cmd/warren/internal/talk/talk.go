@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/mattn/go-isatty"
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -50,7 +51,7 @@ func (o *options) parse(args []string, most int) ([]string, error) {
 type session struct {
 	*amqp.Connection
 	channel *amqp.Channel
-	closed  chan *amqp.Error // why the channel has ended
+	reason  func() *amqp.Error // why the channel has ended; it waits for that
 }
 
 func (o *options) dial() (*session, error) {
@@ -71,7 +72,8 @@ func (o *options) dial() (*session, error) {
 
 func (s *session) openChannel() (err error) {
 	if s.channel, err = s.Channel(); err == nil {
-		s.closed = s.channel.NotifyClose(make(chan *amqp.Error, 1))
+		closed := s.channel.NotifyClose(make(chan *amqp.Error, 1))
+		s.reason = sync.OnceValue(func() *amqp.Error { return <-closed })
 	}
 	return err
 }
@@ -94,14 +96,10 @@ func (s *session) open(queue string, make bool) error {
 	return err
 }
 
-// lost says why the channel has ended: err, unless the broker has given a reason.
+// lost says why something has failed: err, unless the broker has ended the channel with a reason.
 func (s *session) lost(err error) error {
-	select {
-	case reason := <-s.closed:
-		if reason != nil {
-			return reason
-		}
-	default:
+	if err != nil && s.channel.IsClosed() && s.reason() != nil {
+		return s.reason()
 	}
 	return err
 }
