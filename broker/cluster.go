@@ -265,7 +265,6 @@ func (b *Broker) Found(node uint64) { b.groups.links.Found(node) }
 
 // Lost tells that what was sent to a node may not have arrived.
 func (b *Broker) Lost(node uint64) {
-	b.groups.breaks.Add(1)
 	b.groups.noteLoss(node)
 	b.groups.links.Lost(node)
 }

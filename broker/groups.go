@@ -30,9 +30,8 @@ type groups struct {
 	links     *link.Links
 	cluster   *Cluster // nil: this node belongs to none
 	alive     atomic.Pointer[map[uint64]uint64]
-	breaks    atomic.Uint64 // how often the way to another node was lost
-	losses    sync.Map      // the last loss of each node, by its number
-	replayed  sync.Map      // the replays that this node has made lately, by replayKey
+	losses    sync.Map // the last loss of each node, by its number
+	replayed  sync.Map // the replays that this node has made lately, by replayKey
 	start     opening
 	closing   atomic.Bool  // the broker stops
 	followed  atomic.Int64 // revision of the last change that the groups were told. The Catalog shows it before its commands are proposed

@@ -80,12 +80,9 @@ func yesOrNo(is bool) []byte {
 // askCounts asks the leader of a group for the counts of a queue.
 func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 	asked := peers.Request{Kind: peers.Counts, Group: id, Body: binary.LittleEndian.AppendUint64(nil, uint64(q))}
-	owner, breaks := ownerOf(id), g.breaks.Load()
-	away := owner != 0 && !g.inTouch(owner)
 	g.links.AskLeader(asked, func(said []byte, err error) {
 		if err != nil || len(said) < 20 { // nobody could be asked, or there is no such queue
-			ended := owner != 0 && (away || g.breaks.Load() != breaks) // or no longer: its node has been away
-			done(queue.Counts{Absent: err == nil}, err == nil && !ended)
+			done(queue.Counts{Absent: err == nil}, err == nil)
 			return
 		}
 		le := binary.LittleEndian

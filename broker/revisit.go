@@ -16,10 +16,10 @@ const (
 	revisitPause = 20 * time.Millisecond
 )
 
-// revisit tells a queue that may end by itself that it is declared again, and tells whether that came too late: it has then left the metadata, and is to
+// revisit tells a queue that may end that it is declared again, and tells whether that came too late: it has then left the metadata, and is to
 // be made anew. One whose group cannot be asked counts as there. Sessions do the same in their own way, behind what their connection has done.
 func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, err error) {
-	if !q.EndsByItself() {
+	if !q.MayEnd(b.config.Cluster != nil) {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, revisitTime)

@@ -190,7 +190,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	before := r.catalog().Revision
 	var counted latch
 	q, lasting, err := r.declare(d)
-	if err == nil && r.env.Replicated && (!q.Lasting() || q.EndsByItself()) && r.catalog().QueueByID(q.ID) == nil {
+	if err == nil && r.env.Replicated && q.MayEnd(true) && r.catalog().QueueByID(q.ID) == nil {
 		q, lasting, err = r.declare(d) // the declaration has waited for other nodes, and the queue has ended meanwhile
 	}
 	if err != nil {
@@ -207,7 +207,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	r.own(q)
 	known := q.Revision <= before
 	if m.NoWait {
-		if known && q.EndsByItself() {
+		if known && q.MayEnd(r.env.Replicated) {
 			r.revisit(c, q, m, nil, func(queue.Counts, bool) {})
 		}
 		return

@@ -10,11 +10,11 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// A queue that expires, or loses its last consumer, leaves its machine first and the metadata a little later. Whoever declares it between the
-// two finds it in the Catalog, and would bind and publish to what is about to be removed. So the machine has the last word: if the queue is not
-// there, the declaration waits until the metadata agree, and begins anew. Its channel waits with it.
+// A queue that expires, loses its last consumer or ends with its node, leaves its machine first and the metadata a little later. Whoever declares
+// it between the two finds it in the Catalog, and would bind and publish to what is about to be removed. So the machine has the last word: if the
+// queue is not there, the declaration waits until the metadata agree, and begins anew. Its channel waits with it.
 
-// revisit is the declaration of a queue that was there already, and may end by itself.
+// revisit is the declaration of a queue that was there already, and may end without being deleted.
 type revisit struct {
 	session  *Session
 	channel  *channel
@@ -28,7 +28,7 @@ type revisit struct {
 
 // revisit is counts for a declaration. done is not called if the queue turns out to have ended.
 func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
-	if !q.EndsByItself() {
+	if !q.MayEnd(r.env.Replicated) {
 		r.counts(q, done)
 		return
 	}

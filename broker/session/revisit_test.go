@@ -122,3 +122,36 @@ func TestNoDeclareOkForAQueueThatOtherNodesMayLack(t *testing.T) {
 		})
 	}
 }
+
+// TestAQueueWhoseNodeComesBackWithoutIt, while a declaration waits for that node: the metadata have it a little longer.
+func TestAQueueWhoseNodeComesBackWithoutIt(t *testing.T) {
+	for _, passive := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n, others := newSilentNode(t), &slowOthers{}
+			n.env.Replicated, n.editor.Others = true, others
+			p := n.pipe(0)
+			p.send(1, &protocol.QueueDeclare{Queue: "q"})
+			want[*protocol.QueueDeclareOk](p)
+			old := n.editor.Catalog().VHost("/").Queue("q")
+			others.meanwhile = func() {
+				n.group.Follow([]topology.QueueChange{{Before: old}})
+				time.AfterFunc(time.Second, func() {
+					if err := n.editor.DeleteQueue(t.Context(), "/", "q", old.ID, nil); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Passive: passive})
+			if passive {
+				if closed := want[*protocol.ChannelClose](p); closed.ReplyCode != protocol.CodeNotFound {
+					t.Error(closed.ReplyText)
+				}
+				return
+			}
+			want[*protocol.QueueDeclareOk](p)
+			if q := n.editor.Catalog().VHost("/").Queue("q"); q == nil || q.ID == old.ID {
+				t.Error("the queue is declared, and was not made anew")
+			}
+		})
+	}
+}

@@ -141,6 +141,9 @@ type Queue struct {
 // EndsByItself tells whether the queue may go though nobody deletes it.
 func (q *Queue) EndsByItself() bool { return q.AutoDelete || q.MayExpire() }
 
+// MayEnd is EndsByItself, or in a cluster that the queue may go with its node while clients of others go on.
+func (q *Queue) MayEnd(inCluster bool) bool { return q.EndsByItself() || inCluster && !q.Lasting() }
+
 // MayExpire tells whether the queue may go, or have gone, for being unused. One that was gone as soon as it was made has no Config.
 func (q *Queue) MayExpire() bool {
 	return q.mortal || q.Config != nil && q.Config.ExpiresMs != queue.None
