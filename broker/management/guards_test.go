@@ -183,3 +183,40 @@ func TestAHeldMessageIsImportedWithinTheLimitsOfItsQueues(t *testing.T) {
 		t.Errorf("%d messages are imported: %s", len(*imported), got.body)
 	}
 }
+
+func TestALimitOfNoConnectionsLeavesMessagesToAdministrators(t *testing.T) {
+	w, imported := withTenants(t)
+	w.permit("management", "theirs")
+	asked := []struct{ method, path, body string }{
+		{"GET", "/queues/mine/q/messages", ""},
+		{"GET", "/queues/mine/q/messages/export", ""},
+		{"GET", "/queues/mine/q/deaths", ""},
+		{"POST", "/queues/mine/q/moves", `{"to":{"vhost":"theirs","queue":"q"}}`},
+		{"POST", "/queues/theirs/q/moves", `{"to":{"vhost":"mine","queue":"q"}}`},
+		{"POST", "/messages/import", line("mine", "q")},
+	}
+	for _, limit := range []string{"/vhost-limits/mine/max-connections", "/user-limits/management/max-connections"} {
+		w.do(204, "PUT", limit, `{"value":0}`)
+		for _, r := range asked {
+			if got := w.as("management", r.method, r.path, r.body); !strings.Contains(got.body, "max-connections is 0") || len(*imported) > 0 {
+				t.Errorf("%s: %s: %d %s", limit, r.path, got.status, got.body)
+			}
+		}
+		w.do(200, "GET", "/queues/mine/q/messages/export", "")
+		w.do(204, "DELETE", limit, "")
+	}
+}
+
+func TestOnlyItsUserOrAnAdministratorResumesAJob(t *testing.T) {
+	w, _ := withTenants(t)
+	w.as("policymaker", "POST", "/queues/mine/q/moves", `{"to":"nowhere"}`)
+	job, _ := at(w.get("/jobs"), 0, "id").(string)
+	for user, status := range map[string]int{"management": 401, "policymaker": 200, "administrator": 200} {
+		if got := w.as(user, "PUT", "/jobs/"+job, `{"state":"paused"}`); got.status != 200 {
+			t.Errorf("%s pauses: %d %s", user, got.status, got.body)
+		}
+		if got := w.as(user, "PUT", "/jobs/"+job, `{"state":"running"}`); got.status != status {
+			t.Errorf("%s resumes: %d %s", user, got.status, got.body)
+		}
+	}
+}

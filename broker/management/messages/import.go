@@ -3,6 +3,7 @@ package messages
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,7 +182,7 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 	if m.Held {
 		kind = "exchange"
 	}
-	if refusal := in.authorize(m.VHost, topology.Write, kind, m.Queue); refusal != nil {
+	if refusal := cmp.Or(in.authorize(m.VHost, topology.Write, kind, m.Queue), in.shutOut(m.VHost)); refusal != nil {
 		return errors.New(refusal.Text)
 	}
 	v := in.Catalog.VHost(m.VHost)

@@ -47,7 +47,7 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.mayRead(one); err != nil {
+	if err := q.mayTake(one); err != nil {
 		return nil, err
 	}
 	if refusal := one.Locked(topology.Owner{}); refusal != nil {
@@ -114,6 +114,8 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 		return api.BadRequest("there is no vhost " + vhost)
 	case !q.Principal.MayEnter(q.Catalog, vhost): // before anything is said of what is in it
 		return unauthorised(q.Principal.Outside(vhost))
+	case q.shutOut(vhost) != nil:
+		return unauthorised(q.shutOut(vhost))
 	case to.ByExchange && v.Exchange(to.Exchange) == nil:
 		return api.BadRequest("there is no exchange " + to.Exchange)
 	case to.ByExchange:
@@ -162,17 +164,25 @@ func unauthorised(refusal *protocol.Error) error {
 }
 
 func (q *request) orderJob(order jobOrder, status int) (*api.Answer, error) {
-	view, err := cluster.AtLeader(q.Context(), q.askJob, q.Catalog.QueueByID(order.Queue).Group, order)
+	view, err := q.askLeader(order)
 	if err != nil {
 		return nil, err
 	}
-	if view.Wrong != "" {
-		return nil, api.BadRequest(view.Wrong)
-	}
-	if view.Job.Number == 0 {
-		return nil, api.ErrNotFound
-	}
 	return &api.Answer{Status: status, Body: view.object(q.Catalog)}, nil
+}
+
+// askLeader has the leader of a job's queue carry out an order.
+func (q *request) askLeader(order jobOrder) (jobView, error) {
+	view, err := cluster.AtLeader(q.Context(), q.askJob, q.Catalog.QueueByID(order.Queue).Group, order)
+	switch {
+	case err != nil:
+		return view, err
+	case view.Wrong != "":
+		return view, api.BadRequest(view.Wrong)
+	case view.Job.Number == 0:
+		return view, api.ErrNotFound
+	}
+	return view, nil
 }
 
 // jobHere does something about a job of a queue that is led here, and tells how it stands then.
@@ -310,7 +320,30 @@ func (q *request) setJob(order jobOrder) (*api.Answer, error) {
 	if order.State != "paused" && order.State != "running" {
 		return nil, api.BadRequest("state is paused or running")
 	}
+	if order.State == "running" {
+		if err := q.mayResume(order); err != nil {
+			return nil, err
+		}
+	}
 	return q.orderJob(order, 200)
+}
+
+// mayResume refuses to go on with the job of another user: it writes with that user's permissions. Who may read the queue may stop any job of
+// it, as they may purge it.
+func (q *request) mayResume(order jobOrder) error {
+	if q.administers() {
+		return nil
+	}
+	order.State = ""
+	view, err := q.askLeader(order)
+	if err != nil {
+		return err
+	}
+	var task jobs.Task
+	if json.Unmarshal(view.Job.Task, &task) != nil || task.User != q.Principal.Name() {
+		return api.Unauthorised("only the user who began a job, or an administrator, may let it go on")
+	}
+	return q.mayTake(q.Catalog.QueueByID(order.Queue))
 }
 
 func (q *request) cancelJob(order jobOrder) (*api.Answer, error) {

@@ -85,6 +85,34 @@ func (q *request) mayRead(one *topology.Queue) error {
 	return unauthorised(q.authorize(one.VHost, topology.Read, "queue", one.Name))
 }
 
+// mayTake refuses who may not get at the messages of a queue.
+func (q *request) mayTake(one *topology.Queue) error {
+	if err := q.mayRead(one); err != nil {
+		return err
+	}
+	return unauthorised(q.shutOut(one.VHost))
+}
+
+// administers tells whether the user is the operator or an administrator.
+func (q *request) administers() bool {
+	return q.Principal.IsOperator() || q.Principal.HasTag(q.Catalog, api.TagAdministrator)
+}
+
+// locked tells whether the vhost or the user is allowed no connections, which is meant to keep them from all messages.
+func (q *request) locked(vhost string) bool {
+	none := func(limit int64, limited bool) bool { return limited && limit == 0 }
+	v, u := q.Catalog.VHost(vhost), q.Catalog.User(q.Principal.Name())
+	return v != nil && none(v.Limit("max-connections")) || u != nil && none(u.Limit("max-connections"))
+}
+
+// shutOut refuses who is locked out of a vhost, but for administrators: they lock it to move its messages in peace.
+func (q *request) shutOut(vhost string) *protocol.Error {
+	if !q.locked(vhost) || q.administers() {
+		return nil
+	}
+	return protocol.AccessRefused("max-connections is 0 for vhost '%s' or for user '%s'", vhost, q.Principal.Name())
+}
+
 // readable finds the queue of the path, which the user has to be allowed to read. What is in an exclusive queue is for its
 // connection alone, and for the operator.
 func (q *request) readable() (*topology.Queue, error) {
@@ -92,7 +120,7 @@ func (q *request) readable() (*topology.Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.mayRead(one); err != nil {
+	if err := q.mayTake(one); err != nil {
 		return nil, err
 	}
 	if refusal := one.Locked(topology.Owner{}); refusal != nil && !q.Principal.IsOperator() {
@@ -119,8 +147,7 @@ func (q *request) dial(vhost string) (*client.Conn, error) {
 
 // dialAsClient is dial for publishing and getting. The connection counts toward no limit, but one of 0 is meant to keep everybody out.
 func (q *request) dialAsClient(vhost string) (*client.Conn, error) {
-	none := func(limit int64, limited bool) bool { return limited && limit == 0 }
-	if u := q.Catalog.User(q.Principal.Name()); none(q.Catalog.VHost(vhost).Limit("max-connections")) || u != nil && none(u.Limit("max-connections")) {
+	if q.locked(vhost) {
 		return nil, api.ErrRefused
 	}
 	return q.dial(vhost)
