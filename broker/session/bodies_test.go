@@ -1,6 +1,8 @@
 package session
 
 import (
+	"bytes"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -103,5 +105,36 @@ func TestLargeMessagesOfOneConnection(t *testing.T) {
 		}
 		p.write(rest)
 		want[*protocol.BasicAck](p)
+	})
+}
+
+// TestABodyBehindAnEmptyFrameLendsNoMemory: it lies where it was read, and another connection must not gather its own body there.
+func TestABodyBehindAnEmptyFrameLendsNoMemory(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	synctest.Test(t, func(t *testing.T) {
+		const size = 100
+		begin := func(key string) []byte {
+			return protocol.AppendContentHeaderFrame(protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{RoutingKey: []byte(key)}), 1, size, nil)
+		}
+		part := func(out, body []byte) []byte {
+			return protocol.AppendFrame(out, protocol.Frame{Type: protocol.FrameBody, Channel: 1, Payload: body})
+		}
+		mine, theirs := bytes.Repeat([]byte("m"), size), bytes.Repeat([]byte("t"), size)
+		n := newSilentNode(t)
+		p, other := n.pipe(0), n.pipe(0)
+		p.fill("q", 0)
+		other.write(part(part(begin("nobody"), nil), theirs))
+		synctest.Wait()
+		p.write(part(begin("q"), mine[:size/2]))
+		synctest.Wait()
+		other.write(part(begin("nobody"), theirs))
+		synctest.Wait()
+		p.write(part(nil, mine[size/2:]))
+		p.send(1, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.BasicGetOk](p)
+		p.frame() // the header
+		if body, _ := p.frame(); !bytes.Equal(body.Payload, mine) {
+			t.Errorf("the body is %q", body.Payload)
+		}
 	})
 }

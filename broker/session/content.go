@@ -153,7 +153,7 @@ func (r *reader) contentBody(c *channel, f protocol.Frame) {
 		return
 	}
 	if ct.body == nil && uint64(len(f.Payload)) == ct.size {
-		ct.body = f.Payload // the whole body: no copy
+		ct.body, ct.owned = f.Payload, false // the whole body: no copy. Empty frames may have come before
 	} else if !r.gather(c, f.Payload) {
 		return
 	}
