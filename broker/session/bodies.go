@@ -22,10 +22,10 @@ const (
 // bodies is what a connection has of the budget. owner: reader
 type bodies struct {
 	claimed int64
-	whole   int64      // of bodies that have been published in this burst
-	logging int64      // bytes that the log has been given, of the budget for that
-	growing []*channel // whose contents have claimed something
-	moved   time.Time  // when one of them last grew
+	whole   int64         // of bodies that have been published in this burst
+	logging int64         // bytes that the log has been given, of the budget for that
+	growing []*channel    // whose contents have claimed something
+	idle    time.Duration // in which the socket was read, since one of them last grew
 }
 
 // gather adds a frame to the body of a content. It gives false if there is no memory for it.
@@ -34,7 +34,7 @@ func (r *reader) gather(c *channel, part []byte) bool {
 	if ct.claimed == 0 && !r.claim(c) {
 		return false
 	}
-	r.bodies.moved = time.Now()
+	r.bodies.idle = 0
 	ct.add(part)
 	return true
 }
@@ -107,9 +107,9 @@ func (r *reader) returnAllMemory() {
 	r.in.drop()
 }
 
-// stalls tells whether others wait for memory that a body has which comes no further.
-func (r *reader) stalls(now time.Time) bool {
-	return r.bodies.claimed > 0 && now.Sub(r.bodies.moved) >= bodyStall && r.env.Budgets.Bodies.Wanted()
+// stalls tells whether others wait for memory that a body has which comes no further. While the broker does not read, that is not the client's doing.
+func (r *reader) stalls() bool {
+	return r.bodies.claimed > 0 && r.bodies.idle >= bodyStall && r.env.Budgets.Bodies.Wanted()
 }
 
 // spareBody is the memory of the body that was published last, until the collector takes it. It serves a body of just that size, because

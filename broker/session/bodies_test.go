@@ -138,3 +138,23 @@ func TestABodyBehindAnEmptyFrameLendsNoMemory(t *testing.T) {
 		}
 	})
 }
+
+// TestAMessageThatTheBrokerHoldsUp is not taken for one that its client does not send on.
+func TestAMessageThatTheBrokerHoldsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, clients := publishing(t, 1<<20, 2)
+		p := clients[0]
+		p.send(2, &protocol.ChannelOpen{})
+		want[*protocol.ChannelOpenOk](p)
+		p.fill("q", 0)
+		n.hold()
+		first, rest := halves(t, octetsOf(1, 800<<10))
+		p.write(first)
+		go func() { _, _ = p.conn.Write(append(publishesTo("q", 2, 50, 100<<10), rest...)) }() // more than may be under way
+		clients[1].writeLater(octetsOf(1, 800<<10))
+		time.Sleep(2 * bodyStall)
+		n.lift()
+		want[*protocol.BasicAck](p)
+		want[*protocol.BasicAck](clients[1])
+	})
+}

@@ -225,7 +225,7 @@ func (r *reader) more() error {
 			}
 		}
 		began := time.Now()
-		if r.stalls(began) {
+		if r.stalls() {
 			r.refuseStalled()
 			return nil
 		}
@@ -237,6 +237,9 @@ func (r *reader) more() error {
 			return nil
 		}
 		err := r.in.fill(r.conn)
+		if r.bodies.claimed > 0 {
+			r.bodies.idle += time.Since(began)
+		}
 		if err == nil {
 			r.silence = 0
 			return nil
