@@ -269,3 +269,23 @@ func (n *node) consumerOf(name string) *piped {
 	want[*protocol.BasicConsumeOk](p)
 	return p
 }
+
+// TestARefusalOfAFrameThatWasKept ends the connection, however much is kept behind it.
+func TestARefusalOfAFrameThatWasKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 0)
+		n.hold()
+		p.send(1, &protocol.QueuePurge{Queue: "q", NoWait: true}, &protocol.ChannelFlow{})
+		p.flood(1, 4, keptMax/2)
+		synctest.Wait()
+		n.lift()
+		want[*protocol.ConnectionClose](p)
+		p.conn.Close()
+		time.Sleep(time.Hour)
+		if n.connections() > 0 {
+			t.Error("the connection is still there")
+		}
+	})
+}

@@ -219,7 +219,7 @@ const silentIntervals = 3
 // in which the broker has listened, and whatever the client waits for.
 func (r *reader) more() error {
 	for {
-		for r.kept > keptMax || r.rested && r.kept > restingMax {
+		for (r.kept > keptMax || r.rested && r.kept > restingMax) && !r.closing.Load() { // a frame that was kept may be refused
 			if !r.waitResumed() {
 				return errInterrupted
 			}
