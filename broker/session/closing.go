@@ -87,19 +87,27 @@ func (w *writer) refuse(refusal *protocol.Error) {
 		return
 	}
 	w.refused = true
-	begun := w.closing.Swap(true)                      // before the client can answer: the reader has to know what the answer is about
+	first := w.beginClosing()                          // before the client can answer: the reader has to know what the answer is about
 	if refusal.Code == protocol.CodeConnectionForced { // the client has done nothing wrong
 		w.logger.Info().Str("reason", refusal.Text).Msg("connection is closed by the broker")
 	} else {
 		w.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("connection refused")
 	}
-	_ = w.conn.SetWriteDeadline(time.Now().Add(closePatience))
 	w.sayOfConnection(closeFor(refusal))
 	w.write()
 	w.mute = true
-	if !begun { // else the reader has, and knows
+	if first { // else the reader knows
 		w.interrupt()
 	}
+}
+
+// beginClosing notes that the broker closes the connection, and tells whether that is news. From then on the client has only so long to read
+// what it is sent. It may be called from any goroutine.
+func (s *Session) beginClosing() (first bool) {
+	if first = !s.closing.Swap(true); first {
+		_ = s.conn.SetWriteDeadline(time.Now().Add(closePatience))
+	}
+	return first
 }
 
 // closeFor is the connection.close that tells a refusal; channel.close has the same fields.

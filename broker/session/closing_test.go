@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -288,4 +289,42 @@ func TestARefusalOfAFrameThatWasKept(t *testing.T) {
 			t.Error("the connection is still there")
 		}
 	})
+}
+
+// TestAClientThatReadsNothingIsClosed all the same: it publishes nothing from then on, and what it holds goes back.
+func TestAClientThatReadsNothingIsClosed(t *testing.T) {
+	closeAll := func(n *node, _ *piped) {
+		n.env.Registry.Each(func(s *Session) { s.Close(protocol.Errorf(protocol.CodeConnectionForced, "credential expired")) })
+	}
+	ask := func(p *piped, times int) {
+		p.send(1, slices.Repeat([]protocol.Method{&protocol.ChannelFlow{Active: true}}, times)...)
+		synctest.Wait()
+	}
+	for name, end := range map[string]func(*node, *piped){
+		"by the broker": closeAll,
+		"with many answers to come": func(n *node, p *piped) {
+			ask(p, ordersMax+1)
+			closeAll(n, p)
+		},
+		"for a mistake behind them": func(_ *node, p *piped) {
+			ask(p, ordersMax+1)
+			p.send(1, &protocol.ChannelFlow{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.fill("q", 1)
+				p.send(1, &protocol.BasicConsume{Queue: "q"})
+				synctest.Wait()
+				end(n, p)
+				p.flood(1, 1, 0)
+				time.Sleep(2 * closePatience)
+				if open, ready := n.connections(), n.ready("q"); open != 0 || ready != 1 {
+					t.Errorf("%d connections are open, and %d messages ready", open, ready)
+				}
+			})
+		})
+	}
 }

@@ -365,7 +365,7 @@ func (r *reader) refuse(refusal *protocol.Error, method protocol.MethodID) {
 	if refusal.Method == 0 {
 		refusal.Method = method
 	}
-	r.closing.Store(true)
+	r.beginClosing()
 	r.order(func(w *writer) { w.refuse(refusal) })
 }
 

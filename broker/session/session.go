@@ -278,8 +278,12 @@ func (s *Session) salvage() {
 }
 
 // Close ends the connection in order, with a code and text for the client. It does not wait: Ended tells when it is over.
+// Nothing more is taken from the client, also if it reads nothing and so holds the writer up.
 func (s *Session) Close(refusal *protocol.Error) {
 	s.writer.box.order(func(w *writer) { w.refuse(refusal) })
+	if s.beginClosing() {
+		s.interrupt()
+	}
 }
 
 // LoseExclusive closes the connection if it has exclusive queues: they have ended with the node's lease, and another may have their names.
