@@ -157,13 +157,13 @@ func (r *reader) keep(c *channel, f protocol.Frame) {
 
 // resumeChannels lets the channels go on whose answers have come. It tells whether there were any.
 func (r *reader) resumeChannels() bool {
-	numbers := r.takeResumed()
-	for _, number := range numbers {
-		if c := r.channels[number]; c != nil && c.parked && !r.rest(c) {
+	resumed := r.takeResumed()
+	for _, c := range resumed {
+		if c != nil && c.parked && !r.rest(c) {
 			r.unpark(c)
 		}
 	}
-	return len(numbers) > 0
+	return len(resumed) > 0
 }
 
 // unpark handles the frames that were kept, until one of them parks the channel again. Those behind its closing are for the next channel with its number.

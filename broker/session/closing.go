@@ -43,7 +43,7 @@ func (r *reader) finishKept() {
 		return
 	}
 	late := time.Now().Add(keptTime)
-	defer time.AfterFunc(keptTime, func() { r.resume(0) }).Stop() // which is no channel
+	defer time.AfterFunc(keptTime, func() { r.resume(nil) }).Stop()
 	for r.kept > 0 && !r.closing.Load() && (r.owes() || time.Now().Before(late)) && r.waitResumed() {
 	}
 }

@@ -73,7 +73,7 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Error) {
 	w.keep(s, nil)
 	w.refuseMethod(o, refusal, protocol.QueueDeleteID)
-	w.resume(o.number)
+	w.resume(o.channel)
 }
 
 // forgetQueue removes the metadata of a queue, and answers in the place that was promised. gone says that its machine is; if not, it could not be asked.
@@ -109,7 +109,7 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 			case !gone:
 				w.audit("queue.delete", q.Name, 0)
 			}
-			w.resume(o.number)
+			w.resume(o.channel)
 		})
 	}()
 }
@@ -131,6 +131,6 @@ func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *p
 			w.box.order(func(w *writer) { w.refuseDeletion(o, s, asRefusal(err)) })
 			return
 		}
-		w.resume(o.number)
+		w.resume(o.channel)
 	}()
 }

@@ -3,6 +3,7 @@ package session
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -39,4 +40,30 @@ func TestALateAnswerIsNotForTheNextChannel(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestALateAnswerDoesNotLetTheNextChannelGoOn, which waits for an answer of its own: what it has sent behind its request would overtake that.
+func TestALateAnswerDoesNotLetTheNextChannelGoOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.AppendField(nil, "x-queue-type", "quorum")},
+			&protocol.BasicConsume{Queue: "q", Arguments: protocol.AppendField(nil, "x-consumer-timeout", int64(1000))})
+		want[*protocol.QueueDeclareOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		p.flood(1, 1, 0)
+		want[*protocol.BasicDeliver](p)
+		p.frame() // the header
+		n.hold()
+		p.send(1, &protocol.QueuePurge{Queue: "q"})
+		want[*protocol.ChannelClose](p) // the consumer was too slow
+		n.deaf = time.Second
+		p.send(1, &protocol.ChannelCloseOk{}, &protocol.ChannelOpen{}, &protocol.QueueDeclare{Queue: "new"}, &protocol.BasicConsume{Queue: "new"}, &protocol.BasicQos{})
+		want[*protocol.ChannelOpenOk](p)
+		want[*protocol.QueueDeclareOk](p)
+		synctest.Wait()
+		n.lift()
+		want[*protocol.BasicConsumeOk](p)
+		want[*protocol.BasicQosOk](p)
+	})
 }

@@ -178,8 +178,7 @@ func (r *reader) rest(c *channel) bool {
 	}
 	r.park(c)
 	r.rested = true
-	number := c.number
-	time.AfterFunc(longest, func() { r.resume(number) })
+	time.AfterFunc(longest, func() { r.resume(c) })
 	return true
 }
 

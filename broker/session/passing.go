@@ -47,7 +47,7 @@ func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topolo
 		defer end()
 		select {
 		case <-ctx.Done():
-			r.resume(c.number)
+			r.resume(c)
 		case <-r.torn:
 		}
 	}()

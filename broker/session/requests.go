@@ -16,7 +16,7 @@ import (
 func (w *writer) open(c *channel) *writerChannel {
 	o := w.channels[c.number]
 	if o == nil || o.channel != c || o.closed {
-		w.resume(c.number)
+		w.resume(c)
 		return nil
 	}
 	return o
@@ -73,7 +73,7 @@ func (w *writer) keeps(q *topology.Queue, paced bool) bool {
 // attach asks the group for what basic.consume wants since a while.
 func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since time.Time) {
 	if o.closed { // meanwhile
-		w.resume(o.number)
+		w.resume(o.channel)
 		w.dropConsumer(c)
 		return
 	}
@@ -82,7 +82,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		if w.unheard(o, c.queue, &e, since, again) || w.outwaitConsumer(wish, e.Outcome, since, again) {
 			return
 		}
-		w.resume(o.number)
+		w.resume(o.channel)
 		w.attached(o, c, wish, e.Outcome)
 	})
 	w.propose(c.group, &queue.Attach{
@@ -138,7 +138,7 @@ func (w *writer) cancel(ch *channel, tag string, noWait bool) {
 	}
 	c := o.consumers[tag]
 	answer := func(outcome queue.Outcome) {
-		w.resume(o.number)
+		w.resume(o.channel)
 		switch {
 		case outcome == queue.Unavailable:
 			w.refuseMethod(o, w.unavailable(c.name), protocol.BasicCancelID)
@@ -210,7 +210,7 @@ const (
 // next asks for the next message, on behalf of basic.get, which came at since.
 func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 	if o.closed { // meanwhile
-		w.resume(o.number)
+		w.resume(o.channel)
 		delete(w.consumers, c.id)
 		return
 	}
@@ -225,7 +225,7 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		}
 		switch {
 		case o.closed:
-			w.resume(o.number)
+			w.resume(o.channel)
 		case e.Kind == queue.Got && len(o.slots) > 0:
 			w.answerGetLater(o, c, e)
 		default:
@@ -249,7 +249,7 @@ func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
 
 // answerGet answers basic.get with what its queue has said.
 func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
-	w.resume(o.number)
+	w.resume(o.channel)
 	switch {
 	case e.Kind == queue.Got:
 		w.got(o, c, e)
@@ -278,14 +278,14 @@ func (w *writer) purge(ch *channel, q *topology.Queue, noWait bool) {
 // empty is purge, which came at since, on a channel that is open.
 func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since time.Time) {
 	if o.closed { // meanwhile
-		w.resume(o.number)
+		w.resume(o.channel)
 		return
 	}
 	request := w.request(func(e group.Event) {
 		if w.unheard(o, q.ID, &e, since, func(w *writer) { w.empty(o, q, noWait, since) }) {
 			return
 		}
-		w.resume(o.number)
+		w.resume(o.channel)
 		switch {
 		case e.Outcome == queue.NoQueue:
 			w.refuseMethod(o, w.missing(q.Name), protocol.QueuePurgeID)

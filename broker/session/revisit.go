@@ -60,7 +60,7 @@ func (v *revisit) counted(n queue.Counts, ok bool) {
 		})
 		return
 	}
-	s.writer.box.order(func(w *writer) { w.resume(v.channel.number) })
+	s.writer.box.order(func(w *writer) { w.resume(v.channel) })
 }
 
 // endRevisit repeats the declaration that a channel has waited for, if its queue is gone.

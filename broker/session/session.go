@@ -145,7 +145,7 @@ type Session struct {
 	ended   chan struct{}
 
 	mu      sync.Mutex
-	resumed []uint16 // channels whose answer has come
+	resumed []*channel // whose answer has come
 	tallies map[uint16]*tally
 	over    bool        // the session ends: nobody waits any more
 	parked  atomic.Bool // the reader keeps frames of some channel
@@ -301,10 +301,10 @@ func (s *Session) Ended() <-chan struct{} { return s.ended }
 // owner is how an exclusive queue names this connection.
 func (s *Session) owner() topology.Owner { return topology.Owner{Node: s.env.Node, Session: s.id} }
 
-// resume lets a parked channel go on.
-func (s *Session) resume(channel uint16) {
+// resume lets a parked channel go on, and never the next one with its number. Nil only wakes the reader.
+func (s *Session) resume(c *channel) {
 	s.mu.Lock()
-	s.resumed = append(s.resumed, channel)
+	s.resumed = append(s.resumed, c)
 	s.room.Broadcast()
 	s.mu.Unlock()
 	if s.parked.Load() {
@@ -316,7 +316,7 @@ func (s *Session) resume(channel uint16) {
 var longAgo = time.Unix(1, 0)
 
 // takeResumed gives the channels that may go on.
-func (s *Session) takeResumed() []uint16 {
+func (s *Session) takeResumed() []*channel {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := s.resumed

@@ -219,7 +219,7 @@ func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	late := time.AfterFunc(errorTime, func() { w.box.order(func(*writer) { tell() }) })
 	w.abandon(o, func() { late.Stop(); tell() })
 	o.closed = true
-	w.resume(c.number)
+	w.resume(c)
 }
 
 // refuseMethod ends the channel, or the connection if the refusal's code demands it, from this half.
