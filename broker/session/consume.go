@@ -71,7 +71,6 @@ func (r *reader) refuseConsumer(c *channel, m *protocol.BasicConsume, refusal *p
 		if o.consumers[tag] != nil {
 			refusal = reusedTag(tag)
 		}
-		w.resume(c)
 		w.refuseMethod(o, refusal, method)
 	})
 }

@@ -67,3 +67,37 @@ func TestALateAnswerDoesNotLetTheNextChannelGoOn(t *testing.T) {
 		want[*protocol.BasicQosOk](p)
 	})
 }
+
+// TestARefusedChannelHasFailedBeforeItGoesOn: the reader may be quick, and would do what the client has sent behind the refused request.
+func TestARefusedChannelHasFailedBeforeItGoesOn(t *testing.T) {
+	method := func(m protocol.Method) []byte { return protocol.AppendMethodFrame(nil, 1, m) }
+	for name, request := range map[string][]byte{
+		"tx.commit":     append(publishesTo("q", 1, 1, 0), method(&protocol.TxCommit{})...),
+		"basic.consume": method(&protocol.BasicConsume{Queue: "q", Exclusive: true}),
+		"basic.get":     method(&protocol.BasicGet{Queue: "single"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			full := protocol.Table{field("x-max-length", int32(0)), field("x-overflow", "reject-publish")}
+			single := protocol.Table{field("x-queue-type", "quorum"), field("x-single-active-consumer", true)}
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Arguments: full.Raw(), NoWait: true},
+				&protocol.QueueDeclare{Queue: "single", Durable: true, Arguments: single.Raw(), NoWait: true}, &protocol.BasicConsume{Queue: "q"}, &protocol.TxSelect{})
+			want[*protocol.BasicConsumeOk](p)
+			want[*protocol.TxSelectOk](p)
+			n.hold()
+			p.write(request)
+			eventually(t, "the request is made", func() bool { return n.waiting.Load() > 0 })
+			n.env.Registry.Each(func(s *Session) {
+				found := make(chan *channel)
+				s.writer.box.order(func(w *writer) { found <- w.channel(1).channel })
+				c := <-found
+				s.mu.Lock() // no channel is resumed meanwhile
+				defer s.mu.Unlock()
+				n.lift()
+				eventually(t, "the channel fails", c.failed.Load)
+			})
+			want[*protocol.ChannelClose](p)
+		})
+	}
+}

@@ -82,8 +82,8 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		if w.unheard(o, c.queue, &e, since, again) || w.outwaitConsumer(wish, e.Outcome, since, again) {
 			return
 		}
-		w.resume(o.channel)
 		w.attached(o, c, wish, e.Outcome)
+		w.resume(o.channel)
 	})
 	w.propose(c.group, &queue.Attach{
 		Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, Prefetch: prefetch(wish.prefetch, wish.globalPrefetch),
@@ -138,7 +138,7 @@ func (w *writer) cancel(ch *channel, tag string, noWait bool) {
 	}
 	c := o.consumers[tag]
 	answer := func(outcome queue.Outcome) {
-		w.resume(o.channel)
+		defer w.resume(o.channel)
 		switch {
 		case outcome == queue.Unavailable:
 			w.refuseMethod(o, w.unavailable(c.name), protocol.BasicCancelID)
@@ -249,7 +249,7 @@ func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
 
 // answerGet answers basic.get with what its queue has said.
 func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
-	w.resume(o.channel)
+	defer w.resume(o.channel)
 	switch {
 	case e.Kind == queue.Got:
 		w.got(o, c, e)
@@ -285,7 +285,7 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 		if w.unheard(o, q.ID, &e, since, func(w *writer) { w.empty(o, q, noWait, since) }) {
 			return
 		}
-		w.resume(o.channel)
+		defer w.resume(o.channel)
 		switch {
 		case e.Outcome == queue.NoQueue:
 			w.refuseMethod(o, w.missing(q.Name), protocol.QueuePurgeID)

@@ -302,6 +302,7 @@ func (s *Session) Ended() <-chan struct{} { return s.ended }
 func (s *Session) owner() topology.Owner { return topology.Owner{Node: s.env.Node, Session: s.id} }
 
 // resume lets a parked channel go on, and never the next one with its number. Nil only wakes the reader.
+// A refusal comes first, or the reader would take what the client has sent behind the refused request.
 func (s *Session) resume(c *channel) {
 	s.mu.Lock()
 	s.resumed = append(s.resumed, c)

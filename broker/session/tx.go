@@ -207,7 +207,7 @@ func (w *writer) commit(ch *channel, t *transaction) {
 	}
 	o.tx.answers, o.tx.coming, o.tx.refused = 1, t.answers, false // 1 is for this function
 	o.tx.done = func(refused bool) {
-		w.resume(o.channel)
+		defer w.resume(o.channel)
 		if refused {
 			w.refuseMethod(o, partial(), protocol.TxCommitID)
 			return
