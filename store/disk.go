@@ -196,3 +196,18 @@ func (f *diskFile) SyncTo(length int64) (full bool, err error) {
 	full, err = f.File.SyncTo(length)
 	return full, f.judge("syncing", err)
 }
+
+// Close may be the first to tell that a write has failed.
+func (f *diskFile) Close() error {
+	err := f.File.Close()
+	if errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	return f.judge("closing a file of", err)
+}
+
+// Stat is asked of a log that is used again, and Pebble panics if it fails.
+func (f *diskFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	return info, f.judge("looking at a file of", err)
+}

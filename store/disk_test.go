@@ -1,0 +1,48 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// lateFS makes files that take all writes, and fail when they are closed or looked at, as those of NFS may.
+type lateFS struct{ vfs.FS }
+
+type lateFile struct{ vfs.File }
+
+func (l lateFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := l.FS.Create(name, category)
+	if strings.HasPrefix(l.PathBase(name), "late") {
+		f = lateFile{f}
+	}
+	return f, err
+}
+
+func (f lateFile) Close() error              { return errors.Join(f.File.Close(), syscall.EIO) }
+func (lateFile) Stat() (vfs.FileInfo, error) { return nil, syscall.EIO }
+
+// TestAWrittenFileThatFailsLateEndsTheProcess before Pebble hears of it: that panics for a log or a blob, and writes a table again for ever.
+func TestAWrittenFileThatFailsLateEndsTheProcess(t *testing.T) {
+	for what, do := range map[string]func(vfs.File) error{
+		"close": vfs.File.Close,
+		"stat":  func(f vfs.File) error { _, err := f.Stat(); return err },
+	} {
+		for ending, category := range map[string]vfs.DiskWriteCategory{".log": logCategory, ".sst": "", ".blob": ""} {
+			var ended atomic.Bool
+			s, err := Open("data", Options{FS: lateFS{vfs.NewMem()}, Fatal: func(err error) { ended.Store(errors.Is(err, syscall.EIO)) }})
+			must(t, err)
+			f, err := s.disk.Create(fmt.Sprint("data/late", ending), category)
+			must(t, err)
+			if err := do(f); err == nil || !ended.Load() {
+				t.Errorf("%s of %s gives %v, and the process goes on", what, ending, err)
+			}
+			must(t, s.Close())
+		}
+	}
+}
