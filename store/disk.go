@@ -36,6 +36,7 @@ type disk struct {
 	retries retries
 	log     atomic.Pointer[logFile] // the newest
 	shares  atomic.Bool             // files may be linked: see Store.KeepCopy
+	closing atomic.Bool             // copies get no further files: see Store.Checkpoint
 }
 
 // written counts what went to the disk.
@@ -82,6 +83,9 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 		}
 	}
 	if !d.own(name) {
+		if d.closing.Load() {
+			return nil, errClosing
+		}
 		return d.FS.Create(name, category)
 	}
 	if err := d.checkPlace(); err != nil {

@@ -74,6 +74,7 @@ type Store struct {
 	mu      sync.Mutex // keeps commits in the order of their callbacks
 	pending chan commit
 	syncing sync.WaitGroup
+	copying sync.WaitGroup // see Checkpoint
 	closed  bool
 }
 
@@ -316,19 +317,6 @@ func (s *Store) sync() {
 	}
 }
 
-// Checkpoint makes a consistent copy of the directory in dir, which must not exist: all that was committed before is in
-// it, and it shares no files with the original.
-func (s *Store) Checkpoint(dir string) error {
-	err := s.keepAtRest()
-	if err == nil {
-		err = s.DB.Checkpoint(dir, pebble.WithFlushedWAL())
-	}
-	if err != nil {
-		return fmt.Errorf("copying the data directory %s to %s: %w", s.dir, dir, Explain(err))
-	}
-	return nil
-}
-
 // Close waits for what is pending and closes the directory.
 func (s *Store) Close() error {
 	s.mu.Lock()
@@ -338,6 +326,8 @@ func (s *Store) Close() error {
 	if closed {
 		return nil
 	}
+	s.disk.closing.Store(true)
+	s.copying.Wait()
 	close(s.pending)
 	s.syncing.Wait()
 	s.reclaimer.close()

@@ -270,7 +270,7 @@ func TestACheckpointSharesNothing(t *testing.T) {
 	must(t, c.Close())
 }
 
-// fullFS has no room in one directory.
+// fullFS has no room in directories whose names begin alike.
 type fullFS struct {
 	vfs.FS
 	dir string
@@ -282,7 +282,7 @@ func (fullFile) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func (f fullFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.Create(name, category)
-	if err == nil && f.PathDir(name) == f.dir {
+	if err == nil && strings.HasPrefix(name, f.dir) {
 		file = fullFile{file}
 	}
 	return file, err

@@ -102,10 +102,10 @@ func (s *server) copyData(to string) error {
 	if free, _, err := limits.DiskSpace(filepath.Dir(to)); err == nil && free < needs {
 		return fmt.Errorf("a backup takes %d bytes, and %d are free where %s is to be", needs, free, to)
 	}
-	if err := s.store.Checkpoint(to); err != nil {
+	if err := s.store.Checkpoint(to, clustered.OwnFiles()...); err != nil {
 		return err
 	}
-	return errors.Join(clustered.CopyOwnFiles(s.dir, to), os.Chmod(to, 0o750)) //nolint:gosec // like the original
+	return os.Chmod(to, 0o750) //nolint:gosec // like the original
 }
 
 // Bounds of one request with messages to import.

@@ -23,20 +23,6 @@ const IdentityFile = "node-id"
 // OwnFiles lie beside the store, and say that it is a cluster's. They go where it goes.
 func OwnFiles() []string { return []string{witnessFile, IdentityFile} }
 
-// CopyOwnFiles gives a copy of a node's store those that the node has.
-func CopyOwnFiles(from, to string) error {
-	for _, name := range OwnFiles() {
-		data, err := os.ReadFile(filepath.Join(from, name))
-		if err == nil {
-			err = authority.WriteFile(filepath.Join(to, name), data)
-		}
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
 // Known tells whether the data directory has been a node's of a cluster.
 func Known(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, IdentityFile))

@@ -1,0 +1,79 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// errClosing is why a copy is given up.
+var errClosing = errors.New("the data directory is being closed")
+
+// Checkpoint makes a consistent copy of the directory in dir, which must not exist: all that was committed before is in
+// it, and it shares no files with the original. Files with one of the further names are copied too, if they are there. Close ends it.
+//
+// Half a copy may open as if it were whole, for the log comes last. So it is made in dir.NUMBER.partial, and gets its name at the end.
+func (s *Store) Checkpoint(dir string, further ...string) error {
+	err := errClosing
+	if s.beginCopy() {
+		defer s.copying.Done()
+		err = s.checkpoint(s.disk.PathJoin(dir), further)
+	}
+	if err != nil {
+		return fmt.Errorf("copying the data directory %s to %s: %w", s.dir, dir, Explain(err))
+	}
+	return nil
+}
+
+func (s *Store) beginCopy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.copying.Add(1)
+	}
+	return !s.closed
+}
+
+func (s *Store) checkpoint(dir string, further []string) error {
+	fs := s.disk.FS // what fails here fails alone
+	if _, err := fs.Stat(dir); err == nil {
+		return os.ErrExist
+	}
+	parent, partial := fs.PathDir(dir), fmt.Sprintf("%s.%d.partial", dir, rand.Uint32())
+	if err := makeDirIn(fs, parent, 0o755); err != nil {
+		return err
+	}
+	if err := fs.MkdirAll(partial, 0o700); err != nil {
+		return err
+	}
+	made := fs.PathJoin(partial, "data")
+	err := s.copyTo(made, further)
+	if err == nil {
+		err = fs.Rename(made, dir)
+	}
+	if err := errors.Join(err, fs.RemoveAll(partial)); err != nil {
+		return err
+	}
+	return syncDirIn(fs, parent)
+}
+
+// copyTo returns when the copy is on the disk.
+func (s *Store) copyTo(dir string, further []string) error {
+	if err := s.keepAtRest(); err != nil {
+		return err
+	}
+	if err := s.DB.Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {
+		return err
+	}
+	fs := s.disk.FS
+	for _, name := range further {
+		if err := vfs.Copy(fs, fs.PathJoin(s.dir, name), fs.PathJoin(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return syncDirIn(fs, dir)
+}
