@@ -236,7 +236,7 @@ type reading struct {
 	group  uint64
 	at     *pebble.Snapshot
 	bounds [][2][]byte
-	it     *pebble.Iterator
+	scan   *store.Scan
 	pairs  []meta.KV // in place of keys
 }
 
@@ -255,11 +255,11 @@ func (s *Source) read(t *taking, group uint64) (*reading, error) {
 	return r, nil
 }
 
-// close lets go of the iterator, if there is a reading that has one.
+// close lets go of the scan, if there is a reading that has one.
 func (r *reading) close() {
-	if r != nil && r.it != nil {
-		_ = r.it.Close() // what it met was told
-		r.it = nil
+	if r != nil && r.scan != nil {
+		r.scan.Close()
+		r.scan = nil
 	}
 }
 
@@ -271,7 +271,7 @@ func (r *reading) next() (blocks []byte, err error) {
 	}
 	for len(blocks) < pieceBytes {
 		b := block{kind: kind, group: r.group}
-		for len(b.data) < blockBytes {
+		for len(b.data) < blockBytes && len(blocks) < pieceBytes {
 			key, value, err := r.pair()
 			if errors.Is(err, store.ErrDamaged) {
 				text := fmt.Sprintf("group %d: %v", r.group, err)
@@ -279,7 +279,7 @@ func (r *reading) next() (blocks []byte, err error) {
 				continue
 			}
 			if err != nil {
-				return nil, err
+				return nil, fmt.Errorf("group %d: %w", r.group, err)
 			}
 			if key == nil {
 				break
@@ -301,28 +301,14 @@ func (r *reading) pair() (key, value []byte, err error) {
 		r.pairs = r.pairs[1:]
 		return keys.Meta(kv.Key), append(binary.LittleEndian.AppendUint64(nil, uint64(kv.Revision)), kv.Value...), nil
 	}
-	for {
-		if r.it == nil {
-			if len(r.bounds) == 0 {
-				return nil, nil, nil
-			}
-			o := &pebble.IterOptions{LowerBound: r.bounds[0][0], UpperBound: r.bounds[0][1]}
-			r.bounds = r.bounds[1:]
-			if r.it, err = r.at.NewIter(o); err != nil {
-				return nil, nil, err
-			}
-			r.it.First()
-		} else {
-			r.it.Next()
+	for ; len(r.bounds) > 0; r.bounds = r.bounds[1:] {
+		if r.scan == nil {
+			r.scan = store.NewScan(r.at, r.bounds[0][0], r.bounds[0][1])
 		}
-		if r.it.Valid() {
-			value, err = r.it.ValueAndErr()
-			return r.it.Key(), value, store.Explain(err)
+		if key, value, err = r.scan.Next(); key != nil || err != nil {
+			return key, value, err
 		}
-		err := r.it.Error()
 		r.close()
-		if err != nil {
-			return nil, nil, fmt.Errorf("group %d: %w", r.group, store.Explain(err))
-		}
 	}
+	return nil, nil, nil
 }
