@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -36,20 +37,22 @@ func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 
 func (x *Extent) add(lower, upper []byte) { x.Bounds = append(x.Bounds, [2][]byte{lower, upper}) }
 
-// Groups gives the groups of which something is stored.
-func Groups(r pebble.Reader) (ids []uint64, err error) {
+// Groups gives the groups of which something is stored. With ErrDamaged they are those that can be found.
+func Groups(r pebble.Reader) (ids []uint64, damage error) {
 	from, to := keys.Groups()
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
-	if err != nil {
-		return nil, store.Explain(err)
-	}
-	for ok := it.First(); ok; {
-		id, next, known := keys.NextGroup(it.Key())
+	scan := store.NewScan(r, from, to)
+	defer scan.Close()
+	for {
+		key, err := scan.NextKey()
+		if errors.Is(err, ErrDamaged) {
+			damage = cmp.Or(damage, err)
+			continue
+		}
+		id, next, known := keys.NextGroup(key)
 		if !known {
-			break
+			return ids, errors.Join(damage, err)
 		}
 		ids = append(ids, id)
-		ok = it.SeekGE(next)
+		scan.SkipTo(next)
 	}
-	return ids, store.Explain(errors.Join(it.Error(), it.Close()))
 }

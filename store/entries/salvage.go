@@ -2,10 +2,10 @@ package entries
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
-
+	"github.com/warrenmq/warren/store"
 	"github.com/warrenmq/warren/store/keys"
 )
 
@@ -18,19 +18,33 @@ type Remains struct {
 	Err   error    // why there is neither
 }
 
-// Salvage visits all entries that are there, without asking for those that are not: for whoever has no snapshot to begin
-// from. It ends early, with an error, where not even the next one can be found.
-func (s *Store) Salvage(visit func(Remains) bool) error {
-	return s.explain(s.iterate(s.store.DB, 0, ^uint64(0), func(it *pebble.Iterator) error {
-		for ok := it.First(); ok && visit(s.remains(it)); {
-			ok = it.Next()
+// Salvage visits all entries that are there from an index on, without asking for those that are not: for whoever has no snapshot to begin
+// from, or has come to a gap. Remains without an index stand for any number of entries that cannot be found.
+func (s *Store) Salvage(from uint64, visit func(Remains) bool) error {
+	lower, upper := s.generation.Entries(from, ^uint64(0))
+	scan := store.NewScan(s.store.DB, lower, upper)
+	defer scan.Close()
+	for {
+		key, value, err := scan.Next()
+		if key == nil && !errors.Is(err, ErrDamaged) {
+			return s.explain(err)
 		}
-		return nil
-	}))
+		r := Remains{Err: s.explain(err)}
+		if key != nil {
+			r = s.remains(key, value, err)
+		}
+		if !visit(r) {
+			return nil
+		}
+	}
 }
 
-func (s *Store) remains(it *pebble.Iterator) Remains {
-	e, _, err := entryAt(it)
+// remains opens what was read, if that has not failed.
+func (s *Store) remains(key, value []byte, err error) Remains {
+	var e Entry
+	if err == nil {
+		e, err = parse(key, value)
+	}
 	r := Remains{Kind: e.Kind &^ packed, Data: bytes.Clone(e.Data)}
 	if e.Kind&packed != 0 {
 		b, ok := parsePacked(r.Data)
@@ -38,7 +52,7 @@ func (s *Store) remains(it *pebble.Iterator) Remains {
 			err = fmt.Errorf("%w: not a packed entry", ErrDamaged)
 		}
 	}
-	if r.Index, _ = keys.EntryIndex(it.Key()); err != nil {
+	if r.Index, _ = keys.EntryIndex(key); err != nil {
 		r.Err = fmt.Errorf("group %d, entry %d: %w", s.group, r.Index, err)
 	}
 	return r

@@ -21,7 +21,7 @@ func TestSalvageGivesWhatIsThere(t *testing.T) {
 		must(t, b.Set(keys.Generation{Group: s.group}.Entry(nil, 5), []byte("short"), nil))
 	})
 	var indexes []uint64
-	must(t, s.Salvage(func(r Remains) bool {
+	must(t, s.Salvage(0, func(r Remains) bool {
 		indexes = append(indexes, r.Index)
 		want := all[r.Index]
 		switch r.Index {

@@ -3,7 +3,7 @@
 //
 //  1. Read opens a directory for looking, damaged or not.
 //  2. The machine of each group is made again: from its snapshot, and the entries behind it.
-//     Where the snapshot cannot be read, what is in the log is shown instead.
+//     Where the snapshot cannot be read, what is in the log is shown instead. So is what stands behind an entry that cannot be read.
 //  3. Every message that a queue of the machine holds is read from the log, and handed to whoever asked. So is what is still on its way
 //     out of a deleted queue.
 package archive
@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -76,12 +77,26 @@ func Read(dir string, master sealing.Service, visit func(*jsonline.Message) erro
 // readGroup makes the machine of a group again and visits what its queues hold. Only what visit says is returned.
 func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalog, visit func(*jsonline.Message) error) error {
 	set := queue.NewSet(func(uint64, int64) {})
-	if err := replay(log, set); err != nil {
-		r.Damage = append(r.Damage, fmt.Errorf("group %d: %w", id, err))
-		if errors.Is(err, errSnapshot) {
-			return r.salvage(log, names, visit)
-		}
+	next, damage := replay(log, set)
+	if damage == nil {
+		return r.readQueues(log, id, set, names, visit)
 	}
+	r.Damage = append(r.Damage, fmt.Errorf("group %d: %w", id, damage))
+	uncertain := func(m *jsonline.Message) error {
+		m.Uncertain = true
+		return visit(m)
+	}
+	if errors.Is(damage, errSnapshot) {
+		return r.salvage(log, 0, queue.NewSet(func(uint64, int64) {}), names, uncertain)
+	}
+	if err := r.readQueues(log, id, set, names, uncertain); err != nil {
+		return err
+	}
+	return r.salvage(log, next+1, set, names, uncertain)
+}
+
+// readQueues visits what the queues of a machine hold.
+func (r *Result) readQueues(log *entries.Store, id uint64, set *queue.Set, names *topology.Catalog, visit func(*jsonline.Message) error) error {
 	var cached struct {
 		index uint64
 		bytes oplog.Bytes
@@ -89,14 +104,12 @@ func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalo
 	}
 	for _, q := range slices.Concat(set.IDs(), set.Ended()) {
 		r.Queues++
-		origin, _ := set.Origin(q)
-		known := names.QueueByID(uint64(q))
-		m := jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
+		m := placed(q, set, names)
 		for _, span := range arrived(set, q) {
 			if cached.index != span.Index {
 				cached.index = span.Index
 				if cached.bytes, cached.err = log.Bytes(span.Index); cached.err != nil {
-					r.Damage = append(r.Damage, fmt.Errorf("queue %q in vhost %q: %w", origin.Name, origin.VHost, cached.err))
+					r.Damage = append(r.Damage, fmt.Errorf("queue %q in vhost %q: %w", m.Queue, m.VHost, cached.err))
 				}
 			}
 			err := cached.err
@@ -105,7 +118,7 @@ func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalo
 				record, err = cached.bytes.Read(span.Offset, span.Length)
 			}
 			if err == nil {
-				err = r.opener.parse(record, origin.VHost, uint64(q), &m.Message)
+				err = r.opener.parse(record, m.VHost, uint64(q), &m.Message)
 			}
 			if r.closed(err, &m.Message) {
 				continue
@@ -127,6 +140,16 @@ func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalo
 	return nil
 }
 
+// placed gives a message that only says which queue it is in, if the machine or the metadata know that.
+func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Message {
+	origin, ok := set.Origin(id)
+	known := names.QueueByID(uint64(id))
+	if !ok && known != nil {
+		origin.VHost, origin.Name = known.VHost, known.Name
+	}
+	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
+}
+
 // arrived gives the places of a queue's messages in the order in which they came, whoever had them in his hands.
 func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
 	set.Messages(id, func(span oplog.Span) { list = append(list, span) })
@@ -139,42 +162,36 @@ func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
 // errSnapshot: the state of a group is lost.
 var errSnapshot = errors.New("its snapshot cannot be read: messages that were settled may be among those that are shown")
 
-// replay restores a machine as far as it can be.
-func replay(log *entries.Store, set *queue.Set) error {
+// replay restores a machine as far as it can be, and gives the first entry that is not applied.
+func replay(log *entries.Store, set *queue.Set) (next uint64, err error) {
 	head, ok, err := log.SnapshotHead()
-	if err != nil {
-		return fmt.Errorf("%w: %w", errSnapshot, err)
-	}
 	if ok {
-		if err := set.Restore(log.SnapshotReader(head)); err != nil {
-			return fmt.Errorf("%w: %w", errSnapshot, err)
-		}
-	} else {
-		how, _, err := log.Beginning()
-		if err != nil {
-			return fmt.Errorf("%w: %w", errSnapshot, err)
-		}
+		err = set.Restore(log.SnapshotReader(head))
+	} else if err == nil {
+		var how entries.Beginning
+		how, _, err = log.Beginning()
 		head.Index = how.Base()
 	}
-	last, _, ok, err := log.Last()
-	if err != nil || !ok || last <= head.Index {
-		return err
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errSnapshot, err)
 	}
+	next = head.Index + 1
 	var failed error
-	err = log.Range(head.Index+1, last+1, func(e entries.Entry) bool {
-		if e.Kind != entries.Normal || len(e.Data) == 0 {
-			return true
+	err = log.Range(next, math.MaxUint64, func(e entries.Entry) bool {
+		if e.Kind == entries.Normal && len(e.Data) > 0 {
+			parsed, err := oplog.ParseEntry(e.Index, e.Data, nil)
+			if err == nil {
+				_, err = set.Apply(&parsed, nil)
+			}
+			if err != nil {
+				failed = fmt.Errorf("entry %d: %w", e.Index, err)
+				return false
+			}
 		}
-		parsed, err := oplog.ParseEntry(e.Index, e.Data, nil)
-		if err == nil {
-			_, err = set.Apply(&parsed, nil)
-		}
-		if err != nil {
-			failed = fmt.Errorf("entry %d: %w", e.Index, err)
-		}
-		return err == nil
+		next++
+		return true
 	})
-	return errors.Join(err, failed)
+	return next, errors.Join(err, failed)
 }
 
 // Export writes every message that can be read as a line of JSON, in the clear. master is as in Read.

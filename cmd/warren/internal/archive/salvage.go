@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/queue"
@@ -29,20 +30,24 @@ func catalog(s *store.Store) (*topology.Catalog, error) {
 	return editor.Catalog(), metadata.Close()
 }
 
-// salvage visits the messages of a group whose snapshot cannot be read: all that are in its log. Which of them were settled
-// nobody knows any more.
-func (r *Result) salvage(log *entries.Store, names *topology.Catalog, visit func(*jsonline.Message) error) error {
+// salvage visits all messages that are in a log from an entry on. Which of them were settled nobody knows any more. set is the machine before
+// that entry, whose queues are counted.
+func (r *Result) salvage(log *entries.Store, from uint64, set *queue.Set, names *topology.Catalog, visit func(*jsonline.Message) error) error {
 	queues := map[string]bool{}
+	for _, q := range slices.Concat(set.IDs(), set.Ended()) {
+		m := placed(q, set, names)
+		queues[m.VHost+"\x00"+m.Queue] = true
+	}
 	var failed error
-	show := func(vhost, name string, record []byte) {
-		m := jsonline.Message{VHost: vhost, Queue: name, Uncertain: true}
-		if err := r.opener.parse(record, vhost, 0, &m.Message); err != nil {
+	show := func(to queue.ID, record []byte) {
+		m := placed(to, set, names)
+		if err := r.opener.parse(record, m.VHost, 0, &m.Message); err != nil {
 			if !r.closed(err, &m.Message) {
 				r.Missed++
 			}
 			return
 		}
-		if name == "" && len(m.Exchange) == 0 {
+		if m.Queue == "" && len(m.Exchange) == 0 {
 			m.Queue = string(m.RoutingKey) // of the default exchange; its vhost is not known
 		}
 		if id := m.VHost + "\x00" + m.Queue; !queues[id] {
@@ -55,17 +60,17 @@ func (r *Result) salvage(log *entries.Store, names *topology.Catalog, visit func
 			failed = visit(&m)
 		}
 	}
-	err := log.Salvage(func(e entries.Remains) bool {
+	err := log.Salvage(from, func(e entries.Remains) bool {
 		switch {
 		case e.Err != nil:
 			r.Damage = append(r.Damage, e.Err)
 		case e.Kind != entries.Normal || len(e.Data) == 0 && e.Rest == nil:
 		case e.Rest != nil:
 			for _, rest := range e.Rest {
-				r.records(rest, func(record []byte) { show("", "", record) })
+				r.records(rest, func(record []byte) { show(0, record) })
 			}
 		default:
-			if err := published(e, names, show); err != nil {
+			if err := published(e, show); err != nil {
 				r.Damage = append(r.Damage, fmt.Errorf("entry %d: %w", e.Index, err))
 			}
 		}
@@ -90,15 +95,12 @@ func (r *Result) records(rest []byte, show func([]byte)) {
 	}
 }
 
-// published shows the messages of an entry that is whole, once for each queue that there still is.
-func published(e entries.Remains, names *topology.Catalog, show func(vhost, name string, record []byte)) error {
+// published shows the messages of an entry that is whole, once for each queue. One that nobody knows need not be deleted: the metadata may
+// be damaged too, or in etcd.
+func published(e entries.Remains, show func(to queue.ID, record []byte)) error {
 	parsed, err := oplog.ParseEntry(e.Index, e.Data, nil)
 	if err != nil {
 		return err
 	}
-	return queue.Published(&parsed, func(to queue.ID, span oplog.Span) {
-		if q := names.QueueByID(uint64(to)); q != nil {
-			show(q.VHost, q.Name, e.Data[span.Offset:span.Offset+span.Length])
-		}
-	})
+	return queue.Published(&parsed, func(to queue.ID, span oplog.Span) { show(to, e.Data[span.Offset:span.Offset+span.Length]) })
 }
