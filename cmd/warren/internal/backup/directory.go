@@ -27,6 +27,9 @@ func OpenDirectory(dir, name string) (n Node, end func() error, err error) {
 	if clustered.Known(dir) {
 		return nil, nil, fmt.Errorf("%s is that of a node of a cluster, and may lack what other nodes have: start it, or take the backup on a node that runs", dir)
 	}
+	if err := clustered.CheckAlone(dir); err != nil {
+		return nil, nil, err
+	}
 	s, err := store.Open(dir, store.Options{ReadOnly: true})
 	if err != nil {
 		return nil, nil, err
