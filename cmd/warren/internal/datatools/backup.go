@@ -87,7 +87,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 		err = to.Sync()
 	}
 	if err = errors.Join(err, to.Close()); err == nil {
-		err = os.Rename(to.Name(), file)
+		err = giveName(to.Name(), file)
 	}
 	if err != nil {
 		_ = os.Remove(to.Name()) // it says itself that it is not whole
@@ -98,6 +98,18 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	}
 	fmt.Printf("%s: %s, written in %.1f s\n", file, describeBackup(&r), time.Since(began).Seconds())
 	return incomplete(&r)
+}
+
+// giveName renames a file, unless there is one of that name by now.
+func giveName(from, to string) error {
+	if os.Link(from, to) == nil {
+		_ = os.Remove(from) // the backup is there all the same
+		return nil
+	}
+	if err := mayWrite(to); err != nil {
+		return err
+	}
+	return os.Rename(from, to) // the file system has no links
 }
 
 func describeBackup(r *backup.Result) string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,5 +38,23 @@ func TestAnInterruptedBackupLeavesNothing(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
 		t.Errorf("%v %v", left, err)
+	}
+}
+
+// TestABackupOverwritesNothing that has come since it began, such as another backup.
+func TestABackupOverwritesNothing(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "backup")
+	node := &interrupter{interrupt: func() {
+		if err := os.WriteFile(file, []byte("another"), 0o600); err != nil {
+			t.Error(err)
+		}
+	}}
+	if err := writeBackup(t.Context(), []backup.Node{node}, file, 0); err == nil || !strings.Contains(err.Error(), "is there already") {
+		t.Errorf("it ends with %v", err)
+	}
+	text, err := os.ReadFile(file)
+	if left, _ := os.ReadDir(dir); string(text) != "another" || len(left) != 1 {
+		t.Errorf("%.20q %v, and there are %v", text, err, left)
 	}
 }
