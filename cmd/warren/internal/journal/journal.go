@@ -8,7 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/rs/zerolog"
 
@@ -141,44 +142,46 @@ func (j *Journal) Close() (err error) {
 		o.flush()
 	}
 	for _, f := range j.files {
-		err = errors.Join(err, f.file.Close())
+		err = errors.Join(err, f.file.Load().Close())
 	}
 	return err
 }
 
-// logFile is a file that lines are added to.
+// logFile is a file that lines are added to. It may be a pipe that nobody reads: reopen waits neither for a write nor for a reader.
 type logFile struct {
 	name string
-
-	mu   sync.Mutex // guards what follows
-	file *os.File
+	file atomic.Pointer[os.File]
 }
 
 // reopen opens the file by its name, again if it was open. The file before stays if that fails.
 func (f *logFile) reopen() error {
 	var file *os.File
+	flags := os.O_APPEND | os.O_CREATE | os.O_WRONLY
+	if f.file.Load() != nil {
+		flags |= syscall.O_NONBLOCK
+	}
 	err := os.MkdirAll(filepath.Dir(f.name), 0o750)
 	if err == nil {
-		file, err = os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640) //nolint:gosec // the operator names it
+		file, err = os.OpenFile(f.name, flags, 0o640) //nolint:gosec // the operator names it
 	}
 	if err != nil {
 		return fmt.Errorf("the log file %s (log.file, log.audit, log.dir): %w", f.name, err)
 	}
-	f.mu.Lock()
-	before := f.file
-	f.file = file
-	f.mu.Unlock()
-	if before != nil {
+	if before := f.file.Swap(file); before != nil {
 		return before.Close()
 	}
 	return nil
 }
 
-// Write implements io.Writer.
-func (f *logFile) Write(line []byte) (int, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.file.Write(line)
+// Write implements io.Writer. What a file has not taken when it is replaced goes to the next.
+func (f *logFile) Write(line []byte) (written int, err error) {
+	for {
+		file := f.file.Load()
+		n, err := file.Write(line[written:])
+		if written += n; !errors.Is(err, os.ErrClosed) || f.file.Load() == file {
+			return written, err
+		}
+	}
 }
 
 // SetNamedLevel changes the level of an area, by the names that settings have.
