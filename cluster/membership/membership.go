@@ -324,7 +324,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 			if groups := v.Alone(old.ID); len(groups) > 0 {
 				return n, fmt.Errorf("group %d is nowhere but on the node that was called %s before, in another data directory: give this one another name; if that directory is lost for good, give_up_group helps", groups[0], n.Name)
 			}
-			t.Guards = append(t.Guards, v.guard(knownPrefix+old.UUID))
+			t.Guards = append(t.Guards, v.guard(knownPrefix+old.UUID), meta.Guard{Key: AliveKey(old.ID)})
 			t.Ops = append(t.Ops, v.removal(&old)...)
 		}
 		if _, err = r.store.Commit(ctx, t, nil); !errors.Is(err, meta.ErrConflict) {

@@ -158,3 +158,34 @@ func TestADrainOutlastsABrokenConnection(t *testing.T) {
 		t.Errorf("%v; drained: %v", err, r.View().Drained)
 	}
 }
+
+// overtaken is a store in which something happens just ahead of the next transaction.
+type overtaken struct {
+	meta.Store
+	first func()
+}
+
+func (o *overtaken) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
+	if first := o.first; first != nil {
+		o.first = nil
+		first()
+	}
+	return o.Store.Commit(context.WithoutCancel(ctx), t, durable)
+}
+
+// TestANodeThatIsBackKeepsItsName: it had only lost its lease, and takes another just as a second node with its name starts.
+func TestANodeThatIsBackKeepsItsName(t *testing.T) {
+	store := &overtaken{Store: meta.NewMemory(nil, 0)}
+	r := open(t, store)
+	old, err := r.Join(t.Context(), Node{UUID: "a", Name: "n1"})
+	must(t, err)
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	store.first = func() {
+		must(t, r.Live(ctx, old))
+		giveUp()
+	}
+	if _, err := r.Join(ctx, Node{UUID: "b", Name: "n1"}); err == nil || !r.View().Alive[old.ID] {
+		t.Errorf("a running node was replaced: %v", err)
+	}
+}
