@@ -400,3 +400,32 @@ func TestANodeKnowsThatItWasFrozen(t *testing.T) {
 		r.Ask()
 	}
 }
+
+// TestANodeThatHasJustJoinedIsWaitedFor by one that has not heard of it yet: the voters have given it the right.
+func TestANodeThatHasJustJoinedIsWaitedFor(t *testing.T) {
+	w := newTown(t, 1, 3, 1)
+	w.exchange(1, 2, 3, 4)
+	w.exchange(1, 2, 3, 4)
+	known, n, began := []uint64{2, 3}, w.nodes[1], w.now
+	for id := range uint64(3) {
+		w.nodes[id+1].learn(2)
+	}
+	c := n.begin(2)
+	for !c.has[2] || !c.has[3] {
+		clear(c.noted) // so that they are told again what was lost
+		c.noted[1] = true
+		n.tell(c, known)
+		w.deliver(1, 2, 3)
+	}
+	if !w.nodes[4].Holds() {
+		t.Fatal("node 4 has no right")
+	}
+	for done := false; !done; w.now += 10 * time.Millisecond {
+		if _, done = n.left(c, known, began); done && w.nodes[4].Holds() {
+			t.Fatal("the change is answered while node 4 may route without it")
+		}
+		n.tell(c, known)
+		w.deliver(1, 2, 3)
+		n.hear(2)
+	}
+}

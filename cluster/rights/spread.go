@@ -3,6 +3,7 @@ package rights
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 )
@@ -77,7 +78,8 @@ const tellAgain = 100 * time.Millisecond
 func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time.Duration, done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	behind := slices.DeleteFunc(slices.Clone(nodes), func(node uint64) bool { return c.has[node] })
+	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may have heard of a new node before this one has
+	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anybody || c.has[node] })
 	if len(behind) == 0 {
 		return 0, true
 	}
