@@ -44,6 +44,8 @@ type Node struct {
 	Knows format.Version `json:"knows,omitempty"`
 	// Begins is the format that a cluster begins with whose first node this is. Others are not told.
 	Begins format.Version `json:"-"`
+	// Brings tells that it has groups from when it was alone, which know it as node 1: it takes no other number. Others are not told.
+	Brings bool `json:"-"`
 }
 
 // Group is a group for durable queues.
@@ -301,6 +303,9 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 		n.ID = v.numberFor(n.UUID)
 		if n.ID > maxNode {
 			return n, fmt.Errorf("node number %d is too high", n.ID)
+		}
+		if n.Brings && n.ID != 1 && v.Number(n.UUID) == 0 {
+			return n, errors.New("another node has begun the cluster")
 		}
 		value, err := json.Marshal(n)
 		if err != nil {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/warrenmq/warren/cluster/membership"
@@ -16,17 +18,27 @@ import (
 // A broker that was alone has its metadata on its own disk, and groups of one member that know it as node 1. It can become
 // the first node of a cluster: its metadata is copied, and its groups gain members like any others.
 
+// register is enter. A broker that was alone until this start stays so if another node has begun the cluster, be it at the last moment.
+func (n *Node) register(ctx context.Context, uuid string) error {
+	alone := !Known(n.Dir)
+	err := n.enter(ctx, uuid)
+	if v := n.registry.View(); err == nil || !alone || len(v.Nodes) == 0 || v.Number(uuid) != 0 {
+		return err
+	}
+	return errors.Join(fmt.Errorf("%s %w", n.Dir, errNotFirst), os.RemoveAll(filepath.Join(n.Dir, IdentityFile)))
+}
+
 // adopt copies the metadata of a broker that was alone, if the cluster is new. It says what is wrong if it is not. It gives the
-// format that a new cluster begins with: that of such a broker, else the newest.
-func (n *Node) adopt(ctx context.Context, uuid string) (begins format.Version, err error) {
+// format that a new cluster begins with: that of such a broker, else the newest. brings tells whether it is one.
+func (n *Node) adopt(ctx context.Context, uuid string) (begins format.Version, brings bool, err error) {
 	pairs, _, err := n.Local.Load(ctx, nil)
 	if err != nil || len(pairs) == 0 {
-		return format.Newest, err
+		return format.Newest, false, err
 	}
 	if err := n.bring(ctx, uuid, pairs); err != nil {
-		return begins, err
+		return begins, true, err
 	}
-	return n.Directory.Format(), n.placeOwn(ctx)
+	return n.Directory.Format(), true, n.placeOwn(ctx)
 }
 
 // placeOwn tells a new cluster which groups the broker has: more than two, if it was restored from the backup of a cluster.

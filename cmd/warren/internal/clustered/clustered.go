@@ -171,12 +171,12 @@ func (n *Node) open(ctx context.Context) error {
 	return n.control(ctx)
 }
 
-// register makes the node one of the cluster, unless its directory is refused.
-func (n *Node) register(ctx context.Context, uuid string) error {
+// enter makes the node one of the cluster, unless its directory is refused.
+func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := n.checkEtcd(ctx, uuid); err != nil {
 		return err
 	}
-	begins, err := n.adopt(ctx, uuid)
+	begins, brings, err := n.adopt(ctx, uuid)
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (n *Node) register(ctx context.Context, uuid string) error {
 	}
 	n.Self, err = n.join(ctx, membership.Node{
 		UUID: uuid, Name: n.Name, Address: n.Advertise, Zone: n.Zone, Leads: n.Leads, Backend: !n.Frontend, Life: n.Life, Protocol: transport.Protocol(),
-		Knows: format.Newest, Begins: begins,
+		Knows: format.Newest, Begins: begins, Brings: brings,
 	})
 	if err != nil {
 		return fmt.Errorf("joining the cluster: %w", err)

@@ -1,0 +1,98 @@
+package clustered
+
+import (
+	"errors"
+	"net"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+	"github.com/warrenmq/warren/cluster/membership"
+	"github.com/warrenmq/warren/cluster/raftlog"
+	"github.com/warrenmq/warren/store"
+	"github.com/warrenmq/warren/store/format"
+	"github.com/warrenmq/warren/store/meta"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startEtcd runs an etcd until the test ends, and gives its endpoints.
+func startEtcd(t *testing.T) []string {
+	t.Helper()
+	if !etcdmeta.CanEmbed {
+		t.Skip("this build has no etcd")
+	}
+	client, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	peer, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	must(t, errors.Join(client.Close(), peer.Close()))
+	o := etcdmeta.EmbedOptions{Name: "etcd", Dir: t.TempDir(), ClientURL: "http://" + client.Addr().String(), PeerURL: "http://" + peer.Addr().String()}
+	etcd, err := etcdmeta.Embed(t.Context(), o)
+	must(t, err)
+	t.Cleanup(etcd.Close)
+	return []string{o.ClientURL}
+}
+
+// directory is a data directory of the newest format. beforeJoin is called between adopt and join.
+type directory struct {
+	Directory
+	beforeJoin func()
+}
+
+func (directory) Format() format.Version { return format.Newest }
+func (directory) Mark() uint64           { return 1 }
+func (d directory) KeepLife() error      { d.beforeJoin(); return nil }
+
+// starting is a node that has read etcd, and has not joined yet. local are its metadata from when it was alone.
+func starting(t *testing.T, etcd []string, name string, local ...meta.KV) *Node {
+	t.Helper()
+	disk, err := store.Open("data", store.Options{FS: vfs.NewMem()})
+	must(t, err)
+	n := newNode(Options{
+		Dir: t.TempDir(), Name: name, Endpoints: etcd, Prefix: "/warren/", Local: meta.NewMemory(local, 1), Logs: raftlog.Options{Store: disk},
+		Directory: directory{beforeJoin: func() {}},
+	})
+	t.Cleanup(func() { must(t, errors.Join(n.Close(), disk.Close())) })
+	must(t, n.openEtcd(t.Context()))
+	return n
+}
+
+// TestABrokerWithDataIsTheFirstNodeOrNone: its groups know it as node 1. An empty node that starts with it may take that number while the
+// metadata are copied.
+func TestABrokerWithDataIsTheFirstNodeOrNone(t *testing.T) {
+	etcd := startEtcd(t)
+	n, empty := starting(t, etcd, "full", meta.KV{Key: "a", Value: []byte("1"), Revision: 1}), starting(t, etcd, "empty")
+	n.Directory = directory{beforeJoin: func() {
+		_, err := empty.join(t.Context(), membership.Node{UUID: "other", Name: empty.Name})
+		must(t, err)
+	}}
+	uuid, err := n.identify(t.Context())
+	must(t, err)
+	if err := n.register(t.Context(), uuid); !errors.Is(err, errNotFirst) {
+		t.Errorf("it is node %d: %v", n.Self.ID, err)
+	}
+	if err := CheckAlone(n.Dir); err != nil {
+		t.Errorf("it does not start alone as before: %v", err)
+	}
+}
+
+// TestABrokerWithDataBeginsACluster, and comes back to it when it has more nodes.
+func TestABrokerWithDataBeginsACluster(t *testing.T) {
+	n := starting(t, startEtcd(t), "full", meta.KV{Key: "a", Value: []byte("1"), Revision: 1})
+	for range 2 {
+		uuid, err := n.identify(t.Context())
+		must(t, err)
+		if must(t, n.register(t.Context(), uuid)); n.Self.ID != aloneNode || CheckAlone(n.Dir) == nil {
+			t.Fatalf("it is node %d, and starts alone: %v", n.Self.ID, CheckAlone(n.Dir))
+		}
+		_, err = n.join(t.Context(), membership.Node{UUID: "other", Name: "empty"})
+		must(t, err)
+	}
+}
