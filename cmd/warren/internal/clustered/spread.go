@@ -23,10 +23,11 @@ import (
 type spread struct {
 	*etcdmeta.Store
 	node     *Node
+	read     int64      // the newest change that was there at the start
 	settling sync.Mutex // held by settleAll
 
 	mu      sync.Mutex // guards what follows
-	settled int64      // nobody routes by an older picture than this revision. That is taken for granted of what was there at the start
+	settled int64      // nobody routes by an older picture than this revision
 	reached map[uint64]int64
 	slow    map[uint64]bool
 	rises   chan struct{} // closed when somebody has reached more
@@ -41,7 +42,7 @@ const (
 )
 
 func newSpread(store *etcdmeta.Store, n *Node) *spread {
-	return &spread{Store: store, node: n, settled: store.Changed(), reached: map[uint64]int64{}, slow: map[uint64]bool{}, rises: make(chan struct{})}
+	return &spread{Store: store, node: n, read: store.Changed(), reached: map[uint64]int64{}, slow: map[uint64]bool{}, rises: make(chan struct{})}
 }
 
 // newestTime is how long a node may not have known whether its metadata are the newest, until nothing is answered by them.
@@ -68,6 +69,8 @@ func (s *spread) Spread(ctx context.Context, revision int64, certain bool) error
 		s.settle(revision)
 	case !certain: // not for longer than a silent node may route by an older picture
 		_ = s.within(ctx, revision, rights.Lasts)
+	case revision <= s.read:
+		return s.tryToSettle(ctx, s.read)
 	default:
 		err := s.certainly(ctx, revision)
 		if errors.Is(err, rights.ErrUnknown) {
@@ -101,8 +104,18 @@ const settleAllTime = 2 * rights.Lasts
 func (s *spread) settleAll(ctx context.Context) {
 	if revision := s.Changed(); revision > s.settle(0) && s.node.current.on() && s.settling.TryLock() {
 		defer s.settling.Unlock()
-		_ = s.within(ctx, revision, settleAllTime) // it is tried again
+		_ = s.tryToSettle(ctx, revision) // it is tried again
 	}
+}
+
+// tryToSettle spreads a revision that is not before read. If too many nodes do not answer, it is taken for granted that they have what was read:
+// else the first node of a stopped cluster could not load its definitions. The error is for a ctx that has ended before that.
+func (s *spread) tryToSettle(ctx context.Context, revision int64) error {
+	if err := s.within(ctx, revision, settleAllTime); err != nil && ctx.Err() != nil {
+		return err
+	}
+	s.settle(s.read)
+	return nil
 }
 
 // settle notes that all nodes have a revision, and gives the newest of which that is known.
