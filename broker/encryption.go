@@ -71,6 +71,12 @@ func (b *Broker) keepWrapped() {
 // Rewrap wraps the keys of all vhosts with the newest master key, until the service does not answer. Unless it gives an error, which it
 // logs too, no older master key is needed any more. Any goroutine may call it.
 func (b *Broker) Rewrap() (failed error) {
+	if err := b.editor.CatchUp(b.running); err != nil {
+		failed = fmt.Errorf("other nodes may have wrapped keys with the old master key: %w", err)
+		if b.running.Err() == nil {
+			b.config.Logger.Warn().Err(err).Msg("the keys of some vhosts may stay as they are wrapped")
+		}
+	}
 	for v := range b.editor.Catalog().VHosts {
 		if !v.Encrypted() {
 			continue
