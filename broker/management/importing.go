@@ -328,12 +328,12 @@ func (q *request) cutKey(settings any, name string) {
 // importQueue leaves a queue that is there as it is, and those alone that only the broker names.
 func (q *request) importQueue(o api.Object, w []string) error {
 	q.Catalog = q.Editor.Catalog()
-	if v := q.Catalog.VHost(w[0]); v == nil {
+	if q.Catalog.VHost(w[0]) == nil {
 		return topology.ErrNoVHost
 	} else if strings.HasPrefix(w[1], "amq.") {
 		return nil
-	} else if have := v.Queue(w[1]); have != nil {
-		return q.Editor.AwaitSpread(q.Context(), have)
+	} else if has, err := q.Editor.HasQueue(q.Context(), w[0], w[1]); has || err != nil {
+		return err
 	}
 	if w[1] == "" { // each import would make another
 		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")
@@ -360,10 +360,12 @@ func lasting(o api.Object) {
 // importExchange does the same for exchanges.
 func (q *request) importExchange(o api.Object, w []string) error {
 	q.Catalog = q.Editor.Catalog()
-	if v := q.Catalog.VHost(w[0]); v == nil {
+	if q.Catalog.VHost(w[0]) == nil {
 		return topology.ErrNoVHost
-	} else if v.Exchange(w[1]) != nil || strings.HasPrefix(w[1], "amq.") {
+	} else if strings.HasPrefix(w[1], "amq.") {
 		return nil
+	} else if has, err := q.Editor.HasExchange(q.Context(), w[0], w[1]); has || err != nil {
+		return err
 	}
 	if o["type"] == nil {
 		return protocol.PreconditionFailed("invalid exchange type 'undefined'")

@@ -35,6 +35,7 @@ type world struct {
 	*Server
 	groups *groups
 	disk   *disk
+	etcd   *etcd
 	env    *session.Env
 	now    atomic.Int64
 	live   sync.WaitGroup
@@ -63,10 +64,10 @@ const started = 1_700_000_000_000
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	w := &world{t: t, groups: &groups{}}
+	w := &world{t: t, groups: &groups{}, etcd: &etcd{Store: meta.NewMemory(nil, 0)}}
 	w.now.Store(started)
 	clock := w.now.Load
-	editor, err := topology.Open(context.Background(), meta.NewMemory(nil, 0), topology.Options{
+	editor, err := topology.Open(context.Background(), w.etcd, topology.Options{
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 }, Forbidden: check.Forbidden(nil),
 	})
 	w.must(err)

@@ -51,6 +51,8 @@ func (d *doubts) first(guards []meta.Guard) *meta.Guard {
 	return nil
 }
 
+func (d *doubts) has(key string) bool { return d.first([]meta.Guard{{Key: key}}) != nil }
+
 func (d *doubts) add(ops []meta.Op) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -123,3 +123,25 @@ func TestADeletionThatWasGivenUpInItsBatch(t *testing.T) {
 		}
 	})
 }
+
+// TestAPolicyThatALateDeletionRemovesIsImportedAgain beside one that is new, for which the store is written anyway.
+func TestAPolicyThatALateDeletionRemovesIsImportedAgain(t *testing.T) {
+	inCluster(t, func(w *world, store *etcdLike) {
+		w.must(importLimit(w))
+		late := w.giveUp(store, clearPolicy("old"))
+		store.before = func(meta.Txn) error {
+			store.before = nil
+			_, err := store.Memory.Commit(ctx, late, nil)
+			return err
+		}
+		var planned []PlannedPolicy
+		for _, name := range []string{"old", "new"} {
+			p, err := w.PlanPolicy("/", name, false, limitWish)
+			w.must(err)
+			planned = append(planned, p)
+		}
+		if w.must(w.PutPolicies(ctx, planned)); w.vhost().policy(false, "old") == nil {
+			t.Error("the policy was imported, and is gone")
+		}
+	})
+}

@@ -106,7 +106,7 @@ func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []Plan
 		for i, p := range planned {
 			switch have := v.policy(p.operator, p.name); {
 			case last[p.key()] != i:
-			case have.says(&p.record):
+			case have.says(&p.record) && !e.doubts.has(p.key()):
 				found.Guards = append(found.Guards, meta.Guard{Key: p.key(), Revision: have.Revision})
 			default:
 				txn.Ops = append(txn.Ops, p.op())

@@ -64,6 +64,39 @@ func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 	return nil
 }
 
+// HasQueue tells whether a queue is there, as surely as its declaration would, and whatever it is like.
+func (e *Editor) HasQueue(ctx context.Context, vhost, name string) (bool, error) {
+	return e.has(ctx, func(c *Catalog) meta.Txn {
+		if q := c.VHost(vhost).Queue(name); q != nil {
+			return there(key(sectionQueue, vhost, name), q.Revision)
+		}
+		return meta.Txn{}
+	})
+}
+
+// HasExchange is HasQueue for an exchange.
+func (e *Editor) HasExchange(ctx context.Context, vhost, name string) (bool, error) {
+	return e.has(ctx, func(c *Catalog) meta.Txn {
+		if x := c.VHost(vhost).Exchange(name); x != nil && !c.leaves(x) {
+			return there(x.key(), x.Revision)
+		}
+		return meta.Txn{}
+	})
+}
+
+// has tells whether find gives the plan for something that is there.
+func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found bool, err error) {
+	if len(find(e.Catalog()).Guards) == 0 {
+		return false, nil
+	}
+	err = e.editInLine(ctx, nil, func(c *Catalog) (meta.Txn, error) {
+		txn := find(c)
+		found = len(txn.Guards) > 0
+		return txn, nil
+	})
+	return found, err
+}
+
 // savesMessages tells whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
 // policy drops. None is for anything else that is removed.
 func savesMessages(ops []meta.Op) bool {
