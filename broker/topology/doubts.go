@@ -13,7 +13,7 @@ import (
 // Catalog has them, and nothing would be sent that shuts the change out: a queue would be declared, and then deleted with its messages.
 // So what such a change touches is said to be there only after the store has confirmed it.
 
-// doubts are the keys that this node's transactions without an answer delete, and the policies that they write.
+// doubts are the keys that this node's transactions without an answer delete, and the policies, users and permissions that they write.
 type doubts struct {
 	mu   sync.Mutex
 	keys map[string]bool
@@ -60,7 +60,7 @@ func (d *doubts) add(ops []meta.Op) {
 		d.keys = map[string]bool{}
 	}
 	for _, op := range ops {
-		if op.Delete || isPolicy(op.Key) {
+		if section, _ := splitKey(op.Key); op.Delete || isPolicy(op.Key) || section == sectionUser || section == sectionPermission {
 			d.keys[op.Key] = true
 		}
 	}

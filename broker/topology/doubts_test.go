@@ -44,6 +44,13 @@ func clearPolicy(name string) func(*world) error {
 	}
 }
 
+func putUser(name string) func(*world) error {
+	return func(w *world) error {
+		_, err := w.PutUser(ctx, name, func(*UserRecord) error { return nil })
+		return err
+	}
+}
+
 func bindQueue(w *world) error { return w.Bind(ctx, to("x", "q", "1"), &actor{}, nil) }
 
 func deleteQueue(w *world) error { return w.DeleteQueue(ctx, "/", "q", 0, nil) }
@@ -59,6 +66,11 @@ var takenBack = map[string]struct{ change, back func(*world) error }{
 	},
 	"a new policy":     {putLimit, clearPolicy("new")},
 	"a cleared policy": {clearPolicy("old"), importLimit},
+	"a new user":       {putUser("new"), func(w *world) error { _, err := w.DeleteUser(ctx, "new"); return err }},
+	"a new permission": {
+		func(w *world) error { _, err := w.PutPermission(ctx, "/", "old", ".*", ".*", ".*"); return err },
+		func(w *world) error { _, err := w.DeletePermission(ctx, "/", "old"); return err },
+	},
 }
 
 // TestWhatAnUnansweredChangeMayUndoIsNotSaidToHold while the store is away: it may still make the change, or have made it.
@@ -66,7 +78,7 @@ func TestWhatAnUnansweredChangeMayUndoIsNotSaidToHold(t *testing.T) {
 	for what, scene := range takenBack {
 		t.Run(what, func(t *testing.T) {
 			inCluster(t, func(w *world, store *etcdLike) {
-				w.must(errors.Join(w.subscribe("x")("q"), w.subscribe("amq.fanout")("other"), importLimit(w)))
+				w.must(errors.Join(w.subscribe("x")("q"), w.subscribe("amq.fanout")("other"), importLimit(w), putUser("old")(w)))
 				w.giveUp(store, scene.change)
 				if scene.back(w) == nil {
 					t.Error("it was answered while the store may still undo it")

@@ -376,7 +376,7 @@ func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog)
 		} else if savesMessages(txn.Ops) { // it may have been removed a moment ago
 			return missing(c, k), nil
 		}
-		return meta.Txn{}, nil
+		return notThere(k), nil
 	})
 	return existed, err
 }

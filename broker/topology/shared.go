@@ -36,7 +36,10 @@ func there(key string, revision int64) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key, Revision: revision}}}
 }
 
-// missing is the plan of somebody who wants a pair gone that c lacks. Its newest change may have removed it.
+// notThere is the plan of somebody who wants a pair gone that is not there.
+func notThere(key string) meta.Txn { return there(key, 0) }
+
+// missing is notThere where all nodes have to know it. The newest change of c may have removed the pair.
 func missing(c *Catalog, key string) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key}, {Revision: c.Newest}}}
 }
