@@ -9,13 +9,15 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
+// forbid takes from all connections the right to read.
+func forbid(n *node) {
+	n.env.Registry.Each(func(s *Session) {
+		s.writer.box.order(func(w *writer) { w.cancelForbidden(func(string) bool { return false }) })
+	})
+}
+
 // TestAConsumerThatTheBrokerCancelsWithoutALeader leaves its queue when there is one. Else it would be given messages that nobody gets.
 func TestAConsumerThatTheBrokerCancelsWithoutALeader(t *testing.T) {
-	forbid := func(n *node) {
-		n.env.Registry.Each(func(s *Session) {
-			s.writer.box.order(func(w *writer) { w.cancelForbidden(func(string) bool { return false }) })
-		})
-	}
 	for name, c := range map[string]struct {
 		noAck  bool
 		cancel func(*node)
@@ -44,5 +46,37 @@ func TestAConsumerThatTheBrokerCancelsWithoutALeader(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestAConsumerThatIsForbiddenAsItBegins is refused, or cancelled behind its consume-ok. It must not be attached without anybody to deliver to.
+func TestAConsumerThatIsForbiddenAsItBegins(t *testing.T) {
+	for _, noAck := range []bool{false, true} {
+		for _, asksAgain := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0, field("capabilities", protocol.Table{field("consumer_cancel_notify", true)}))
+				if asksAgain {
+					n.deaf = time.Second
+				}
+				p.fill("q", 0)
+				n.hold()
+				p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: noAck})
+				synctest.Wait()
+				forbid(n)
+				synctest.Wait()
+				n.lift()
+				if !asksAgain {
+					want[*protocol.BasicConsumeOk](p)
+					want[*protocol.BasicCancel](p)
+				} else if m := want[*protocol.ChannelClose](p); m.ReplyCode != protocol.CodeAccessRefused {
+					t.Errorf("%+v", m)
+				}
+				time.Sleep(time.Minute)
+				if n.put("q", 1, nil); n.ready("q") != 1 {
+					t.Errorf("no-ack %v, asks again %v: the message is not ready", noAck, asksAgain)
+				}
+			})
+		}
 	}
 }

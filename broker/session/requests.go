@@ -77,6 +77,11 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 		w.dropConsumer(c)
 		return
 	}
+	if c.forbidden {
+		w.dropConsumer(c)
+		w.refuseMethod(o, protocol.AccessRefused("read access to queue '%s' in vhost '%s' refused for user '%s'", c.name, w.vhost, w.principal.Name()), protocol.BasicConsumeID)
+		return
+	}
 	request := w.request(func(e group.Event) {
 		again := func(w *writer) { w.attach(o, c, wish, since) }
 		if w.unheard(o, c.queue, &e, since, again) || w.outwaitConsumer(wish, e.Outcome, since, again) {
@@ -110,10 +115,14 @@ func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 
 func (w *writer) attached(o *writerChannel, c *consumer, wish *consumerWish, outcome queue.Outcome) {
 	if outcome == queue.Done {
+		c.attached = true
 		w.tellConsumer(c, wish)
 		if !wish.NoWait {
 			w.replyOn(o, &protocol.BasicConsumeOk{ConsumerTag: c.tag})
 			w.holdBack(o, c)
+		}
+		if c.forbidden && c.reads() {
+			w.revoke(c)
 		}
 		return
 	}

@@ -76,15 +76,23 @@ func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 // stays theirs.
 func (w *writer) cancelForbidden(may func(queue string) bool) {
 	for _, c := range w.consumers {
-		if !c.reads() || may(c.name) {
-			continue
+		switch {
+		case !c.reads() || may(c.name):
+		case c.attached:
+			w.revoke(c)
+		default:
+			c.forbidden = true
 		}
-		w.logger.Warn().Str("user", w.principal.Name()).Str("queue", c.name).Str("consumer", c.tag).Msg("a consumer is cancelled: its user may no longer read the queue")
-		delete(c.outlet.consumers, c.tag)
-		w.tellConsumerGone(c)
-		w.mark(c.outlet)
-		w.stopDelivering(c)
 	}
+}
+
+// revoke cancels such a consumer.
+func (w *writer) revoke(c *consumer) {
+	w.logger.Warn().Str("user", w.principal.Name()).Str("queue", c.name).Str("consumer", c.tag).Msg("a consumer is cancelled: its user may no longer read the queue")
+	delete(c.outlet.consumers, c.tag)
+	w.tellConsumerGone(c)
+	w.mark(c.outlet)
+	w.stopDelivering(c)
 }
 
 // reads tells whether the consumer is there to get messages.

@@ -67,6 +67,8 @@ type consumer struct {
 	granted   time.Time // when it was last granted any
 	creditDue bool      // half of the window has left: more is granted at the end of the round
 	seen      uint64    // number of the last message that was sent to the client
+	attached  bool      // its queue has said that it has it
+	forbidden bool      // before that, its user lost the right to read
 	gone      bool
 	withdrawn bool // all behind seen has gone back to its queue
 
