@@ -82,3 +82,30 @@ func TestAGetOkThatWaitsHasNoTagYet(t *testing.T) {
 		}
 	})
 }
+
+// TestWhatWaitsBehindAnAnswerIsNotLost with no-ack: if the client closes before it could be sent, it is in its queue.
+func TestWhatWaitsBehindAnAnswerIsNotLost(t *testing.T) {
+	for _, take := range []protocol.Method{&protocol.BasicConsume{Queue: "q", NoAck: true}, &protocol.BasicGet{Queue: "q", NoAck: true}} {
+		for channel, closing := range []protocol.Method{&protocol.ConnectionClose{}, &protocol.ChannelClose{}} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.fill("q", 1)
+				n.slow.Store(true)
+				p.send(1, slowRequest, take)
+				synctest.Wait()
+				p.send(uint16(channel), closing)
+				time.AfterFunc(2*syncTime, func() { p.conn.Close() })
+				got := 0
+				for f, ok := p.frame(); ok; f, ok = p.frame() {
+					if f.Type == protocol.FrameHeader {
+						got++
+					}
+				}
+				if synctest.Wait(); got+n.ready("q") != 1 {
+					t.Errorf("%T, %T: %d messages have come, and %d are ready", take, closing, got, n.ready("q"))
+				}
+			})
+		}
+	}
+}

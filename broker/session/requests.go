@@ -57,7 +57,7 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
-	c.forgotten = c.noAck && !w.keeps(wish.queue, w.paces(c))
+	c.forgotten = c.noAck && !w.keeps(wish.queue, w.paces(c) || len(o.slots) > 0)
 	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
@@ -65,9 +65,9 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 }
 
 // keeps tells whether a queue is to keep what is on its way to a client that acknowledges nothing: where a leader may change, a key may be
-// missing, or a limit holds deliveries back.
-func (w *writer) keeps(q *topology.Queue, paced bool) bool {
-	return !w.env.old() && (w.keys != nil || paced || w.env.Replicated && q.Lasting())
+// missing, or deliveries are held back, by a limit or behind answers that were promised before.
+func (w *writer) keeps(q *topology.Queue, held bool) bool {
+	return !w.env.old() && (w.keys != nil || held || w.env.Replicated && q.Lasting())
 }
 
 // attach asks the group for what basic.consume wants since a while.
@@ -205,7 +205,7 @@ func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 		return
 	}
 	c := w.newConsumer(o, q)
-	c.getter, c.noAck, c.forgotten = true, noAck, noAck && !w.keeps(q, false)
+	c.getter, c.noAck, c.forgotten = true, noAck, noAck && !w.keeps(q, len(o.slots) > 0)
 	w.next(o, c, time.Now())
 }
 
