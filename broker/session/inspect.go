@@ -98,7 +98,7 @@ func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal
 	if headers, ok := properties.Headers(); ok {
 		if hasDuplicates(headers) {
 			headers = dropDuplicates(headers)
-			m.Props = protocol.AppendWithHeaders(nil, properties, headers)
+			m.Props = protocol.AppendWithHeaders(nil, protocol.Properties(m.Props), headers)
 		}
 		r.readHeaders(headers, m)
 		if more, refusal = senderKeys(headers, m); refusal != nil {

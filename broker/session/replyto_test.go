@@ -65,3 +65,26 @@ func TestDirectRepliesAreHeldToTheRatesOfPublishing(t *testing.T) {
 		})
 	}
 }
+
+// TestAHeaderThatComesTwiceUndoesNothing of what else is changed in the properties: the request could not be answered.
+func TestAHeaderThatComesTwiceUndoesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSilentNode(t).pipe(0)
+		p.fill("q", 0)
+		p.send(1, &protocol.BasicConsume{Queue: topology.DirectReplyTo, NoAck: true})
+		want[*protocol.BasicConsumeOk](p)
+		sent := protocol.PropertyList{
+			Present: protocol.FlagHeaders | protocol.FlagReplyTo | protocol.FlagExpiration,
+			Headers: protocol.Table{field("h", "1"), field("h", "2")}.Raw(), ReplyTo: topology.DirectReplyTo, Expiration: "+1000",
+		}
+		p.write(protocol.AppendContent(protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{RoutingKey: []byte("q")}), 1, sent.Append(nil), nil, 131072))
+		p.send(1, &protocol.BasicGet{Queue: "q"})
+		want[*protocol.BasicGetOk](p)
+		f, _ := p.frame()
+		header, _ := protocol.ParseContentHeader(f.Payload)
+		got := protocol.Properties(header.Properties).Decode()
+		if !strings.HasPrefix(got.ReplyTo, replyPrefix) || got.Expiration != "1000" || len(got.Headers.Decode()) != 1 {
+			t.Errorf("%+v", got)
+		}
+	})
+}
