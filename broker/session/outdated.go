@@ -26,7 +26,14 @@ func (r *reader) catchUp() bool {
 
 // ownQueue tells whether a message goes to an exclusive queue of this node and nowhere else, whatever is declared elsewhere.
 func (r *reader) ownQueue(c *channel) bool {
-	return len(c.content.Exchange) == 0 && r.exclusiveHere(r.queue(string(c.content.RoutingKey)))
+	ct := &c.content
+	if len(ct.Exchange) > 0 || !r.exclusiveHere(r.queue(string(ct.RoutingKey))) {
+		return false
+	}
+	headers, _ := ct.properties.Headers()
+	_, copied := headers.Lookup("CC")
+	_, hidden := headers.Lookup("BCC")
+	return !copied && !hidden
 }
 
 // exclusiveHere tells whether a queue, which may be nil, is an exclusive one of this node.

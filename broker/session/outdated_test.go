@@ -90,3 +90,29 @@ func TestWhatAClientHasAbandonedIsNotDone(t *testing.T) {
 		})
 	}
 }
+
+// TestACopyOfAMessageForAnExclusiveQueue may be for a queue that was declared elsewhere: only the message alone is routed without a look.
+func TestACopyOfAMessageForAnExclusiveQueue(t *testing.T) {
+	for _, header := range []string{"CC", "BCC"} {
+		n := newNode(t)
+		var elsewhere atomic.Bool
+		n.env.MayRoute = func(<-chan struct{}) bool {
+			if elsewhere.Load() {
+				n.declareLate()
+			}
+			return true
+		}
+		ch := n.channel()
+		own, err := ch.QueueDeclare("", false, false, true, false, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		elsewhere.Store(true)
+		if err := ch.PublishWithContext(t.Context(), "", own.Name, false, false, amqp.Publishing{Headers: amqp.Table{header: []any{"late"}}}); err != nil {
+			t.Fatal(err)
+		}
+		if _, there, err := ch.Get("late", true); !there {
+			t.Errorf("the copy by %s is lost: %v", header, err)
+		}
+	}
+}
