@@ -65,6 +65,15 @@ type Index interface {
 	ByKey() bool
 }
 
+// PicksOne tells whether an index selects one target for a message, however many routing keys that has.
+func PicksOne(x Index) bool {
+	switch x.(type) {
+	case *consistentHash, *modulusHash, *random:
+		return true
+	}
+	return false
+}
+
 // Kind is an exchange type.
 type Kind struct {
 	Name        string

@@ -107,7 +107,7 @@ func (w *walk) visit(x *topology.Exchange) {
 		return
 	}
 	w.match(x, &w.m.Message)
-	if len(w.m.More) > 0 {
+	if len(w.m.More) > 0 && !matching.PicksOne(x.Index) {
 		more := w.m.Message
 		for _, more.Key = range w.m.More {
 			w.match(x, &more)

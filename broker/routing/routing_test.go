@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/matching"
@@ -341,5 +342,22 @@ func BenchmarkFind(b *testing.B) {
 				w.route("x", nil, "k")
 			}
 		})
+	}
+}
+
+// TestAnExchangeThatPicksOneLooksAtNoFurtherKeys: as in RabbitMQ the message goes to one queue, that of its own key.
+func TestAnExchangeThatPicksOneLooksAtNoFurtherKeys(t *testing.T) {
+	keys := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+	for kind, key := range map[string]string{"x-consistent-hash": "1", "x-modulus-hash": "", "x-random": "", "x-local-random": ""} {
+		w := newWorld(t)
+		w.queue(keys...)
+		w.exchange("x", kind, "")
+		for _, name := range keys {
+			w.bind("x", name, key, false)
+		}
+		got := w.queues(w.route("x", nil, keys...))
+		if alone := w.route("x", nil, keys[0]); len(got) != 1 || alone.Kept && !slices.Equal(got, w.queues(alone)) {
+			t.Errorf("%s routes to %q", kind, got)
+		}
 	}
 }
