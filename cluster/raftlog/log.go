@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -262,9 +261,6 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 		return l.recent[i-l.recentFirst()].GetTerm(), nil
 	}
 	e, err := l.entries.Get(i)
-	if errors.Is(err, pebble.ErrNotFound) {
-		err = fmt.Errorf("%w: %w", entries.ErrDamaged, err)
-	}
 	return e.Term, l.missing(i, err)
 }
 

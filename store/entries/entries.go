@@ -45,6 +45,9 @@ const entryHead = 9
 // ErrDamaged is store.ErrDamaged: it is returned, wrapped, for stored bytes that are not what was written.
 var ErrDamaged = store.ErrDamaged
 
+// errAbsent is returned, wrapped, for an entry that is not there. To whoever needs it that is damage: a restored backup lacks what it could not read.
+var errAbsent = fmt.Errorf("%w: %w", ErrDamaged, pebble.ErrNotFound)
+
 // Footprint is what an entry with so many bytes of data takes on disk.
 func Footprint(data int) int { return keys.EntrySize + entryHead + data }
 
@@ -191,7 +194,7 @@ func (s *Store) Get(index uint64) (Entry, error) {
 		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, err)
 	}
 	if !ok {
-		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, pebble.ErrNotFound)
+		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, errAbsent)
 	}
 	return parse(key, value)
 }

@@ -121,7 +121,7 @@ func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
 func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
 	key := s.generation.Entry(nil, index)
 	if !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
-		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), pebble.ErrNotFound))
+		return Entry{}, fmt.Errorf("group %d, entry %d: %w", s.group, index, cmp.Or(store.Explain(it.Error()), errAbsent))
 	}
 	e, _, err := entryAt(it)
 	if err != nil {
