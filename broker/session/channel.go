@@ -188,7 +188,16 @@ func (r *reader) unpark(c *channel) {
 	}
 }
 
-// waitResumed blocks until some channel may go on, when too much is kept to read on.
+// waitKept is waitResumed when too much is kept to read on. A client that a limit holds back may be unable to read or send; others wait for the writer.
+func (r *reader) waitKept() (resumed bool) {
+	if r.rested {
+		return r.waitResumed()
+	}
+	r.awaitWriter(func() { resumed = r.waitResumed() })
+	return resumed
+}
+
+// waitResumed blocks until some channel may go on.
 func (r *reader) waitResumed() bool {
 	r.mu.Lock()
 	for len(r.resumed) == 0 && !r.over {

@@ -99,11 +99,15 @@ func (b *mailbox) orderWith(do func(*writer), bytes int) {
 	b.signal()
 }
 
-// post posts the reader's orders, and waits while the writer has too much to do.
-func (b *mailbox) post(orders []order) {
+// post posts the reader's orders. While the writer has too much to do it waits, within await.
+func (b *mailbox) post(orders []order, await func(wait func())) {
 	b.mu.Lock()
-	for b.full() && !b.closed {
-		b.less.Wait()
+	if b.full() {
+		await(func() {
+			for b.full() && !b.closed {
+				b.less.Wait()
+			}
+		})
 	}
 	b.orders = append(b.orders, orders...)
 	for i := range orders {

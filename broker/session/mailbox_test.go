@@ -44,7 +44,7 @@ func TestAFullMailboxHoldsItsReaderBack(t *testing.T) {
 			var done sync.WaitGroup
 			posted := make(chan struct{})
 			done.Go(func() {
-				b.post([]order{{do: nothing}})
+				b.post([]order{{do: nothing}}, func(wait func()) { wait() })
 				close(posted)
 			})
 			select {

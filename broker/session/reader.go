@@ -169,7 +169,7 @@ func (r *reader) handIn() error {
 // endBurst posts the orders gathered so far.
 func (r *reader) endBurst() {
 	r.closeAcks()
-	r.writer.box.post(r.orders)
+	r.writer.box.post(r.orders, r.awaitWriter)
 	clear(r.orders)
 	r.orders = r.orders[:0]
 }
@@ -197,10 +197,12 @@ func (r *reader) settle() {
 	done := make(chan struct{})
 	r.order(func(w *writer) { w.flush(); close(done) })
 	r.endBurst()
-	select {
-	case <-done:
-	case <-r.torn:
-	}
+	r.awaitWriter(func() {
+		select {
+		case <-done:
+		case <-r.torn:
+		}
+	})
 }
 
 // before hands in what was published so far, so that a command given now comes behind it.
@@ -212,15 +214,12 @@ func (r *reader) before(do func(*writer)) {
 	r.order(do)
 }
 
-// silentIntervals is after how many heartbeat intervals without a byte a client is given up.
-const silentIntervals = 3
-
 // more reads further bytes. A deadline that was only moved to wake the reader is no error. What counts as silence is only the time
 // in which the broker has listened, and whatever the client waits for.
 func (r *reader) more() error {
 	for {
 		for (r.kept > keptMax || r.rested && r.kept > restingMax) && !r.closing.Load() { // a frame that was kept may be refused
-			if !r.waitResumed() {
+			if !r.waitKept() {
 				return errInterrupted
 			}
 		}
@@ -262,16 +261,6 @@ func (r *reader) more() error {
 func (r *reader) refuseStalled() {
 	r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
 	r.endBurst()
-}
-
-// silentTooLong counts the time since began as silence, and tells whether the client is given up for that.
-func (r *reader) silentTooLong(began time.Time) bool {
-	r.silence += time.Since(began)
-	if r.heartbeat == 0 || r.silence < silentIntervals*r.heartbeat {
-		return false
-	}
-	r.logger.Warn().Dur("heartbeat", r.heartbeat).Msg("missed heartbeats from client")
-	return true
 }
 
 // armDeadline says until when something must come. It is early by a part of an interval at most: then it is set anew.

@@ -80,6 +80,8 @@ type Env struct {
 	MayRoute func(stop <-chan struct{}) bool
 	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
 	Abandoned func(net.Conn) bool
+	// Unread is how many bytes of a connection have arrived and are not read yet. Nil: that is not known.
+	Unread func(net.Conn) int
 }
 
 // old is Old, with its default.

@@ -1,6 +1,11 @@
 package session
 
 import (
+	"bytes"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,4 +80,55 @@ func TestASessionThatCannotEndIsIdle(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAFrozenClientIsGivenUpWhileItsRequestsWait for the writer, which waits for that client. One that still sends or reads is not.
+func TestAFrozenClientIsGivenUpWhileItsRequestsWait(t *testing.T) {
+	times := func(n int, m protocol.Method) []byte { return bytes.Repeat(protocol.AppendMethodFrame(nil, 1, m), n) }
+	for what, frames := range map[string][]byte{
+		"a declaration": append(times(1, &protocol.BasicReject{DeliveryTag: 1, Requeue: true}), times(1, &protocol.QueueDeclare{Queue: "q", Passive: true})...),
+		"many requests": times(20*ordersMax, &protocol.ChannelFlow{Active: true}),
+		"much behind basic.get": append(times(1, &protocol.BasicGet{Queue: "q"}),
+			times(keptMax/100, &protocol.BasicCancel{ConsumerTag: strings.Repeat("x", 200), NoWait: true})...),
+	} {
+		for _, client := range []string{"is frozen", "sends", "reads"} {
+			t.Run(what+" and the client "+client, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newSilentNode(t)
+					n.holdUp(client, frames)
+					wantOpen, wantReady := 1, 0
+					if client == "is frozen" {
+						wantOpen, wantReady = 0, 1
+					}
+					if open, ready := n.connections(), n.ready("q"); open != wantOpen || ready != wantReady {
+						t.Errorf("%d connections are open, and %d messages ready", open, ready)
+					}
+				})
+			})
+		}
+	}
+}
+
+// holdUp is a consumer that leaves its long delivery unread, sends frames, and then does one thing for five heartbeat intervals.
+func (n *node) holdUp(does string, frames []byte) {
+	const interval = 2 * time.Second
+	var unread atomic.Int64
+	n.env.Unread = func(net.Conn) int { return int(unread.Load()) }
+	p := n.pipe(uint16(interval / time.Second))
+	p.fill("q", 0)
+	p.write(publishesTo("q", 1, 1, 4<<20))
+	p.send(1, &protocol.BasicConsume{Queue: "q"})
+	want[*protocol.BasicConsumeOk](p)
+	synctest.Wait()
+	go func() { _, _ = p.conn.Write(frames) }() // it ends with the connection
+	for range 5 {
+		time.Sleep(interval)
+		switch does {
+		case "sends":
+			unread.Add(int64(len(protocol.AppendHeartbeat(nil))))
+		case "reads":
+			_, _ = io.CopyN(io.Discard, p.conn, 200<<10) // if it is cut, the caller sees that
+		}
+	}
+	synctest.Wait()
 }

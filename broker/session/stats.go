@@ -19,6 +19,7 @@ type traffic struct {
 	net.Conn
 	in, out       atomic.Uint64 // bytes
 	reads, writes atomic.Uint64
+	writing       atomic.Bool
 }
 
 // Read implements net.Conn.
@@ -31,10 +32,16 @@ func (t *traffic) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (t *traffic) Write(b []byte) (int, error) {
+	t.writing.Store(true)
 	n, err := t.Conn.Write(b)
-	t.out.Add(uint64(n))
-	t.writes.Add(1)
+	t.wrote(int64(n))
 	return n, err
+}
+
+func (t *traffic) wrote(bytes int64) {
+	t.out.Add(uint64(bytes))
+	t.writes.Add(1)
+	t.writing.Store(false)
 }
 
 // gathers tells whether writeAll takes one system call.
@@ -43,12 +50,19 @@ func (t *traffic) gathers() bool {
 	return plain
 }
 
+// partsMax is how many parts are one write: eight frames and what follows them. That a slow client gets on with a long body shows only between writes.
+const partsMax = 17
+
 // writeAll writes several parts.
 func (t *traffic) writeAll(parts net.Buffers) error {
-	n, err := parts.WriteTo(t.Conn)
-	t.out.Add(uint64(n))
-	t.writes.Add(1)
-	return err
+	for some := range slices.Chunk(parts, partsMax) {
+		t.writing.Store(true)
+		n, err := some.WriteTo(t.Conn)
+		if t.wrote(n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // tally is what others may see of a channel. Each half adds its counts at the end of a round.

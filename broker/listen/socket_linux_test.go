@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestHungUpIsSeenBeforeAllIsRead, also behind TLS and a proxy.
-func TestHungUpIsSeenBeforeAllIsRead(t *testing.T) {
+// TestASocketShowsWhatIsNotReadYet, bytes and their end, also behind TLS and a proxy.
+func TestASocketShowsWhatIsNotReadYet(t *testing.T) {
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s")) // on which a close arrives at once
 	if err != nil {
 		t.Fatal(err)
@@ -27,6 +27,9 @@ func TestHungUpIsSeenBeforeAllIsRead(t *testing.T) {
 	conn := &vouched{Conn: tls.Server(&waiting{Conn: &proxied{Conn: socket}}, nil)}
 	if _, err := io.WriteString(client, "request"); err != nil || HungUp(conn) {
 		t.Errorf("a client that waits has hung up: %v", err)
+	}
+	if n := Unread(conn); n != len("request") {
+		t.Errorf("%d bytes wait to be read", n)
 	}
 	if err := client.Close(); err != nil || !HungUp(conn) {
 		t.Errorf("a client that has left is there: %v", err)

@@ -1,0 +1,39 @@
+package listen
+
+import (
+	"errors"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// HungUp tells whether the other end has closed a connection, though not everything that it has sent may be read yet. Without a socket the answer is no.
+func HungUp(conn net.Conn) (closed bool) {
+	withSocket(conn, func(fd uintptr) {
+		asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
+			_, err = unix.Poll(asked, 0)
+		}
+		closed = asked[0].Revents != 0
+	})
+	return closed
+}
+
+// Unread is how many bytes have arrived on a connection and wait to be read; 0 without a socket.
+func Unread(conn net.Conn) (bytes int) {
+	withSocket(conn, func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	return bytes
+}
+
+// withSocket calls do with the socket of a connection, if it has one that is open. A connection that wraps another says which by a method NetConn.
+func withSocket(conn net.Conn, do func(fd uintptr)) {
+	switch c := conn.(type) {
+	case interface{ NetConn() net.Conn }:
+		withSocket(c.NetConn(), do)
+	case syscall.Conn:
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(do) // it fails if this end has closed
+		}
+	}
+}
