@@ -131,6 +131,9 @@ func (s *hashSource) of(m *Message) []byte {
 	switch {
 	case s.header != "":
 		value, _ := m.Headers.Lookup(s.header)
+		if n, isInteger := value.Int(); isInteger {
+			return integerKey(n)
+		}
 		return value.Data
 	case s.property == "correlation_id":
 		value, _ := m.Properties.CorrelationID()
@@ -145,6 +148,15 @@ func (s *hashSource) of(m *Message) []byte {
 		return nil
 	}
 	return []byte(m.Key)
+}
+
+// integerKey is a number in the width that most clients give it, whichever it came in.
+func integerKey(n int64) []byte {
+	key := binary.BigEndian.AppendUint64(nil, uint64(n))
+	if n == int64(int32(n)) {
+		return key[4:]
+	}
+	return key
 }
 
 func hash64(b []byte) uint64 {

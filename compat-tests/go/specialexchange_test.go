@@ -82,6 +82,27 @@ func TestConsistentHashOfAHeader(t *testing.T) {
 	equal(t, "the queue with all, and the one with none", [2]int{max(inA, inB), min(inA, inB)}, [2]int{20, 0})
 }
 
+// TestConsistentHashOfANumber, whose width is the choice of each client library. RabbitMQ 3.10 still told the widths apart.
+func TestConsistentHashOfANumber(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	x := c.pluginExchange("x-consistent-hash", amqp.Table{"hash-header": "customer"})
+	var queues []string
+	for range 16 {
+		queues = append(queues, c.boundQueue(x, "1"))
+	}
+	c.confirming()
+	for _, seven := range []any{int8(7), int16(7), int32(7), int64(7)} {
+		c.confirmed(x, "", "m", amqp.Table{"customer": seven})
+	}
+	most := 0
+	for _, q := range queues {
+		n, _ := c.counts(q)
+		most = max(most, n)
+	}
+	equal(t, "messages in one queue", most, 4)
+}
+
 func TestModulusHash(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
