@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"net"
 	"slices"
 
@@ -268,7 +269,7 @@ func withCounts(props []byte, e *group.Event) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()
 	counted := without(headers, "x-delivery-count", "x-acquired-count")
-	counted = protocol.AppendField(counted, "x-acquired-count", int64(max(e.Acquired, e.Deliveries)))
+	counted = protocol.AppendField(counted, "x-acquired-count", int64(cmp.Or(e.Acquired, e.Deliveries))) // a dead letter shows its failures until it comes back
 	if e.Deliveries > 0 {
 		counted = protocol.AppendField(counted, "x-delivery-count", int64(e.Deliveries))
 	}

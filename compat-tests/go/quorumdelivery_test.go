@@ -163,6 +163,24 @@ func TestConsumerTimeoutAsAnArgument(t *testing.T) {
 	wantRefusal(t, err, amqp.PreconditionFailed, "x-consumer-timeout", "of queue type rabbit_classic_queue")
 }
 
+// A dead letter keeps its failures, and shows them as acquisitions too. Once it has come back, only those of its new queue count.
+func TestTheCountsOfADeadLetter(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	c := connect(t)
+	dead := c.quorumQueue(nil)
+	q := c.quorumQueue(amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+	c.fill(q, "m")
+	c.must(c.get(q).Reject(true), "basic.reject")
+	c.must(c.get(q).Reject(false), "basic.reject")
+	deliveries := c.consumeWith(dead, "tag", false, nil)
+	for _, want := range [][2]any{{int64(2), int64(2)}, {int64(1), int64(3)}, {int64(2), int64(4)}} {
+		d := c.next(deliveries)
+		equal(t, "acquisitions and failures", [2]any{d.Headers["x-acquired-count"], d.Headers["x-delivery-count"]}, want)
+		c.must(d.Reject(true), "basic.reject")
+	}
+}
+
 // Where there is no consumer left to cancel, the channel is closed.
 func TestConsumerTimeoutWithoutAConsumer(t *testing.T) {
 	t.Parallel()
