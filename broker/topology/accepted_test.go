@@ -59,7 +59,7 @@ func TestPoliciesMaySetWhatQueuesRead(t *testing.T) {
 	}
 	for _, action := range limitActions {
 		definition[limitAction] = action
-		if fault := check.WrongDefinition(definition, true); fault != "" {
+		if fault := check.WrongDefinition(definition, true, nil); fault != "" {
 			t.Error(fault)
 		}
 	}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/store/meta"
 )
 
@@ -21,7 +22,7 @@ type VHostPolicy struct {
 
 // OperatorPolicy makes a record of an operator policy, or says why it cannot be.
 func OperatorPolicy(w PolicyWish) (PolicyRecord, error) {
-	record, refusal := w.check(true)
+	record, refusal := w.check(true, check.Forbidden(nil))
 	return record, orNil(refusal)
 }
 

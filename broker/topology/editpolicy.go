@@ -27,7 +27,7 @@ func (v *VHost) policy(operator bool, name string) *Policy {
 
 // PutPolicy makes or replaces a policy, or an operator policy. It applies to what is there as soon as this returns.
 func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish) (created bool, err error) {
-	record, refusal := w.check(operator)
+	record, refusal := w.check(operator, e.Forbidden)
 	if refusal != nil {
 		return false, refusal
 	}
@@ -50,7 +50,7 @@ type PlannedPolicy struct {
 
 // PlanPolicy refuses what PutPolicy would, and changes nothing.
 func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (PlannedPolicy, error) {
-	record, refusal := w.check(operator)
+	record, refusal := w.check(operator, e.Forbidden)
 	p := PlannedPolicy{vhost, name, operator, record}
 	if refusal != nil {
 		return p, refusal
@@ -73,7 +73,8 @@ func (p PlannedPolicy) op() meta.Op { return put(p.key(), &p.record, false) }
 // Places tells whether the policy says where new queues are to lie; see Queue.Copies and Queue.LeaderLocator.
 func (p PlannedPolicy) Places() bool {
 	definition := record[map[string]any](p.record.Definition)
-	return definition[targetGroupSize] != nil || definition[initialClusterSize] != nil || definition["queue-leader-locator"] == "client-local"
+	return definition[targetGroupSize] != nil || definition[initialClusterSize] != nil ||
+		definition["queue-leader-locator"] == "client-local" || definition["queue-master-locator"] == "client-local"
 }
 
 // PutPolicies makes or replaces policies, those of a vhost in one transaction: its queues never go by only some of them. A store that takes

@@ -54,18 +54,22 @@ func (p *Policy) Value(name string) any {
 }
 
 // LeaderLocator is how the leader of a queue that is about to be declared is chosen: what its arguments or its policy say, or
-// nothing.
+// nothing. The deprecated name counts where the other is absent.
 func (q *Queue) LeaderLocator(c *Catalog) string {
-	if said, ok := q.Table.Get("x-queue-leader-locator"); ok {
-		locator, _ := said.(string) // anything else was refused
-		return locator
+	var policy *Policy
+	if v := c.VHost(q.VHost); v != nil {
+		policy = first(v.policies, q.fits)
 	}
-	v := c.VHost(q.VHost)
-	if v == nil {
-		return ""
+	for _, name := range []string{"queue-leader-locator", "queue-master-locator"} {
+		if said, ok := q.Table.Get("x-" + name); ok {
+			locator, _ := said.(string) // anything else says nothing
+			return locator
+		}
+		if locator, ok := policy.text(name); ok {
+			return locator
+		}
 	}
-	locator, _ := first(v.policies, q.fits).text("queue-leader-locator") // "" is nothing
-	return locator
+	return ""
 }
 
 // text and number read a setting of that type.
@@ -98,10 +102,10 @@ var unsupported = map[string][]string{
 		"max-age", "stream-max-segment-size-bytes", "initial-cluster-size", "delivery-limit", "dead-letter-strategy",
 		"max-in-memory-length", "max-in-memory-bytes", "target-group-size",
 	},
-	"quorum": {"max-age", "stream-max-segment-size-bytes", "initial-cluster-size", "queue-mode"},
+	"quorum": {"max-age", "stream-max-segment-size-bytes", "initial-cluster-size", "queue-mode", "queue-master-locator"},
 	"stream": {
 		"message-ttl", "expires", "max-length", "overflow", "dead-letter-exchange", "dead-letter-routing-key",
-		"dead-letter-strategy", "delivery-limit", "max-in-memory-length", "max-in-memory-bytes", "queue-mode",
+		"dead-letter-strategy", "delivery-limit", "max-in-memory-length", "max-in-memory-bytes", "queue-mode", "queue-master-locator",
 		"target-group-size",
 	},
 }

@@ -3,12 +3,14 @@ package topology
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology/check"
 )
 
 // policy sets a policy; operator policies begin with "op".
@@ -84,6 +86,36 @@ func TestWhereAQueueIsLed(t *testing.T) {
 		if said[name] != want {
 			t.Errorf("%s: %q, want %q", name, said[name], want)
 		}
+	}
+}
+
+// TestTheMasterLocatorOfOldPolicies is taken where it is permitted. As in RabbitMQ, such a policy is for classic queues alone.
+func TestTheMasterLocatorOfOldPolicies(t *testing.T) {
+	said := map[string]string{}
+	w := newWorld(t, func(o *Options) {
+		o.Forbidden = check.Forbidden(map[string]bool{"queue_master_locator": true})
+		o.Place = func(c *Catalog, q *Queue) uint64 {
+			said[q.Name] = q.LeaderLocator(c)
+			return 1
+		}
+	})
+	for _, operator := range []bool{true, false} {
+		_, err := w.PutPolicy(ctx, "/", "p", operator, wish(t, "^old", `{"queue-master-locator":"x"}`))
+		if says := "Validation failed\n\n<<\"x\">> is not a valid master locator\n"; text(err) != says {
+			t.Errorf("%q, want %q", text(err), says)
+		}
+		for _, locator := range []string{"min-masters", "random", "client-local"} {
+			if _, err := w.PutPolicy(ctx, "/", "p", operator, wish(t, "^old", `{"queue-master-locator":"`+locator+`"}`)); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	w.queue("old classic")
+	w.queue("old quorum", with("x-queue-type", "quorum"))
+	w.queue("old stream", with("x-queue-type", "stream"))
+	w.queue("own", with("x-queue-master-locator", "client-local"))
+	if want := map[string]string{"old classic": "client-local", "old quorum": "", "old stream": "", "own": "client-local"}; !maps.Equal(said, want) {
+		t.Errorf("%q, want %q", said, want)
 	}
 }
 

@@ -19,10 +19,10 @@ type PolicyWish struct {
 }
 
 // check makes the record of a wished policy, or says all that is wrong with it.
-func (w *PolicyWish) check(operator bool) (PolicyRecord, *protocol.Error) {
+func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyRecord, *protocol.Error) {
 	r := PolicyRecord{ApplyTo: applyToAll}
 	definition, isMap := w.Definition.(map[string]any)
-	wrong := check.WrongDefinition(definition, operator)
+	wrong := check.WrongDefinition(definition, operator, forbidden)
 	if !isMap {
 		wrong = "definition should be a map, actually was " + erlang.Term(w.Definition)
 	}

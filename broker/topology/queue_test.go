@@ -160,7 +160,7 @@ func TestArguments(t *testing.T) {
 		{"x-single-active-consumer", "cq", []any{true, false}, flag},
 		{"x-queue-mode", "c", []any{"lazy", "default", "nonsense", int32(1)}, nil},
 		{"x-queue-version", "c", []any{int32(2)}, merge(integer, map[any]string{int32(1): `"unsupported queue version '1'"`, int32(-1): "{value_negative,-1}"})},
-		{"x-queue-leader-locator", "cqs", []any{"client-local", "balanced", "random", "least-leaders"}, words("invalid_queue_locator_arg")},
+		{"x-queue-leader-locator", "cqs", []any{"client-local", "balanced", "random", "least-leaders", "min-masters"}, words("invalid_queue_locator_arg")},
 		{"x-delivery-limit", "q", []any{int32(5), int32(-1), "nonsense"}, nil},
 		{"x-quorum-initial-group-size", "q", []any{int32(1)}, size},
 		{"x-max-in-memory-length", "q", []any{int32(0)}, merge(integer, count)},

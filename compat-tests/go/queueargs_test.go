@@ -27,6 +27,7 @@ func TestQueueArgumentsByType(t *testing.T) {
 		{"classic", "x-queue-leader-locator", "client-local", ""},
 		{"quorum", "x-queue-leader-locator", "balanced", ""},
 		{"stream", "x-queue-leader-locator", "client-local", ""},
+		{"quorum", "x-queue-leader-locator", "min-masters", ""},
 		{"classic", "x-queue-leader-locator", "moon", "invalid_queue_locator_arg"},
 		{"quorum", "x-quorum-initial-group-size", int32(1), ""},
 		{"quorum", "x-quorum-initial-group-size", int32(0), "{value_zero,0}"},

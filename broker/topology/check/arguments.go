@@ -62,7 +62,7 @@ var queueArguments = []argument{
 	{"x-stream-max-segment-size-bytes", onStream, count()},
 	{"x-stream-filter-size-bytes", onStream, count()},
 	{"x-initial-cluster-size", onStream, count(notZero)},
-	{"x-queue-leader-locator", onClassic + onQuorum + onStream, oneOf("invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders")},
+	{"x-queue-leader-locator", onClassic + onQuorum + onStream, oneOf("invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")},
 	{"x-delivery-limit", onQuorum, nil},
 	{"x-consumer-timeout", onQuorum, count()},
 	{"x-consumer-disconnected-timeout", onQuorum, count()},

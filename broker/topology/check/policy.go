@@ -39,6 +39,7 @@ var settingsKnown = map[string]setting{
 	"stream-max-segment-size-bytes": {false, mustBeBetween("segment size", 0, segmentMax)},
 	"stream-filter-size-bytes":      {false, mustBeBetween("filter size. Valid range is 16-255", filterMin, filterMax)},
 	"queue-leader-locator":          {false, mustBeOneOf("queue leader locator value", "client-local", "balanced", "random", "least-leaders")},
+	"queue-master-locator":          {true, mustBeOneOf("master locator", "client-local", "balanced", "random", "least-leaders", "min-masters")},
 	"initial-cluster-size":          {false, mustBeInteger("cluster size", 0)},
 	"target-group-size":             {true, mustBeInteger("qq target count value", 1)},
 	"consumer-timeout":              {false, mustBeInteger("consumer timeout", 0)},
@@ -142,14 +143,15 @@ func ValidationError(faults ...string) *protocol.Error {
 }
 
 // WrongDefinition is what is wrong with the settings of a policy: the first bad value, or else all settings there are not.
-func WrongDefinition(definition map[string]any, operator bool) string {
+// forbidden is what Forbidden gives.
+func WrongDefinition(definition map[string]any, operator bool, forbidden map[string]bool) string {
 	if len(definition) == 0 {
 		return "no policy provided"
 	}
 	var unknown []string
 	for _, name := range slices.Sorted(maps.Keys(definition)) {
 		known, ok := settingsKnown[name]
-		if name == "queue-master-locator" {
+		if name == "queue-master-locator" && forbidden["queue_master_locator"] {
 			return "use of deprecated queue-master-locator argument is not permitted"
 		}
 		if !ok || operator && !known.operator {
