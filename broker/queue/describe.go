@@ -3,7 +3,7 @@ package queue
 // Info is what there is to know of a queue. Messages and bytes.
 type Info struct {
 	Counts
-	Returned, Delayed, Dead  int64 // of the ready: delivered before; held back until their time; on their way as dead letters
+	Returned, Delayed, Dead  int64 // ready and delivered before; held back until their time; on their way as dead letters
 	ReadyBytes, UnackedBytes int64
 	DeadBytes                int64
 	Priorities               []int64 // ready messages that were never delivered, by priority, where there are several
@@ -15,7 +15,7 @@ type Info struct {
 
 // MessageBytes is the size of what Messages counts.
 func (i *Info) MessageBytes() int64 {
-	if i.Kept > 0 {
+	if int64(i.Kept) > i.Delayed { // dead letters are among them
 		return i.ReadyBytes + i.UnackedBytes + i.DeadBytes
 	}
 	return i.ReadyBytes + i.UnackedBytes
@@ -43,11 +43,14 @@ func (s *Set) Info(id ID) (i Info, ok bool) {
 }
 
 func (q *queue) counts() Counts {
-	c := Counts{
-		Ready: uint64(q.ready + q.waiting.Count + q.stream.Count()), Unacked: uint64(q.unacked), Consumers: uint32(len(q.consumers)),
+	c := Counts{Ready: uint64(q.ready + q.stream.Count()), Unacked: uint64(q.unacked), Consumers: uint32(len(q.consumers))}
+	if q.config.Type == Quorum {
+		c.Kept = uint64(q.waiting.Count)
+	} else {
+		c.Ready += uint64(q.waiting.Count)
 	}
 	if q.config.AtLeastOnce {
-		c.Kept = uint64(q.outbox.Len())
+		c.Kept += uint64(q.outbox.Len())
 	}
 	return c
 }

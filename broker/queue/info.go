@@ -12,7 +12,7 @@ import (
 type Counts struct {
 	Ready     uint64
 	Unacked   uint64
-	Kept      uint64 // dead letters that a queue with at-least-once holds until their targets have them
+	Kept      uint64 // what else a quorum queue holds: retries until they are due, and with at-least-once dead letters until their targets have them
 	Consumers uint32
 
 	// What those add who know of the metadata and of other nodes.

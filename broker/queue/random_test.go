@@ -139,8 +139,11 @@ func (d *duel) compareState() {
 		}
 		if here {
 			want := Counts{Ready: uint64(q.count() + len(q.waiting) + len(q.stream)), Unacked: d.model.unacked(q), Consumers: uint32(len(q.consumers))}
+			if d.set.queues[id].config.Type == Quorum {
+				want.Ready, want.Kept = uint64(q.count()), uint64(len(q.waiting))
+			}
 			if d.set.queues[id].config.AtLeastOnce {
-				want.Kept = uint64(len(q.outbox))
+				want.Kept += uint64(len(q.outbox))
 			}
 			if got != want {
 				d.fail("queue %d has %+v, should have %+v", id, got, want)

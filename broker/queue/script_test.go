@@ -96,7 +96,11 @@ func (s *script) counts(id ID) string {
 	if !ok {
 		return "no queue\n"
 	}
-	return fmt.Sprintf("ready %d, unacked %d, consumers %d\n", c.Ready, c.Unacked, c.Consumers)
+	kept := ""
+	if c.Kept > 0 {
+		kept = fmt.Sprintf(", kept %d", c.Kept)
+	}
+	return fmt.Sprintf("ready %d, unacked %d, consumers %d%s\n", c.Ready, c.Unacked, c.Consumers, kept)
 }
 
 func (s *script) outbox(id ID, from uint64) string {

@@ -163,6 +163,22 @@ func TestConsumerTimeoutAsAnArgument(t *testing.T) {
 	wantRefusal(t, err, amqp.PreconditionFailed, "x-consumer-timeout", "of queue type rabbit_classic_queue")
 }
 
+// A retry that is not due is not ready: nobody could get it. A purge takes it too.
+func TestADelayedRetryIsNotReady(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	c := connect(t)
+	q := c.quorumQueue(amqp.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 600000})
+	c.fill(q, "later", "now", "next")
+	c.must(c.get(q).Reject(true), "basic.reject")
+	c.must(c.get(q).Ack(false), "basic.ack") // its get-ok came behind the rejection
+	ready, _ := c.counts(q)
+	equal(t, "ready", ready, 1)
+	purged, err := c.QueuePurge(q, false)
+	c.must(err, "queue.purge")
+	equal(t, "purged", purged, 2)
+}
+
 // A dead letter keeps its failures, and shows them as acquisitions too. Once it has come back, only those of its new queue count.
 func TestTheCountsOfADeadLetter(t *testing.T) {
 	t.Parallel()
