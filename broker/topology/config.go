@@ -154,9 +154,10 @@ func (s *settings) overflow() queue.Overflow {
 	return queue.DropHead
 }
 
-// retry reads the delayed retry of a quorum queue.
+// retry reads the delayed retry of a quorum queue. The delay grows only if there is a maximum.
 func (s *settings) retry(c *queue.Config) {
-	if !s.quorum {
+	least := s.retryMin()
+	if !s.quorum || least <= 0 {
 		return
 	}
 	switch kind, _ := s.policyFirst("delayed-retry-type"); kind {
@@ -169,12 +170,19 @@ func (s *settings) retry(c *queue.Config) {
 	default:
 		return
 	}
-	for _, n := range s.numbers("delayed-retry-min") {
-		c.RetryMinMs = max(c.RetryMinMs, n)
+	if c.RetryMinMs, c.RetryMaxMs = least, s.lowest("delayed-retry-max"); c.RetryMaxMs <= 0 {
+		c.RetryMaxMs = least
 	}
-	for _, n := range s.numbers("delayed-retry-max") {
-		if c.RetryMaxMs == 0 || n < c.RetryMaxMs {
-			c.RetryMaxMs = n
-		}
+}
+
+// retryMin is the first delay: the longer one of the two policies, unless the argument says less. 0 if nobody says.
+func (s *settings) retryMin() int64 {
+	const name = "delayed-retry-min"
+	ofPolicy, _ := s.policy.number(name)
+	ofOperator, _ := s.operator.number(name)
+	least := max(ofPolicy, ofOperator)
+	if n, said := s.argumentNumber(name); said && (least == 0 || n < least) {
+		return n
 	}
+	return least
 }

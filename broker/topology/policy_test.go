@@ -275,7 +275,14 @@ func TestSettingsAreMerged(t *testing.T) {
 			c.DeadLetter, c.DeadLetterExchange = true, "d"
 		}},
 		{"retries", []any{"x-delayed-retry-type", "all", "x-delayed-retry-min", int32(5), "x-delayed-retry-max", int32(50)}, `{"delayed-retry-type":"failed","delayed-retry-min":7}`, `{"delayed-retry-max":40}`, true,
-			func(c *queue.Config) { c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryFailed, 7, 40 }},
+			func(c *queue.Config) { c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryFailed, 5, 40 }},
+		{"retries by the slower policy", []any{"x-delayed-retry-type", "all", "x-delayed-retry-max", int32(50)}, `{"delayed-retry-min":2}`, `{"delayed-retry-min":4}`, true,
+			func(c *queue.Config) { c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryAll, 4, 50 }},
+		{"retries without a maximum do not slow down", nil, `{"delayed-retry-type":"all","delayed-retry-min":7}`, "", true,
+			func(c *queue.Config) { c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryAll, 7, 7 }},
+		{"nor with a maximum of 0", []any{"x-delayed-retry-type", "all", "x-delayed-retry-min", int32(5), "x-delayed-retry-max", int32(0)}, "", `{"delayed-retry-max":40}`, true,
+			func(c *queue.Config) { c.Retry, c.RetryMinMs, c.RetryMaxMs = queue.RetryAll, 5, 5 }},
+		{"retries without a delay", []any{"x-delayed-retry-type", "all", "x-delayed-retry-min", int32(0)}, "", `{"delayed-retry-min":4}`, true, func(*queue.Config) {}},
 		{"a policy of wrong types", nil, `{"message-ttl":"5","dead-letter-exchange":5,"max-length":1.5}`, "", false, func(*queue.Config) {}},
 		{"a policy with what queues take no notice of", nil, `{"max-priority":5,"alternate-exchange":"ae","unheard-of":[1,{"a":2}]}`, "", false, func(*queue.Config) {}},
 	} {

@@ -101,6 +101,19 @@ func TestPolicyWithAKeyWithoutEffectHolds(t *testing.T) {
 	}
 }
 
+// Of an argument and a policy the shorter time counts, and the API shows that one. A retry without a maximum does not slow down.
+func TestTimesOfAQuorumQueueWithAPolicy(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	m, c := manage(t), connect(t)
+	q := c.quorumQueue(amqp.Table{"x-delayed-retry-type": "failed", "x-delayed-retry-min": 200, "x-consumer-timeout": 900000})
+	m.setPolicy("policies", q, policy{definition: object{"delayed-retry-min": 400, "consumer-timeout": 800000}})
+	c.consumeWith(q, "tag", false, nil)
+	path := "/queues/" + m.home() + "/" + q
+	m.shows("failed (min: 200ms, max: 200ms)", path, "delayed_retry")
+	m.shows(800000.0, path, "consumer_details", 0, "consumer_timeout")
+}
+
 func TestOperatorPolicyMergesWithThePolicy(t *testing.T) {
 	t.Parallel()
 	connect(t).since4()

@@ -43,6 +43,8 @@ func consumerObject(q *topology.Queue, c *queue.ConsumerInfo) api.Object {
 	}
 	if c.TimeoutMs > 0 {
 		o["consumer_timeout"] = c.TimeoutMs
+	} else if q.Config.ConsumerTimeoutMs != queue.None {
+		o["consumer_timeout"] = q.Config.ConsumerTimeoutMs
 	}
 	return o
 }

@@ -208,9 +208,17 @@ func (s *API) queueBasics(q *topology.Queue, places func(group uint64) *groupLoc
 		if q.Config.DeliveryLimit < 0 {
 			o["delivery_limit"] = "unlimited"
 		}
-		o["delayed_retry"] = [...]string{"disabled", "all", "failed", "returned"}[q.Config.Retry]
+		o["delayed_retry"] = delayedRetry(q.Config)
 	}
 	return o
+}
+
+func delayedRetry(c *queue.Config) string {
+	kind := [...]string{queue.RetryAll: "all", queue.RetryFailed: "failed", queue.RetryReturned: "returned"}[c.Retry]
+	if kind == "" {
+		return "disabled"
+	}
+	return fmt.Sprintf("%s (min: %dms, max: %dms)", kind, c.RetryMinMs, c.RetryMaxMs)
 }
 
 func addNumbers(o api.Object, fields []queueCounter, q *topology.Queue, i *queue.Info) {
