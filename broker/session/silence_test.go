@@ -92,43 +92,42 @@ func TestAFrozenClientIsGivenUpWhileItsRequestsWait(t *testing.T) {
 			times(keptMax/100, &protocol.BasicCancel{ConsumerTag: strings.Repeat("x", 200), NoWait: true})...),
 	} {
 		for _, client := range []string{"is frozen", "sends", "reads"} {
-			t.Run(what+" and the client "+client, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					n := newSilentNode(t)
-					n.holdUp(client, frames)
-					wantOpen, wantReady := 1, 0
-					if client == "is frozen" {
-						wantOpen, wantReady = 0, 1
-					}
-					if open, ready := n.connections(), n.ready("q"); open != wantOpen || ready != wantReady {
-						t.Errorf("%d connections are open, and %d messages ready", open, ready)
-					}
-				})
-			})
+			t.Run(what+" and the client "+client, func(t *testing.T) { holdUpTheWriter(t, client, frames) })
 		}
 	}
 }
 
-// holdUp is a consumer that leaves its long delivery unread, sends frames, and then does one thing for five heartbeat intervals.
-func (n *node) holdUp(does string, frames []byte) {
+// holdUpTheWriter is a consumer that leaves its long delivery unread, sends frames, and then does one thing for five heartbeat intervals.
+func holdUpTheWriter(t *testing.T, does string, frames []byte) {
+	t.Helper()
 	const interval = 2 * time.Second
-	var unread atomic.Int64
-	n.env.Unread = func(net.Conn) int { return int(unread.Load()) }
-	p := n.pipe(uint16(interval / time.Second))
-	p.fill("q", 0)
-	p.write(publishesTo("q", 1, 1, 4<<20))
-	p.send(1, &protocol.BasicConsume{Queue: "q"})
-	want[*protocol.BasicConsumeOk](p)
-	synctest.Wait()
-	go func() { _, _ = p.conn.Write(frames) }() // it ends with the connection
-	for range 5 {
-		time.Sleep(interval)
-		switch does {
-		case "sends":
-			unread.Add(int64(len(protocol.AppendHeartbeat(nil))))
-		case "reads":
-			_, _ = io.CopyN(io.Discard, p.conn, 200<<10) // if it is cut, the caller sees that
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		var unread atomic.Int64
+		n.env.Unread = func(net.Conn) int { return int(unread.Load()) }
+		p := n.pipe(uint16(interval / time.Second))
+		p.fill("q", 0)
+		p.write(publishesTo("q", 1, 1, 4<<20))
+		p.send(1, &protocol.BasicConsume{Queue: "q"})
+		want[*protocol.BasicConsumeOk](p)
+		synctest.Wait()
+		go func() { _, _ = p.conn.Write(frames) }() // it ends with the connection
+		for range 5 {
+			time.Sleep(interval)
+			switch does {
+			case "sends":
+				unread.Add(int64(len(protocol.AppendHeartbeat(nil))))
+			case "reads":
+				_, _ = io.CopyN(io.Discard, p.conn, 200<<10) // if it is cut, that shows below
+			}
 		}
-	}
-	synctest.Wait()
+		synctest.Wait()
+		wantOpen, wantReady := 1, 0
+		if does == "is frozen" {
+			wantOpen, wantReady = 0, 1
+		}
+		if open, ready := n.connections(), n.ready("q"); open != wantOpen || ready != wantReady {
+			t.Errorf("%d connections are open, and %d messages ready", open, ready)
+		}
+	})
 }
