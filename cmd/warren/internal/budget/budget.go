@@ -29,6 +29,10 @@ const (
 	heapShare = 0.75
 	// heapLeast is what the heap gets in any case.
 	heapLeast = 64 << 20
+	// tightBelow is the budget that has no room for memtables which C's allocator keeps for later.
+	tightBelow = 2 << 30
+	// memTablesMost is how many memtables there may be: four, and one that is given back late.
+	memTablesMost = 5
 )
 
 // Memory gives the bytes of memory that the settings allow; 0 is no limit.
@@ -50,11 +54,24 @@ func heapLimit(budget uint64) int64 {
 	if budget < heapLeast || budget > math.MaxInt64/2 {
 		return math.MaxInt64
 	}
-	return max(int64(heapShare*(float64(budget)-programBytes)), heapLeast)
+	return max(int64(heapShare*float64(int64(budget)-programBytes-offHeap(budget))), heapLeast)
+}
+
+// offHeap is how many bytes the store may hold that Go's collector does not know of.
+func offHeap(budget uint64) int64 {
+	if !storeOffHeap {
+		return 0
+	}
+	var o store.Options
+	SizeStore(budget, &o)
+	return memTablesMost*int64(o.MemTableBytes) + o.CacheBytes
 }
 
 // LimitHeap keeps the heap within a budget, unless the variable GOMEMLIMIT says what to do.
 func LimitHeap(budget uint64) {
+	if budget > 0 && budget < tightBelow {
+		returnMemTables()
+	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(heapLimit(budget))
 	}
@@ -68,7 +85,7 @@ func share(budget uint64, part, least, most int64) int64 {
 	return min(max(int64(budget)/part, least), most)
 }
 
-// SizeStore gives the store its part of the budget: memtables, of which there may be four and one that is given back late.
+// SizeStore gives the store its part of the budget.
 func SizeStore(budget uint64, o *store.Options) {
 	o.MemTableBytes = uint64(share(budget, 32, 2<<20, 32<<20))
 	o.CacheBytes = share(budget, 32, 2<<20, 16<<20)

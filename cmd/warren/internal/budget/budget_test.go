@@ -48,5 +48,13 @@ func TestWhatABudgetMeans(t *testing.T) {
 		if heap >= int64(budget) || kept > heap/2 || s.MemTableBytes > 32<<20 {
 			t.Errorf("of %d bytes the heap gets %d, and %d of these are for speed alone", budget, heap, kept)
 		}
+		const programPages = 44 << 20 // that are resident under load
+		most := heap + programPages
+		if storeOffHeap {
+			most += int64(5*s.MemTableBytes) + s.CacheBytes
+		}
+		if budget >= 256<<20 && most > int64(budget) {
+			t.Errorf("of %d bytes %d may be resident", budget, most)
+		}
 	}
 }
