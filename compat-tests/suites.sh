@@ -58,10 +58,14 @@ one_of() {
 	echo "^($(paste -sd'|'))\$"
 }
 
+# With recovery on, a call of amqp091-go 1.16.0 picks the place where it waits only after it has sent its request. If the refusal
+# comes before that, it waits on the reopened channel, takes its open-ok or nothing, and the client hangs. This test has such a call.
+racy_client_test=TestConnectionRecoverySkipAndContinueNoInfiniteLoop
+
 run_go_client() {
 	cd "$here/go" || return
 	bounded go test -tags integration -count=1 -v -timeout 5m \
-		-run "$(client_tests $amqp091 | one_of)" -skip "$(management_tests | one_of)" $amqp091
+		-run "$(client_tests $amqp091 | one_of)" -skip "$({ management_tests; echo $racy_client_test; } | one_of)" $amqp091
 }
 
 # enter_module MODULE[@VERSION] changes to a copy of a module, which the suite may edit. The default version is that of go/go.mod.

@@ -101,3 +101,19 @@ func TestARefusedChannelHasFailedBeforeItGoesOn(t *testing.T) {
 		})
 	}
 }
+
+// TestAChannelIsOpenedAgainRightBehindItsError, as clients do that recover by themselves: close-ok and open come in one write.
+func TestAChannelIsOpenedAgainRightBehindItsError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSilentNode(t).pipe(10)
+		p.fill("q", 0)
+		for range 100 {
+			p.send(1, &protocol.QueueDeclare{Queue: "q", Durable: true, AutoDelete: true})
+			if refusal := want[*protocol.ChannelClose](p); refusal.ReplyCode != protocol.CodePreconditionFailed {
+				t.Fatalf("%+v", refusal)
+			}
+			p.send(1, &protocol.ChannelCloseOk{}, &protocol.ChannelOpen{})
+			want[*protocol.ChannelOpenOk](p)
+		}
+	})
+}
