@@ -122,17 +122,18 @@ func (x *consistentHash) Match(m *Message, visit func(*Target)) {
 	if len(x.ring) == 0 {
 		return
 	}
-	bucket := jump(hash64(x.source.of(m)), x.ring[len(x.ring)-1].end)
+	var number [8]byte
+	bucket := jump(hash64(x.source.of(m, number[:0])), x.ring[len(x.ring)-1].end)
 	visit(x.ring[sort.Search(len(x.ring), func(i int) bool { return bucket < x.ring[i].end })].target)
 }
 
-// of gives the bytes to be hashed. What is missing hashes the same for all.
-func (s *hashSource) of(m *Message) []byte {
+// of gives the bytes to be hashed. What is missing hashes the same for all. A number is written to spare, which is empty.
+func (s *hashSource) of(m *Message, spare []byte) []byte {
 	switch {
 	case s.header != "":
 		value, _ := m.Headers.Lookup(s.header)
 		if n, isInteger := value.Int(); isInteger {
-			return integerKey(n)
+			return integerKey(spare, n)
 		}
 		return value.Data
 	case s.property == "correlation_id":
@@ -143,7 +144,7 @@ func (s *hashSource) of(m *Message) []byte {
 		return value
 	case s.property == "timestamp":
 		if t, ok := m.Properties.Timestamp(); ok {
-			return binary.BigEndian.AppendUint64(nil, t)
+			return binary.BigEndian.AppendUint64(spare, t)
 		}
 		return nil
 	}
@@ -151,8 +152,8 @@ func (s *hashSource) of(m *Message) []byte {
 }
 
 // integerKey is a number in the width that most clients give it, whichever it came in.
-func integerKey(n int64) []byte {
-	key := binary.BigEndian.AppendUint64(nil, uint64(n))
+func integerKey(spare []byte, n int64) []byte {
+	key := binary.BigEndian.AppendUint64(spare, uint64(n))
 	if n == int64(int32(n)) {
 		return key[4:]
 	}

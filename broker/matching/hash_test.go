@@ -30,6 +30,10 @@ func TestANumberIsOneKeyInEveryWidth(t *testing.T) {
 		wantNames(t, x, with(uint32(1<<31)+uint32(n)), names(x, with(int64(1<<31)+int64(n)))...)
 		chosen = append(chosen, names(x, with(int64(n)<<32))...)
 	}
+	seven := with(int16(7))
+	if n := testing.AllocsPerRun(10, func() { x.Match(seven, func(*Target) {}) }); n > 0 {
+		t.Errorf("%v allocations for a message", n)
+	}
 	if slices.Sort(chosen); len(slices.Compact(chosen)) < 12 {
 		t.Errorf("large numbers go only to %v", slices.Compact(chosen))
 	}

@@ -50,7 +50,7 @@ func (t *traffic) gathers() bool {
 	return plain
 }
 
-// partsMax is how many parts are one write: eight frames and what follows them. That a slow client gets on with a long body shows only between writes.
+// partsMax is how many parts are one write: about eight frames. That a slow client gets on with a long body shows only between writes.
 const partsMax = 17
 
 // writeAll writes several parts.

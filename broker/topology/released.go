@@ -6,12 +6,17 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// checkReleased refuses what the first release cannot load, until the upgrade is finalised. One such pair ends its nodes, and keeps them from starting.
+// checkReleased refuses what the first release misreads or cannot load, until the upgrade is finalised. A pattern of the second kind ends its nodes,
+// and keeps them from starting.
 func (e *Editor) checkReleased(ops []meta.Op) error {
 	if e.finalised() {
 		return nil
 	}
 	for i := range ops {
+		if hasMasterLocator(&ops[i]) {
+			return protocol.PreconditionFailed("older versions of Warren would apply a policy with queue-master-locator to quorum queues and streams too: " +
+				"finalise the upgrade first (rabbitmqctl enable_feature_flag all)")
+		}
 		for _, text := range patternsIn(&ops[i]) {
 			if !pattern.Released(text) {
 				return protocol.PreconditionFailed("older versions of Warren cannot read the pattern '%s': "+
@@ -20,6 +25,11 @@ func (e *Editor) checkReleased(ops []meta.Op) error {
 		}
 	}
 	return nil
+}
+
+// hasMasterLocator tells whether a policy is written with that setting. The first release does not know that it confines the policy to classic queues.
+func hasMasterLocator(op *meta.Op) bool {
+	return !op.Delete && isPolicy(op.Key) && record[map[string]any](record[PolicyRecord](op.Value).Definition)["queue-master-locator"] != nil
 }
 
 // patternsIn gives the patterns that are compiled when a pair is loaded.

@@ -44,3 +44,21 @@ func TestNewPatternsWaitForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// TestAMasterLocatorWaitsForTheUpgrade: a leader of the first release would let the rest of such a policy drop the messages of a quorum queue.
+func TestAMasterLocatorWaitsForTheUpgrade(t *testing.T) {
+	old := true
+	w := newWorld(t, func(o *Options) { o.Old, o.Forbidden = func() bool { return old }, nil })
+	policy := wish(t, "", `{"queue-master-locator":"random","max-length":1}`)
+	for _, old = range []bool{true, false} {
+		for _, operator := range []bool{false, true} {
+			_, put := w.PutPolicy(ctx, "/", "p", operator, policy)
+			_, planned := w.PlanPolicy("/", "p", operator, policy)
+			for _, err := range []error{put, planned} {
+				if (err != nil) != old || old && !strings.Contains(err.Error(), "finalise the upgrade") {
+					t.Errorf("not finalised: %v; operator policy: %v; %v", old, operator, err)
+				}
+			}
+		}
+	}
+}
