@@ -155,7 +155,7 @@ func shareAlarms(t *testing.T, c *trio) {
 	}
 	within(t, clusterPatience, "all nodes know of the alarm", func() bool {
 		said, code := c.tool(0, "rabbitmq-diagnostics", "check_alarms")
-		return code != 0 && strings.Contains(said, "memory on n2")
+		return code != 0 && strings.Contains(said, "Memory alarm on node n2")
 	})
 	if err := ch.Publish("", "nowhere", false, false, amqp.Publishing{}); err != nil {
 		t.Fatal(err)

@@ -231,9 +231,13 @@ func (q *request) purgeQueue(one *topology.Queue) (*api.Answer, error) {
 	return q.onQueue(one, topology.Read, &protocol.QueuePurge{Queue: one.Name})
 }
 
-// deleteQueue deletes a queue, under conditions if they are given.
+// deleteQueue deletes a queue, under conditions if they are given. An exclusive one is refused, except to rabbitmqctl on the control socket.
 func (q *request) deleteQueue(one *topology.Queue) (*api.Answer, error) {
-	return q.onQueue(one, topology.Configure, &protocol.QueueDelete{Queue: one.Name, IfEmpty: q.Asked("if-empty"), IfUnused: q.Asked("if-unused")})
+	do := &protocol.QueueDelete{Queue: one.Name, IfEmpty: q.Asked("if-empty"), IfUnused: q.Asked("if-unused")}
+	if one.Exclusive && q.Principal.IsOperator() && !do.IfEmpty && !do.IfUnused {
+		return api.Done(q.Editor.DeleteQueue(q.Context(), one.VHost, one.Name, one.ID, nil))
+	}
+	return q.onQueue(one, topology.Configure, do)
 }
 
 // onQueue does something with a queue over AMQP.

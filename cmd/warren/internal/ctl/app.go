@@ -71,7 +71,7 @@ func (c *call) order(what string, wish object) (output, error) {
 	if err != nil || answer.Said == "" || c.quiet {
 		return output{}, as(exitUnavailable, localOnly(err))
 	}
-	return say("%s", answer.Said), nil
+	return message("%s", answer.Said), nil
 }
 
 func startApp(c *call) (output, error) {
@@ -96,7 +96,7 @@ func joinCluster(c *call) (output, error) {
 	if name, _, _ := strings.Cut(c.args[0], ":"); runs && name != self {
 		known, err := only(c, api("nodes"), func(n object) bool { return n["name"] == name })
 		if err != nil || len(known) > 0 {
-			return say("The node is already a member of this cluster"), err
+			return message("The node is already a member of this cluster"), err
 		}
 	}
 	return c.order("join", object{"node": c.args[0], "cookie": c.more["erlang-cookie"]})

@@ -33,10 +33,10 @@ var clusterCommands = []*command{
 		}},
 	{name: "quorum_status", group: healthGroup, args: "[--vhost <vhost>] <queue>", least: 1, most: 1, help: "Displays the members of a quorum queue",
 		tools: "!" + diagnostics + " " + queues, run: members("queues/quorum/{vhost}/{1}/status"),
-		banner: says("Status of quorum queue {1} on node ...")},
+		banner: says("Status of queue {1} on node {node} ...")},
 	{name: "stream_status", group: healthGroup, args: "[--vhost <vhost>] [--tracking] <stream>", least: 1, most: 1, help: "Displays the members of a stream",
 		tools: "!" + diagnostics + " " + queues + " " + streams, run: members("warren/streams/{vhost}/{1}/status"),
-		banner: says("Status of stream {1} on node ...")},
+		banner: says("Status of stream {1} on node {node} ...")},
 	{name: "peek", group: messagesGroup, args: "[--vhost <vhost>] <queue> <position>", least: 2, most: 2, help: "Shows the message at a position of a queue; the first is 1",
 		tools: "!" + queues, run: peek,
 		banner: says("Peeking at queue {1} at position {2} ...")},
@@ -97,7 +97,7 @@ func members(path string) func(*call) (output, error) {
 		var rows []object
 		err := c.client.get(c.path(path), &rows)
 		return tabulate(rows, "Node Name", "Raft State", "Membership", "Last Log Index", "Last Written", "Last Applied", "Commit Index", "Snapshot Index", "Term",
-			"Machine Version", "Group Size"), asData(err)
+			"Machine Version", "Group Size"), asData(ifMissing(err, errNoObject))
 	}
 }
 
@@ -205,7 +205,7 @@ func clusterStatus(c *call) (output, error) {
 	if err := c.client.get(api("feature-flags"), &features); err != nil && status(err) != http.StatusNotFound {
 		return output{}, err
 	}
-	s := statusOf{versions: object{}, cores: object{}, maintenance: object{}, listeners: object{}, alarms: []string{}}
+	s := statusOf{versions: object{}, cores: object{}, maintenance: object{}, listeners: object{}, alarms: []alarm{}}
 	for _, n := range nodes {
 		s.add(&n, c.Version)
 	}
@@ -216,7 +216,7 @@ func clusterStatus(c *call) (output, error) {
 	section(&b, "Versions", s.versionLines...)
 	section(&b, "CPU Cores", s.coreLines...)
 	section(&b, "Maintenance status", s.maintenanceLines...)
-	section(&b, "Alarms", s.alarms...)
+	section(&b, "Alarms", each(s.alarms, alarm.String)...)
 	section(&b, "Network Partitions")
 	if lines := formats(features); len(lines) > 0 {
 		section(&b, "Upgrade", lines...)
@@ -248,7 +248,7 @@ type statusOf struct {
 	disk, running                             []string
 	versionLines, coreLines, maintenanceLines []string
 	versions, cores, maintenance, listeners   object
-	alarms                                    []string
+	alarms                                    []alarm
 	allCores                                  int
 }
 
@@ -269,7 +269,5 @@ func (s *statusOf) add(n *nodeOf, own string) {
 	s.coreLines = append(s.coreLines, fmt.Sprintf("Node: %s, available CPU cores: %d", n.Name, n.Processors))
 	s.cores[n.Name] = n.Processors
 	s.allCores += n.Processors
-	for _, alarm := range n.alarms() {
-		s.alarms = append(s.alarms, map[string]string{"memory": "Memory alarm on node ", "disk": "Free disk space alarm on node "}[alarm]+n.Name)
-	}
+	s.alarms = append(s.alarms, n.alarms()...)
 }

@@ -45,7 +45,7 @@ var commands []*command
 
 // The table is put together here and not where it is declared: a command may call others.
 func init() {
-	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
+	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, alarmCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
 		definitionCommands, usageCommands, listCommands(), pluginCommands)
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }

@@ -23,6 +23,9 @@ func loginAttempts(c *call) (output, error) {
 	}
 	var rows []object
 	err := c.client.get(path, &rows)
+	if c.formatter == "json" {
+		return result("", object{"attempts": rows}).on(c.client.nodeName), err
+	}
 	return tabulate(rows, columns...), err
 }
 

@@ -61,6 +61,7 @@ type failure struct {
 	text  string
 	plain bool
 	cause error // may be nil
+	value any   // what JSON has in place of the text; may be nil
 }
 
 func (f *failure) Error() string { return f.text }
@@ -144,7 +145,11 @@ func (c *call) do() int {
 				fmt.Fprintln(c.Stdout, text)
 			}
 		}
-		if !c.has("dry-run") { // as in RabbitMQ's tools, the banner is all of it
+		switch {
+		case c.has("dry-run"): // as in RabbitMQ's tools, the banner is all of it
+		case c.formatter == "json":
+			err = c.cmd.performForJSON(c)
+		default:
 			err = c.cmd.perform(c)
 		}
 	}
@@ -163,12 +168,13 @@ func (c *call) complain(err error) int {
 			f.code = exitUnavailable
 		}
 	}
-	if f.text == "" {
-		return f.code
-	}
-	if f.plain {
+	switch {
+	case f.text == "":
+	case f.value != nil && c.formatter == "json":
+		_ = writeJSON(c.Stderr, f.value) // there is nowhere else to say it
+	case f.plain:
 		fmt.Fprintln(c.Stderr, f.text)
-	} else {
+	default:
 		fmt.Fprintf(c.Stderr, "Error:\n%s\n", f.text)
 	}
 	return f.code

@@ -222,7 +222,7 @@ func TestDiagnostics(t *testing.T) {
 		code       int
 	}{
 		{"-q ping", "Ping succeeded\n", 0},
-		{"ping --formatter json", "{\"result\":\"ok\"}\n", 0},
+		{"ping --formatter json", "{\"message\":\"Ping succeeded\",\"result\":\"ok\"}\n", 0},
 		{"-q check_running", "RabbitMQ on node n@h is fully booted and running\n", 0},
 		{"-q check_local_alarms", "Node n@h reported no local alarms\n", 0},
 		{"-q check_port_connectivity", "Will connect to 127.0.0.1:" + port + "\nSuccessfully connected to ports " + port + " on node n@h (using node hostname resolution)\n", 0},
@@ -241,14 +241,14 @@ func TestDiagnostics(t *testing.T) {
 		}
 	}
 	f.answers["GET /api/nodes"] = `[{"name":"n@h","disk_free_alarm":true},{"name":"m@h","mem_alarm":true}]`
-	if stdout, _, code := f.run(diagnostics, "-q", "alarms"); code != 0 || stdout != "Node n@h reported alarms:\n\ndisk\nmemory on m@h\n" {
+	if stdout, _, code := f.run(diagnostics, "-q", "alarms"); code != 0 || stdout != "Free disk space alarm on node n@h\nMemory alarm on node m@h\n" {
 		t.Errorf("with alarms: exit code %d, %s", code, stdout)
 	}
 	if stdout, stderr, code := f.run(diagnostics, "-q", "check_local_alarms"); code != 0 {
 		t.Errorf("with an alarm elsewhere: exit code %d, %s%s", code, stdout, stderr)
 	}
 	f.answers["GET /api/nodes"] = `[{"name":"n@h","mem_alarm":true}]`
-	if _, stderr, code := f.run(diagnostics, "-q", "check_alarms"); code != exitUnavailable || !strings.Contains(stderr, "memory") {
+	if _, stderr, code := f.run(diagnostics, "-q", "check_alarms"); code != exitUnavailable || !strings.Contains(stderr, "Memory alarm on node n@h") {
 		t.Errorf("with an alarm: exit code %d, %s", code, stderr)
 	}
 }

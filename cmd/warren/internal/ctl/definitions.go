@@ -65,5 +65,5 @@ func importDefinitions(c *call) (output, error) {
 	if err != nil {
 		return output{}, asData(err)
 	}
-	return say("Successfully imported the definitions."), nil
+	return message("Successfully imported the definitions."), nil
 }

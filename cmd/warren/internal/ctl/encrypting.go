@@ -38,7 +38,7 @@ var encryptCommands = []*command{
 }
 
 func names(list []string) output {
-	return output{text: "[" + strings.Join(list, ",") + "]", value: list}
+	return result("["+strings.Join(list, ",")+"]", object{"value": list})
 }
 
 // encryption is what the options say, and the passphrase.

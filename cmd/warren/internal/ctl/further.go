@@ -89,7 +89,7 @@ func idleCommands() (list []*command) {
 				if c.quiet {
 					return output{}, err
 				}
-				return output{text: "There is nothing to do: " + one.why + ".", value: object{"result": "ok"}}, err
+				return message("There is nothing to do: %s.", one.why), err
 			},
 		})
 	}
@@ -172,7 +172,7 @@ func logTail(c *call) (output, error) {
 		return output{}, err
 	}
 	all := strings.Split(strings.TrimRight(string(end), "\n"), "\n")
-	return say("%s", strings.Join(all[max(0, len(all)-lines):], "\n")), nil
+	return message("%s", strings.Join(all[max(0, len(all)-lines):], "\n")), nil
 }
 
 // forgetLogins tells every node that runs to ask anew who somebody is, and what they may do.

@@ -16,7 +16,7 @@ func TestWhatScriptsCall(t *testing.T) {
 	f := newFake(t, map[string]string{
 		"GET /api/overview": `{"node":"n@h"}`, "GET /api/nodes/n@h": `{"name":"n@h","log_files":["<stdout>","` + log + `"]}`,
 		"GET /api/nodes":                    `[{"name":"n@h","running":true},{"name":"m@h","running":false}]`,
-		"GET /api/nodes/n@h/memory":         `{"memory":{"total":2500000}}`,
+		"GET /api/nodes/n@h/memory":         `{"memory":{"atom":500000,"binary":2000000,"total":{"rss":2500000}}}`,
 		"PUT /api/feature-flags/all/enable": "204 ", "POST /api/rebalance/queues": "204 ", "POST /control/forget-logins": "204 ",
 		"GET /api/queues/%2F/orders": `{"name":"orders","type":"quorum"}`, "GET /api/exchanges/%2F/orders": `{"name":"orders","type":"topic"}`,
 		"GET /api/policies/%2F": `[{"name":"low","pattern":"^ord","apply-to":"all","priority":1,"definition":{"a":1}},{"name":"no","pattern":"x","apply-to":"all","priority":9,"definition":{}},
@@ -49,7 +49,7 @@ func TestWhatScriptsCall(t *testing.T) {
 		{diagnostics, "check_for_quorum_queues_without_an_elected_leader .*", "responsive leader", 0},
 		{diagnostics, "-q tls_versions", "tlsv1.3\ntlsv1.2\n", 0},
 		{diagnostics, "log_tail -N 2", "two\nthree\n", 0},
-		{diagnostics, "-q memory_breakdown --unit mb", "total: 2.5 mb\n", 0},
+		{diagnostics, "-q memory_breakdown --unit mb", "binary: 2 mb (80%)\natom: 0.5 mb (20%)\n", 0},
 		{diagnostics, "memory_breakdown --unit pints", "there are bytes, kb, mb", exitUsage},
 		{diagnostics, "check_if_metadata_store_is_initialized", "nothing to do", 0},
 		{diagnostics, "observer", "there is no Erlang", exitUnavailable},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -22,7 +23,7 @@ var healthCommands = []*command{
 			if _, _, err := c.process(); err != nil {
 				return output{}, err
 			}
-			return output{text: "Ping succeeded", value: object{"result": "ok"}}, nil
+			return message("Ping succeeded"), nil
 		}},
 	{name: "check_running", group: healthGroup, help: "Checks that the broker is running", tools: "!" + diagnostics, run: checkRunning,
 		banner: says("Checking if RabbitMQ is running on node {node} ...")},
@@ -31,33 +32,13 @@ var healthCommands = []*command{
 	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: says("Asking node {node} for its boot status ..."),
 		run: func(c *call) (output, error) {
 			if _, err := c.node(); asStopped(err) != nil && asStopped(err).Booting {
-				return output{text: fmt.Sprintf("RabbitMQ on node %s is booting", asStopped(err).Node), value: object{"result": true}}, nil
+				return verdict(true, "RabbitMQ on node %s is booting", asStopped(err).Node), nil
 			}
 			name, _, err := c.process()
-			return say("RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
+			return verdict(false, "RabbitMQ on node %s is fully booted (check with is_running), stopped or has not started booting yet", name), err
 		}},
 	{name: "node_health_check", group: healthGroup, help: "DEPRECATED. This command is a no-op.", tools: diagnostics,
-		needs: answering, run: func(*call) (output, error) { return say("This command is DEPRECATED and is a no-op."), nil }},
-	{name: "check_local_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics, run: checkAlarms("Node %s reported no local alarms", false),
-		banner: says("Asking node {node} to report any local resource alarms ...")},
-	{name: "check_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics,
-		run: checkAlarms("Node %s reported no alarms, local or clusterwide", true), banner: says("Asking node {node} to report any local resource alarms ...")},
-	{name: "alarms", group: healthGroup, help: "Lists resource alarms", tools: "!" + diagnostics, banner: says("Asking node {node} to report any known resource alarms ..."),
-		run: func(c *call) (output, error) {
-			o, n, err := c.self()
-			if err != nil {
-				return output{}, err
-			}
-			all, err := c.everyAlarm([]string{})
-			if err != nil {
-				return output{}, err
-			}
-			value := object{"result": "ok", "local": append([]string{}, n.alarms()...), "global": all}
-			if len(all) == 0 {
-				return output{text: fmt.Sprintf("Node %s reported no alarms, local or clusterwide", o.Node), value: value}, nil
-			}
-			return output{text: fmt.Sprintf("Node %s reported alarms:\n\n%s", o.Node, strings.Join(all, "\n")), value: value}, nil
-		}},
+		needs: answering, run: func(*call) (output, error) { return message("This command is DEPRECATED and is a no-op."), nil }},
 	{name: "check_port_connectivity", group: healthGroup, args: "[--address <address>]", help: "Connects to all listeners", tools: "!" + diagnostics, run: checkConnectivity,
 		banner: says("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
 	{name: "check_port_listener", group: healthGroup, args: "<port>", least: 1, most: 1, help: "Checks that somebody listens on a port", tools: "!" + diagnostics, run: checkPort,
@@ -87,56 +68,31 @@ var healthCommands = []*command{
 		banner: says("Asking node {node} for its RabbitMQ version..."),
 		run: func(c *call) (output, error) {
 			o, err := c.overview()
-			return say("%s", o.Version), err
+			return result(o.Version, object{"value": o.Version}), err
 		}},
+}
+
+// verdict is the answer to a question, which is no failure either way.
+func verdict(yes bool, format, node string) output {
+	text := fmt.Sprintf(format, node)
+	return result(text, object{"result": yes, "message": text}).on(node)
 }
 
 func checkRunning(c *call) (output, error) {
 	name, runs, err := c.process()
-	if err == nil && !runs {
-		text := fmt.Sprintf("RabbitMQ on node %s is not running or has not fully booted yet (check with is_booting)", name)
-		if c.cmd.name == "is_running" {
-			return output{text: text, value: object{"result": false}}, nil
-		}
-		return output{}, fail(exitUnavailable, "%s", text)
+	format := "RabbitMQ on node %s is fully booted and running"
+	if !runs {
+		format = "RabbitMQ on node %s is not running or has not fully booted yet (check with is_booting)"
 	}
-	return output{text: fmt.Sprintf("RabbitMQ on node %s is fully booted and running", name), value: object{"result": "ok", "node": name}}, err
-}
-
-// everyAlarm adds the alarms of all nodes to a list: those of this one by their names, those of others with theirs.
-func (c *call) everyAlarm(list []string) ([]string, error) {
-	var nodes []nodeOf
-	if err := c.client.get(api("nodes"), &nodes); err != nil {
-		return nil, err
+	switch {
+	case err != nil:
+		return output{}, err
+	case c.cmd.name == "is_running":
+		return verdict(runs, format, name), nil
+	case !runs:
+		return output{}, fail(exitUnavailable, format, name)
 	}
-	for _, n := range nodes {
-		for _, alarm := range n.alarms() {
-			if n.Name != c.client.nodeName {
-				alarm += " on " + n.Name
-			}
-			list = append(list, alarm)
-		}
-	}
-	return list, nil
-}
-
-func checkAlarms(fine string, everywhere bool) func(c *call) (output, error) {
-	return func(c *call) (output, error) {
-		o, n, err := c.self()
-		if err != nil {
-			return output{}, err
-		}
-		list := n.alarms()
-		if everywhere {
-			if list, err = c.everyAlarm(nil); err != nil {
-				return output{}, err
-			}
-		}
-		if len(list) > 0 {
-			return output{}, failPlain(exitUnavailable, "Node %s reported alarms: %s", o.Node, strings.Join(list, ", "))
-		}
-		return output{text: fmt.Sprintf(fine, o.Node), value: object{"result": "ok"}}, nil
-	}
+	return message(format, name).on(name), nil
 }
 
 // checkAPI is one of the API's health checks.
@@ -148,9 +104,9 @@ func checkAPI(path, fine string) func(c *call) (output, error) {
 		}
 		err = c.client.get("/api/health/checks/"+path, nil)
 		if status(err) == http.StatusServiceUnavailable {
-			return output{}, failPlain(exitUnavailable, "%s", err)
+			return output{}, failedCheck(err.Error(), nil)
 		}
-		return output{text: strings.ReplaceAll(fine, "%s", name), value: object{"result": "ok"}}, asData(err)
+		return message("%s", strings.ReplaceAll(fine, "%s", name)), asData(err)
 	}
 }
 
@@ -181,10 +137,10 @@ func checkConnectivity(c *call) (output, error) {
 	}
 	slices.Sort(good)
 	if len(bad) > 0 || len(list) == 0 {
-		return output{}, failPlain(exitUnavailable, "%sConnection attempt failed to the following listeners on node %s:\n%s", b.String(), name, strings.Join(bad, "\n"))
+		return output{}, failedCheck(fmt.Sprintf("%sConnection attempt failed to the following listeners on node %s:\n%s", b.String(), name, strings.Join(bad, "\n")), nil)
 	}
 	fmt.Fprintf(&b, "Successfully connected to ports %s on node %s (using node hostname resolution)", strings.Join(good, ", "), name)
-	return output{text: b.String(), value: object{"result": "ok", "node": name}}, nil
+	return result(b.String(), nil).on(name), nil
 }
 
 func checkPort(c *call) (output, error) {
@@ -197,11 +153,12 @@ func checkPort(c *call) (output, error) {
 		return output{}, err
 	}
 	if slices.ContainsFunc(list, func(l listener) bool { return l.Port == port }) {
-		return output{text: fmt.Sprintf("A listener for port %d is running on node %s.", port, name), value: object{"result": "ok", "port": port}}, nil
+		return result(fmt.Sprintf("A listener for port %d is running on node %s.", port, name), object{"port": port}).on(name), nil
 	}
 	ports := each(list, func(l listener) string { return strconv.Itoa(l.Port) })
 	slices.Sort(ports)
-	return output{}, failPlain(exitUnavailable, "No listener for port %d is active on node %s. Found listeners that use the following ports: %s", port, name, strings.Join(ports, ", "))
+	text := fmt.Sprintf("No listener for port %d is active on node %s. Found listeners that use the following ports: %s", port, name, strings.Join(ports, ", "))
+	return output{}, failedCheck(text, object{"missing": port, "listeners": each(list, listener.object)})
 }
 
 // aliases are other names of protocols.
@@ -218,10 +175,11 @@ func checkProtocol(c *call) (output, error) {
 	}
 	found := each(list, func(l listener) string { return l.Protocol })
 	if slices.Contains(found, wanted) {
-		return output{text: fmt.Sprintf("A listener for protocol %s is running on node %s.", c.args[0], name), value: object{"result": "ok", "protocol": c.args[0]}}, nil
+		return result(fmt.Sprintf("A listener for protocol %s is running on node %s.", c.args[0], name), object{"protocol": c.args[0]}).on(name), nil
 	}
 	slices.Sort(found)
-	return output{}, fail(exitUnavailable, "No listener for protocol %s is active on node %s. Found listeners for the following protocols: %s", c.args[0], name, strings.Join(slices.Compact(found), ", "))
+	text := fmt.Sprintf("No listener for protocol %s is active on node %s. Found listeners for the following protocols: %s", c.args[0], name, strings.Join(slices.Compact(found), ", "))
+	return output{}, failedCheck(text, object{"missing": c.args[0], "listeners": each(list, listener.object)})
 }
 
 func memoryBreakdown(c *call) (output, error) {
@@ -239,14 +197,27 @@ func memoryBreakdown(c *call) (output, error) {
 	if err := c.client.get(api("nodes", name, "memory"), &answer); err != nil {
 		return output{}, asData(err)
 	}
-	var b strings.Builder
-	for _, key := range sorted(answer.Memory) {
-		if n, ok := answer.Memory[key].(json.Number); ok {
-			bytes, _ := n.Int64() // what is no whole number is not shown in bytes either
-			fmt.Fprintf(&b, "%s: %s\n", key, inUnit(bytes, unit))
+	return breakdown(answer.Memory, unit), nil
+}
+
+// breakdown shows what memory is used for, the largest part first.
+func breakdown(memory object, unit string) output {
+	parts, all := map[string]int64{}, int64(0)
+	for key, value := range memory {
+		if n, ok := value.(json.Number); ok {
+			parts[key], _ = n.Int64() // what is no whole number is not shown in bytes either
+			all += parts[key]
 		}
 	}
-	return output{text: b.String(), value: answer.Memory}, nil
+	keys := sorted(parts)
+	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(parts[b], parts[a]) })
+	var b strings.Builder
+	for _, key := range keys {
+		percentage := math.Round(1e4*float64(parts[key])/float64(max(all, 1))) / 100
+		fmt.Fprintf(&b, "%s: %s (%v%%)\n", key, inUnit(parts[key], unit), percentage)
+		memory[key] = object{"bytes": parts[key], "percentage": percentage}
+	}
+	return output{text: b.String(), value: memory}
 }
 
 func listListeners(c *call) (output, error) {

@@ -33,12 +33,12 @@ type listing struct {
 const queueColumns = "arguments={} auto_delete consumer_capacity consumer_utilisation consumers disk_reads disk_writes durable " +
 	"effective_policy_definition exclusive exclusive_consumer_pid exclusive_consumer_tag head_message_timestamp leader members memory " +
 	"message_bytes message_bytes_persistent message_bytes_ram message_bytes_ready message_bytes_unacknowledged messages messages_persistent " +
-	"messages_ram messages_ready messages_ready_ram messages_unacknowledged messages_unacknowledged_ram name online operator_policy owner_pid " +
+	"messages_ram messages_ready messages_ready_ram messages_unacknowledged messages_unacknowledged_ram name online operator_policy owner_pid=owner_pid_details.name " +
 	"pid=node policy state type single_active_consumer_tag vhost"
 
 // connectionColumns are those of list_connections.
 const connectionColumns = "pid=name name port host peer_port peer_host ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash peer_cert_subject " +
-	"peer_cert_issuer peer_cert_validity state channels protocol auth_mechanism user vhost timeout frame_max channel_max client_properties={} recv_oct " +
+	"peer_cert_issuer peer_cert_validity state channels protocol=~{0,9,1} auth_mechanism user vhost timeout frame_max channel_max client_properties={} recv_oct " +
 	"recv_cnt send_oct send_cnt send_pend connected_at user_provided_name node held_back_by held_back_ms"
 
 var listings = []listing{
@@ -125,7 +125,28 @@ var listings = []listing{
 // queuesListed gives the queues of the vhost: those that are served, with --online, or those that are not, with --offline.
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
-	return queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
+	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
+	if err == nil && slices.ContainsFunc(wanted(c.args), func(name string) bool { return strings.Contains(name, "_consumer_") }) {
+		err = addSoleConsumers(c, rows)
+	}
+	return rows, err
+}
+
+// addSoleConsumers adds the exclusive or single active consumer to queues: the API's list of queues does not have them.
+func addSoleConsumers(c *call, rows []object) error {
+	sole, err := only(c, api("consumers", c.host()), func(o object) bool { return o["exclusive"] == true || o["activity_status"] == "single_active" })
+	byQueue := map[any]object{}
+	for _, one := range sole {
+		byQueue[column{field: "queue.name"}.of(one)] = one
+	}
+	for _, q := range rows {
+		if one := byQueue[q["name"]]; one["exclusive"] == true {
+			q["exclusive_consumer_tag"], q["exclusive_consumer_pid"] = one["consumer_tag"], column{field: "channel_details.name"}.of(one)
+		} else {
+			q["single_active_consumer_tag"] = one["consumer_tag"]
+		}
+	}
+	return err
 }
 
 func queuesAway(c *call) ([]object, error) { return queuesThat(c, away) }

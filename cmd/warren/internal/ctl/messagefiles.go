@@ -54,7 +54,7 @@ func exportMessages(c *call) (output, error) {
 	if _, said := errors.AsType[*failure](err); err != nil && !said {
 		err = fail(exitData, "%v", err)
 	}
-	return say("%s in %s, and still in the queue.", english.Count(shown.lines, "message is", "messages are"), c.args[1]), err
+	return message("%s in %s, and still in the queue.", english.Count(shown.lines, "message is", "messages are"), c.args[1]), err
 }
 
 func cutOff(err error) error {
@@ -134,7 +134,7 @@ func importMessages(c *call) (output, error) {
 	case len(in.Refused) > 0:
 		return output{}, fail(exitData, "%s, and %s", imported, refused)
 	}
-	return say("%s.", imported), nil
+	return message("%s.", imported), nil
 }
 
 // wholeLines passes a text on, and can end it between two lines: the broker then answers for all that it was sent.

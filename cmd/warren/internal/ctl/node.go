@@ -73,11 +73,14 @@ var nodeCommands = []*command{
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
-		run: func(c *call) (output, error) { return say("%s", cmp.Or(c.Compatible, c.Version)), nil }},
+		run: func(c *call) (output, error) {
+			version := cmp.Or(c.Compatible, c.Version)
+			return result(version, object{"value": object{"version": version}}), nil
+		}},
 	{name: "log_location", group: healthGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: says("Log file location(s) on node {node} ..."),
 		run: func(c *call) (output, error) {
 			_, n, err := c.self()
-			return output{text: strings.Join(n.LogFiles, "\n"), value: object{"paths": n.LogFiles}}, err
+			return result(strings.Join(n.LogFiles, "\n"), object{"paths": n.LogFiles, "node_name": n.Name}), err
 		}},
 	{name: "report", group: healthGroup, help: "A server status report, for support", tools: diagnostics, run: report,
 		banner: says("Reporting server status of node {node} ...")},
@@ -169,16 +172,6 @@ type nodeOf struct {
 	Damage       []string    `json:"damage"`
 }
 
-func (n nodeOf) alarms() (list []string) {
-	if n.MemAlarm {
-		list = append(list, "memory")
-	}
-	if n.DiskAlarm {
-		list = append(list, "disk")
-	}
-	return list
-}
-
 func (c *call) self() (o overviewOf, n nodeOf, err error) {
 	if o, err = c.overview(); err == nil {
 		err = c.client.get(api("nodes", o.Node), &n)
@@ -236,7 +229,7 @@ func nodeStatus(c *call) (output, error) {
 	section(&b, "Data directory", "Node data directory: "+n.DataDir)
 	section(&b, "Config files", bullets(n.ConfigFiles)...)
 	section(&b, "Log file(s)", bullets(n.LogFiles)...)
-	section(&b, "Alarms", n.alarms()...)
+	section(&b, "Alarms", each(n.alarms(), alarm.String)...)
 	if len(n.Damage) > 0 {
 		section(&b, "Damage", n.Damage...)
 	}
@@ -245,10 +238,10 @@ func nodeStatus(c *call) (output, error) {
 	section(&b, "Totals", fmt.Sprintf("Connection count: %d", o.Totals.Connections), fmt.Sprintf("Queue count: %d", o.Totals.Queues),
 		fmt.Sprintf("Virtual host count: %d", len(vhosts)))
 	section(&b, "Listeners", each(o.own(), listener.String)...)
-	listeners, alarms := append([]object{}, each(o.own(), listener.object)...), append([]string{}, n.alarms()...)
+	listeners := append([]object{}, each(o.own(), listener.object)...)
 	return output{text: b.String(), value: object{
 		"pid": n.PID, "uptime": n.Uptime / 1000, "rabbitmq_version": o.Version, "product_version": o.Product, "is_under_maintenance": n.BeingDrained,
-		"active_plugins": n.Plugins, "data_directory": n.DataDir, "config_files": n.ConfigFiles, "log_files": n.LogFiles, "alarms": alarms, "damage": n.Damage,
+		"active_plugins": n.Plugins, "data_directory": n.DataDir, "config_files": n.ConfigFiles, "log_files": n.LogFiles, "alarms": n.alarms(), "damage": n.Damage,
 		"memory": object{"total": object{"rss": n.MemUsed, "allocated": n.MemUsed}, "strategy": "rss"}, "vm_memory_high_watermark_limit": n.MemLimit,
 		"disk_free": n.DiskFree, "disk_free_limit": n.DiskLimit, "listeners": listeners, "tags": []string{},
 		"totals": object{"connection_count": o.Totals.Connections, "queue_count": o.Totals.Queues, "virtual_host_count": len(vhosts)},

@@ -51,7 +51,7 @@ var pluginCommands = []*command{
 		help: "Health check that exits with a non-zero code if provided plugins are not enabled on target node", tools: "!" + plugins, offline: true, run: pluginsEnabled},
 	{name: "directories", group: pluginsGroup, args: "[--offline] [--online]", help: "Displays plugin directory and enabled plugin file paths",
 		tools: "!" + plugins, offline: true, run: func(c *call) (output, error) {
-			return say("Plugins are built in.\nEnabled plugins file: %s", c.PluginsFile), nil
+			return result("Plugins are built in.\nEnabled plugins file: "+c.PluginsFile, object{"enabled_plugins_file": c.PluginsFile}), nil
 		}},
 }
 
@@ -73,7 +73,7 @@ func listPlugins(c *call) (output, error) {
 			if slices.Contains(builtIn, name) {
 				state = "enabled"
 			}
-			list = append(list, object{"name": name, "enabled": state, "running": state == "enabled"})
+			list = append(list, object{"name": name, "enabled": state, "running": state == "enabled", "version": c.Compatible})
 		}
 		return output{value: object{"format": "normal", "plugins": list, "status": "running"}}, nil
 	}
@@ -165,10 +165,10 @@ func addPlugins(file string, names []string) error {
 
 func pluginsEnabled(c *call) (output, error) {
 	if lacking := missing(c.args); len(lacking) > 0 {
-		return output{}, failPlain(exitUnavailable, "Plugin %s is not enabled", lacking[0])
+		return output{}, failedCheck(fmt.Sprintf("Plugin %s is not enabled", lacking[0]), nil)
 	}
 	if len(c.args) == 1 {
-		return say("Plugin %s is enabled", c.args[0]), nil
+		return message("Plugin %s is enabled", c.args[0]), nil
 	}
-	return say("Plugins %s are enabled", strings.Join(c.args, ", ")), nil
+	return message("Plugins %s are enabled", strings.Join(c.args, ", ")), nil
 }

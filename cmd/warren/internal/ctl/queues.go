@@ -15,7 +15,7 @@ var queueCommands = []*command{
 	{name: "purge_queue", group: queuesGroup, args: "<queue> [--vhost <vhost>]", least: 1, most: 1, help: "Purges a queue (removes all messages in it)",
 		banner: says("Purging queue '{1}' in vhost '{vhost}' ..."),
 		run: func(c *call) (output, error) {
-			return output{}, asData(ifMissing(c.client.remove(api("queues", c.host(), c.args[0], "contents")), errNoObject))
+			return output{}, as(exitUnavailable, ifMissing(c.client.remove(api("queues", c.host(), c.args[0], "contents")), errNoObject))
 		}},
 	{name: "delete_queue", group: queuesGroup, args: "[--vhost <vhost>] <queue_name> [--if-empty|-e] [--if-unused|-u]", least: 1, most: 1, help: "Deletes a queue",
 		banner: func(c *call) string {
@@ -67,9 +67,9 @@ func deleteQueue(c *call) (output, error) {
 		err = c.client.remove(path + "?" + strings.Join(query, "&"))
 	}
 	if err != nil || q.Messages == nil {
-		return output{}, asData(ifMissing(err, fail(exitUsage, "No such queue was found")))
+		return output{}, as(exitUnavailable, ifMissing(err, fail(exitUsage, "No such queue was found")))
 	}
-	return say("Queue was successfully deleted with %v ready messages", q.Messages), nil
+	return message("Queue was successfully deleted with %v ready messages", q.Messages), nil
 }
 
 // closeAll closes the connections of a vhost on all nodes, or with --global those of all vhosts on one node.
@@ -83,7 +83,7 @@ func closeAll(c *call) (output, error) {
 		field, wanted = "node", node
 	}
 	n, err := c.closeConnections(c.args[0], field, wanted)
-	return say("Closed %d connections", n), err
+	return message("Closed %d connections", n), err
 }
 
 // closeConnections closes those whose field has a value, as many and as fast as the options say, and gives their number.

@@ -21,7 +21,7 @@ var replicaCommands = []*command{
 	memberCommand("add_replica", streams, true), memberCommand("delete_replica", streams, false),
 	{name: "force_boot", group: clusterGroup, help: "Does nothing: nodes start in any order", offline: true,
 		run: func(*call) (output, error) {
-			return say("There is nothing to do: nodes start in any order. If most are lost for good, see warren cluster recover."), nil
+			return message("There is nothing to do: nodes start in any order. If most are lost for good, see warren cluster recover."), nil
 		}},
 }
 
@@ -127,5 +127,5 @@ func setMember(c *call, wanted bool) (output, error) {
 	if late := c.awaitMoves(); late != nil || err != nil || c.quiet {
 		return output{}, late
 	}
-	return say("This holds for all queues that share the group of %s: see list_groups.", c.args[0]), nil
+	return message("This holds for all queues that share the group of %s: see list_groups.", c.args[0]), nil
 }

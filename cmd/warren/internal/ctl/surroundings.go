@@ -48,10 +48,10 @@ var surroundingCommands = []*command{
 				return output{}, err
 			}
 			if len(used) == 0 {
-				return output{text: "Cluster reported no deprecated features in use", value: object{"result": "ok"}}, nil
+				return result("Cluster reported no deprecated features in use", nil), nil
 			}
 			names := each(used, func(one feature) string { return one.Name })
-			return output{}, failPlain(exitUnavailable, "Cluster reported deprecated features in use: %s", strings.Join(names, ", "))
+			return output{}, failedCheck("Cluster reported deprecated features in use: "+strings.Join(names, ", "), nil)
 		}},
 }
 
@@ -69,7 +69,7 @@ func resolveHostname(c *call) (output, error) {
 	if len(found) == 0 {
 		return output{}, fail(exitUnavailable, "%s has no such address", c.args[0])
 	}
-	return output{text: strings.Join(found, "\n"), value: found}, nil
+	return result(strings.Join(found, "\n"), object{"hostname": c.args[0], "addresses": found}), nil
 }
 
 func networkInterfaces(*call) (output, error) {
@@ -94,7 +94,7 @@ func networkInterfaces(*call) (output, error) {
 		fmt.Fprintf(&text, "flags: %s\n\n", flags)
 		value[one.Name] = object{"hwaddr": one.HardwareAddr.String(), "addr": list, "flags": flags}
 	}
-	return output{text: text.String(), value: value}, nil
+	return result(text.String(), object{"interfaces": value}), nil
 }
 
 func cipherSuites(c *call) (output, error) {
@@ -106,7 +106,7 @@ func cipherSuites(c *call) (output, error) {
 	if c.more["format"] != "go" {
 		names = each(names, OpenSSLName)
 	}
-	return output{text: strings.Join(names, "\n"), value: object{"cipher_suites": names}}, nil
+	return output{text: strings.Join(names, "\n"), value: names}, nil
 }
 
 // OpenSSLName is how OpenSSL, and so most files, call a cipher suite. Those of TLS 1.3 have one name everywhere.
@@ -172,7 +172,7 @@ func brokerEnvironment(c *call) (output, error) {
 		lines, value[name] = append(lines, name+"="+said), said
 	}
 	slices.Sort(lines)
-	return output{text: strings.Join(lines, "\n"), value: value}, nil
+	return result(strings.Join(lines, "\n"), object{"variables": value}).on(n.Name), nil
 }
 
 // metadataStore says where the metadata is: on the node itself, or in etcd, which the settings name.

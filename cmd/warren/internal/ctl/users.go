@@ -53,8 +53,13 @@ var userCommands = []*command{
 			return output{}, c.setLimits("user-limits", c.args[0], c.args[1])
 		}},
 	{name: "clear_user_limits", group: usersGroup, args: "<username> <limit_type> | all", least: 2, most: 2, help: "Clears user connection/channel limits",
-		banner: says("Clearing {2:q} limit for user {1:q} ..."),
-		needs:  namedUser, run: func(c *call) (output, error) {
+		banner: func(c *call) string {
+			if c.args[1] == "all" {
+				return c.fill("Clearing all limits for user {1:q} ...")
+			}
+			return c.fill("Clearing {2:q} limit for user {1:q} ...")
+		},
+		needs: namedUser, run: func(c *call) (output, error) {
 			return output{}, c.clearLimits(c.args[0], c.args[1])
 		}},
 	{name: "list_user_limits", group: usersGroup, tools: diagnostics, args: "[--user <username> | --global]", help: "Displays configured user limits",
@@ -162,10 +167,10 @@ func addUser(c *call) (output, error) {
 	if c.has("pre-hashed-password") {
 		user = object{"tags": "", "password_hash": password}
 	}
-	if err := c.client.put(api("users", c.args[0]), user); err != nil || c.machine() || c.quiet {
+	if err := c.client.put(api("users", c.args[0]), user); err != nil || c.machine() && c.formatter != "json" || c.quiet {
 		return output{}, err
 	}
-	return say("Done. Don't forget to grant the user permissions to some virtual hosts! See '%s help set_permissions' to learn more.", c.Tool), nil
+	return message("Done. Don't forget to grant the user permissions to some virtual hosts! See '%s help set_permissions' to learn more.", c.Tool), nil
 }
 
 // changeUser reads the user that the first argument names, and writes it back with a change.
@@ -197,7 +202,7 @@ func authenticate(c *call) (output, error) {
 		}
 		return output{}, err
 	}
-	return output{text: "Success", value: object{"result": "ok"}}, nil
+	return message("Success"), nil
 }
 
 // permit sets permissions.
@@ -211,6 +216,8 @@ func (c *call) permit(path string, wish object) error {
 		return fail(exitNoUser, "User %s does not exist", c.args[0])
 	case c.client.get(api("vhosts", c.host()), nil) != nil:
 		return fail(exitUnavailable, "Virtual host %s does not exist", c.host())
+	case strings.Contains(r.reason, "no_such_exchange"):
+		return fail(exitUnavailable, "Exchange %s does not exist", wish["exchange"])
 	}
 	return fail(exitUnavailable, "%s", r.reason)
 }
@@ -308,5 +315,5 @@ func hashPassword(c *call) (out output, err error) {
 		}
 	}
 	hash, err := auth.Hash(auth.SHA256, password)
-	return output{text: hash}, err
+	return message("%s", hash), err
 }

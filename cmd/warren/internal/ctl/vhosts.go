@@ -133,9 +133,9 @@ func vhostKeyStatus(c *call) (output, error) {
 func (c *call) trace(on bool, done string) (output, error) {
 	if err := c.vhostExists(c.host()); err != nil {
 		if !on && c.client.get(api("overview"), nil) == nil {
-			return say(done, c.host()), nil // nothing is traced there
+			return message(done, c.host()), nil // nothing is traced there
 		}
 		return output{}, err
 	}
-	return say(done, c.host()), c.changeVHost(c.host(), object{"tracing": on})
+	return message(done, c.host()), c.changeVHost(c.host(), object{"tracing": on})
 }
