@@ -190,7 +190,7 @@ func (r *reader) unpark(c *channel) {
 
 // waitKept is waitResumed when too much is kept to read on. A client that a limit holds back may be unable to read or send; others wait for the writer.
 func (r *reader) waitKept() (resumed bool) {
-	if r.rested {
+	if r.rested && r.owes() {
 		return r.waitResumed()
 	}
 	r.awaitWriter(func() { resumed = r.waitResumed() })

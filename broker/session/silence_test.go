@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -91,7 +92,7 @@ func TestAFrozenClientIsGivenUpWhileItsRequestsWait(t *testing.T) {
 		"much behind basic.get": append(times(1, &protocol.BasicGet{Queue: "q"}),
 			times(keptMax/100, &protocol.BasicCancel{ConsumerTag: strings.Repeat("x", 200), NoWait: true})...),
 	} {
-		for _, client := range []string{"is frozen", "sends", "reads"} {
+		for _, client := range []string{"is frozen", "is frozen, long after a limit has held it back", "sends", "reads"} {
 			t.Run(what+" and the client "+client, func(t *testing.T) { holdUpTheWriter(t, client, frames) })
 		}
 	}
@@ -105,6 +106,9 @@ func holdUpTheWriter(t *testing.T, does string, frames []byte) {
 		n := newSilentNode(t)
 		var unread atomic.Int64
 		n.env.Unread = func(net.Conn) int { return int(unread.Load()) }
+		if strings.Contains(does, "limit") {
+			n.env.ConnectionRates[topology.PublishBytesRate] = 2 << 20
+		}
 		p := n.pipe(uint16(interval / time.Second))
 		p.fill("q", 0)
 		p.write(publishesTo("q", 1, 1, 4<<20))
@@ -123,7 +127,7 @@ func holdUpTheWriter(t *testing.T, does string, frames []byte) {
 		}
 		synctest.Wait()
 		wantOpen, wantReady := 1, 0
-		if does == "is frozen" {
+		if strings.HasPrefix(does, "is frozen") {
 			wantOpen, wantReady = 0, 1
 		}
 		if open, ready := n.connections(), n.ready("q"); open != wantOpen || ready != wantReady {

@@ -194,6 +194,21 @@ func TestABugInAnAnswer(t *testing.T) {
 	}
 }
 
+// TestSilentStrangersKeepNobodyOut: they have connected, and say nothing.
+func TestSilentStrangersKeepNobodyOut(t *testing.T) {
+	s := newSigner(t)
+	for range 4 * slotsMax {
+		conn, err := tls.Dial("tcp", s.address, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{JoinProtocol}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+	}
+	if err := newDir(t).Join(t.Context(), s.token(t), s.address, here, s.time()); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestWhoMayNotJoin is told why, and gets nothing.
 func TestWhoMayNotJoin(t *testing.T) {
 	s := newSigner(t)

@@ -40,7 +40,7 @@ type Server struct {
 	cookieKey func() ([]byte, error)
 }
 
-// slotsMax is how many nodes are answered at a time; who comes beyond that is told to come again.
+// slotsMax is how many nodes are answered at a time; who comes beyond that is told to come again. Who has not asked yet takes no slot.
 const slotsMax = 8
 
 // NewServer makes a Server, which waits to be handed connections.
@@ -93,12 +93,6 @@ func (s *Server) serve(conn *tls.Conn, what string, answer func(*tls.Conn, *ques
 }
 
 func (s *Server) answer(conn *tls.Conn, answer func(*tls.Conn, *question) (reply, Names, error)) (r reply, n Names, err error) {
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	default:
-		return r, n, errors.New("too many nodes at once: try again")
-	}
 	defer func() {
 		if p := recover(); p != nil { //nolint:forbidigo // who asks may be anybody, and must not end the node
 			s.Logger.Error().Str("bug", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("a bug ended the answer to a node that wants a certificate")
@@ -108,6 +102,12 @@ func (s *Server) answer(conn *tls.Conn, answer func(*tls.Conn, *question) (reply
 	var q question
 	if err := hear(conn, &q); err != nil {
 		return r, n, fmt.Errorf("the question cannot be read: %w", err)
+	}
+	select {
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
+	default:
+		return r, n, errors.New("too many nodes at once: try again")
 	}
 	return answer(conn, &q)
 }
