@@ -177,8 +177,10 @@ func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 	}
 }
 
-// isFilled tells whether a member that lives is being sent the state of its group.
-func isFilled(p raftlog.Peer) bool { return p.State == "StateSnapshot" && p.Silent < rest }
+// catchesUp tells whether a member that lives is being sent the state of its group, or entries that only this leader has.
+func catchesUp(v *membership.View, p raftlog.Peer) bool {
+	return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && v.Alive[p.Node]
+}
 
 // handOver gives a group to the node that should lead it, if that one has all of it and keeps it.
 func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) bool {
@@ -191,7 +193,7 @@ func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) 
 	if to == c.Self.ID || !v.Alive[to] || !slices.Contains(s.Voters, to) {
 		return false
 	}
-	if slices.ContainsFunc(s.Peers, isFilled) { // another leader would begin to send it everything anew
+	if slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool { return catchesUp(v, p) }) { // another leader would begin to send it everything anew
 		return false
 	}
 	for _, p := range s.Peers {

@@ -431,6 +431,9 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 		{"it gives up its copy", []raftlog.Peer{{Node: 2, State: "StateReplicate", Leaves: true}}, false},
 		{"it lacks too much", []raftlog.Peer{{Node: 2, State: "StateProbe"}}, false},
 		{"another is being filled", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot"}}, false},
+		{"another lacks what only this leader has", []raftlog.Peer{near, {Node: 3, State: "StateReplicate", Behind: true}}, false},
+		{"its node is starting", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: rest}}, false},
+		{"its node is gone", []raftlog.Peer{near, {Node: 9, State: "StateProbe", Behind: true, Silent: rest}}, true},
 		{"another was being filled, and is dead", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot", Silent: rest}}, true},
 	} {
 		host := &handed{}

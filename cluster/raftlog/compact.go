@@ -8,9 +8,6 @@ import (
 	"sort"
 	"sync/atomic"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
-
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -51,7 +48,6 @@ type compaction struct {
 	writing bool              // a snapshot is on its way to the disk
 	packing bool              // and what it covers is being packed
 	sparse  []entries.Segment // to be packed, in order
-	upTo    uint64            // how far the last compaction was let go
 	short   bool              // the disk is short of space: the next compaction spares little
 	bare    bool              // the last one was such, and came to its end
 	ending  bool
@@ -105,12 +101,15 @@ func (a *applier) freeSpace() {
 	if a.bare {
 		dead -= a.spared
 	}
-	if a.writing || a.packing || a.installing || a.ending || dead < max(cheapBytes, a.state) {
+	current := a.head != nil && a.head.Index == a.index
+	if a.writing || a.packing || a.installing || a.ending || dead < cheapBytes || !current && dead < a.state {
 		return
 	}
 	a.short = true
-	if a.head != nil && a.head.Index == a.index {
-		a.compact(a.upTo)
+	if current {
+		head, held := a.head, a.holds()
+		a.writing = true
+		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 		return
 	}
 	a.snapshot(nil)
@@ -164,51 +163,6 @@ func (a *applier) snapshotWanted() {
 	}
 }
 
-// hold is how far back entries are kept whole behind a snapshot, for members that lack some: from which index on.
-type hold struct {
-	lag    uint64 // for members that are not heard
-	stream uint64 // for those that are catching up, or are being sent a snapshot
-	trail  uint64 // for those that this member does not know of while another leads
-}
-
-// streamShare: so many times Options.SnapshotBytes of log are kept for a member that is catching up.
-const streamShare = 64
-
-func (a *applier) holds() hold {
-	least := a.member.host.SnapshotBytes
-	h := hold{lag: a.behind(least), stream: a.behind(streamShare * least), trail: a.behind(min(least, a.slack()/2))}
-	for len(a.marks) > 0 && a.marks[0].index < h.stream {
-		a.marks = a.marks[1:]
-	}
-	return h
-}
-
-// marksPerSnapshot is how many marks there are in Options.SnapshotBytes of log: holds are that exact.
-const marksPerSnapshot = 8
-
-// markIfDue notes where the log stands before more is applied.
-func (a *applier) markIfDue() {
-	if n := len(a.marks); n == 0 || a.total-a.marks[n-1].total >= a.member.host.SnapshotBytes/marksPerSnapshot {
-		a.marks = append(a.marks, mark{a.index, a.total})
-	}
-}
-
-// mark is an index, and how many bytes had been applied up to it since the log was opened.
-type mark struct {
-	index uint64
-	total int64
-}
-
-// behind gives the oldest index with a mark behind which no more than so many bytes lie.
-func (a *applier) behind(bytes int64) uint64 {
-	for _, m := range a.marks {
-		if a.total-m.total <= bytes {
-			return m.index
-		}
-	}
-	return a.index
-}
-
 // snapshotWritten notes a snapshot that is on the disk, and lets the applier compact what nobody lacks. owner: worker
 func (m *member) snapshotWritten(head *entries.Head, held hold) {
 	if !m.closed && m.raft.BasicStatus().Applied < head.Index { // raft hears of that later in this pass; until then a campaign reads these entries
@@ -218,7 +172,7 @@ func (m *member) snapshotWritten(head *entries.Head, held hold) {
 	a := m.applier
 	upTo := uint64(0)
 	if head.Generation == m.entries.Space() {
-		m.log.head = head
+		m.log.head, m.trail = head, held.trail
 		a.progress.snapshot.Store(head.Index)
 		upTo = m.lacking(head.Index, held)
 		if err := m.log.compact(upTo); err != nil {
@@ -235,32 +189,6 @@ func (m *member) snapshotWritten(head *entries.Head, held hold) {
 			a.compact(upTo)
 		}
 	})
-}
-
-// lacking gives up to where a snapshot at index lets go of the log: members that are a little behind get entries, not a
-// whole snapshot.
-func (m *member) lacking(index uint64, held hold) uint64 {
-	switch {
-	case m.log.alone(m.host.Node):
-		return index
-	case !m.leading:
-		return min(index, held.trail)
-	}
-	upTo := index
-	m.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		switch {
-		case id == m.host.Node:
-		case pr.State == tracker.StateSnapshot:
-			upTo = min(upTo, max(pr.PendingSnapshot, held.stream))
-		case pr.State == tracker.StateProbe && pr.RecentActive: // perhaps it has what it was sent, and has not said so
-			upTo = min(upTo, max(pr.Next-1, held.stream))
-		case pr.RecentActive:
-			upTo = min(upTo, max(pr.Match, held.stream))
-		default:
-			upTo = min(upTo, max(pr.Match, held.lag))
-		}
-	})
-	return upTo
 }
 
 // counter counts what is written through it.
@@ -284,7 +212,7 @@ func (a *applier) compact(index uint64) {
 		a.member.host.Store.CommitLazily(b)
 	}
 	a.sparse = a.segments.Sparse(index, a.slack()/2)
-	a.upTo, a.packing = index, true
+	a.packing = true
 	a.pack(index, a.entries)
 }
 

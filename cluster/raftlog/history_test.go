@@ -148,6 +148,7 @@ type scribe struct {
 	state   scribed
 
 	planted bugs
+	backlog int // if not 0, so many batches live for ever, and the others not at all
 
 	mu    sync.Mutex
 	ended bool
@@ -207,10 +208,10 @@ func (s *scribe) batch(index uint64, b oplog.Batch) {
 	span := oplog.Span{Index: index, Offset: b.At, Length: uint32(len(b.Data))}
 	s.log.Account(index, int64(span.Length))
 	s.state.Live, s.state.Texts = append(s.state.Live, span), append(s.state.Texts, string(b.Data))
-	if len(s.state.Live) > scribeKeeps {
-		dead := s.state.Live[0]
+	if at := s.backlog; len(s.state.Live) > max(scribeKeeps, at) {
+		dead := s.state.Live[at]
 		s.log.Account(dead.Index, -int64(dead.Length))
-		s.state.Live, s.state.Texts = s.state.Live[1:], s.state.Texts[1:]
+		s.state.Live, s.state.Texts = slices.Delete(s.state.Live, at, at+1), slices.Delete(s.state.Texts, at, at+1)
 	}
 }
 

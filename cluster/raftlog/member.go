@@ -52,6 +52,7 @@ type member struct {
 	since      uint64 // at which tick it began to lead, or ended
 	time       logTime
 	probe      probe
+	trail      uint64            // entries up to here may be gone from members that do not lead
 	incoming   *incoming         // was offered to raft
 	wish       []uint64          // who should be voters; nil: nobody has said
 	awaiting   uint64            // the tick at which a change of members is proposed anew; 0: none is under way

@@ -13,6 +13,8 @@ type Peer struct {
 	State   string        // StateProbe, StateReplicate, StateSnapshot
 	Silent  time.Duration // since when nothing was heard of it, about
 	Leaves  bool          // it gives up its copy, which is damaged
+	// Behind: it lacks entries that only the leader has kept. Another leader would have to send it everything.
+	Behind bool
 	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
 	Starting bool
 }
@@ -79,7 +81,7 @@ func (m *member) look() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
-					Starting: !m.serves[id],
+					Starting: !m.serves[id], Behind: m.keepsFor(&pr) && reached(&pr) < m.trail,
 				})
 			}
 		}

@@ -1,0 +1,121 @@
+package raftlog
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// backlog is a group of three that holds far more than it writes between two snapshots.
+type backlog struct {
+	*play
+	seq  uint64
+	size int // of a batch
+}
+
+// newBacklog writes so many batches that stay. Later ones are dead at once.
+func newBacklog(t *testing.T, live, size int) *backlog {
+	t.Helper()
+	b := &backlog{play: ledByTheFirstWith(t, Options{SnapshotBytes: 1000, GarbageBytes: 1000}), size: size}
+	for _, a := range b.stage.actors {
+		a.machine.backlog = live
+	}
+	b.write(live)
+	return b
+}
+
+// write has the first node commit batches. Messages are carried, streams are not.
+func (b *backlog) write(n int) {
+	for range n {
+		b.seq++
+		must(b.t, b.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: b.seq}, Data: fmt.Appendf(nil, "%0*d", b.size, b.seq)}))
+		must(b.t, b.each(b.stage.ids(), (*actor).tick))
+		for _, way := range slices.Repeat([][2]uint64{{1, 2}, {2, 1}, {1, 3}, {3, 1}}, 2) {
+			must(b.t, b.stage.carry(way[0], way[1], 1<<20))
+		}
+	}
+}
+
+// without writes while the third node is away. It does not campaign meanwhile: nobody hears it.
+func (b *backlog) without(n int) {
+	b.cut([]uint64{3}, true)
+	must(b.t, b.stage.lost(3))
+	b.write(n)
+}
+
+// returns lets the third node catch up, and wants it to have been sent the group's state so many times.
+func (b *backlog) returns(states uint64) {
+	b.t.Helper()
+	b.cut([]uint64{3}, false)
+	must(b.t, b.run(3*electionTicks))
+	a := b.stage.actors[3]
+	if got := uint64(a.member.entries.Space()); got != states || a.machine.state.Count != int(b.seq) {
+		b.t.Errorf("it was sent %d states, and has %d of %d batches:\n%s", got, a.machine.state.Count, b.seq, b.status())
+	}
+	must(b.t, a.machine.read())
+	must(b.t, b.stage.end())
+}
+
+// kept is how many entries the leader can still send.
+func (b *backlog) kept() uint64 {
+	l := b.stage.actors[1].member.log
+	return l.last - l.compacted.index
+}
+
+// behind is what the leader says of the third node.
+func (b *backlog) behind() bool {
+	must(b.t, b.run(viewTicks))
+	return slices.ContainsFunc(b.stage.actors[1].host.Status()[0].Peers, func(p Peer) bool { return p.Node == 3 && p.Behind })
+}
+
+// TestAShortAbsenceCostsOnlyWhatWasMissed, not the whole backlog.
+func TestAShortAbsenceCostsOnlyWhatWasMissed(t *testing.T) {
+	b := newBacklog(t, 200, 1000)
+	if b.behind() {
+		t.Error("it counts as behind, and has everything")
+	}
+	b.without(40)
+	if !b.behind() {
+		t.Error("nothing says that another leader could not serve it")
+	}
+	b.returns(0)
+}
+
+// TestNothingIsKeptForAMemberThatHasMissedTooMuch: it needs the state anyway.
+func TestNothingIsKeptForAMemberThatHasMissedTooMuch(t *testing.T) {
+	b := newBacklog(t, 200, 1000)
+	b.without(100)
+	if kept := b.kept(); kept > 10 || b.behind() {
+		t.Errorf("%d entries are kept", kept)
+	}
+	b.returns(1)
+}
+
+// TestAFullDiskEndsWhatIsKeptForOthers, also if the group is idle and its snapshot is new.
+func TestAFullDiskEndsWhatIsKeptForOthers(t *testing.T) {
+	b := newBacklog(t, 20, 300<<10)
+	b.without(4)
+	if kept := b.kept(); kept < 4 {
+		t.Fatalf("%d entries are kept", kept)
+	}
+	b.stage.actors[1].host.FreeSpace()
+	must(t, b.run(1))
+	if kept := b.kept(); kept > 1 {
+		t.Errorf("%d entries are still kept", kept)
+	}
+	b.returns(1)
+}
+
+// TestALongTransferIsTheOnlyOne: what is written while it lasts is kept, or each transfer would be followed by another.
+func TestALongTransferIsTheOnlyOne(t *testing.T) {
+	b := newBacklog(t, 200, 1000)
+	b.without(100)
+	b.cut([]uint64{3}, false)
+	b.write(150)
+	if !b.stage.isStreaming(1, 3) {
+		t.Fatalf("no state is under way:\n%s", b.status())
+	}
+	b.returns(1)
+}
