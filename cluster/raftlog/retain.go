@@ -10,7 +10,8 @@ import (
 // A leader keeps entries behind its snapshot for members that lack them. The alternative is to send all that lives, so the more lives,
 // the more is kept, unless the disk is short of space.
 const (
-	// lagShare: for a member that is not heard, this part of the live bytes is kept, and Options.SnapshotBytes at least.
+	// lagShare: for a member that is not heard, this part of the live bytes is kept, and Options.SnapshotBytes at least. As much as lives is
+	// kept while no more than this part is dead: entries that live take their space anyway.
 	lagShare = 4
 	// streamShare: for a member that is catching up, as much as lives is kept, and so many times Options.SnapshotBytes at least. So a transfer
 	// that is faster than the group's traffic finds its entries still there, however long it takes.
@@ -37,7 +38,11 @@ func (a *applier) holds() hold {
 	if a.short {
 		live = 0
 	}
-	h := hold{lag: a.behind(max(least, live/lagShare)), stream: a.behind(max(streamShare*least, live)), trail: a.behind(min(least, a.slack()/2))}
+	lag := live / lagShare
+	if a.segments.Dead() <= lag {
+		lag = live
+	}
+	h := hold{lag: a.behind(max(least, lag)), stream: a.behind(max(streamShare*least, live)), trail: a.behind(min(least, a.slack()/2))}
 	for len(a.marks) > 0 && a.marks[0].index < h.stream {
 		a.marks = a.marks[1:]
 	}

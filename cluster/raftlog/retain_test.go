@@ -83,6 +83,16 @@ func TestAShortAbsenceCostsOnlyWhatWasMissed(t *testing.T) {
 	b.returns(0)
 }
 
+// TestAGrowingBacklogIsSentAsEntries, however much was missed: they are kept anyway.
+func TestAGrowingBacklogIsSentAsEntries(t *testing.T) {
+	b := newBacklog(t, 100, 1000)
+	for _, a := range b.stage.actors {
+		a.machine.backlog = 300
+	}
+	b.without(200)
+	b.returns(0)
+}
+
 // TestNothingIsKeptForAMemberThatHasMissedTooMuch: it needs the state anyway.
 func TestNothingIsKeptForAMemberThatHasMissedTooMuch(t *testing.T) {
 	b := newBacklog(t, 200, 1000)
