@@ -130,6 +130,9 @@ func (p *producer) publish(ctx context.Context) error {
 		if err := p.send(&out, n, due); err != nil {
 			return err
 		}
+		if len(out) == 0 { // it was written, which may have taken long
+			p.same = 0
+		}
 	}
 	return p.flush(&out)
 }
