@@ -48,7 +48,7 @@ type stable struct {
 // and while a transfer fails nothing is proposed.
 const rest = 3 * time.Second
 
-// near is how many entries the next leader may lack when it is asked to lead: under load it always lacks some.
+// near is how many committed entries the next leader may lack when it is asked to lead: under load it always lacks some.
 const near = 16
 
 // every is how often the Controller looks though it has heard nothing.
@@ -177,9 +177,12 @@ func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 	}
 }
 
-// catchesUp tells whether a member that lives is being sent the state of its group, or entries that only this leader has.
-func catchesUp(v *membership.View, p raftlog.Peer) bool {
-	return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && v.Alive[p.Node]
+// NeedsItsLeader tells whether a member that lives is being sent the state of the group, or entries that only the leader has. Another leader would begin
+// to send it everything anew.
+func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
+	return slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
+		return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && v.Alive[p.Node]
+	})
 }
 
 // handOver gives a group to the node that should lead it, if that one has all of it and keeps it.
@@ -190,14 +193,11 @@ func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) 
 	} else if time.Since(before.at) < rest {
 		return false
 	}
-	if to == c.Self.ID || !v.Alive[to] || !slices.Contains(s.Voters, to) {
-		return false
-	}
-	if slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool { return catchesUp(v, p) }) { // another leader would begin to send it everything anew
+	if to == c.Self.ID || !v.Alive[to] || !slices.Contains(s.Voters, to) || NeedsItsLeader(v, s) {
 		return false
 	}
 	for _, p := range s.Peers {
-		if p.Node == to && !p.Leaves && !p.Starting && p.State == "StateReplicate" && p.Match+near >= s.Last {
+		if p.Node == to && !p.Leaves && !p.Starting && p.State == "StateReplicate" && p.Match+near >= s.Committed {
 			c.Logger.Info().Uint64("group", s.Group).Uint64("to", to).Msg("handing over the leadership")
 			return c.Host.Transfer(s.Group, to) == nil
 		}

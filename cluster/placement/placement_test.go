@@ -438,7 +438,7 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 	} {
 		host := &handed{}
 		controller := &Controller{Self: membership.Node{ID: 1}, Host: host, since: map[uint64]stable{5: {voters: voters}}}
-		s := &raftlog.Status{Group: 5, Voters: voters, Leader: 1, Peers: c.peers}
+		s := &raftlog.Status{Group: 5, Voters: voters, Leader: 1, Peers: c.peers, Last: 1000} // far apart, many entries are on their way
 		if controller.handOver(nodes("a", "b", "c"), 2, s) != c.want || slices.Equal(host.to, []uint64{2}) != c.want {
 			t.Errorf("%s: handed to %v", c.name, host.to)
 		}

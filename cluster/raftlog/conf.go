@@ -26,7 +26,7 @@ type confChange struct {
 }
 
 const (
-	// promoteLag is how many entries a learner may lack when it becomes a voter.
+	// promoteLag is how many committed entries a learner may lack when it becomes a voter.
 	promoteLag = 256
 	// awaitTicks is after how long a change that was proposed and not applied is given up: it got lost with a leader.
 	awaitTicks = 2 * electionTicks
@@ -187,7 +187,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	for _, id := range conf.Learners {
 		if pr := known[id]; !slices.Contains(m.wish, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
-		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.last && pr.Match >= m.log.confIndex {
+		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
 			return raftpb.ConfChangeAddNode, id, true
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/warrenmq/warren/store/entries"
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -270,4 +272,25 @@ func TestAStartRemovesWhatWasTorn(t *testing.T) {
 		t.Error("it is still there", err)
 	}
 	n.stop()
+}
+
+// TestAFarLearnerIsPromotedUnderLoad: it has all that is committed, and much is on its way to every member.
+func TestAFarLearnerIsPromotedUnderLoad(t *testing.T) {
+	p := ledByTheFirstWith(t, Options{})
+	s, leader := p.stage, p.stage.actors[1]
+	s.add(4, nil)
+	must(t, s.actors[4].start())
+	must(t, leader.host.Reach(theGroup, []uint64{1, 2, 3, 4}))
+	for range 100 {
+		if must(t, p.run(1)); leader.member.progress()[4].Match > 0 {
+			break
+		}
+	}
+	for seq := range uint64(2 * promoteLag) {
+		must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: seq + 1}, Data: []byte("x")}))
+	}
+	if kind, node, due := leader.member.step(); !due || kind != raftpb.ConfChangeAddNode || node != 4 {
+		t.Errorf("the next step is %v for %d, due: %v\n%s", kind, node, due, p.status())
+	}
+	must(t, s.end())
 }

@@ -141,11 +141,12 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 				continue
 			}
 			m.silentMs = p.SilentMs
-			if m.answers && m.Leader == g.leader && m.Term == g.term { // who leads since just now does not know yet
-				m.silentMs = 0
-				continue
+			lag := best.Last - min(p.Match, best.Last)
+			if m.answers && m.Leader == g.leader && m.Term == g.term {
+				// Who leads since just now does not know yet. And what the member says may be a second older than what the leader says.
+				m.silentMs, lag = 0, min(lag, m.lag)
 			}
-			m.lag = best.Last - min(p.Match, best.Last)
+			m.lag = lag
 		}
 		switch {
 		case !alive[node]:

@@ -239,7 +239,8 @@ func (n *Node) rebalance(wanted func(group uint64) bool) int {
 	var moved []uint64
 	for _, s := range n.host.Status() {
 		to := leaders[s.Group]
-		if wanted(s.Group) && s.Leader == n.Self.ID && to != n.Self.ID && v.Alive[to] && follows(&s, to) && n.host.Transfer(s.Group, to) == nil {
+		due := wanted(s.Group) && s.Leader == n.Self.ID && to != n.Self.ID && v.Alive[to] && !placement.NeedsItsLeader(v, &s)
+		if due && follows(&s, to) && n.host.Transfer(s.Group, to) == nil {
 			moved = append(moved, s.Group)
 		}
 	}
