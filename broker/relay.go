@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -28,6 +29,8 @@ type relayedRequest struct {
 	Target string      `json:"target"` // path and query
 	Header http.Header `json:"header"`
 	Body   []byte      `json:"body"`
+	// Raw asks for the body of the answer as it is, behind the JSON and a line feed: backups come this way. The first release ignores it.
+	Raw bool `json:"raw,omitempty"`
 }
 
 // relayedAnswer is what comes back.
@@ -46,7 +49,7 @@ func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) erro
 	if err != nil {
 		return err
 	}
-	asked, err := json.Marshal(relayedRequest{r.Method, r.URL.RequestURI(), r.Header, body})
+	asked, err := json.Marshal(relayedRequest{r.Method, r.URL.RequestURI(), r.Header, body, true})
 	if err != nil {
 		return err
 	}
@@ -60,12 +63,9 @@ func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) erro
 		if err != nil {
 			return err
 		}
-		var a relayedAnswer
-		if err := json.Unmarshal(said, &a); err != nil {
-			return fmt.Errorf("the answer cannot be read: %w", err)
-		}
-		if a.Status < 200 || a.Status > 599 {
-			return fmt.Errorf("the answer has the status %d", a.Status)
+		a, err := parseRelayed(said)
+		if err != nil {
+			return err
 		}
 		maps.Copy(w.Header(), a.Header)
 		w.WriteHeader(a.Status)
@@ -73,6 +73,21 @@ func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) erro
 		return nil
 	}
 	return errors.New("there is no other node of that name")
+}
+
+// parseRelayed reads an answer in either form.
+func parseRelayed(said []byte) (a relayedAnswer, err error) {
+	head, body, raw := bytes.Cut(said, []byte{'\n'})
+	if err := json.Unmarshal(head, &a); err != nil {
+		return a, fmt.Errorf("the answer cannot be read: %w", err)
+	}
+	if a.Status < 200 || a.Status > 599 {
+		return a, fmt.Errorf("the answer has the status %d", a.Status)
+	}
+	if raw {
+		a.Body = body
+	}
+	return a, nil
 }
 
 // relayed answers what an operator of another node asks.
@@ -97,6 +112,12 @@ func (b *Broker) relayed(ctx context.Context, asked []byte) (said []byte, ok boo
 	if bug := logs.Catch(func() { guarded.ServeHTTP(&a, r) }); bug != nil {
 		return nil, false // which the log has, and a part of an answer is none
 	}
-	said, err = json.Marshal(relayedAnswer{cmp.Or(a.Status, http.StatusOK), a.Headers, append([]byte{}, a.Body.Bytes()...)})
+	answer := relayedAnswer{Status: cmp.Or(a.Status, http.StatusOK), Header: a.Headers}
+	if !q.Raw {
+		answer.Body = append([]byte{}, a.Body.Bytes()...)
+	}
+	if said, err = json.Marshal(answer); q.Raw {
+		said = slices.Concat(said, []byte{'\n'}, a.Body.Bytes())
+	}
 	return said, err == nil
 }

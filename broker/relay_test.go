@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bytes"
+	"encoding/json"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -27,6 +29,27 @@ func TestWhatANodeRelaysIsNotBelieved(t *testing.T) {
 	b.Operate(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	if said, ok := b.relayed(t.Context(), []byte(`{}`)); !ok || !strings.Contains(string(said), `"status":200`) {
 		t.Errorf("what writes nothing succeeds, as anywhere: %s", said)
+	}
+}
+
+// TestARelayedBodyComesWhole, whatever bytes it has. Who does not ask for it raw, as the first release, gets JSON alone.
+func TestARelayedBodyComesWhole(t *testing.T) {
+	logger := zerolog.Nop()
+	b := Broker{config: Config{Logger: &logger}}
+	for _, body := range []string{"", "\n", "one\n\xff\x00two\n"} {
+		b.Operate(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X", "a\nb")
+			_, _ = io.WriteString(w, body)
+		}))
+		for asked, plain := range map[string]bool{`{}`: true, `{"raw":true}`: false} {
+			said, _ := b.relayed(t.Context(), []byte(asked))
+			if a, err := parseRelayed(said); err != nil || string(a.Body) != body || a.Header.Get("X") != "a\nb" {
+				t.Errorf("%s: %q gives %+v, %v", asked, said, a, err)
+			}
+			if plain && !json.Valid(said) || !plain && !strings.HasSuffix(string(said), body) {
+				t.Errorf("%s is answered with %q", asked, said)
+			}
+		}
 	}
 }
 

@@ -4,10 +4,14 @@ import (
 	cryptorand "crypto/rand"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/store/oplog"
 )
 
 // hang lets the syncs of a disk wait.
@@ -82,4 +86,20 @@ func (l *lockedReader) Read(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.r.Read(p)
+}
+
+// TestAStalledDiskIsInTheLog, once: else nobody would know why leaders move.
+func TestAStalledDiskIsInTheLog(t *testing.T) {
+	p := ledByTheFirstWith(t, Options{})
+	a := p.stage.actors[1]
+	var said strings.Builder
+	a.host.Logger = zerolog.New(&said)
+	a.hang.set(true)
+	must(t, a.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: []byte("x")}))
+	must(t, p.run(4*electionTicks))
+	must(t, a.unhang())
+	if strings.Count(said.String(), "the disk has not finished a write") != 1 {
+		t.Errorf("the log has %q", said.String())
+	}
+	must(t, p.stage.end())
 }

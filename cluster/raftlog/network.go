@@ -93,7 +93,9 @@ func (h *Host) Lost(node uint64) {
 // tick lets a tick pass for all members that are not alone.
 func (w *worker) tick() {
 	w.ticks++
-	w.disk.tick(w.ticks)
+	if w.disk.tick(w.ticks); w.disk.toTell() {
+		w.host.Logger.Warn().Msg("the disk has not finished a write for half a second: this node leaves the lead of its groups to others until it does")
+	}
 	var r round
 	for _, m := range w.members {
 		if m.closed {

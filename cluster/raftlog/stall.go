@@ -3,6 +3,7 @@ package raftlog
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // diskWatch knows whether the disk answers. owner: worker, but for ended
@@ -16,7 +17,11 @@ type diskWatch struct {
 	began   []uint64      // at which tick those began that have not ended as far as was seen
 	now     uint64        // tick
 	stalled bool
+	quiet   uint64 // until which tick the log is not told again
 }
+
+// quietTicks is how often the log hears of a disk that stalls, at most.
+const quietTicks = uint64(time.Minute / tickEvery)
 
 // begin notes a write.
 func (d *diskWatch) begin() {
@@ -29,6 +34,15 @@ func (d *diskWatch) tick(now uint64) {
 	d.now = now
 	d.forgetEnded()
 	d.stalled = len(d.began) > 0 && now-d.began[0] >= electionTicks
+}
+
+// toTell tells whether the log is to say now that the disk stalls.
+func (d *diskWatch) toTell() bool {
+	if !d.stalled || d.now < d.quiet {
+		return false
+	}
+	d.quiet = d.now + quietTicks
+	return true
 }
 
 func (d *diskWatch) forgetEnded() {

@@ -214,19 +214,22 @@ type writer struct {
 	blocks uint64
 }
 
+// copy writes what a node has of a group. The next blocks are read while some are written.
 func (w *writer) copy(from Node, group uint64) error {
-	for {
-		blocks, err := from.Read(group)
-		if err != nil {
-			return fmt.Errorf("node %s: %w", from.Name(), err)
-		}
-		if len(blocks) == 0 {
-			return nil
-		}
-		if err := w.write(blocks); err != nil {
-			return err
+	blocks, err := from.Read(group)
+	for err == nil && len(blocks) > 0 {
+		var reading sync.WaitGroup
+		now := blocks
+		reading.Go(func() { blocks, err = from.Read(group) })
+		failed := w.write(now)
+		if reading.Wait(); failed != nil {
+			return failed
 		}
 	}
+	if err != nil {
+		return fmt.Errorf("node %s: %w", from.Name(), err)
+	}
+	return nil
 }
 
 // write writes blocks of a node, if they are whole.

@@ -50,6 +50,10 @@ func exportMessages(c *call) (output, error) {
 	if c.args[1] == "-" {
 		return output{}, fill(c.Stdout)
 	}
+	defer onSignal(func() {
+		fmt.Fprintln(c.Stderr, "Interrupted.")
+		_ = from.Close() // which ends the copy, and what was written is removed
+	})()
 	err = writeFile(c.args[1], 0o600, fill)
 	if _, said := errors.AsType[*failure](err); err != nil && !said {
 		err = fail(exitData, "%v", err)
@@ -100,7 +104,10 @@ func importMessages(c *call) (output, error) {
 	shown := &counted{progress: c.progress()}
 	defer shown.end()
 	lines := &wholeLines{from: plaintext.Reader(from)}
-	defer lines.endBySignal(c.Stderr)()
+	defer onSignal(func() {
+		lines.ending.Store(true)
+		fmt.Fprintln(c.Stderr, "Interrupted: waiting for the lines that are under way ...")
+	})()
 	said, err := c.client.stream(http.MethodPost, path, io.TeeReader(lines, shown))
 	if err != nil {
 		if sent := lines.passed.Load(); sent > 0 && status(err) == 0 {
@@ -148,13 +155,12 @@ type wholeLines struct {
 	cut    atomic.Bool // it has ended because of that
 }
 
-// endBySignal has Ctrl-C end the text, until what it gives is called. The second time ends the process.
-func (l *wholeLines) endBySignal(tell io.Writer) (stop func()) {
+// onSignal has Ctrl-C do something, until what it gives is called. The second time ends the process.
+func onSignal(do func()) (stop func()) {
 	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	forget := context.AfterFunc(ctx, func() {
 		release()
-		l.ending.Store(true)
-		fmt.Fprintln(tell, "Interrupted: waiting for the lines that are under way ...")
+		do()
 	})
 	return func() {
 		forget()

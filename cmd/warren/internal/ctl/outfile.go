@@ -60,12 +60,15 @@ func content(text []byte) func(io.Writer) error {
 }
 
 func fillAndClose(file *os.File, fill func(io.Writer) error) error {
-	if err := fill(file); err != nil {
-		return errors.Join(err, file.Close())
-	}
 	info, err := file.Stat()
-	if err == nil && info.Mode().IsRegular() {
-		err = file.Sync()
+	switch {
+	case err != nil:
+	case !info.Mode().IsRegular():
+		err = fill(file)
+	default:
+		if err = fill(store.Steady(file)); err == nil {
+			err = file.Sync()
+		}
 	}
 	return errors.Join(err, file.Close())
 }

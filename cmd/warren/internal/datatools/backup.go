@@ -81,7 +81,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	if err != nil {
 		return err
 	}
-	r, err := backup.Gather(nodes, &careful{ctx: ctx, w: to, dir: filepath.Dir(file), leave: leave}, shown.tell)
+	r, err := backup.Gather(nodes, &careful{ctx: ctx, w: store.Steady(to), dir: filepath.Dir(file), leave: leave}, shown.tell)
 	shown.end()
 	if err == nil {
 		err = to.Sync()
