@@ -177,11 +177,16 @@ func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 	}
 }
 
-// NeedsItsLeader tells whether a member that lives is being sent the state of the group, or entries that only the leader has. Another leader would begin
-// to send it everything anew.
+// restartTime is how long a member may be away and still be expected back.
+const restartTime = 10 * time.Minute
+
+// NeedsItsLeader tells whether a member is being sent the state of the group, or lacks entries that only the leader has: another leader would
+// send it everything anew. For one that is away, only balance waits, and not what an operator has asked for.
 func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
+	prefer := v.Groups[s.Group].Prefer
+	asked := v.Spared(s.Leader) || prefer != 0 && prefer != s.Leader
 	return slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
-		return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && v.Alive[p.Node]
+		return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && p.Silent < restartTime && !asked
 	})
 }
 

@@ -432,8 +432,8 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 		{"it lacks too much", []raftlog.Peer{{Node: 2, State: "StateProbe"}}, false},
 		{"another is being filled", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot"}}, false},
 		{"another lacks what only this leader has", []raftlog.Peer{near, {Node: 3, State: "StateReplicate", Behind: true}}, false},
-		{"its node is starting", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: rest}}, false},
-		{"its node is gone", []raftlog.Peer{near, {Node: 9, State: "StateProbe", Behind: true, Silent: rest}}, true},
+		{"it is being restarted", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: rest}}, false},
+		{"it has been gone for long", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: restartTime}}, true},
 		{"another was being filled, and is dead", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot", Silent: rest}}, true},
 	} {
 		host := &handed{}
@@ -442,5 +442,15 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 		if controller.handOver(nodes("a", "b", "c"), 2, s) != c.want || slices.Equal(host.to, []uint64{2}) != c.want {
 			t.Errorf("%s: handed to %v", c.name, host.to)
 		}
+	}
+}
+
+// TestAnOperatorDoesNotWaitForAMemberThatIsAway, as balance does.
+func TestAnOperatorDoesNotWaitForAMemberThatIsAway(t *testing.T) {
+	s := &raftlog.Status{Group: 5, Leader: 1, Peers: []raftlog.Peer{{Node: 3, State: "StateProbe", Behind: true, Silent: rest}}}
+	preferring, draining := nodes("a", "b", "c"), nodes("a", "b", "c")
+	preferring.Groups[5], draining.Drained = membership.Group{Prefer: 2}, map[uint64]bool{1: true}
+	if NeedsItsLeader(preferring, s) || NeedsItsLeader(draining, s) {
+		t.Error("the group stays with its leader")
 	}
 }

@@ -99,3 +99,9 @@ func reached(pr *tracker.Progress) uint64 {
 
 // keepsFor tells whether the log still reaches back to a member. If not, it needs a snapshot whatever is kept.
 func (m *member) keepsFor(pr *tracker.Progress) bool { return reached(pr) >= m.log.compacted.index }
+
+// needsKept tells whether a member lacks what only the leader keeps. One that is not being sent entries soon does, once a snapshot has passed it.
+func (m *member) needsKept(pr *tracker.Progress) bool {
+	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
+	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
+}

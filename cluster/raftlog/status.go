@@ -81,7 +81,7 @@ func (m *member) look() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
-					Starting: !m.serves[id], Behind: m.keepsFor(&pr) && reached(&pr) < m.trail,
+					Starting: !m.serves[id], Behind: m.needsKept(&pr),
 				})
 			}
 		}
