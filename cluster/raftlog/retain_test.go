@@ -51,7 +51,7 @@ func (b *backlog) returns(states uint64) {
 	b.cut([]uint64{3}, false)
 	must(b.t, b.run(3*electionTicks))
 	a := b.stage.actors[3]
-	if got := uint64(a.member.entries.Space()); got != states || a.machine.state.Count != int(b.seq) {
+	if got := a.member.entries.Space(); got != states || a.machine.state.Count != int(b.seq) {
 		b.t.Errorf("it was sent %d states, and has %d of %d batches:\n%s", got, a.machine.state.Count, b.seq, b.status())
 	}
 	must(b.t, a.machine.read())
