@@ -33,6 +33,7 @@ type raftLog struct {
 	recent     []*raftpb.Entry // last-len(recent)+1 .. last
 	bytes      int             // of recent
 	handed     uint64          // up to here raft has handed the entries on to be applied
+	read       uint64          // bytes of entries that were read from the disk
 	wanted     bool            // raft asked for a snapshot, and there was none to give
 	unreadable uint64          // the last entry that was found damaged
 	damaged    func(error)     // is told of that
@@ -223,6 +224,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	if first := l.recentFirst(); lo < first {
 		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(toRaft(e)) })
+		l.read += size
 		if err != nil {
 			return nil, l.missing(lo+uint64(len(list)), err)
 		}

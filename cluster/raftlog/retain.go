@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -104,4 +105,14 @@ func (m *member) keepsFor(pr *tracker.Progress) bool { return reached(pr) >= m.l
 func (m *member) needsKept(pr *tracker.Progress) bool {
 	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
 	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
+}
+
+// readMax is how much a round reads from the disk for members that catch up. Then their answers wait for the next round: nothing is sent
+// before a round ends, not even heartbeats.
+const readMax = 2 << 20
+
+// asksForOld tells whether raft would answer a message with entries from the disk.
+func (m *member) asksForOld(message *raftpb.Message) bool {
+	accepts := message.GetType() == raftpb.MsgAppResp && !message.GetReject()
+	return accepts && message.GetFrom() != m.host.Node && message.GetIndex()+1 < m.log.recentFirst()
 }

@@ -91,6 +91,7 @@ type round struct {
 	touched []*member
 	synced  bool // the batch has a promise
 	out     outbox
+	read    uint64 // bytes of entries that were read from the disk for other members
 }
 
 // send gives a message to the member's peer.
@@ -177,12 +178,18 @@ func (w *worker) hear(r *round, s *step) {
 			r.send(m, message)
 			continue
 		}
+		if r.read >= readMax && m.asksForOld(message) {
+			w.answered([]step{{member: m, messages: []*raftpb.Message{message}}})
+			continue
+		}
 		if !m.listens(r, message) {
 			continue
 		}
+		before := m.log.read
 		if err := m.raft.Step(message); err != nil {
 			m.logger.Debug().Err(err).Stringer("message", message.GetType()).Msg("raft did not take a message")
 		}
+		r.read += m.log.read - before
 		if message.GetType() == raftpb.MsgStorageAppendResp && message.GetIndex() > 0 {
 			m.applier.progress.written.Store(message.GetIndex())
 		}
