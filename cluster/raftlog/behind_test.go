@@ -134,8 +134,12 @@ func appends(list [][]byte) (messages []*raftpb.Message) {
 
 // TestLargeEntriesAreSentAFewAtATime to a member that catches up: a connection on which too much waits is given up, with all that waits.
 func TestLargeEntriesAreSentAFewAtATime(t *testing.T) {
-	const size, most = 4 << 20, 40 << 20
-	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30})
+	t.Run("by default", func(t *testing.T) { sendLargeEntries(t, 0, 4<<20, 40<<20) })
+	t.Run("with little memory", func(t *testing.T) { sendLargeEntries(t, 2<<20, 1<<20, 6<<20) })
+}
+
+func sendLargeEntries(t *testing.T, flight int64, size, most int) {
+	p := ledByTheFirstWith(t, Options{SnapshotBytes: 1 << 30, GarbageBytes: 1 << 30, FlightBytes: flight})
 	s := p.stage
 	for _, a := range s.actors {
 		a.machine.over() // it need not keep copies

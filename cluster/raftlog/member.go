@@ -19,8 +19,10 @@ const (
 	entryMax = 256 << 10
 	// proposeMax is how much is proposed in one round: the disk has work while the next is made, and its memory serves again.
 	proposeMax = 512 << 10
-	// sendMax is how many bytes of entries may be on their way to a member before it answers. The transport gives up a connection on which much more waits.
-	sendMax = 32 << 20
+	// sendLeast and sendMax bound how many bytes of entries may be on their way to a member before it answers. Between them it is twice Options.FlightBytes:
+	// the member has them in its memory. The transport gives up a connection on which much more waits.
+	sendLeast = 2 << 20
+	sendMax   = 32 << 20
 	// applyMax is how much the applier is given at a time.
 	applyMax       = 4 << 20
 	electionTicks  = 10
@@ -115,8 +117,9 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	m.time.begin(m.log.time)
 	m.raft, err = raft.NewRawNode(&raft.Config{
 		ID: h.Node, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: m.log, Applied: m.log.compacted.index,
-		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: applyMax, MaxInflightMsgs: 64, MaxInflightBytes: sendMax,
-		CheckQuorum: true, PreVote: true, Logger: raftLogger{m.logger}, DisableProposalForwarding: true,
+		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: applyMax, MaxInflightMsgs: 64,
+		MaxInflightBytes: uint64(min(max(2*h.FlightBytes, sendLeast), sendMax)),
+		CheckQuorum:      true, PreVote: true, Logger: raftLogger{m.logger}, DisableProposalForwarding: true,
 	})
 	if err != nil {
 		return nil, err

@@ -118,6 +118,8 @@ type GroupPeer struct {
 	Match    uint64 `json:"match"` // it has the log up to here
 	State    string `json:"state"`
 	SilentMs int64  `json:"silent_ms"` // since when nothing was heard of it
+	// Behind: it lacks what only this leader has kept, or is being sent everything. That may be few entries, and take long.
+	Behind bool `json:"behind,omitempty"`
 }
 
 // GroupWish is what a group is to be.

@@ -356,7 +356,7 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 			behind = append(behind, names(node)+" is being filled")
 		case m.state == "down" || m.state == "absent" || m.state == "silent":
 			missing = append(missing, names(node)+" is "+m.state)
-		case m.lag > lagMax:
+		case m.lags():
 			behind = append(behind, fmt.Sprintf("%s lacks %d entries", names(node), m.lag))
 		}
 	}

@@ -54,6 +54,7 @@ type memberView struct {
 	drained             bool   // its node is about to be stopped
 	state               string // follower, leader, learner, silent, down, absent
 	lag                 uint64 // entries that it does not have yet
+	behind              bool   // see cluster.GroupPeer
 	silentMs            int64
 }
 
@@ -140,7 +141,7 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 			if p.Node != node {
 				continue
 			}
-			m.silentMs = p.SilentMs
+			m.silentMs, m.behind = p.SilentMs, p.Behind
 			lag := best.Last - min(p.Match, best.Last)
 			if m.answers && m.Leader == g.leader && m.Term == g.term {
 				// Who leads since just now does not know yet. And what the member says may be a second older than what the leader says.
@@ -165,8 +166,11 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 
 // serves tells whether a member takes part: it votes, and has about everything.
 func (m *memberView) serves() bool {
-	return m.voter && (m.state == "leader" || m.state == "follower") && m.lag <= lagMax
+	return m.voter && (m.state == "leader" || m.state == "follower") && !m.lags()
 }
+
+// lags tells whether a member lacks many entries, or large ones.
+func (m *memberView) lags() bool { return m.lag > lagMax || m.behind && m.lag > 0 }
 
 // status is what is to be said of a group: ok, no leader, below strength, lagging.
 func (g *groupView) status() string {
@@ -178,7 +182,7 @@ func (g *groupView) status() string {
 		if m.voter && m.state != "leader" && m.state != "follower" || m.state == "learner" || m.state == "absent" {
 			return "below strength"
 		}
-		lagging = lagging || m.lag > lagMax
+		lagging = lagging || m.lags()
 	}
 	switch {
 	case g.wanted.Short(len(g.wanted.Members)):

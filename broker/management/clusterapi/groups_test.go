@@ -47,6 +47,9 @@ func TestHowAGroupIs(t *testing.T) {
 		}, 0, 1, "ok", "", ""},
 		{"one is behind", map[uint64]cluster.GroupMember{1: leader(good[0], cluster.GroupPeer{Node: 3, Match: 100}), 2: member(1, 5, 5000), 3: member(1, 5, 100)},
 			0, 1, "lagging", "12", "c lacks 4900 entries"},
+		{"one lacks few entries, and these are large", map[uint64]cluster.GroupMember{
+			1: leader(good[0], cluster.GroupPeer{Node: 3, Match: 4500, Behind: true}), 2: member(1, 5, 5000), 3: member(1, 5, 4500),
+		}, 0, 1, "lagging", "12", "c lacks 500 entries"},
 		{"one has last looked a busy second ago", map[uint64]cluster.GroupMember{1: leader(good...), 2: member(1, 5, 5000), 3: member(1, 5, 100)}, 0, 1, "ok", "", ""},
 		{"one is being filled", map[uint64]cluster.GroupMember{1: filled, 2: member(1, 5, 5000), 3: member(1, 5, 10)}, 0, 1, "below strength", "12", "c is being filled"},
 		{"one is about to be filled", map[uint64]cluster.GroupMember{1: about, 2: member(1, 5, 5000), 3: {Group: 7}}, 0, 1, "below strength", "12", "c is being filled"},

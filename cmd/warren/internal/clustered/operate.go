@@ -365,7 +365,8 @@ func (n *Node) members() (list []cluster.GroupMember) {
 			Applied: progress[s.Group].Applied, Written: progress[s.Group].Written, Snapshot: progress[s.Group].Snapshot,
 		}
 		for _, p := range s.Peers {
-			g.Peers = append(g.Peers, cluster.GroupPeer{Node: p.Node, Match: p.Match, State: p.State, SilentMs: p.Silent.Milliseconds()})
+			behind := p.Behind || p.State == "StateSnapshot"
+			g.Peers = append(g.Peers, cluster.GroupPeer{Node: p.Node, Match: p.Match, State: p.State, SilentMs: p.Silent.Milliseconds(), Behind: behind})
 		}
 		list = append(list, g)
 	}
