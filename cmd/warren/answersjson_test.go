@@ -98,11 +98,7 @@ func TestEveryAnswerCanBeParsed(t *testing.T) {
 func TestTheToolsAndOtherPeoplesQueues(t *testing.T) {
 	i := newImage(t, "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", "RABBITMQ_NODE_PORT=0")
 	p := i.start()
-	conn, err := amqp.Dial("amqp://guest:guest@" + p.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := p.dial()
 	ch, err := conn.Channel()
 	if err != nil {
 		t.Fatal(err)

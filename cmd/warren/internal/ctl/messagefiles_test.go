@@ -41,3 +41,11 @@ func TestAnInterruptedExportLeavesNothing(t *testing.T) {
 		t.Errorf("exit code %d, %s; %v is left: %v", code, stderr, left, err)
 	}
 }
+
+// TestAnExportHasNothingButMessages, also an empty one with --formatter json: an import would refuse any other line.
+func TestAnExportHasNothingButMessages(t *testing.T) {
+	f := newFake(t, map[string]string{"GET /api/queues/%2F/q/messages/export?match=": ""})
+	if stdout, stderr, code := f.run(ownTool, "export_messages", "q", "-", "--formatter", "json"); code != 0 || stdout != "" {
+		t.Errorf("exit code %d, %q, %s", code, stdout, stderr)
+	}
+}

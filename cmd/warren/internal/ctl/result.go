@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 )
 
 // What commands other than lists print with --formatter json: one object, with the keys that RabbitMQ's tools have.
@@ -41,10 +42,11 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 }
 
 // performForJSON is perform for a script that parses the output: a command that has nothing to show says that it has succeeded.
+// With - for a file the output is data, and stays as it is.
 func (cmd *command) performForJSON(c *call) error {
 	stdout := &watchedWriter{Writer: c.Stdout}
 	c.Stdout = stdout
-	if err := cmd.perform(c); err != nil || stdout.used {
+	if err := cmd.perform(c); err != nil || stdout.used || slices.Contains(c.args, "-") {
 		return err
 	}
 	node := ""
