@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2/simplelru"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/warrenmq/warren/store/entries"
@@ -18,9 +17,8 @@ type applier struct {
 	entries  *entries.Store
 	conf     *raftpb.ConfState // at index
 	segments entries.Segments
-	cache    *lru.LRU[uint64, oplog.Bytes] // data of entries
-	cached   int                           // bytes in it
-	index    uint64                        // applied
+	cache    *cache
+	index    uint64 // applied
 	term     uint64
 	time     int64 // of the newest entry that was applied
 	progress progress
@@ -43,17 +41,10 @@ type task struct {
 	do        func()
 }
 
-// cacheEntries bounds the number of entries that a group keeps in memory.
-const cacheEntries = 1 << 13
-
 func newApplier(m *member, machine oplog.Machine) *applier {
 	a := &applier{member: m, machine: machine, entries: m.entries, conf: m.log.conf, ended: make(chan struct{})}
 	a.arrived = sync.NewCond(&a.mu)
-	cache, err := lru.NewLRU(cacheEntries, func(_ uint64, b oplog.Bytes) { a.cached -= b.Size() })
-	if err != nil {
-		bug("%v", err)
-	}
-	a.cache, a.reported = cache, m.host.heldBy(m.group)
+	a.cache, a.reported = newCache(m.host.cacheShare), m.host.heldBy(m.group)
 	a.index, a.base = m.log.compacted.index, m.log.base
 	if head := m.log.head; head != nil {
 		a.stand(head)
@@ -185,59 +176,14 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		parsed.Batches = parsed.Batches[before:]
 		a.time = parsed.Time
 		a.list = append(a.list, parsed)
-		a.remember(a.index, oplog.Whole(data))
+		a.cache.add(cacheKey{index: a.index}, oplog.Whole(data))
 		bytes += int64(len(data))
 	}
 	if len(a.list) > 0 {
 		a.machine.Apply(a.list)
 	}
-	a.forgetDead()
+	a.cache.forgetDead(a.segments.Needs)
 	clear(a.list)
 	clear(a.batches)
 	return bytes
-}
-
-func (a *applier) remember(index uint64, b oplog.Bytes) {
-	a.cached += b.Size()
-	a.cache.Add(index, b)
-	most := a.member.host.cacheShare()
-	for int64(a.cached) > most && a.cache.Len() > 1 {
-		a.cache.RemoveOldest()
-	}
-}
-
-// forgetDead drops the oldest entries from memory as long as nothing of them lives: where consumers keep up, little is left.
-func (a *applier) forgetDead() {
-	for index, _, any := a.cache.GetOldest(); any && !a.segments.Needs(index); index, _, any = a.cache.GetOldest() {
-		a.cache.RemoveOldest()
-	}
-}
-
-// near gives a span of an entry that is in memory.
-func (a *applier) near(s oplog.Span) ([]byte, bool) {
-	b, ok := a.cache.Get(s.Index)
-	if !ok {
-		return nil, false
-	}
-	data, err := b.Read(s.Offset, s.Length)
-	return data, err == nil
-}
-
-// read gives a span of an entry.
-func (a *applier) read(s oplog.Span) ([]byte, error) {
-	b, ok := a.cache.Get(s.Index)
-	if !ok {
-		var err error
-		a.progress.coldReads.Add(1)
-		if b, err = a.entries.Bytes(s.Index); err != nil {
-			a.member.damaged(err)
-			return nil, damage(err)
-		}
-		a.remember(s.Index, b)
-	}
-	data, err := b.Read(s.Offset, s.Length)
-	if err != nil {
-		return nil, fmt.Errorf("group %d, entry %d: %w", a.member.group, s.Index, err)
-	}
-	return data, nil
 }

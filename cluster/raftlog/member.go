@@ -186,7 +186,7 @@ func damage(err error) error {
 func (m *member) Read(s oplog.Span) ([]byte, error) { return m.applier.read(s) }
 
 // Near implements oplog.Log.
-func (m *member) Near(s oplog.Span) ([]byte, bool) { return m.applier.near(s) }
+func (m *member) Near(s oplog.Span) ([]byte, bool) { return m.applier.cache.read(s) }
 
 // Reader implements oplog.Log.
 func (m *member) Reader() oplog.Reader { return m.applier.reader() }

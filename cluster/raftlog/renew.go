@@ -72,17 +72,14 @@ func (a *applier) renewAll(from, to uint64, change func([]byte) bool) error {
 	a.machine.Live(from, to+1, func(s oplog.Span) { live[s.Index] = append(live[s.Index], s) })
 	b := a.entries.NewBatch()
 	for index, spans := range live {
-		changed, err := a.entries.RenewTo(b, index, spans, change)
-		if err != nil {
+		if _, err := a.entries.RenewTo(b, index, spans, change); err != nil {
 			return errors.Join(err, b.Close())
-		}
-		if changed {
-			a.cache.Remove(index)
 		}
 	}
 	if b.Empty() {
 		return b.Close()
 	}
+	a.cache.forget(from, to)
 	a.member.host.Store.CommitLazily(b)
 	return nil
 }

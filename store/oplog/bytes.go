@@ -51,6 +51,27 @@ func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
 	return b.data[from : from+uint64(length) : from+uint64(length)], nil
 }
 
+// Excerpt gives a copy of what there is of a span, readable at the same addresses.
+func (b *Bytes) Excerpt(offset, length uint32) Bytes {
+	stretches := b.stretches
+	if stretches == nil {
+		stretches = []Stretch{{}}
+	}
+	part := Bytes{stretches: []Stretch{}}
+	for i, s := range stretches {
+		size := uint64(len(b.data)) - uint64(s.At)
+		if i+1 < len(stretches) {
+			size = uint64(stretches[i+1].At - s.At)
+		}
+		from, to := max(offset, s.Offset), min(uint64(offset)+uint64(length), uint64(s.Offset)+size)
+		if uint64(from) < to {
+			part.stretches = append(part.stretches, Stretch{Offset: from, At: uint32(len(part.data))})
+			part.data = append(part.data, b.data[s.At+from-s.Offset:][:to-uint64(from)]...)
+		}
+	}
+	return part
+}
+
 // Stretches gives the stretches of a packed entry.
 func (b *Bytes) Stretches() (list [][]byte) {
 	for i, s := range b.stretches {

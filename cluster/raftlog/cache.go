@@ -1,0 +1,118 @@
+package raftlog
+
+import (
+	"fmt"
+
+	lru "github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// cache is the entries of a group that were applied or read last. An entry that is too large to stay would be read anew for every few
+// messages, so of such a one it keeps excerpts: what was asked for, and what follows. owner: applier
+type cache struct {
+	held  *lru.LRU[cacheKey, oplog.Bytes]
+	bytes int
+	share func() int64 // how many bytes it may hold
+}
+
+// cacheKey names an entry, or an excerpt of it.
+type cacheKey struct {
+	index   uint64
+	excerpt uint32 // 0: the whole entry; else where it begins, in units of cache.ahead, from 1
+}
+
+const (
+	// cacheEntries bounds the number of entries that a group keeps in memory.
+	cacheEntries = 1 << 13
+	// aheadLeast is the least that an excerpt has behind what was asked for.
+	aheadLeast = 64 << 10
+)
+
+func newCache(share func() int64) *cache {
+	c := &cache{share: share}
+	held, err := lru.NewLRU(cacheEntries, func(_ cacheKey, b oplog.Bytes) { c.bytes -= b.Size() })
+	if err != nil {
+		bug("%v", err)
+	}
+	c.held = held
+	return c
+}
+
+// ahead is how many bytes an excerpt has behind what was asked for.
+func (c *cache) ahead() uint32 { return uint32(min(max(c.share()/4, aheadLeast), 1<<30)) }
+
+func (c *cache) add(key cacheKey, b oplog.Bytes) {
+	c.held.Remove(key)
+	c.bytes += b.Size()
+	c.held.Add(key, b)
+	for most := c.share(); int64(c.bytes) > most && c.held.Len() > 1; {
+		c.held.RemoveOldest()
+	}
+}
+
+// addRead keeps an entry that was read from the disk for a span of it.
+func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
+	ahead := c.ahead()
+	if length := int64(s.Length) + int64(ahead); int64(b.Size()) > 2*length {
+		c.add(cacheKey{s.Index, s.Offset/ahead + 1}, b.Excerpt(s.Offset, uint32(length)))
+		return
+	}
+	c.add(cacheKey{index: s.Index}, b)
+}
+
+// read gives a span if it is here.
+func (c *cache) read(s oplog.Span) ([]byte, bool) {
+	if data, ok := c.readIn(0, s); ok {
+		return data, true
+	}
+	excerpt := s.Offset/c.ahead() + 1
+	if data, ok := c.readIn(excerpt, s); ok {
+		return data, true
+	}
+	return c.readIn(excerpt-1, s)
+}
+
+func (c *cache) readIn(excerpt uint32, s oplog.Span) ([]byte, bool) {
+	b, ok := c.held.Get(cacheKey{s.Index, excerpt})
+	if !ok {
+		return nil, false
+	}
+	data, err := b.Read(s.Offset, s.Length)
+	return data, err == nil
+}
+
+// forget drops what it has of the entries from..to.
+func (c *cache) forget(from, to uint64) {
+	for _, key := range c.held.Keys() {
+		if from <= key.index && key.index <= to {
+			c.held.Remove(key)
+		}
+	}
+}
+
+// forgetDead drops the oldest entries as long as nothing of them lives: where consumers keep up, little is left.
+func (c *cache) forgetDead(needs func(index uint64) bool) {
+	for key, _, any := c.held.GetOldest(); any && !needs(key.index); key, _, any = c.held.GetOldest() {
+		c.held.RemoveOldest()
+	}
+}
+
+// read gives a span of an entry, from the disk if need be.
+func (a *applier) read(s oplog.Span) ([]byte, error) {
+	if data, ok := a.cache.read(s); ok {
+		return data, nil
+	}
+	a.progress.coldReads.Add(1)
+	b, err := a.entries.Bytes(s.Index)
+	if err != nil {
+		a.member.damaged(err)
+		return nil, damage(err)
+	}
+	a.cache.addRead(s, b)
+	data, err := b.Read(s.Offset, s.Length)
+	if err != nil {
+		return nil, fmt.Errorf("group %d, entry %d: %w", a.member.group, s.Index, err)
+	}
+	return data, nil
+}

@@ -1,0 +1,79 @@
+package raftlog
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+const largeEntry = 4 << 20
+
+// withLargeEntry gives a machine whose first batch is four times its memory for entries, and is not in it. Each KiB has a letter of its own.
+func withLargeEntry(t *testing.T) *notes {
+	t.Helper()
+	n := start(t, vfs.NewMem(), Options{CacheBytes: largeEntry / 4})
+	t.Cleanup(n.stop)
+	m := n.notes(1)
+	var data strings.Builder
+	for i := range largeEntry >> 10 {
+		data.WriteString(strings.Repeat(string(rune('a'+i%26)), 1<<10))
+	}
+	propose(t, m.log, 1, 1, data.String())
+	m.wait(1)
+	propose(t, m.log, 1, 2, "small")
+	m.wait(2)
+	return m
+}
+
+// letterAt reads the KiB with that number of the large entry.
+func (m *notes) letterAt(t *testing.T, kib int) (letter byte) {
+	t.Helper()
+	on(t, m.log, func() {
+		data, err := m.log.Read(oplog.Span{Index: m.spans[0].Index, Offset: m.spans[0].Offset + uint32(kib)<<10, Length: 1 << 10})
+		if err != nil || data[0] != data[len(data)-1] {
+			t.Errorf("KiB %d is %q, %v", kib, data, err)
+			return
+		}
+		letter = data[0]
+	})
+	return letter
+}
+
+// TestALargeEntryIsNotReadForEachMessage, though acknowledgements come in between and two consumers are at different places of it.
+func TestALargeEntryIsNotReadForEachMessage(t *testing.T) {
+	const turns, step = 256, 8
+	m := withLargeEntry(t)
+	for i := range turns {
+		for _, kib := range []int{i * step, (turns + i) * step} {
+			if got := m.letterAt(t, kib); got != byte('a'+kib%26) {
+				t.Fatalf("KiB %d has %c", kib, got)
+			}
+		}
+		propose(t, m.log, 1, uint64(3+i), "ack")
+		m.wait(3 + i)
+	}
+	on(t, m.log, func() {
+		a := m.log.(*member).applier
+		if reads := a.progress.coldReads.Load(); reads > 20 || a.cache.bytes > largeEntry/4 {
+			t.Errorf("it was read %d times for %d messages, and %d bytes are in memory", reads, 2*turns, a.cache.bytes)
+		}
+	})
+}
+
+// TestAnExcerptIsRenewedWithItsEntry: it would be delivered as sealed with a key that is gone.
+func TestAnExcerptIsRenewedWithItsEntry(t *testing.T) {
+	m := withLargeEntry(t)
+	m.letterAt(t, 0)
+	on(t, m.log, func() {
+		err := m.log.(*member).applier.renewAll(m.spans[0].Index, m.spans[0].Index, func(data []byte) bool { clear(data); return true })
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if got := m.letterAt(t, 1); got != 0 {
+		t.Errorf("it still has %c", got)
+	}
+}
