@@ -271,3 +271,49 @@ func TestCommitOkWaitsForAcknowledgements(t *testing.T) {
 		}
 	}
 }
+
+// workAcrossGroups acknowledges the one message of a transient queue, and publishes to a durable one, on channel 1.
+func (c *client) workAcrossGroups(room int32) {
+	c.t.Helper()
+	c.transacting(1)
+	c.channel(2)
+	c.queue(2, protocol.QueueDeclare{Queue: "in"})
+	c.full(2, "out", room, true)
+	c.publish(2, message{key: "in"})
+	c.quiet(2)
+	c.get(1, "in", false)
+	c.send(1, &protocol.BasicAck{DeliveryTag: 1})
+	c.publish(1, message{key: "out"})
+}
+
+// TestACommitSettlesOnlyWhatItHasReplaced: if another group does not keep the messages, what was acknowledged comes again.
+func TestACommitSettlesOnlyWhatItHasReplaced(t *testing.T) {
+	c := connect(t, start(t))
+	c.workAcrossGroups(0)
+	c.send(1, &protocol.TxCommit{})
+	c.wantClose(1, protocol.CodePreconditionFailed, "PRECONDITION_FAILED - partial tx completion")
+	if m, _, ok := c.get(2, "in", true); !ok || !m.Redelivered {
+		t.Errorf("the input is %+v", m)
+	}
+}
+
+// TestACommitIsCompletedForAClientThatLeaves before its answer: else a worker that is killed would do its work twice.
+func TestACommitIsCompletedForAClientThatLeaves(t *testing.T) {
+	g := newGate()
+	b := start(t, func(c *broker.Config) { c.Log = g })
+	c, other := connect(t, b), connect(t, b)
+	c.workAcrossGroups(1)
+	other.channel(1)
+	other.queue(1, protocol.QueueDeclare{Queue: "witness"})
+	c.consume(2, protocol.BasicConsume{Queue: "witness"})
+	g.Shut()
+	c.send(1, &protocol.TxCommit{})
+	eventually(t, "the message is under way", func() bool { return g.Behind() > 0 })
+	_ = c.conn.Close()
+	eventually(t, "the connection has ended", func() bool { _, consumers := other.count(1, "witness"); return consumers == 0 })
+	g.Lift()
+	eventually(t, "the output is kept", func() bool { ready, _ := other.count(1, "out"); return ready == 1 })
+	if ready, _ := other.count(1, "in"); ready != 0 {
+		t.Error("the input is back")
+	}
+}

@@ -121,6 +121,16 @@ func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) {
 	}
 }
 
+// All tells whether holds is true of the items of all open numbers from..to.
+func (l *Ledger[T]) All(from, to uint64, holds func(item *T) bool) bool {
+	for i := l.find(from); i < len(l.chunks) && l.chunks[i].First <= to; i++ {
+		if c := &l.chunks[i]; c.Open&window(c.First, from, to) != 0 && !holds(&c.Item) {
+			return false
+		}
+	}
+	return true
+}
+
 // window gives the bits of a chunk starting at first that lie in from..to.
 func window(first, from, to uint64) uint64 {
 	mask := ^uint64(0)

@@ -71,7 +71,7 @@ func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 // have tells whether a letter is here.
 func (p letters) have(l *message.Letter) bool {
 	a := p[ID(l.Source)]
-	return a != nil && a.has(l.Number)
+	return a != nil && a.Has(l.Number)
 }
 
 // settle joins all numbers below floor into the first span: none of them comes again, and a copy that was held up on its

@@ -16,19 +16,23 @@ func (s *Numbers) find(n uint64) int {
 	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].last >= n })
 }
 
-func (s *Numbers) has(n uint64) bool {
+// Has tells whether a number is in the set.
+func (s *Numbers) Has(n uint64) bool {
 	i := s.find(n)
 	return i < len(s.spans) && s.spans[i].first <= n
 }
 
 // Add adds a number, and tells whether it was not there.
 func (s *Numbers) Add(n uint64) bool {
-	if s.has(n) {
+	if s.Has(n) {
 		return false
 	}
 	s.join(span{n, n})
 	return true
 }
+
+// AddSpan adds the numbers first..last.
+func (s *Numbers) AddSpan(first, last uint64) { s.join(span{first, last}) }
 
 // join adds a span.
 func (s *Numbers) join(all span) {

@@ -57,7 +57,7 @@ func (q *queue) repeats(h *message.Head) bool {
 	if p == nil {
 		return h.Sequence == 0 // numbers begin with 1
 	}
-	return h.Sequence <= p.last && !p.refused.has(h.Sequence)
+	return h.Sequence <= p.last && !p.refused.Has(h.Sequence)
 }
 
 // refuse notes that a message was refused: it has not arrived, whatever comes behind it.

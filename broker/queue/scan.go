@@ -148,6 +148,7 @@ func Sequences(data []byte, visit func(sequence uint64)) error {
 
 // RejectNew takes out of a batch what begins something new, and keeps acknowledgements, credit and ends: messages that are published, if messages is set, and requests, if
 // requests is. It gives the rest, which is about what began before, and says what those are told who wait. data is borrowed.
+// What is settled behind a refused message belongs to its transaction, and goes back to its queue instead.
 func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []byte, turned RejectedParts, err error) {
 	var s Set
 	err = each(data, func(op Op, command []byte) error {
@@ -156,6 +157,12 @@ func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []b
 			return turned.publish(command, say)
 		case op == OpUnsent && messages: // whoever is refused says it again
 			return nil
+		case turned.Messages > 0 && (op == OpSettle || op == OpSettleEarly || op == OpReject):
+			c, err := s.open(op, command)
+			if err == nil {
+				rest = append(rest, Encode(returning(c))...)
+			}
+			return err
 		case op != OpAttach && op != OpDetach && op != OpGet && op != OpPurge && op != OpDelete || !requests:
 			rest = append(rest, command...)
 			return nil
@@ -168,6 +175,20 @@ func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []b
 		return err
 	})
 	return rest, turned, err
+}
+
+// returning gives the command that puts back what a Settle, a SettleEarly or a Reject would have taken out of its queue.
+func returning(c Command) *Return {
+	var a Settle
+	switch c := c.(type) {
+	case *Settle:
+		a = *c
+	case *SettleEarly:
+		a = Settle(*c)
+	case *Reject:
+		a = Settle{Consumer: c.Consumer, From: c.From, To: c.To}
+	}
+	return &Return{Consumer: a.Consumer, From: a.From, To: a.To, Cause: CauseClosed}
 }
 
 func (t *RejectedParts) publish(command []byte, say func(Effect)) error {

@@ -60,7 +60,7 @@ func (w *writer) acknowledge(a *ack) {
 }
 
 func (w *writer) outstanding(o *writerChannel, tag uint64) bool {
-	return o.unacked.Has(tag) && (o.tx == nil || !o.tx.has(tag))
+	return o.unacked.Has(tag) && (o.tx == nil || !o.tx.tags.Has(tag))
 }
 
 // take settles the tags from..to of a channel.

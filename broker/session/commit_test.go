@@ -1,18 +1,18 @@
 package session
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/warrenmq/warren/broker/limits"
-	"github.com/warrenmq/warren/broker/message"
-	"github.com/warrenmq/warren/broker/routing"
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -121,23 +121,111 @@ func TestTransactionsHaveABound(t *testing.T) {
 	}
 }
 
-// TestATransactionIsWrittenAsAWhole: so it is refused where it becomes larger than a write can be, however much memory there is.
-func TestATransactionIsWrittenAsAWhole(t *testing.T) {
-	tx := newTransaction()
-	m, everywhere := &message.Message{Body: make([]byte, 1000)}, &routing.Route{Groups: make([]routing.GroupQueues, 1_000_000)}
-	var unbounded limits.Pool
-	if refusal := tx.claim(&unbounded, everywhere, m); refusal != nil {
-		t.Errorf("%d bytes are refused: %v", tx.claimed, refusal)
+// working opens a channel whose transaction has taken the one message of the queue "in" and settled it, and has published bodies to "out".
+func (n *node) working(settle func(amqp.Delivery) error, bodies ...[]byte) *amqp.Channel {
+	n.t.Helper()
+	ch := n.channel()
+	_, errIn := ch.QueueDeclare("in", false, false, false, false, nil)
+	_, errOut := ch.QueueDeclare("out", false, false, false, false, nil)
+	err := errors.Join(errIn, errOut, ch.PublishWithContext(context.Background(), "", "in", false, false, amqp.Publishing{}), ch.Tx())
+	m, ok, errGet := ch.Get("in", false)
+	if err = errors.Join(err, errGet); err != nil || !ok {
+		n.t.Fatal(ok, err)
 	}
-	for range 4 {
-		_ = tx.claim(&unbounded, everywhere, m)
+	err = settle(m)
+	for _, body := range bodies {
+		err = errors.Join(err, ch.PublishWithContext(context.Background(), "", "out", false, false, amqp.Publishing{Body: body}))
 	}
-	if tx.claimed > 1<<30 {
-		t.Errorf("it has %d bytes", tx.claimed)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return ch
+}
+
+func acknowledge(m amqp.Delivery) error { return m.Ack(false) }
+
+// largeBodies makes bodies of 100 KiB, each of its own byte.
+func largeBodies(count int) (bodies [][]byte) {
+	for i := range count {
+		bodies = append(bodies, bytes.Repeat([]byte{byte(i)}, 100<<10))
+	}
+	return bodies
+}
+
+// TestACommitWhoseMessagesAreRefusedSettlesNothing: a worker's input must not be gone when its output is not kept.
+func TestACommitWhoseMessagesAreRefusedSettlesNothing(t *testing.T) {
+	for name, settle := range map[string]func(amqp.Delivery) error{"ack": acknowledge, "reject": func(m amqp.Delivery) error { return m.Reject(false) }} {
+		for _, count := range []int{1, 200} {
+			n := newNode(t)
+			ch := n.working(settle, largeBodies(count)...)
+			n.refuses.Store(true)
+			if err := ch.TxCommit(); err == nil || !strings.Contains(err.Error(), "partial tx completion") {
+				t.Errorf("%s with %d messages: the commit is answered with %v", name, count, err)
+			}
+			n.refuses.Store(false)
+			if m, ok, err := n.channel().Get("in", true); err != nil || !ok || !m.Redelivered {
+				t.Errorf("%s with %d messages: the input is back: %v, flagged: %v, %v", name, count, ok, m.Redelivered, err)
+			}
+		}
 	}
 }
 
-// TestAcknowledgementsOfATransactionAreJoined: each new one is compared with all that are noted.
+// TestALargeTransactionGoesInParts, no faster than its group takes them: as one entry it would hold up every group of the cluster.
+// A smaller one stays whole.
+func TestALargeTransactionGoesInParts(t *testing.T) {
+	for count, whole := range map[int]bool{160: true, 200: false} {
+		n, bodies := newNode(t), largeBodies(count)
+		ch := n.working(acknowledge, bodies...)
+		n.hold()
+		committed := make(chan error, 1)
+		go func() { committed <- ch.TxCommit() }()
+		eventually(t, "a window is under way", func() bool { return n.waiting.Load() > dispatch.Window })
+		if waiting := n.waiting.Load(); whole && waiting < int64(count)*100<<10 || !whole && waiting > dispatch.Window+txPartMost {
+			t.Errorf("of %d messages, %d bytes are under way at once", count, waiting)
+		}
+		n.lift()
+		if err := errors.Join(<-committed, ch.Close()); err != nil {
+			t.Fatal(err)
+		}
+		ch = n.channel()
+		for i, body := range append(bodies, nil) {
+			if m, _, err := ch.Get("out", true); err != nil || !bytes.Equal(m.Body, body) {
+				t.Fatalf("of %d messages, number %d is not in its place: %v", count, i, err)
+			}
+		}
+		if _, ok, err := ch.Get("in", true); ok || err != nil {
+			t.Errorf("with %d messages, what was acknowledged is back: %v, %v", count, ok, err)
+		}
+	}
+}
+
+// TestATransactionPaysForItsListsOfQueues, which are longer than its messages where these go to many.
+func TestATransactionPaysForItsListsOfQueues(t *testing.T) {
+	n := newNode(t)
+	n.env.Budgets.Transactions.Resize(1 << 20)
+	ch := n.channel()
+	var err error
+	for i := range 500 {
+		name := strconv.Itoa(i)
+		_, declared := ch.QueueDeclare(name, false, false, false, true, nil)
+		err = errors.Join(err, declared, ch.QueueBind(name, "", "amq.fanout", true, nil))
+	}
+	if err = errors.Join(err, ch.Tx()); err != nil {
+		t.Fatal(err)
+	}
+	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
+	for i := range 1000 { // two routes in turn, so that no message shares the list of the one before
+		_ = ch.PublishWithContext(context.Background(), []string{"", "amq.fanout"}[i%2], "0", false, false, amqp.Publishing{})
+	}
+	if ch.TxCommit() == nil {
+		t.Fatal("a transaction of 2 MB is taken")
+	}
+	if refusal := <-closed; !strings.Contains(refusal.Reason, "commit sooner") {
+		t.Errorf("the channel ends with %v", refusal)
+	}
+}
+
+// TestAcknowledgementsOfATransactionAreJoined, so that a million in order take no memory.
 func TestAcknowledgementsOfATransactionAreJoined(t *testing.T) {
 	acked, requeued := ack{method: protocol.BasicAckID}, ack{method: protocol.BasicNackID, requeue: true}
 	var tx txAcks

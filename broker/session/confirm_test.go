@@ -274,7 +274,8 @@ func BenchmarkConfirms(b *testing.B) {
 // TestACommitWaitsForEachGroup: one that says again what it has, as after a change of leader, does not speak for another.
 func TestACommitWaitsForEachGroup(t *testing.T) {
 	ended := false
-	commit := &txAcks{coming: map[txAnswer]bool{{1, 1}: true, {1, 2}: true, {2, 1}: true}, done: func(refused bool) { ended = !refused }}
+	commit := &txAcks{coming: map[txAnswer]bool{{1, 1}: true, {1, 2}: true, {2, 1}: true}}
+	commit.done = func() { ended = !commit.refused }
 	for range 3 {
 		commit.kept(1, 1, 2, false)
 	}

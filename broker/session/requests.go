@@ -319,6 +319,7 @@ func (w *writer) teardown(then func()) {
 	w.torn = true
 	w.unblock()
 	for _, o := range w.channels {
+		w.completeCommit(o)
 		for _, c := range o.consumers {
 			w.tellConsumerGone(c)
 		}

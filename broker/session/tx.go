@@ -2,11 +2,9 @@ package session
 
 import (
 	"bytes"
-	"cmp"
-	"iter"
 	"slices"
 
-	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
@@ -16,35 +14,48 @@ import (
 
 // transaction is what a channel published since the last commit: routed already, encoded already. owner: reader
 type transaction struct {
-	batches  map[uint64]*queue.Batch // by group
-	answers  map[txAnswer]bool       // that come for its messages
-	returns  []byte                  // frames
-	replies  []message.Message       // direct replies
-	targets  map[uint64]string       // the names of the queues that it goes to
-	refused  bool                    // a message could not be routed
-	messages int64                   // that were published, but for direct replies
-	claimed  int                     // of the budget for transactions
+	parts    []txPart
+	groups   []uint64          // that get some of these
+	answers  map[txAnswer]bool // that come for its messages
+	returns  []byte            // frames
+	replies  []message.Message // direct replies
+	targets  map[uint64]string // the names of the queues that it goes to
+	refused  bool              // a message could not be routed
+	messages int64             // that were published, but for direct replies
+	bytes    int               // of those that go to some queue
+	claimed  int               // of the budget for transactions
 }
 
-// txAnswer is what a group says of a message: once, or again after a change of leader.
-type txAnswer struct{ group, number uint64 }
-
-// txAcks is what a channel acknowledged since the last commit. owner: writer
-type txAcks struct {
-	acks    []txAck
-	answers int               // that the commit waits for,
-	coming  map[txAnswer]bool // beside these for its messages
-	refused bool
-	done    func(refused bool)
+// txPart is messages of a transaction that follow each other.
+type txPart struct {
+	batches map[uint64]*queue.Batch // by group
+	bytes   int                     // of the messages
 }
 
-type txAck struct {
-	from, to uint64
-	like     ack
+const (
+	// txPartMost is how many bytes of messages share a part.
+	txPartMost = 256 << 10
+	// txWholeMost is up to how many bytes of messages each group gets its share of a transaction in one batch, which takes effect as a whole.
+	// One entry holds up all groups of a node while it is written and sent, so more is handed in part by part.
+	txWholeMost = 16 << 20
+)
+
+// inParts tells whether the transaction is too large for one batch.
+func (t *transaction) inParts() bool { return t.bytes > txWholeMost && len(t.parts) > 1 }
+
+// partFor gives the part for the next message.
+func (t *transaction) partFor(size int) *txPart {
+	if n := len(t.parts); n == 0 || t.parts[n-1].bytes+size > txPartMost {
+		t.parts = append(t.parts, txPart{batches: map[uint64]*queue.Batch{}})
+	}
+	part := &t.parts[len(t.parts)-1]
+	part.bytes += size
+	t.bytes += size
+	return part
 }
 
 func newTransaction() *transaction {
-	return &transaction{batches: map[uint64]*queue.Batch{}, answers: map[txAnswer]bool{}}
+	return &transaction{answers: map[txAnswer]bool{}}
 }
 
 func (r *reader) txSelect(c *channel) {
@@ -64,20 +75,20 @@ func (r *reader) txSelect(c *channel) {
 	})
 }
 
-// transactionMost is how large a transaction may be, whatever memory there is: what it has for a group is written as a whole, and no write may
-// have 4 GiB.
-const transactionMost = 1 << 30
-
 // claim takes the memory that a message needs until the commit. One that is alone may have half of what there is for all of them.
 // Nobody waits for others here: these may be waiting as well.
 func (t *transaction) claim(budget *limits.Pool, route *routing.Route, m *message.Message) *protocol.Error {
 	size := m.Length() * max(len(route.Groups), 1)
-	if left := min(budget.Left(), transactionMost); t.claimed+size > left {
+	if left := budget.Left(); t.claimed+size > left {
 		return protocol.PreconditionFailed("the transaction has %d bytes, and there is memory for %d at the moment: commit sooner", t.claimed+size, left)
 	}
+	t.take(budget, size)
+	return nil
+}
+
+func (t *transaction) take(budget *limits.Pool, size int) {
 	t.claimed += size
 	budget.Add(size)
-	return nil
 }
 
 // forgetTransaction gives back the memory for what the channel has published since the last commit.
@@ -101,15 +112,22 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 	number := c.next
 	c.next++
 	t.note(r, route)
+	size := m.Length()
+	part := t.partFor(size)
 	for i := range route.Groups {
 		g := &route.Groups[i]
-		b := t.batches[g.Group]
+		b := part.batches[g.Group]
 		if b == nil {
 			b = &queue.Batch{}
-			t.batches[g.Group] = b
+			part.batches[g.Group] = b
+			if !slices.Contains(t.groups, g.Group) {
+				t.groups = append(t.groups, g.Group)
+			}
 		}
+		before := b.Len()
 		b.CountElsewhere(i > 0 && r.door.Counting())
 		b.Publish(c.number, number, g.Queues, m)
+		t.take(&r.env.Budgets.Transactions, b.Len()-before-size) // the list of its queues may be longer than a message
 		t.answers[txAnswer{g.Group, number}] = true
 	}
 }
@@ -159,6 +177,8 @@ func (r *reader) txCommit(c *channel) {
 		return
 	}
 	t := c.tx
+	defer r.env.Budgets.Transactions.Add(-t.claimed)
+	t.claimed = 0
 	r.forgetTransaction(c)
 	if t.refused {
 		r.fail(c, partial(), protocol.TxCommitID)
@@ -172,7 +192,59 @@ func (r *reader) txCommit(c *channel) {
 		r.env.Replies.Reply(r.vhost, &t.replies[i])
 	}
 	r.park(c)
+	if t.inParts() {
+		r.commitInParts(c, t)
+		return
+	}
 	r.before(func(w *writer) { w.commit(c, t) })
+}
+
+// commitInParts hands in the messages of a large transaction as fast as their groups take them, like those of any publisher.
+func (r *reader) commitInParts(c *channel, t *transaction) {
+	begun := make(chan *writerChannel, 1)
+	r.before(func(w *writer) { begun <- w.beginCommit(c, t) })
+	r.endBurst()
+	var o *writerChannel
+	r.awaitWriter(func() {
+		select {
+		case o = <-begun:
+		case <-r.torn:
+		}
+	})
+	if o == nil {
+		return
+	}
+	for i := range t.parts {
+		if !r.door.Wait() {
+			return
+		}
+		err := t.parts[i].addTo(r.door)
+		if err == nil {
+			err = r.door.Flush()
+		}
+		if err != nil {
+			r.refuse(asRefusal(err), protocol.TxCommitID)
+			return
+		}
+		t.parts[i] = txPart{}
+	}
+	r.order(func(w *writer) {
+		if w.open(c) != nil {
+			w.commitAcksLater(o)
+		}
+	})
+}
+
+// addTo adds the part to the open batches of its groups.
+func (p *txPart) addTo(door *dispatch.Door) error {
+	for id, batch := range p.batches {
+		to, err := door.Backend(id)
+		if err != nil {
+			return err
+		}
+		to.DoAll(batch.Bytes())
+	}
+	return nil
 }
 
 func (r *reader) txRollback(c *channel) {
@@ -183,132 +255,9 @@ func (r *reader) txRollback(c *channel) {
 	r.forgetTransaction(c)
 	r.order(func(w *writer) {
 		if o := w.channel(c.number); o != nil && o.tx != nil {
-			o.tx.acks = nil
+			o.tx.forget()
 			w.mark(o)
 		}
 		w.reply(c.number, &protocol.TxRollbackOk{})
 	})
-}
-
-// commit hands in what the transaction holds: for each group in one batch, which takes effect as a whole. As in RabbitMQ, its messages come
-// before its acknowledgements: what it gives back takes no room from them.
-func (w *writer) commit(ch *channel, t *transaction) {
-	o := w.open(ch)
-	if o == nil {
-		return
-	}
-	for to := range t.batches { // of which there is no way to one nothing is done
-		if _, err := w.door.Backend(to); err != nil {
-			refusal := *asRefusal(err)
-			refusal.Method = protocol.TxCommitID
-			w.refuse(&refusal)
-			return
-		}
-	}
-	o.tx.answers, o.tx.coming, o.tx.refused = 1, t.answers, false // 1 is for this function
-	o.tx.done = func(refused bool) {
-		defer w.resume(o.channel)
-		if refused {
-			w.refuseMethod(o, partial(), protocol.TxCommitID)
-			return
-		}
-		w.replyOn(o, &protocol.TxCommitOk{})
-	}
-	w.closeSettling()
-	w.out = append(w.out, t.returns...)
-	for id, batch := range t.batches {
-		if to, err := w.door.Backend(id); err == nil {
-			to.DoAll(batch.Bytes())
-		}
-	}
-	w.commitAcks(o, t)
-	o.tx.answered(1, false)
-}
-
-// commitAcks settles what the transaction has acknowledged. Each group that is told of something answers.
-func (w *writer) commitAcks(o *writerChannel, t *transaction) {
-	acks, told := o.tx.acks, map[uint64]bool{}
-	o.tx.acks = nil
-	w.mark(o)
-	w.telling = func(to uint64) {
-		if !told[to] && t.batches[to] == nil { // else the confirms of its messages say it: it is all one batch
-			told[to] = true
-			o.tx.answers++
-			w.awaitApplied(to, o.tx.answered)
-		}
-	}
-	for i := range acks {
-		w.take(o, acks[i].from, acks[i].to, &acks[i].like)
-	}
-	w.closeSettling()
-	w.telling = nil
-}
-
-// awaitApplied lets a group answer once the open batch is in its log for good, or refused. What it answers is a command without
-// effect: there is no consumer 0.
-func (w *writer) awaitApplied(to uint64, answered func(count uint32, refused bool)) {
-	request := w.request(func(e group.Event) { answered(1, e.Outcome == queue.Unavailable) })
-	if !w.propose(to, &queue.Detach{Request: request}) {
-		answered(1, true)
-	}
-}
-
-// kept notes what a group says of messages of the commit.
-func (t *txAcks) kept(by, first uint64, count uint32, refused bool) {
-	for number := first; number < first+uint64(count) && len(t.coming) > 0; number++ {
-		if a := (txAnswer{by, number}); t.coming[a] {
-			delete(t.coming, a)
-			t.refused = t.refused || refused
-		}
-	}
-	t.finish()
-}
-
-// answered counts what else a commit waits for.
-func (t *txAcks) answered(count uint32, refused bool) {
-	t.answers -= int(count)
-	t.refused = t.refused || refused
-	t.finish()
-}
-
-func (t *txAcks) finish() {
-	if t.answers == 0 && len(t.coming) == 0 && t.done != nil {
-		done := t.done
-		t.done = nil
-		done(t.refused)
-	}
-}
-
-// gaps gives the tags that lie outside of what was acknowledged, in order.
-func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
-	acks := slices.SortedFunc(slices.Values(t.acks), func(a, b txAck) int { return cmp.Compare(a.from, b.from) })
-	return func(yield func(from, to uint64) bool) {
-		next := uint64(0)
-		for i := range acks {
-			if acks[i].from > next && !yield(next, acks[i].from-1) {
-				return
-			}
-			next = max(next, acks[i].to+1)
-		}
-		yield(next, queue.Everything)
-	}
-}
-
-// add notes that the tags from..to were acknowledged.
-func (t *txAcks) add(from, to uint64, a *ack) {
-	if n := len(t.acks); n > 0 && t.acks[n-1].to+1 == from && t.acks[n-1].like.alike(a) {
-		t.acks[n-1].to = to
-		return
-	}
-	t.acks = append(t.acks, txAck{from: from, to: to, like: *a})
-}
-
-// has tells whether a tag was acknowledged in the transaction already.
-func (t *txAcks) has(tag uint64) bool {
-	for i := range t.acks {
-		if tag >= t.acks[i].from && tag <= t.acks[i].to {
-			return true
-		}
-	}
-	return false
 }
