@@ -35,7 +35,7 @@ type end struct {
 }
 
 // Send implements Network.
-func (e end) Send(to uint64, data []byte) {
+func (e end) Send(to uint64, data []byte, _ bool) {
 	e.mu.Lock()
 	link := e.links[[2]uint64{e.node, to}]
 	if link == nil {

@@ -20,7 +20,7 @@ type quietly struct {
 }
 
 // Send implements Network.
-func (q quietly) Send(to uint64, data []byte) {
+func (q quietly) Send(to uint64, data []byte, _ bool) {
 	*q.pieces++
 	at := [2]uint64{q.node, to}
 	q.waiting[at] = append(q.waiting[at], data)

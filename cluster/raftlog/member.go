@@ -67,6 +67,7 @@ type member struct {
 	heard      map[uint64]uint64 // at which tick other members were last heard
 	serves     map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
 	nextBeat   map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
+	sentFrom   map[uint64]uint64 // by node: the first of the entries that it was sent last
 	excused    map[uint64]uint64 // until which tick members may close that the group would do without
 	leaves     map[uint64]uint64 // until which tick members count as such that give up their copies
 	changed    bool              // since view was made
@@ -88,7 +89,7 @@ type member struct {
 func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplog.Machine) (*member, error) {
 	m := &member{
 		host: h, worker: w, group: group, logger: h.Logger.With().Uint64("group", group).Logger(),
-		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, serves: map[uint64]bool{},
+		time: logTime{clock: h.Clock}, heard: map[uint64]uint64{}, nextBeat: map[uint64]uint64{}, sentFrom: map[uint64]uint64{}, serves: map[uint64]bool{},
 		excused: map[uint64]uint64{}, leaves: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	s := entries.New(h.Store, group)

@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 )
 
 // Network carries what members of different nodes have to say to each other.
 type Network interface {
 	// Send gives bytes away, for Receive of another node's Host, which only borrows them. It does not block; what it loses raft
-	// sends again.
-	Send(to uint64, data []byte)
+	// sends again. What is urgent is short, and should not wait behind the rest.
+	Send(to uint64, data []byte, urgent bool)
 	// Stream lets something long be written, for ReceiveStream of another node's Host, and waits for what that returns. It must
 	// return, with an error, when the connection is lost or the network is closed; a Host is closed behind its Network.
 	Stream(to uint64, write func(io.Writer) error) error
@@ -22,19 +23,26 @@ type Network interface {
 // tickEvery is the unit of elections and heartbeats.
 const tickEvery = 50 * time.Millisecond
 
-// outbox is what a round has to send to other nodes, by node, in pieces: of each message its address 8 bytes, the length 4 bytes,
-// and the message. Short ones share a piece.
-type outbox map[uint64][][]byte
+// outbox is what a round has to send to other nodes, in pieces: of each message its address 8 bytes, the length 4 bytes,
+// and the message. Short ones share a piece. All but entries is urgent: these may fill a link for longer than an election's time.
+type outbox struct{ urgent, rest map[uint64][][]byte } // by node
 
 // pieceLeast is the room in a piece.
 const pieceLeast = 4 << 10
 
-func (o outbox) add(of address, message *raftpb.Message) {
+func (o *outbox) add(of address, message *raftpb.Message) {
+	into := &o.urgent
+	if message.GetType() == raftpb.MsgApp {
+		into = &o.rest
+	}
+	if *into == nil {
+		*into = map[uint64][][]byte{}
+	}
 	to, size := message.GetTo(), proto.Size(message)
-	pieces := o[to]
+	pieces := (*into)[to]
 	if last := len(pieces) - 1; last < 0 || cap(pieces[last])-len(pieces[last]) < 12+size {
 		pieces = append(pieces, make([]byte, 0, max(12+size, pieceLeast)))
-		o[to] = pieces
+		(*into)[to] = pieces
 	}
 	piece := &pieces[len(pieces)-1]
 	data := binary.LittleEndian.AppendUint64(*piece, uint64(of))
@@ -44,6 +52,32 @@ func (o outbox) add(of address, message *raftpb.Message) {
 		bug("group %d: a message cannot be written: %v", of.group(), err)
 	}
 	*piece = data
+}
+
+func (o *outbox) send(network Network) {
+	for to, pieces := range o.urgent {
+		for _, data := range pieces {
+			network.Send(to, data, true)
+		}
+	}
+	for to, pieces := range o.rest {
+		for _, data := range pieces {
+			network.Send(to, data, false)
+		}
+	}
+}
+
+// omitRepeated takes the entries out of a long probe that had them the last time. Raft repeats it for each answer to a heartbeat, and those overtake the entries.
+// If these were lost, the empty probe is answered too, and they are sent again.
+func (m *member) omitRepeated(message *raftpb.Message) {
+	if len(message.GetEntries()) == 0 {
+		return
+	}
+	to, first := message.GetTo(), message.GetIndex()+1
+	if m.sentFrom[to] == first && proto.Size(message) > pieceLeast && m.progress()[to].State == tracker.StateProbe {
+		message.Entries = nil
+	}
+	m.sentFrom[to] = first
 }
 
 // Receive takes what another node's Network was given, and keeps none of it. What is no message, or of a group that is not here, is dropped.

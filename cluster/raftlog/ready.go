@@ -26,6 +26,9 @@ func (m *member) ready(r *round) {
 				m.apply(message)
 			case raftpb.MsgSnap:
 				m.sendState(message)
+			case raftpb.MsgApp:
+				m.omitRepeated(message)
+				r.send(m, message)
 			case raftpb.MsgHeartbeat:
 				if !m.worker.disk.stalled {
 					message.RejectHint = new(uint64(m.time.now())) // which raft does not look at here

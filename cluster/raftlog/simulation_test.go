@@ -256,9 +256,12 @@ func (s *simulation) fault() error {
 	case s.chance(60):
 		for _, l := range s.links {
 			l.cutOff(false)
+			l.jam = nil
 		}
 	case s.chance(50):
 		s.slow[[2]uint64{a.id, s.someone().id}] = 1 + s.random.IntN(20)
+	case s.chance(40): // one lane overtakes the other
+		s.link(a.id, s.someone().id).jam = new(s.chance(250))
 	case s.chance(15) && a.host != nil:
 		a.hang.set(true)
 		s.hung[a.id] = 1 + s.random.IntN(30)
@@ -382,6 +385,7 @@ func (s *simulation) heal() error {
 	clear(s.slow)
 	for _, l := range s.links {
 		l.cutOff(false)
+		l.jam = nil
 	}
 	for _, id := range s.ids() {
 		a := s.actors[id]

@@ -42,6 +42,23 @@ type stage struct {
 type link struct {
 	cut      bool
 	messages [][]byte
+	urgent   map[*byte]bool // of these, by their first bytes
+	jam      *bool          // nothing is carried that is urgent, or that is not; nil: all is
+}
+
+// take gives the oldest so many messages that are not held up.
+func (l *link) take(many int) (taken [][]byte) {
+	var left [][]byte
+	for _, data := range l.messages {
+		if len(taken) == many || l.jam != nil && *l.jam == l.urgent[&data[0]] {
+			left = append(left, data)
+			continue
+		}
+		taken = append(taken, data)
+		delete(l.urgent, &data[0])
+	}
+	l.messages = left
+	return taken
 }
 
 // cutOff ends the link, and what is under way on it, or mends it.
@@ -106,7 +123,7 @@ func (s *stage) nudge() {
 func (s *stage) link(from, to uint64) *link {
 	l := s.links[[2]uint64{from, to}]
 	if l == nil {
-		l = &link{}
+		l = &link{urgent: map[*byte]bool{}}
 		s.links[[2]uint64{from, to}] = l
 	}
 	return l
@@ -155,9 +172,9 @@ func (a *actor) start() error {
 type ends struct{ *actor }
 
 // Send implements Network.
-func (e ends) Send(to uint64, data []byte) {
+func (e ends) Send(to uint64, data []byte, urgent bool) {
 	if l := e.stage.link(e.id, to); !l.cut {
-		l.messages = append(l.messages, data)
+		l.messages, l.urgent[&data[0]] = append(l.messages, data), urgent
 	}
 }
 
@@ -302,8 +319,7 @@ func (a *actor) quiet() bool {
 // carry brings the oldest so many messages of a link to where they go.
 func (s *stage) carry(from, to uint64, many int) error {
 	l := s.link(from, to)
-	list := l.messages[:min(many, len(l.messages))]
-	l.messages = l.messages[len(list):]
+	list := l.take(many)
 	a := s.actors[to]
 	if l.cut || a == nil || a.host == nil || len(list) == 0 {
 		return nil

@@ -106,9 +106,6 @@ func (r *round) send(m *member, message *raftpb.Message) {
 		}
 		return
 	}
-	if r.out == nil {
-		r.out = outbox{}
-	}
 	r.out.add(m.address(), message)
 }
 
@@ -222,11 +219,7 @@ func (w *worker) goRound(r *round) {
 			}
 		}
 	}
-	for to, pieces := range r.out {
-		for _, data := range pieces {
-			w.host.Network.Send(to, data)
-		}
-	}
+	r.out.send(w.host.Network)
 	w.commit(r)
 }
 

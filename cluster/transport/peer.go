@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -40,6 +41,9 @@ const (
 	retryPause    = 20 * time.Millisecond
 	retryPauseMax = 200 * time.Millisecond
 )
+
+// unknownLanePause is after how long a lane that the peer does not know is tried again.
+const unknownLanePause = time.Second
 
 func newPeer(t *Transport, node uint64, address string) *peer {
 	p := &peer{transport: t, node: node, address: address, back: make(chan struct{}, 1)}
@@ -115,7 +119,7 @@ func (p *peer) run(lane Lane) {
 				level = zerolog.WarnLevel
 			}
 			p.transport.Logger.WithLevel(level).Err(err).Uint64("peer", p.node).Str("address", p.address).Msg("there is no connection to a node")
-			p.rest()
+			p.rest(err)
 		}
 	}
 }
@@ -141,13 +145,17 @@ func (c *complaint) news(err error, now time.Time) bool {
 }
 
 // rest waits until it is worth trying again: a connection that fails has a pause of its own.
-func (p *peer) rest() {
+func (p *peer) rest(after error) {
 	if p.conn.GetState() == connectivity.TransientFailure {
 		p.conn.WaitForStateChange(p.ctx, connectivity.TransientFailure)
 		return
 	}
+	pause := retryPause
+	if status.Code(after) == codes.InvalidArgument { // an older version, which has not got the lane
+		pause = unknownLanePause
+	}
 	select {
-	case <-time.After(retryPause):
+	case <-time.After(pause):
 	case <-p.ctx.Done():
 	}
 }

@@ -37,6 +37,7 @@ const (
 	Calls
 	Notes // what is short and must not wait behind what queues have to say
 	Asks  // questions of operators, and answers that may be long: no message waits behind them
+	Pulse // heartbeats, votes and answers, which do not wait behind entries. Nodes of the first release refuse it
 	lanes
 )
 

@@ -423,7 +423,7 @@ type handler struct{ *Node }
 // Receive implements transport.Handler.
 func (h handler) Receive(from uint64, lane transport.Lane, data []byte) {
 	switch lane {
-	case transport.Raft:
+	case transport.Raft, transport.Pulse:
 		h.host.Receive(from, data)
 		return
 	case transport.Notes:
@@ -470,7 +470,11 @@ func (h handler) Stream(from uint64, r io.Reader) error { return h.host.ReceiveS
 type raft struct{ *transport.Transport }
 
 // Send implements raftlog.Network. What is lost is sent again.
-func (r raft) Send(to uint64, data []byte) { _ = r.Transport.Send(to, transport.Raft, data) }
+func (r raft) Send(to uint64, data []byte, urgent bool) {
+	if !urgent || r.Transport.Send(to, transport.Pulse, data) != nil {
+		_ = r.Transport.Send(to, transport.Raft, data)
+	}
+}
 
 // lane is the transport as the broker sees it: one for what must come in order, one for questions.
 type lane struct {
