@@ -54,8 +54,8 @@ func (b *Backend) ReceiveMessage(next *queue.Get) { b.batch.Add(next) }
 // Do gives the group another command.
 func (b *Backend) Do(c queue.Command) { b.batch.Add(c) }
 
-// DoAll gives the group commands that are encoded already. They take effect as a whole.
-func (b *Backend) DoAll(commands []byte) { b.batch.Append(commands) }
+// DoAll gives the group the commands of a batch. They take effect as a whole.
+func (b *Backend) DoAll(commands *queue.Batch) { b.batch.Append(commands) }
 
 // Lenience is what a log may do with a command beyond the usual. It may do so with a batch if all its commands allow it.
 type Lenience struct {

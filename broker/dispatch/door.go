@@ -57,6 +57,7 @@ type Door struct {
 	links  map[uint64]*Backend
 	list   []*Backend // the same
 	open   []*Backend // with commands in their batch
+	spread int        // of what was published into these: see queue.Batch.Spread
 	unsent unsent
 
 	account queue.Account // that pays
@@ -148,6 +149,12 @@ func (d *Door) underWay(l *Backend) bool {
 	return len(l.sizes) > 0
 }
 
+// spreadMost is how much the open batches may spread. A group does nothing else while it puts one into its queues.
+const spreadMost = 256 << 10
+
+// Laden tells whether it is time to Flush and Wait, though the burst is not over: its messages are for very many queues.
+func (d *Door) Laden() bool { return d.spread > spreadMost }
+
 // Flush hands in all open batches.
 func (d *Door) Flush() error {
 	var failed error
@@ -157,7 +164,7 @@ func (d *Door) Flush() error {
 			failed = err
 		}
 	}
-	d.open = d.open[:0]
+	d.open, d.spread = d.open[:0], 0
 	return failed
 }
 
@@ -165,10 +172,11 @@ func (d *Door) handIn(l *Backend) error {
 	if l.batch.Len() == 0 {
 		return nil
 	}
+	spread := l.batch.Spread()
 	data, borrowed := l.take()
 	l.deferred, l.deferrable = l.deferrable == len(data), 0
 	l.unsynced, l.early = l.early == len(data), 0
-	size := len(data)
+	size := len(data) + spread
 	if l.handle.Share() == Unbounded {
 		size = 0
 	}

@@ -44,8 +44,11 @@ type known struct {
 	in, out uint64 // messages and copies since the last FlushCounts
 }
 
-// routesKept bounds the routes a session remembers; then it begins anew.
-const routesKept = 4096
+// routesKept bounds the routes a session remembers; then it begins anew. A route counts once more for each routeQueues on it.
+const (
+	routesKept  = 4096
+	routeQueues = 64
+)
 
 // NewPublisher makes the way for a user in a vhost.
 func NewPublisher(door *Door, principal topology.Actor, vhost string, catalog func() *topology.Catalog) *Publisher {
@@ -142,6 +145,9 @@ func (p *Publisher) remember(k *known, key string, r *routing.Route) {
 		p.routes = 0
 	}
 	p.routes++
+	for i := range r.Groups {
+		p.routes += len(r.Groups[i].Queues) / routeQueues
+	}
 	k.routes[key] = r
 	k.last, k.lastKey = r, key
 }
@@ -159,7 +165,9 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 			p.tellUnsent(backend)
 		}
 		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first does
+		before := backend.batch.Spread()
 		backend.SendMessage(channel, number, g.Queues, m)
+		p.spread += backend.batch.Spread() - before
 	}
 	return nil
 }

@@ -172,6 +172,21 @@ func TestRememberedRoutesAreBounded(t *testing.T) {
 	}
 }
 
+// TestLongRoutesAreRememberedSparingly: each key has a list of its own.
+func TestLongRoutesAreRememberedSparingly(t *testing.T) {
+	h := newHouse(t)
+	for i := range 1000 {
+		h.queue(fmt.Sprint("q", i))
+		h.bind("amq.topic", fmt.Sprint("q", i), "#", nil)
+	}
+	for i := range 450 {
+		h.find("amq.topic", fmt.Sprint(i), protocol.PropertyList{})
+		if kept := len(h.known["amq.topic"].routes); kept*1000*8 > 3<<20 {
+			t.Fatalf("%d routes of 1,000 queues are kept", kept)
+		}
+	}
+}
+
 // TestAGroupConfirmsOnceForAllItsQueues, also for more than 16 bits can count.
 func TestAGroupConfirmsOnceForAllItsQueues(t *testing.T) {
 	h := newHouse(t)

@@ -28,7 +28,11 @@ type Batch struct {
 	data      []byte
 	open      openPublish
 	elsewhere bool // what is published is counted by another group
+	copies    int  // runs that its messages may become in queues beside the first of each
 }
+
+// copyWeight is about the memory that a run takes in a queue.
+const copyWeight = 16
 
 // openPublish is the publish command at the end of a batch, to which further messages may still be added.
 type openPublish struct {
@@ -49,6 +53,9 @@ type openPublish struct {
 
 // Len is the bytes written so far.
 func (b *Batch) Len() int { return len(b.data) }
+
+// Spread is the bytes that the batch takes in the machine beyond its own: few may become many, if they are for many queues.
+func (b *Batch) Spread() int { return copyWeight * b.copies }
 
 // Bytes closes the batch and gives its encoded form, borrowed until the next Reset.
 func (b *Batch) Bytes() []byte {
@@ -90,10 +97,11 @@ func Encode(c Command) []byte {
 	return b.Bytes()
 }
 
-// Append appends commands that are encoded already.
-func (b *Batch) Append(commands []byte) {
+// Append appends the commands of another batch.
+func (b *Batch) Append(other *Batch) {
 	b.close()
-	b.data = append(b.data, commands...)
+	b.data = append(b.data, other.Bytes()...)
+	b.copies += other.copies
 }
 
 // CountElsewhere says of the messages that are published next whether another group counts them for their user, or another command.
@@ -115,6 +123,9 @@ func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.
 	n := m.Length()
 	b.grow(n + runs.RecordGap)
 	b.open.note(uint32(n+runs.RecordGap), m)
+	if len(targets) > 1 && (b.open.count == 1 || b.open.stride == 0) {
+		b.copies += len(targets) - 1
+	}
 	b.data = le.AppendUint32(b.data, uint32(n))
 	b.data = message.AppendRecord(b.data, m)
 }

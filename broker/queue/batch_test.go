@@ -88,7 +88,7 @@ func TestBatchIsUsedAgain(t *testing.T) {
 		b.Reset()
 		burstOf(2, false, 1)(&b)
 		b.Add(&Settle{Consumer: 1})
-		b.Append(other.Bytes())
+		b.Append(&other)
 		burstOf(1, false, 1)(&b)
 		ops, counts, _ := commandsIn(t, b.Bytes())
 		if len(ops) != 4 || ops[1] != OpSettle || ops[2] != OpTick || len(counts) != 2 || counts[0] != 2 || counts[1] != 1 || b.Len() == 0 {

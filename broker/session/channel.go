@@ -179,6 +179,9 @@ func (r *reader) unpark(c *channel) {
 		}
 		c.frames = c.frames[n:]
 		r.kept -= n
+		if r.door.Laden() {
+			_ = r.handIn() // the end of the burst finds the same
+		}
 	}
 	if len(c.frames) == 0 {
 		c.frames = nil

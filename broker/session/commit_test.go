@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -203,14 +202,8 @@ func TestALargeTransactionGoesInParts(t *testing.T) {
 func TestATransactionPaysForItsListsOfQueues(t *testing.T) {
 	n := newNode(t)
 	n.env.Budgets.Transactions.Resize(1 << 20)
-	ch := n.channel()
-	var err error
-	for i := range 500 {
-		name := strconv.Itoa(i)
-		_, declared := ch.QueueDeclare(name, false, false, false, true, nil)
-		err = errors.Join(err, declared, ch.QueueBind(name, "", "amq.fanout", true, nil))
-	}
-	if err = errors.Join(err, ch.Tx()); err != nil {
+	ch := n.fanOut(500)
+	if err := ch.Tx(); err != nil {
 		t.Fatal(err)
 	}
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
@@ -218,7 +211,7 @@ func TestATransactionPaysForItsListsOfQueues(t *testing.T) {
 		_ = ch.PublishWithContext(context.Background(), []string{"", "amq.fanout"}[i%2], "0", false, false, amqp.Publishing{})
 	}
 	if ch.TxCommit() == nil {
-		t.Fatal("a transaction of 2 MB is taken")
+		t.Fatal("it is taken")
 	}
 	if refusal := <-closed; !strings.Contains(refusal.Reason, "commit sooner") {
 		t.Errorf("the channel ends with %v", refusal)

@@ -45,10 +45,11 @@ type node struct {
 	held   bool       // the group has no leader: what it is told waits
 	behind []func()
 
-	deferred atomic.Bool            // the last batch was deferrable
-	early    atomic.Bool            // it was early
-	waiting  atomic.Int64           // bytes that were proposed while the group was held
-	onHandle atomic.Pointer[func()] // called when a session asks for its way to the group
+	deferred  atomic.Bool            // the last batch was deferrable
+	early     atomic.Bool            // it was early
+	waiting   atomic.Int64           // bytes that were proposed while the group was held
+	published atomic.Int64           // messages in these
+	onHandle  atomic.Pointer[func()] // called when a session asks for its way to the group
 }
 
 const syncTime = time.Second
@@ -203,8 +204,20 @@ func (n *node) take(b oplog.Batch) error {
 		return n.group.Propose(b)
 	}
 	n.waiting.Add(int64(len(b.Data)))
+	_, all, err := queue.RejectNew(b.Data, true, false, func(queue.Effect) {})
+	n.published.Add(int64(all.Messages))
 	n.behind = append(n.behind, func() { _ = n.group.Propose(b) })
-	return nil
+	return err
+}
+
+// step lets a held group do what it has been told so far.
+func (n *node) step() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, propose := range n.behind {
+		propose()
+	}
+	n.behind = nil
 }
 
 // hold lets the group do nothing until lift.

@@ -124,6 +124,11 @@ func (r *reader) burst() error {
 			return err
 		}
 		r.in.skip(n)
+		if r.door.Laden() {
+			if err := r.handIn(); err != nil {
+				return err
+			}
+		}
 	}
 	r.detach()
 	r.flushCounts()

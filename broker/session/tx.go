@@ -22,14 +22,14 @@ type transaction struct {
 	targets  map[uint64]string // the names of the queues that it goes to
 	refused  bool              // a message could not be routed
 	messages int64             // that were published, but for direct replies
-	bytes    int               // of those that go to some queue
+	bytes    int               // of all parts
 	claimed  int               // of the budget for transactions
 }
 
 // txPart is messages of a transaction that follow each other.
 type txPart struct {
 	batches map[uint64]*queue.Batch // by group
-	bytes   int                     // of the messages
+	bytes   int                     // of the messages, with their spread
 }
 
 const (
@@ -124,10 +124,12 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 				t.groups = append(t.groups, g.Group)
 			}
 		}
-		before := b.Len()
+		length, spread := b.Len(), b.Spread()
 		b.CountElsewhere(i > 0 && r.door.Counting())
 		b.Publish(c.number, number, g.Queues, m)
-		t.take(&r.env.Budgets.Transactions, b.Len()-before-size) // the list of its queues may be longer than a message
+		spread = b.Spread() - spread
+		part.bytes, t.bytes = part.bytes+spread, t.bytes+spread
+		t.take(&r.env.Budgets.Transactions, b.Len()-length+spread-size) // its queues may take more than a message itself
 		t.answers[txAnswer{g.Group, number}] = true
 	}
 }
@@ -242,7 +244,7 @@ func (p *txPart) addTo(door *dispatch.Door) error {
 		if err != nil {
 			return err
 		}
-		to.DoAll(batch.Bytes())
+		to.DoAll(batch)
 	}
 	return nil
 }
