@@ -2,8 +2,12 @@ package forward
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/rs/zerolog"
 
@@ -69,6 +73,13 @@ const (
 // outboxOf makes a queue of whose messages all are dead letters, for the queue "target".
 func outboxOf(t *testing.T, to dispatch.Groups) (f *Forwarder, id queue.ID) {
 	t.Helper()
+	f, ids := outboxesOf(t, to, 1)
+	return f, ids[0]
+}
+
+// outboxesOf makes so many.
+func outboxesOf(t *testing.T, to dispatch.Groups, queues int) (f *Forwarder, ids []queue.ID) {
+	t.Helper()
 	ctx := context.Background()
 	editor, err := topology.Open(ctx, meta.NewMemory(nil, 0), topology.Options{
 		Node: 1, Place: func(*topology.Catalog, *topology.Queue) uint64 { return 1 },
@@ -77,8 +88,11 @@ func outboxOf(t *testing.T, to dispatch.Groups) (f *Forwarder, id queue.ID) {
 	_, err = editor.PutVHost(ctx, "/", nil)
 	must(t, err)
 	arguments := protocol.Table{{Key: "x-max-length", Value: int32(0)}, {Key: "x-dead-letter-exchange", Value: ""}, {Key: "x-dead-letter-routing-key", Value: "target"}}
-	from, err := editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: "source", Arguments: arguments.Raw()}, topology.Unlimited("anybody"), nil)
-	must(t, err)
+	for i := range queues {
+		from, err := editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: fmt.Sprint("source", i), Arguments: arguments.Raw()}, topology.Unlimited("anybody"), nil)
+		must(t, err)
+		ids = append(ids, queue.ID(from.ID))
+	}
 	_, err = editor.DeclareQueue(ctx, topology.QueueDeclaration{VHost: "/", Name: "target"}, topology.Unlimited("anybody"), nil)
 	must(t, err)
 	inboxes := group.NewInboxes(1)
@@ -88,25 +102,26 @@ func outboxOf(t *testing.T, to dispatch.Groups) (f *Forwarder, id queue.ID) {
 	}, zerolog.Nop())
 	must(t, err)
 	t.Cleanup(func() { must(t, source.Close()) })
-	id = queue.ID(from.ID)
 	for n := range uint64(letters) {
 		var b queue.Batch
 		m := message.Message{Head: message.Head{Priority: message.NoPriority}, RoutingKey: []byte("source"), Body: make([]byte, octets)}
-		b.Publish(1, n+1, []queue.ID{id}, &m)
+		b.Publish(1, n+1, ids, &m)
 		must(t, source.Propose(oplog.Batch{Data: b.Bytes()}))
 	}
 	f = New(&Env{
 		Catalog: editor.Catalog, Groups: to, Inboxes: inboxes, Clock: func() int64 { return 1000 },
 		Reply: func(string, *message.Message) bool { return false }, Logger: zerolog.Nop(),
 	}, source, func(func()) {}) // the test runs it
-	f.outbox(id).more = true
-	f.fetch(id)
-	return f, id
+	for _, id := range ids {
+		f.outbox(id).more = true
+		f.fetch(id)
+	}
+	return f, ids
 }
 
 // goOn sends what is fetched, until nothing more is.
-func (f *Forwarder) goOn(id queue.ID) {
-	for f.queues[id].fetching {
+func (f *Forwarder) goOn() {
+	for f.askGroup(); f.asking; f.askGroup() {
 		f.mu.Lock()
 		for len(f.letters) == 0 {
 			f.arrived.Wait()
@@ -114,9 +129,7 @@ func (f *Forwarder) goOn(id queue.ID) {
 		fetched := f.letters
 		f.letters = nil
 		f.mu.Unlock()
-		for i := range fetched {
-			f.send(&fetched[i])
-		}
+		f.sendAll(fetched)
 	}
 }
 
@@ -125,7 +138,7 @@ func (f *Forwarder) goOn(id queue.ID) {
 func TestLargeLettersStayInOrder(t *testing.T) {
 	to := &narrow{share: 1 << 20, limit: 4 << 20}
 	f, id := outboxOf(t, to)
-	for f.goOn(id); len(to.numbers) > 0; f.goOn(id) {
+	for f.goOn(); len(to.numbers) > 0; f.goOn() {
 		if to.octets > to.share+octets+1024 {
 			t.Fatalf("%d octets are under way, and %d were refused", to.octets, to.refused)
 		}
@@ -143,7 +156,7 @@ func TestLargeLettersStayInOrder(t *testing.T) {
 func TestLettersForAGroupWithoutALeader(t *testing.T) {
 	to := &narrow{share: 1 << 20, limit: letters * (octets + 1024)}
 	f, id := outboxOf(t, to)
-	f.goOn(id)
+	f.goOn()
 	before := len(to.arrived)
 	if before == letters {
 		t.Fatal("all letters are sent at once")
@@ -152,12 +165,12 @@ func TestLettersForAGroupWithoutALeader(t *testing.T) {
 	for i := range f.events {
 		f.answered(&f.events[i])
 	}
-	if f.goOn(id); len(to.arrived) <= before {
+	if f.goOn(); len(to.arrived) <= before {
 		t.Fatalf("%d letters were sent, as before", len(to.arrived))
 	}
 	for len(to.numbers) > 0 {
 		to.confirm(f, id)
-		f.goOn(id)
+		f.goOn()
 	}
 	if o := f.queues[id]; len(to.arrived) != letters || o.bytes != 0 {
 		t.Errorf("%d letters were sent; %d octets count as under way", len(to.arrived), o.bytes)
@@ -167,7 +180,7 @@ func TestLettersForAGroupWithoutALeader(t *testing.T) {
 // TestALetterForTwoGroups: a group that is handed a letter twice answers twice, and not for the other one.
 func TestALetterForTwoGroups(t *testing.T) {
 	f, id := outboxOf(t, &narrow{share: 1 << 20, limit: letters * (octets + 1024)})
-	f.goOn(id)
+	f.goOn()
 	o := f.queues[id]
 	o.flight[1000] = letter{groups: []uint64{1, 2}}
 	f.confirmed(id, 1, 1000)
@@ -178,6 +191,71 @@ func TestALetterForTwoGroups(t *testing.T) {
 	f.confirmed(id, 2, 1000)
 	if _, waits := o.flight[1000]; waits {
 		t.Error("the letter has arrived, and is waited for")
+	}
+}
+
+// served counts the outboxes of which letters are under way.
+func (f *Forwarder) served() (outboxes int) {
+	for _, o := range f.queues {
+		outboxes += min(len(o.flight), 1)
+	}
+	return outboxes
+}
+
+// TestManyOutboxesTakeTurns: together they have no more under way than a few, and none waits until another is empty.
+func TestManyOutboxesTakeTurns(t *testing.T) {
+	to := &narrow{share: dispatch.Window, limit: math.MaxInt}
+	f, ids := outboxesOf(t, to, 50)
+	for round := 0; len(to.arrived) < len(ids)*letters; round++ {
+		if f.goOn(); to.octets == 0 || to.octets > loadMax+2*octets {
+			t.Fatalf("%d octets are under way after %d letters", to.octets, len(to.arrived))
+		}
+		to.octets = 0
+		for _, id := range ids {
+			if o := f.queues[id]; round == 1 && o.next == 0 {
+				t.Errorf("outbox %d has not had its turn", id)
+			}
+			for _, number := range slices.Collect(maps.Keys(f.queues[id].flight)) {
+				f.confirmed(id, 1, number)
+			}
+		}
+	}
+	if f.load.bytes != 0 {
+		t.Errorf("%d octets count as under way", f.load.bytes)
+	}
+}
+
+// TestLettersThatNobodyAnswersLetOthersGo after a while.
+func TestLettersThatNobodyAnswersLetOthersGo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, ids := outboxesOf(t, &narrow{share: dispatch.Window, limit: math.MaxInt}, 50)
+		if f.goOn(); f.served() == len(ids) {
+			t.Fatal("all are served at once")
+		}
+		f.pass() // which waits for loadPatience
+		if f.goOn(); f.served() != len(ids) {
+			t.Errorf("%d outboxes are served", f.served())
+		}
+	})
+}
+
+// TestAnOutboxThatIsForgottenBeginsAnew, as when its group is led here again: a turn from before would pass over its first letters for good.
+func TestAnOutboxThatIsForgottenBeginsAnew(t *testing.T) {
+	to := &narrow{share: 1 << 20, limit: math.MaxInt}
+	f, id := outboxOf(t, to)
+	f.goOn()
+	to.confirm(f, id)
+	to.confirm(f, id)
+	if len(f.line) == 0 {
+		t.Fatal("no turn waits")
+	}
+	f.forget(id)
+	first := to.arrived[0]
+	to.arrived = nil
+	f.outbox(id).more = true
+	f.fetch(id)
+	if f.goOn(); len(to.arrived) == 0 || to.arrived[0] != first {
+		t.Errorf("it goes on with %v", to.arrived)
 	}
 }
 

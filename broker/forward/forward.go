@@ -12,7 +12,6 @@
 package forward
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
@@ -22,7 +21,6 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
-	"github.com/warrenmq/warren/broker/queue/runs"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/store/oplog"
@@ -45,23 +43,28 @@ type Env struct {
 
 // Forwarder forwards for the queues of one group. owner: run, but for the inbox
 type Forwarder struct {
-	env     *Env
-	group   *group.Group
-	queues  map[queue.ID]*outbox
-	keys    map[queue.SessionKey]queue.ID // under which each outbox is answered
-	room    int                           // so many of these, and those that rest are forgotten
-	number  uint64                        // of the last batch
-	pairs   *sealing.Pairs
-	failing uint64 // the group that has last refused for another reason than that it has no room; 0: none has
+	env       *Env
+	group     *group.Group
+	queues    map[queue.ID]*outbox
+	keys      map[queue.SessionKey]queue.ID // under which each outbox is answered
+	room      int                           // so many of these, and those that rest are forgotten
+	number    uint64                        // of the last batch
+	pairs     *sealing.Pairs
+	failing   uint64    // the group that has last refused for another reason than that it has no room; 0: none has
+	line      []request // outboxes that want letters
+	asking    bool      // the group collects for the first of these
+	load      load
+	unsettled []queue.ID // outboxes with letters that the machine may forget
 
-	mu      sync.Mutex // guards what follows
-	arrived *sync.Cond
-	woken   []queue.ID
-	letters []batch
-	events  []group.Event
-	retries []queue.ID
-	refused map[queue.ID]uint64 // a letter of each outbox that was refused, and has not arrived since
-	closed  bool
+	mu        sync.Mutex // guards what follows
+	arrived   *sync.Cond
+	woken     []queue.ID
+	letters   []batch
+	events    []group.Event
+	retries   []queue.ID
+	impatient bool                // see loadPatience
+	refused   map[queue.ID]uint64 // a letter of each outbox that was refused, and has not arrived since
+	closed    bool
 }
 
 // outbox is what is under way from one queue.
@@ -89,19 +92,18 @@ type letter struct {
 	keep    bool     // a refusal is no reason to forget it
 	back    bool     // it belongs where it was
 	bytes   int      // that count as under way
+	round   uint64   // of the load that they count in
 	share   int      // the smallest of the groups that it goes to
 }
 
 // span is numbers first..last.
 type span struct{ first, last uint64 }
 
-// fetchMax is how many letters are fetched at once, fetchBytes of how many bytes all but the last; flightMax is how many may
-// be under way for a queue. What is above its share of the way to a group waits in the outbox, in order: what is refused comes
-// behind what is not.
+// fetchMax is how many letters are fetched at once, flightMax how many may be under way for a queue. What is above its share of the
+// way to a group waits in the outbox, in order: what is refused comes behind what is not.
 const (
-	fetchMax   = 256
-	fetchBytes = 8 << 20
-	flightMax  = 2048
+	fetchMax  = 256
+	flightMax = 2048
 )
 
 // shareFirst is the share of an outbox of which nothing went anywhere yet. Bytes.
@@ -152,41 +154,48 @@ func (f *Forwarder) Room(queue.SessionKey, group.Waker) bool { return true }
 func (f *Forwarder) Close() { f.tell(func() { f.closed = true }) }
 
 func (f *Forwarder) run() {
-	for {
-		f.mu.Lock()
-		for len(f.woken)+len(f.letters)+len(f.events)+len(f.retries) == 0 && !f.closed {
-			f.arrived.Wait()
-		}
-		woken, letters, events, retries := f.woken, f.letters, f.events, f.retries
-		f.woken, f.letters, f.events, f.retries = nil, nil, nil, nil
-		closed := f.closed
-		f.mu.Unlock()
-		if closed {
-			for id := range f.queues { // so that nobody finds the forwarder any more
-				f.forget(id)
-			}
-			return
-		}
-		for _, id := range woken {
-			f.outbox(id).more = true
-			f.fetch(id)
-		}
-		for _, id := range retries {
-			f.fetchStuck(id)
-		}
-		for i := range letters {
-			f.send(&letters[i])
-		}
-		for i := range events {
-			f.answered(&events[i])
-		}
-		f.settle()
+	for f.pass() {
 	}
+	for id := range f.queues { // so that nobody finds the forwarder any more
+		f.forget(id)
+	}
+}
+
+// pass waits for something in the inbox, and does it. It gives false once the forwarder is closed.
+func (f *Forwarder) pass() bool {
+	f.mu.Lock()
+	for len(f.woken)+len(f.letters)+len(f.events)+len(f.retries) == 0 && !f.impatient && !f.closed {
+		f.arrived.Wait()
+	}
+	woken, letters, events, retries, impatient, closed := f.woken, f.letters, f.events, f.retries, f.impatient, f.closed
+	f.woken, f.letters, f.events, f.retries, f.impatient = nil, nil, nil, nil, false
+	f.mu.Unlock()
+	if closed {
+		return false
+	}
+	for _, id := range woken {
+		f.outbox(id).more = true
+		f.fetch(id)
+	}
+	for _, id := range retries {
+		f.fetchStuck(id)
+	}
+	f.sendAll(letters)
+	for i := range events {
+		f.answered(&events[i])
+	}
+	if impatient {
+		f.load.endPatience()
+	}
+	f.settle()
+	f.askGroup()
+	return true
 }
 
 // forget ends what is under way from a queue.
 func (f *Forwarder) forget(id queue.ID) {
 	key := f.queues[id].key
+	f.landAll(f.queues[id])
 	f.noteRefused(id, f.queues[id], 0)
 	delete(f.queues, id)
 	delete(f.keys, key)
@@ -216,78 +225,8 @@ func (f *Forwarder) forgetResting() {
 	f.room = 2*len(f.queues) + restingMax
 }
 
-// batch is letters that were fetched from a queue's outbox.
-type batch struct {
-	from    queue.Origin
-	letters []fetched
-	more    bool
-	again   map[uint64]bool // these were wanted, because they were refused before
-	lost    bool            // another node leads the group
-}
-
-type fetched struct {
-	queue.DeadLetter
-	data []byte // the record; nil: it is damaged, and nobody has it
-}
-
-// fetch asks the group for the next letters of a queue, unless enough are under way.
-func (f *Forwarder) fetch(id queue.ID) {
-	o := f.queues[id]
-	if o.fetching || !o.more || len(o.flight)+len(o.stuck) >= flightMax || o.bytes > o.share {
-		return
-	}
-	o.fetching, o.more = true, false // what comes meanwhile wakes it again
-	f.ask(id, o.next, min(fetchBytes, o.share-o.bytes), nil)
-}
-
-// ask has the group collect letters of a queue, and hand them to the forwarder: those that are to be tried again, or all if again is nil.
-func (f *Forwarder) ask(id queue.ID, from uint64, most int, again map[uint64]bool) {
-	err := f.group.Do(func(s *queue.Set) {
-		b := f.collect(s, id, from, most, again)
-		f.tell(func() { f.letters = append(f.letters, b) })
-	})
-	if err != nil {
-		f.env.Logger.Debug().Err(err).Msg("no dead letters can be fetched")
-	}
-}
-
-// collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many. It
-// runs on the group's goroutine.
-func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, again map[uint64]bool) batch {
-	b, size := batch{again: again}, 0
-	b.from, _ = s.Origin(id)
-	b.from.ID = id
-	if b.lost = !f.group.Leading(); b.lost {
-		return b
-	}
-	s.Outbox(id, from, func(d queue.DeadLetter) bool {
-		for ; d.Count > 0; d.Number, d.Count, d.Offset = d.Number+1, d.Count-1, d.Offset+d.Stride {
-			if again != nil && !again[d.Number] {
-				continue
-			}
-			if len(b.letters) == fetchMax || size > most {
-				b.more = true
-				return false
-			}
-			data, err := f.group.Read(oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - runs.RecordGap})
-			if err != nil {
-				f.env.Logger.Error().Err(err).Uint64("entry", d.Index).Str("queue", b.from.Name).Msg("a dead letter cannot be read")
-				if !errors.Is(err, oplog.ErrDamaged) || !group.Serves(f.group.Damage()) {
-					b.more = true
-					return false
-				}
-			}
-			b.letters = append(b.letters, fetched{DeadLetter: d, data: data})
-			size += len(data)
-		}
-		return true
-	})
-	return b
-}
-
 // send publishes what was fetched.
-func (f *Forwarder) send(b *batch) {
-	o := f.outbox(b.from.ID)
+func (f *Forwarder) send(o *outbox, b *batch) {
 	if b.lost { // whoever leads begins anew, and what has arrived will be recognised
 		f.forget(b.from.ID)
 		return
@@ -323,8 +262,12 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 	}
 	sent := f.publish(from, l)
 	if len(sent.groups) > 0 {
-		sent.bytes, o.share = len(l.data), sent.share
-		o.bytes += sent.bytes
+		sent.bytes += len(l.data) + letterCost
+		o.share = sent.share
+		if earlier, flies := o.flight[l.Number]; flies {
+			f.land(o, &earlier)
+		}
+		f.takeOff(o, &sent)
 		o.flight[l.Number] = sent
 		return
 	}
@@ -339,11 +282,7 @@ func (f *Forwarder) answered(e *group.Event) {
 		return
 	}
 	if e.Kind == queue.DontWait {
-		for number, l := range o.flight {
-			l.bytes = 0
-			o.flight[number] = l
-		}
-		o.bytes = 0
+		f.landAll(o)
 	}
 	for number := e.Number; number < e.Number+uint64(e.Count); number++ {
 		l, known := o.flight[number]
@@ -355,7 +294,7 @@ func (f *Forwarder) answered(e *group.Event) {
 		l.refused = l.refused || e.Kind == queue.Refuse
 		o.flight[number] = l
 		if len(l.groups) == 0 {
-			o.bytes -= l.bytes
+			f.land(o, &l)
 			delete(o.flight, number)
 			f.finish(id, o, number, l)
 		}
@@ -372,6 +311,9 @@ func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 	o.pace.placed++
 	if number == o.refused {
 		f.noteRefused(id, o, 0)
+	}
+	if len(o.done)+len(o.back) == 0 {
+		f.unsettled = append(f.unsettled, id)
 	}
 	if l.back {
 		o.back = joined(o.back, number)
@@ -392,7 +334,11 @@ func joined(spans []span, number uint64) []span {
 // settle tells the machine which letters it may forget.
 func (f *Forwarder) settle() {
 	var b queue.Batch
-	for id, o := range f.queues {
+	for _, id := range f.unsettled {
+		o := f.queues[id]
+		if o == nil {
+			continue
+		}
 		for _, s := range o.done {
 			b.Add(&queue.Forwarded{Queue: id, From: s.first, To: s.last})
 		}
@@ -401,6 +347,7 @@ func (f *Forwarder) settle() {
 		}
 		o.done, o.back = o.done[:0], o.back[:0]
 	}
+	f.unsettled = f.unsettled[:0]
 	if b.Len() == 0 {
 		return
 	}

@@ -95,7 +95,7 @@ func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queu
 		if share := min(to.Share(), dispatch.Window); len(sent.groups) == 0 || share < sent.share {
 			sent.share = share
 		}
-		sent.groups = append(sent.groups, g.Group)
+		sent.groups, sent.bytes = append(sent.groups, g.Group), sent.bytes+b.Spread()
 	}
 	return sent
 }

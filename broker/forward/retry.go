@@ -74,7 +74,7 @@ func (f *Forwarder) pause(id queue.ID, o *outbox) {
 // fetchStuck fetches some of the letters that were put aside, in the order of their numbers.
 func (f *Forwarder) fetchStuck(id queue.ID) {
 	o := f.outbox(id)
-	f.ask(id, o.tried+1, fetchBytes, maps.Clone(o.stuck))
+	f.line = append(f.line, request{queue: id, of: o, from: o.tried + 1, most: loadMax, again: maps.Clone(o.stuck)})
 }
 
 // sendAgain publishes letters that were refused, and goes on with the next of them. What was wanted and is not there has left

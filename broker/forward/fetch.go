@@ -1,0 +1,179 @@
+package forward
+
+import (
+	"errors"
+	"time"
+
+	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/queue/runs"
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+// Thousands of queues may have dead letters at once, as when a policy gives them a time to live. So their outboxes take turns, and what
+// all of them have under way is bounded. Each may have as much as is left: letters for a group that does not answer leave room for others.
+const (
+	loadMax    = 8 << 20 // bytes
+	letterCost = 256     // what a letter under way counts for beside its bytes
+	// loadPatience is after how long letters count no more, if they take all the room and none is answered for.
+	loadPatience = time.Second
+)
+
+// load is what all outboxes have under way.
+type load struct {
+	bytes   int
+	round   uint64 // letters of earlier ones do not count
+	watched bool   // loadPatience is passing,
+	moved   bool   // and a letter was answered for meanwhile
+}
+
+func (l *load) left() int { return max(loadMax-l.bytes, 0) }
+
+// takeOff counts a letter as under way.
+func (f *Forwarder) takeOff(o *outbox, l *letter) {
+	l.round = f.load.round
+	o.bytes += l.bytes
+	f.load.bytes += l.bytes
+}
+
+// land counts it no more.
+func (f *Forwarder) land(o *outbox, l *letter) {
+	o.bytes -= l.bytes
+	if l.round == f.load.round {
+		f.load.bytes -= l.bytes
+		f.load.moved = true
+	}
+	l.bytes = 0
+}
+
+// landAll counts no letter of an outbox any more.
+func (f *Forwarder) landAll(o *outbox) {
+	for number, l := range o.flight {
+		f.land(o, &l)
+		o.flight[number] = l
+	}
+}
+
+// watchLoad lets loadPatience begin.
+func (f *Forwarder) watchLoad() {
+	if !f.load.watched {
+		f.load.watched, f.load.moved = true, false
+		time.AfterFunc(loadPatience, func() { f.tell(func() { f.impatient = true }) })
+	}
+}
+
+// endPatience is called when it has passed.
+func (l *load) endPatience() {
+	if l.watched = false; !l.moved {
+		l.bytes = 0
+		l.round++
+	}
+}
+
+// request is the turn of an outbox.
+type request struct {
+	queue queue.ID
+	of    *outbox
+	from  uint64          // number of the first letter
+	most  int             // bytes
+	again map[uint64]bool // only these, which are tried again; nil: all
+}
+
+// batch is letters that were fetched from a queue's outbox.
+type batch struct {
+	from    queue.Origin
+	letters []fetched
+	bytes   int // that they count for
+	more    bool
+	again   map[uint64]bool // these were wanted, because they were refused before
+	lost    bool            // another node leads the group
+}
+
+type fetched struct {
+	queue.DeadLetter
+	data []byte // the record; nil: it is damaged, and nobody has it
+}
+
+// fetch asks the group for the next letters of a queue, unless enough are under way.
+func (f *Forwarder) fetch(id queue.ID) {
+	o := f.queues[id]
+	if o.fetching || !o.more || len(o.flight)+len(o.stuck) >= flightMax || o.bytes > min(o.share, f.load.left()) {
+		return
+	}
+	o.fetching, o.more = true, false // what comes meanwhile wakes it again
+	f.line = append(f.line, request{queue: id, of: o, from: o.next, most: o.share - o.bytes})
+}
+
+// askGroup has the group collect letters for the first requests of the line, as many as there is room for. None gets more than half of that.
+func (f *Forwarder) askGroup() {
+	if f.asking || len(f.line) == 0 {
+		return
+	}
+	left := f.load.left()
+	if left == 0 {
+		f.watchLoad()
+		return
+	}
+	f.asking = true
+	first := f.line[:min(len(f.line), fetchMax)]
+	err := f.group.Do(func(s *queue.Set) {
+		var list []batch
+		for i := 0; i < len(first) && left > 0; i++ {
+			r := &first[i]
+			b := f.collect(s, r.queue, r.from, min(r.most, left/2), r.again)
+			list, left = append(list, b), left-b.bytes
+		}
+		f.tell(func() { f.letters = list })
+	})
+	if err != nil {
+		f.env.Logger.Debug().Err(err).Msg("no dead letters can be fetched")
+	}
+}
+
+// sendAll publishes what the group has collected.
+func (f *Forwarder) sendAll(list []batch) {
+	if len(list) == 0 {
+		return
+	}
+	for i := range list {
+		if r := &f.line[i]; f.queues[r.queue] == r.of { // else it was forgotten meanwhile, and begins with its first letter again
+			f.send(r.of, &list[i])
+		}
+	}
+	clear(f.line[:len(list)])
+	f.line, f.asking = f.line[len(list):], false
+}
+
+// collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many. It
+// runs on the group's goroutine.
+func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, again map[uint64]bool) batch {
+	b := batch{again: again}
+	b.from, _ = s.Origin(id)
+	b.from.ID = id
+	if b.lost = !f.group.Leading(); b.lost {
+		return b
+	}
+	s.Outbox(id, from, func(d queue.DeadLetter) bool {
+		for ; d.Count > 0; d.Number, d.Count, d.Offset = d.Number+1, d.Count-1, d.Offset+d.Stride {
+			if again != nil && !again[d.Number] {
+				continue
+			}
+			if len(b.letters) == fetchMax || b.bytes > most {
+				b.more = true
+				return false
+			}
+			data, err := f.group.Read(oplog.Span{Index: d.Index, Offset: d.Offset, Length: d.Stride - runs.RecordGap})
+			if err != nil {
+				f.env.Logger.Error().Err(err).Uint64("entry", d.Index).Str("queue", b.from.Name).Msg("a dead letter cannot be read")
+				if !errors.Is(err, oplog.ErrDamaged) || !group.Serves(f.group.Damage()) {
+					b.more = true
+					return false
+				}
+			}
+			b.letters = append(b.letters, fetched{DeadLetter: d, data: data})
+			b.bytes += len(data) + letterCost
+		}
+		return true
+	})
+	return b
+}
