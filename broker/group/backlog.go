@@ -15,7 +15,7 @@ import (
 //  1. say puts a delivery into its consumer's line, and whatever else that consumer is told behind it.
 //  2. fetch reads the bytes in the order in which they lie in the log, so that an entry which serves many consumers is read
 //     once, a little at a time: between two rounds the log goes on.
-//  3. A session without room is parked until its inbox wakes it.
+//  3. A session without room is parked until its inbox wakes it. Where many wait for the way to one node, they take turns.
 
 const (
 	// fetchReads and fetchBytes bound a round of fetch.
@@ -28,8 +28,9 @@ const (
 // backlog is the sessions that wait for bytes. owner: the log's goroutine
 type backlog struct {
 	sessions map[queue.SessionKey]*behind
-	lines    lines // of sessions that are not parked
-	fetching bool  // a round of fetch is on its way
+	lines    lines  // of sessions that are not parked
+	fetching bool   // a round of fetch is on its way
+	turn     uint64 // see TakeTurns
 }
 
 // behind is a session that waits for bytes.
@@ -45,16 +46,20 @@ type line struct {
 	consumer uint32
 	front    queue.Effect // the bytes of this one are to be read next
 	rest     waiting
-	listed   bool // it is in the heap
+	listed   bool   // it is in the heap
+	turn     uint64 // in which it began, or was last served
 }
 
-// lines is a heap of lines: the one whose bytes lie first in the log is on top.
+// lines is a heap of lines: of those with the earliest turn, the one whose bytes lie first in the log is on top.
 type lines []*line
 
 // The methods of heap.Interface.
 func (h lines) Len() int      { return len(h) }
 func (h lines) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h lines) Less(i, j int) bool {
+	if h[i].turn != h[j].turn {
+		return h[i].turn < h[j].turn
+	}
 	a, b := &h[i].front, &h[j].front
 	return a.Index < b.Index || a.Index == b.Index && a.Offset < b.Offset
 }
@@ -117,7 +122,7 @@ func (g *Group) wait(e Event) {
 		}
 		b.sessions[e.To] = s
 	}
-	l := &line{of: s, consumer: e.Consumer, front: e.Effect}
+	l := &line{of: s, consumer: e.Consumer, front: e.Effect, turn: b.turn}
 	s.lines[e.Consumer] = l
 	if !s.parked {
 		heap.Push(&b.lines, l)
@@ -174,6 +179,7 @@ func (g *Group) advance(l *line) {
 	for !l.rest.empty() {
 		l.front = l.rest.pop()
 		if carries(l.front.Kind) {
+			l.turn = g.backlog.turn
 			heap.Fix(&g.backlog.lines, 0)
 			return
 		}
@@ -189,19 +195,32 @@ func (g *Group) advance(l *line) {
 
 // HasRoom implements Waker.
 func (g *Group) HasRoom(to queue.SessionKey) {
-	_ = g.log.Do(func() { // a closed log has nothing to send
-		s := g.backlog.sessions[to]
-		if s == nil || !s.parked {
-			return
+	_ = g.log.Do(func() { g.unpark(to) }) // a closed log has nothing to send
+}
+
+// TakeTurns is HasRoom for sessions that share room which is not enough for all. Who was served least recently comes first: by the order of the
+// log alone, consumers of a backlog would never leave any to those of new messages.
+func (g *Group) TakeTurns(sessions []queue.SessionKey) {
+	_ = g.log.Do(func() {
+		g.backlog.turn++
+		for _, to := range sessions {
+			g.unpark(to)
 		}
-		s.parked = false
-		for _, l := range s.lines {
-			if !l.listed {
-				heap.Push(&g.backlog.lines, l)
-			}
-		}
-		g.fetchSoon()
 	})
+}
+
+func (g *Group) unpark(to queue.SessionKey) {
+	s := g.backlog.sessions[to]
+	if s == nil || !s.parked {
+		return
+	}
+	s.parked = false
+	for _, l := range s.lines {
+		if !l.listed {
+			heap.Push(&g.backlog.lines, l)
+		}
+	}
+	g.fetchSoon()
 }
 
 // forget drops what waits: another member leads now, and sessions ask it for what they lack.

@@ -59,6 +59,33 @@ func TestASessionWithoutRoomIsSentTheRestLater(t *testing.T) {
 	}
 }
 
+// TestConsumersTakeTurnsWhereRoomIsShort: one with a backlog does not keep new messages from another.
+func TestConsumersTakeTurnsWhereRoomIsShort(t *testing.T) {
+	w := newWorld(t)
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	old, fresh := w.declare("old").ID, w.declare("fresh").ID
+	w.attach(1, old, true)
+	w.attach(2, fresh, true)
+	w.fill(true)
+	for _, body := range []string{"a", "b", "c"} {
+		w.publish(0, old, body)
+	}
+	w.publish(0, fresh, "new")
+	w.want()
+	w.want() // behind the round that has parked it
+	w.mu.Lock()
+	w.full = false
+	w.mu.Unlock()
+	w.group.TakeTurns([]queue.SessionKey{me})
+	var got []string
+	for len(got) < 4 {
+		got = append(got, w.said()...)
+	}
+	if want := []string{delivery(1, "a", 1), delivery(1, "new", 2), delivery(2, "b", 1), delivery(3, "c", 1)}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestBytesThatHaveLeftTheMemory are read in the order of the log, each consumer's in its own order.
 func TestBytesThatHaveLeftTheMemory(t *testing.T) {
 	w := newWorld(t)

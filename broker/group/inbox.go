@@ -134,13 +134,13 @@ func (x *Inboxes) Find(key queue.SessionKey) Inbox {
 }
 
 // room tells whether a session has room for deliveries of a group.
-func (x *Inboxes) room(to queue.SessionKey, g *Group) bool {
+func (x *Inboxes) room(to queue.SessionKey, g *Group) (room, elsewhere bool) {
 	if x.gate != nil {
 		if room, elsewhere := x.gate.Room(g.ID, to, g); elsewhere {
-			return room
+			return room, true
 		}
 	}
-	return x.Room(to, g)
+	return x.Room(to, g), false
 }
 
 // Room tells whether a session has room; if not, w is told once it has. One that is not here has: what is sent to it is

@@ -4,10 +4,14 @@ import "github.com/warrenmq/warren/broker/queue"
 
 // outgoing gathers the events of one round for each session.
 type outgoing struct {
-	list []*parcel
-	byTo map[queue.SessionKey]*parcel
-	last *parcel
+	list   []*parcel
+	byTo   map[queue.SessionKey]*parcel
+	last   *parcel
+	remote int // bytes for sessions of other nodes
 }
+
+// remoteMost is how many bytes go to other nodes in one round. Whether the way there has room is known only between rounds.
+const remoteMost = 8 << 20
 
 type parcel struct {
 	to     queue.SessionKey
@@ -16,6 +20,7 @@ type parcel struct {
 	mixed  bool // not all of them are deliveries
 	asked  bool // whether the session has room
 	room   bool
+	remote bool // it is of another node; known once it is asked
 }
 
 // parcelsKept is how many parcels keep their memory from round to round.
@@ -27,6 +32,9 @@ func (o *outgoing) add(e Event) {
 	}
 	o.last.events = append(o.last.events, e)
 	o.last.bytes += len(e.Data)
+	if o.last.remote {
+		o.remote += len(e.Data)
+	}
 	o.last.mixed = o.last.mixed || e.Kind != queue.Deliver
 }
 
@@ -67,7 +75,7 @@ func (o *outgoing) send(x *Inboxes) {
 		clear(p.events)
 		delete(o.byTo, p.to)
 	}
-	o.last = nil
+	o.last, o.remote = nil, 0
 	if len(o.list) > parcelsKept {
 		o.list = nil
 		return
@@ -77,7 +85,7 @@ func (o *outgoing) send(x *Inboxes) {
 
 // room tells whether a session may be sent more in this round.
 func (o *outgoing) room(to queue.SessionKey, g *Group) bool {
-	return o.welcome(to, g) && o.last.bytes < g.inboxes.roundBytes()
+	return o.welcome(to, g) && o.last.bytes < g.inboxes.roundBytes() && (!o.last.remote || o.remote < remoteMost)
 }
 
 // welcome tells whether a session has room at all. If not, it will wake the group.
@@ -87,7 +95,8 @@ func (o *outgoing) welcome(to queue.SessionKey, g *Group) bool {
 	}
 	p := o.last
 	if !p.asked {
-		p.asked, p.room = true, g.inboxes.room(to, g)
+		p.asked = true
+		p.room, p.remote = g.inboxes.room(to, g)
 	}
 	return p.room
 }

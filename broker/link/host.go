@@ -10,13 +10,14 @@ import (
 // them is sent by its own goroutine, behind the answer that has attached their node.
 type host struct {
 	turn
-	links  *Links
-	group  uint64
-	server *attach.Server
+	links    *Links
+	group    uint64
+	server   *attach.Server
+	outflows map[uint64]*outflow // by node
 }
 
 func newHost(l *Links, id uint64) *host {
-	h := &host{links: l, group: id, server: attach.NewServer(l.Node)}
+	h := &host{links: l, group: id, server: attach.NewServer(l.Node), outflows: map[uint64]*outflow{}}
 	h.init(h.server, h.carry)
 	return h
 }
@@ -51,10 +52,15 @@ func (h *host) pass(to queue.SessionKey, events []group.Event) bool {
 		return false
 	}
 	replaceOutcome(events, queue.Unavailable, unreadable)
+	bytes := bytesOf(events)
 	h.mu.Lock()
-	epoch, attached := h.server.Send(node, to, bytesOf(events))
+	epoch, attached := h.server.Send(node, to, bytes)
 	h.mu.Unlock()
-	if attached && !h.links.sent(h.group, node, eventParts(h.group, epoch, to, events)...) {
+	switch {
+	case !attached:
+	case h.links.sent(h.group, node, eventParts(h.group, epoch, to, events)...):
+		h.flowed(node, bytes)
+	default:
 		h.step(func(s *attach.Server) { s.Unsent(node, epoch) })
 	}
 	return true
@@ -74,7 +80,7 @@ func (h *host) room(to queue.SessionKey) (room, elsewhere bool) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.server.Room(node, to), true
+	return h.server.Room(node, to) && h.hasWay(node, to), true
 }
 
 // asked is a node that asks this one to be the leader.

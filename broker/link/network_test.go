@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // network is connections between nodes that a test can cut.
@@ -22,6 +23,7 @@ type line struct {
 	some   *sync.Cond
 	queue  []func()
 	closed bool
+	bytes  atomic.Int64 // that were sent on it
 }
 
 var errCut = errors.New("the connection is cut")
@@ -93,7 +95,15 @@ func (p port) Send(to uint64, parts ...[]byte) error {
 	if receiver == nil || !n.line(p.node, to).push(func() { receiver.Brokers.Receive(p.node, data) }) {
 		return errCut
 	}
+	n.line(p.node, to).bytes.Add(int64(len(data)))
 	return nil
+}
+
+// After implements peers.Queued.
+func (p port) After(to uint64, then func()) {
+	if !p.line(p.node, to).push(then) {
+		then()
+	}
 }
 
 // silence loses what one node sends to another, and nobody is told, until it is over.

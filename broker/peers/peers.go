@@ -20,6 +20,12 @@ type Carrier interface {
 	Send(node uint64, parts ...[]byte) error
 }
 
+// Queued is a Carrier in which messages may wait.
+type Queued interface {
+	// After calls then once what was sent to a node so far has left, or is dropped: at once, or from another goroutine. It must not block.
+	After(node uint64, then func())
+}
+
 // Env is what Brokers need of this one. Its functions must not block, but for those in Answers.
 type Env struct {
 	Node  uint64

@@ -21,10 +21,18 @@ type laneOut struct {
 	arrived *sync.Cond
 	waiting [][][]byte // of each message the parts
 	bytes   int
-	largest int // of the messages since nothing waited
+	largest int    // of the messages since nothing waited
+	pushed  uint64 // messages
+	marks   []mark
 	open    bool
 	full    bool
 	closed  bool
+}
+
+// mark is somebody who waits until so many messages have left.
+type mark struct {
+	behind uint64
+	then   func()
 }
 
 func (l *laneOut) init() { l.arrived = sync.NewCond(&l.mu) }
@@ -46,9 +54,32 @@ func (l *laneOut) push(message [][]byte) error {
 	size := length(message)
 	l.bytes, l.largest = l.bytes+size, max(l.largest, size)
 	l.full = l.bytes-l.largest > laneMax
-	l.waiting = append(l.waiting, message)
+	l.waiting, l.pushed = append(l.waiting, message), l.pushed+1
 	l.arrived.Signal()
 	return nil
+}
+
+// after calls then once what waits now has left, or is dropped.
+func (l *laneOut) after(then func()) {
+	l.mu.Lock()
+	l.marks = append(l.marks, mark{l.pushed, then})
+	l.mu.Unlock()
+	l.passMarks()
+}
+
+// passMarks calls those for whom nothing waits any more.
+func (l *laneOut) passMarks() {
+	l.mu.Lock()
+	n := 0
+	for n < len(l.marks) && l.marks[n].behind <= l.pushed-uint64(len(l.waiting)) {
+		n++
+	}
+	passed := l.marks[:n:n]
+	l.marks = l.marks[n:]
+	l.mu.Unlock()
+	for _, m := range passed {
+		m.then()
+	}
 }
 
 // take gives the oldest of what waits, as soon as something does; nil when the lane is closed or was given up.
@@ -79,6 +110,7 @@ func (l *laneOut) take() [][][]byte {
 
 // set opens the lane, or closes it until the next connection and drops what waits.
 func (l *laneOut) set(open bool) {
+	defer l.passMarks()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open, l.full, l.waiting, l.bytes, l.largest = open, false, nil, 0, 0

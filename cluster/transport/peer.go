@@ -195,6 +195,7 @@ func (p *peer) send(lane Lane) error {
 		if stream.SendMsg(framed(list)) != nil {
 			break
 		}
+		out.passMarks()
 	}
 	cancel()
 	err = <-broken

@@ -184,6 +184,16 @@ func (t *Transport) Send(node uint64, lane Lane, parts ...[]byte) error {
 	return p.lanes[lane].push(parts)
 }
 
+// After calls then once what is queued on a lane now has been sent or dropped: at once, or from another goroutine. It must not block.
+func (t *Transport) After(node uint64, lane Lane, then func()) {
+	p, err := t.peer(node)
+	if err != nil {
+		then()
+		return
+	}
+	p.lanes[lane].after(then)
+}
+
 // Close ends all connections.
 func (t *Transport) Close() {
 	t.stop()

@@ -286,6 +286,31 @@ func TestAMessageLargerThanALane(t *testing.T) {
 	}
 }
 
+// TestAfter tells when all that waited has left, and not what came later; also if it is dropped, or nothing waits.
+func TestAfter(t *testing.T) {
+	var l laneOut
+	l.init()
+	l.set(true)
+	told := ""
+	large := [][]byte{make([]byte, sendMax)}
+	for _, name := range []string{"a", "b", "c"} {
+		l.after(func() { told += name })
+		if err := l.push(large); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if told != "a" {
+		t.Errorf("with three that wait: %q", told)
+	}
+	l.take()
+	if l.passMarks(); told != "ab" {
+		t.Errorf("after the first has left: %q", told)
+	}
+	if l.set(false); told != "abc" {
+		t.Errorf("after the connection is lost: %q", told)
+	}
+}
+
 // TestAnOldConnectionDoesNotOvertake: what was held up on a connection that its node has given up would arrive behind what was sent on the next.
 func TestAnOldConnectionDoesNotOvertake(t *testing.T) {
 	old, next, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")

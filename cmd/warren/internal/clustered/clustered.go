@@ -486,3 +486,6 @@ type lane struct {
 func (l lane) Send(node uint64, parts ...[]byte) error {
 	return l.Transport.Send(node, l.number, parts...)
 }
+
+// After implements peers.Queued.
+func (l lane) After(node uint64, then func()) { l.Transport.After(node, l.number, then) }
