@@ -296,24 +296,3 @@ func TestACommitSettlesOnlyWhatItHasReplaced(t *testing.T) {
 		t.Errorf("the input is %+v", m)
 	}
 }
-
-// TestACommitIsCompletedForAClientThatLeaves before its answer: else a worker that is killed would do its work twice.
-func TestACommitIsCompletedForAClientThatLeaves(t *testing.T) {
-	g := newGate()
-	b := start(t, func(c *broker.Config) { c.Log = g })
-	c, other := connect(t, b), connect(t, b)
-	c.workAcrossGroups(1)
-	other.channel(1)
-	other.queue(1, protocol.QueueDeclare{Queue: "witness"})
-	c.consume(2, protocol.BasicConsume{Queue: "witness"})
-	g.Shut()
-	c.send(1, &protocol.TxCommit{})
-	eventually(t, "the message is under way", func() bool { return g.Behind() > 0 })
-	_ = c.conn.Close()
-	eventually(t, "the connection has ended", func() bool { _, consumers := other.count(1, "witness"); return consumers == 0 })
-	g.Lift()
-	eventually(t, "the output is kept", func() bool { ready, _ := other.count(1, "out"); return ready == 1 })
-	if ready, _ := other.count(1, "in"); ready != 0 {
-		t.Error("the input is back")
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
@@ -85,14 +86,56 @@ func (o *writerChannel) settlesOnlyIn(group uint64) bool {
 // has worked on comes again: it is not gone without what was made of it.
 func (w *writer) commitAcksLater(o *writerChannel) {
 	o.tx.later = true
-	o.tx.done = func() { w.commitAcks(o, nil) }
+	o.tx.done = func() {
+		if !w.torn {
+			w.commitAcks(o, nil)
+			w.endCommits()
+		}
+	}
 	o.tx.finish()
 }
 
-// completeCommit is for a channel that ends while commitAcksLater waits. The client has committed, so what is under way has to be whole.
-func (w *writer) completeCommit(o *writerChannel) {
-	if o.tx != nil && o.tx.later {
-		w.commitAcks(o, nil)
+// commitPatience is how long the end of a connection waits for its commits.
+const commitPatience = 3 * time.Second
+
+// awaitCommits holds teardown back while acknowledgements wait for messages, and tells whether it does. The client has committed: without
+// them, a worker that is killed just then would do its work twice. If that takes too long, they are dropped.
+func (w *writer) awaitCommits(teardown func()) bool {
+	if w.behindCommits != nil {
+		return true
+	}
+	if !w.committing() || w.forgotten.Load() {
+		return false
+	}
+	w.behindCommits = teardown
+	time.AfterFunc(commitPatience, func() {
+		w.box.order(func(w *writer) {
+			for _, o := range w.channels {
+				if o.tx != nil && o.tx.later {
+					o.tx.later, o.tx.done = false, nil
+				}
+			}
+			w.endCommits()
+		})
+	})
+	return true
+}
+
+// committing tells whether some acknowledgements wait for messages.
+func (w *writer) committing() bool {
+	for _, o := range w.channels {
+		if o.tx != nil && o.tx.later && !o.left {
+			return true
+		}
+	}
+	return false
+}
+
+// endCommits lets teardown go on if it waits for nothing any more.
+func (w *writer) endCommits() {
+	if teardown := w.behindCommits; teardown != nil && !w.committing() {
+		w.behindCommits = nil
+		teardown()
 	}
 }
 

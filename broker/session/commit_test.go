@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -229,5 +231,33 @@ func TestAcknowledgementsOfATransactionAreJoined(t *testing.T) {
 	tx.add(1003, 1003, &requeued)
 	if wanted := []txAck{{1, 1000, acked}, {1001, 1001, requeued}, {1003, 1003, requeued}}; !slices.Equal(tx.acks, wanted) {
 		t.Errorf("noted: %+v", tx.acks)
+	}
+}
+
+// TestACommitOfAClientThatIsGone is completed, or a worker that is killed would do its work twice. If its messages take too long, what it has
+// acknowledged comes again. The transaction is large, so that its acknowledgement waits though there is only one group.
+func TestACommitOfAClientThatIsGone(t *testing.T) {
+	for takes, back := range map[time.Duration]int{commitPatience / 2: 0, 2 * commitPatience: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			go func() { _, _ = io.Copy(io.Discard, p.conn) }()
+			p.send(1, &protocol.QueueDeclare{Queue: "in"}, &protocol.QueueDeclare{Queue: "out"})
+			p.write(publishesTo("in", 1, 1, 0))
+			p.send(1, &protocol.TxSelect{}, &protocol.BasicGet{Queue: "in"})
+			synctest.Wait()
+			p.send(1, &protocol.BasicAck{DeliveryTag: 1})
+			p.write(slices.Concat(publishesTo("out", 1, 1, 1<<20), publishesTo("out", 1, 1, txWholeMost)))
+			n.hold()
+			p.send(1, &protocol.TxCommit{})
+			synctest.Wait()
+			n.env.Registry.Each((*Session).Abort)
+			time.Sleep(takes)
+			n.lift()
+			synctest.Wait()
+			if n.connections() != 0 || n.ready("in") != back || n.ready("out") != 2 {
+				t.Errorf("after %v: %d connections, %d inputs, %d outputs", takes, n.connections(), n.ready("in"), n.ready("out"))
+			}
+		})
 	}
 }

@@ -313,13 +313,12 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 // teardown takes the session apart: what it holds in the groups goes back, its exclusive queues go. then is called at
 // last, before the writer ends.
 func (w *writer) teardown(then func()) {
-	if w.torn {
+	if w.torn || w.awaitCommits(func() { w.teardown(then) }) {
 		return
 	}
 	w.torn = true
 	w.unblock()
 	for _, o := range w.channels {
-		w.completeCommit(o)
 		for _, c := range o.consumers {
 			w.tellConsumerGone(c)
 		}

@@ -16,29 +16,30 @@ import (
 // writer is the half that writes the socket. owner: writer.run, but for box and forgotten
 type writer struct {
 	*Session
-	box        mailbox
-	forgotten  atomic.Bool // by a group: see cutOff
-	out        []byte
-	channels   map[uint16]*writerChannel
-	lastOut    *writerChannel
-	door       *dispatch.Door // of the consumer half
-	consumers  map[uint32]*consumer
-	numbers    uint32 // consumers and requests given out
-	requests   map[uint32]func(group.Event)
-	touched    []*writerChannel                // with confirms to be sent
-	counted    []*writerChannel                // with counts to be shown
-	byType     *[stats.QueueTypes]stats.Counts // nil until it has had a consumer
-	typed      uint8                           // the types of byType with counts to be shown, a bit each
-	seen       int64                           // revision of the Catalog that tracing is true of
-	tracing    bool
-	creditDue  []*consumer // that are granted more at the end of the round
-	exclusive  map[uint64]struct{}
-	ownsMore   bool // it may have exclusive queues beside these, see exclusive.go
-	settling   settling
-	rejected   time.Time          // when something was rejected last that goes to a dead-letter exchange
-	telling    func(group uint64) // told of each group that hears of an acknowledgement; nil: nobody asks
-	opener     *sealing.Opener    // nil: nothing sealed was read yet
-	answersDue int                // answers that wait behind one that cannot be given yet, by weight
+	box           mailbox
+	forgotten     atomic.Bool // by a group: see cutOff
+	out           []byte
+	channels      map[uint16]*writerChannel
+	lastOut       *writerChannel
+	door          *dispatch.Door // of the consumer half
+	consumers     map[uint32]*consumer
+	numbers       uint32 // consumers and requests given out
+	requests      map[uint32]func(group.Event)
+	touched       []*writerChannel                // with confirms to be sent
+	counted       []*writerChannel                // with counts to be shown
+	byType        *[stats.QueueTypes]stats.Counts // nil until it has had a consumer
+	typed         uint8                           // the types of byType with counts to be shown, a bit each
+	seen          int64                           // revision of the Catalog that tracing is true of
+	tracing       bool
+	creditDue     []*consumer // that are granted more at the end of the round
+	exclusive     map[uint64]struct{}
+	ownsMore      bool // it may have exclusive queues beside these, see exclusive.go
+	settling      settling
+	rejected      time.Time          // when something was rejected last that goes to a dead-letter exchange
+	telling       func(group uint64) // told of each group that hears of an acknowledgement; nil: nobody asks
+	opener        *sealing.Opener    // nil: nothing sealed was read yet
+	behindCommits func()             // the end of the session, while it waits: see awaitCommits
+	answersDue    int                // answers that wait behind one that cannot be given yet, by weight
 
 	rates        rates
 	blockedUntil time.Time   // the client was told that a limit holds it back until then

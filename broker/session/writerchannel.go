@@ -258,7 +258,6 @@ func (w *writer) closeOutlet(c *channel) {
 
 // abandon gives back everything the channel holds and detaches its consumers; then is called once that has happened.
 func (w *writer) abandon(o *writerChannel, then func()) {
-	w.completeCommit(o)
 	w.closeSettling()
 	w.stopwatch.forget(o.number)
 	o.left = true

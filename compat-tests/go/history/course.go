@@ -128,6 +128,8 @@ func (c *course) arrives(a arrival) {
 	}
 	before := s.marks[a.n]
 	switch {
+	case c.copies:
+		c.repeats += min(int(before&delivered), 1)
 	case before&settled != 0:
 		c.judge.breaks(ruleBack, "%s: message %d, flagged: %v", name, a.n, a.flag)
 	case before&delivered != 0:

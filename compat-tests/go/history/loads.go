@@ -27,6 +27,7 @@ type load struct {
 	unordered bool
 	small     bool
 	buries    bool                           // workers refuse some messages for good
+	copies    bool                           // a worker may make a message twice
 	beside    func(*course, <-chan struct{}) // runs too
 	script    func(*course, <-chan struct{})
 }
@@ -80,6 +81,7 @@ func troubledLoads() []load {
 		{name: "moved", queues: []queue{{"h.moved", nil}}, also: []queue{{"h.attic", nil}}, to: [2]string{"", "h.attic"}, beside: moving("h.attic", `{"queue": "h.moved"}`)},
 		{name: "sent-home", queues: []queue{{"h.home", burying("h.buried")}}, also: []queue{{"h.buried", nil}}, consume: restlessly, buries: true,
 			beside: moving("h.buried", `"origin"`)},
+		{name: "relayed", queues: []queue{{"h.relayed", nil}}, also: []queue{{relayQueue, nil}}, to: [2]string{"", relayQueue}, copies: true, beside: relaying},
 		{name: "sealed", vhost: "sealed", queues: []queue{{"h.sealed", amqp.Table{"x-max-priority": int32(5)}}}, priority: true, consume: seldom, beside: renewKey},
 	}
 	for i := range list {
