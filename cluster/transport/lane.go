@@ -9,7 +9,7 @@ import (
 // ErrDropped is returned for a message that finds no open lane, or a full one.
 var ErrDropped = errors.New("transport: the peer cannot be reached")
 
-// laneMax is how many bytes may wait on a lane beside the largest message, which may have more by itself. More means that the peer takes nothing: the connection is given up.
+// laneMax is how many bytes may wait by default on a lane beside the largest message, which may have more by itself. More means that the peer takes nothing: the connection is given up.
 const laneMax = 256 << 20
 
 // sendMax is how many bytes of messages, or how large a one, are sent as one piece.
@@ -21,6 +21,7 @@ type laneOut struct {
 	arrived *sync.Cond
 	waiting [][][]byte // of each message the parts
 	bytes   int
+	most    int    // bytes: see laneMax
 	largest int    // of the messages since nothing waited
 	pushed  uint64 // messages
 	marks   []mark
@@ -35,7 +36,7 @@ type mark struct {
 	then   func()
 }
 
-func (l *laneOut) init() { l.arrived = sync.NewCond(&l.mu) }
+func (l *laneOut) init(most int) { l.arrived, l.most = sync.NewCond(&l.mu), max(most, laneMax) }
 
 // length is that of a message.
 func length(parts [][]byte) (n int) {
@@ -53,7 +54,7 @@ func (l *laneOut) push(message [][]byte) error {
 	}
 	size := length(message)
 	l.bytes, l.largest = l.bytes+size, max(l.largest, size)
-	l.full = l.bytes-l.largest > laneMax
+	l.full = l.bytes-l.largest > l.most
 	l.waiting, l.pushed = append(l.waiting, message), l.pushed+1
 	l.arrived.Signal()
 	return nil

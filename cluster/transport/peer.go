@@ -51,7 +51,7 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 		headerNode, strconv.FormatUint(t.Node, 10), headerCluster, t.Cluster, headerTo, strconv.FormatUint(node, 10), headerProtocol, t.protocol, headerKnows, strconv.FormatUint(uint64(format.Newest), 10),
 	)))
 	for i := range p.lanes {
-		p.lanes[i].init()
+		p.lanes[i].init(t.LaneBytes)
 	}
 	secure := insecure.NewCredentials()
 	if t.TLS != nil {

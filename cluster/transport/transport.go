@@ -65,6 +65,8 @@ type Options struct {
 	Doors map[string]Door
 	// Silence is after how long a peer that says nothing is taken for gone. Default 5 s.
 	Silence time.Duration
+	// LaneBytes is how many bytes may wait on a lane before its connection is given up, if that is more than 256 MiB.
+	LaneBytes int
 	// Dial connects to an address; nil: as net.Dialer does.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Connect connects peers to an address that they cannot reach by themselves; nil: nobody is.

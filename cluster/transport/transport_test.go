@@ -267,7 +267,7 @@ func BenchmarkSend(b *testing.B) {
 // TestAMessageLargerThanALane is sent, and so is what follows it: max_message_size allows twice as much. A peer that takes nothing is given up all the same.
 func TestAMessageLargerThanALane(t *testing.T) {
 	var l laneOut
-	l.init()
+	l.init(0)
 	l.set(true)
 	large := slices.Repeat([][]byte{make([]byte, 1<<20)}, 2*laneMax>>20)
 	for range 2 {
@@ -286,10 +286,24 @@ func TestAMessageLargerThanALane(t *testing.T) {
 	}
 }
 
+// TestALaneTakesWhatItIsMadeFor: a backlog that is handed to a new leader at once would break the connection each time.
+func TestALaneTakesWhatItIsMadeFor(t *testing.T) {
+	p := newPeer(&Transport{Options: Options{LaneBytes: 4 * laneMax}, ctx: t.Context()}, 2, "127.0.0.1:1")
+	defer p.close()
+	l, message := &p.lanes[Calls], [][]byte{make([]byte, 1<<20)}
+	l.set(true)
+	for range 4 * laneMax >> 20 {
+		_ = l.push(message)
+	}
+	if l.take() == nil {
+		t.Error("the lane is given up")
+	}
+}
+
 // TestAfter tells when all that waited has left, and not what came later; also if it is dropped, or nothing waits.
 func TestAfter(t *testing.T) {
 	var l laneOut
-	l.init()
+	l.init(0)
 	l.set(true)
 	told := ""
 	large := [][]byte{make([]byte, sendMax)}

@@ -171,6 +171,7 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
 		Size: int(v.Number("quorum_queue.initial_cluster_size")), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
 		Reconciles: v.Boolean(reconciliation + "enabled"), Target: int(v.Number(reconciliation + "target_group_size")),
+		Backlog: int(v.Size("cluster_backlog")),
 	}
 	identity, ours, err := clusterIdentity(v)
 	if err != nil {

@@ -61,6 +61,8 @@ type Options struct {
 	// Reconciles lets groups grow to what the policies of their quorum queues say later, and to Target members at least.
 	Reconciles bool
 	Target     int
+	// Backlog is how many bytes may wait on this node for one group. Those of several may be sent to one leader at once.
+	Backlog int
 	// Lease is how long the node counts as alive when nothing is heard of it. Default 10 s.
 	Lease time.Duration
 	Logs  raftlog.Options // but for what Node itself knows
@@ -153,7 +155,7 @@ func (n *Node) open(ctx context.Context) error {
 		return errors.Join(err, l.Close())
 	}
 	n.living = newLiving(n.Self.ID)
-	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, Logger: n.Logger}
+	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, LaneBytes: 4 * n.Backlog, Logger: n.Logger}
 	if n.Doors != nil {
 		network.Doors = n.Doors(n)
 	}
