@@ -50,6 +50,9 @@ func TestPlantedBugsAreFound(t *testing.T) {
 						return
 					}
 				}
+				if err != nil && test.planted.losesSynced && strings.Contains(err.Error(), "lead term") {
+					continue // votes were synced too: another seed has to show that a message is lost
+				}
 				var own *raftError
 				if err != nil && !errors.As(err, &own) {
 					t.Fatalf("seed %d: it says something else: %v", seed, err)
