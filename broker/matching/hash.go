@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -52,7 +53,7 @@ func newConsistentHash(arguments protocol.RawTable) (Index, *protocol.Error) {
 			return nil, protocol.PreconditionFailed("Unsupported property: %s", s.property)
 		}
 	}
-	return &consistentHash{source: s}, nil
+	return s.index(list{}), nil
 }
 
 // bindWeight reads the binding key, which is the weight.
@@ -76,9 +77,9 @@ func bindWeight(b *Binding) *protocol.Error {
 // consistentHash gives each destination as many buckets as the weight of its first binding, in the order of these
 // bindings, and selects one bucket by the jump consistent hash. That order is their ranks': every node has to find the same, in whatever order it hears of them.
 type consistentHash struct {
-	source   hashSource
-	bindings []*Binding
-	ring     []share
+	source hashSource
+	all    list
+	ring   func() []share // made for the first message: bindings come and go by the thousand
 }
 
 // share is a destination's buckets: those up to end, from where the share before ends.
@@ -87,31 +88,32 @@ type share struct {
 	target *Target
 }
 
-// With implements Index.
-func (x *consistentHash) With(b *Binding) Index {
-	at, _ := slices.BinarySearchFunc(x.bindings, b, func(a, b *Binding) int {
-		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Target.compare(b.Target), strings.Compare(a.Key, b.Key))
-	})
-	return x.rebuild(slices.Insert(slices.Clip(x.bindings), at, b))
+func (s *hashSource) index(all list) *consistentHash {
+	return &consistentHash{*s, all, sync.OnceValue(all.shares)}
 }
+
+// With implements Index.
+func (x *consistentHash) With(b *Binding) Index { return x.source.index(x.all.with(b)) }
 
 // Without implements Index.
-func (x *consistentHash) Without(b *Binding) Index {
-	return x.rebuild(slices.DeleteFunc(slices.Clone(x.bindings), func(have *Binding) bool { return have == b }))
-}
+func (x *consistentHash) Without(b *Binding) Index { return x.source.index(x.all.without(b)) }
 
-func (x *consistentHash) rebuild(bindings []*Binding) Index {
-	next := &consistentHash{source: x.source, bindings: bindings}
+// shares gives the ring of a consistent-hash exchange with these bindings.
+func (l list) shares() (ring []share) {
+	bindings := slices.Concat(l.chunks...)
+	slices.SortFunc(bindings, func(a, b *Binding) int {
+		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Target.compare(b.Target), strings.Compare(a.Key, b.Key))
+	})
 	seen := map[*Target]bool{}
 	end := 0
 	for _, b := range bindings {
 		if !seen[b.Target] {
 			seen[b.Target] = true
 			end += b.weight
-			next.ring = append(next.ring, share{end: end, target: b.Target})
+			ring = append(ring, share{end: end, target: b.Target})
 		}
 	}
-	return next
+	return ring
 }
 
 // ByKey implements Index.
@@ -119,12 +121,13 @@ func (x *consistentHash) ByKey() bool { return x.source == hashSource{} }
 
 // Match implements Index.
 func (x *consistentHash) Match(m *Message, visit func(*Target)) {
-	if len(x.ring) == 0 {
+	ring := x.ring()
+	if len(ring) == 0 {
 		return
 	}
 	var number [8]byte
-	bucket := jump(hash64(x.source.of(m, number[:0])), x.ring[len(x.ring)-1].end)
-	visit(x.ring[sort.Search(len(x.ring), func(i int) bool { return bucket < x.ring[i].end })].target)
+	bucket := jump(hash64(x.source.of(m, number[:0])), ring[len(ring)-1].end)
+	visit(ring[sort.Search(len(ring), func(i int) bool { return bucket < ring[i].end })].target)
 }
 
 // of gives the bytes to be hashed. What is missing hashes the same for all. A number is written to spare, which is empty.
@@ -184,8 +187,10 @@ func jump(key uint64, buckets int) int {
 // modulusHash spreads messages over all destinations, ordered by name, by the hash of their routing key.
 type modulusHash struct {
 	all  list
-	ring []*Target
+	ring func() []*Target // made for the first message
 }
+
+func newModulus(all list) *modulusHash { return &modulusHash{all, sync.OnceValue(all.targets)} }
 
 // With implements Index.
 func (x *modulusHash) With(b *Binding) Index { return newModulus(x.all.with(b)) }
@@ -196,17 +201,16 @@ func (x *modulusHash) Without(b *Binding) Index { return newModulus(x.all.withou
 // ByKey implements Index.
 func (x *modulusHash) ByKey() bool { return true }
 
-func newModulus(all list) *modulusHash {
-	x := &modulusHash{all: all}
-	all.each(func(t *Target) { x.ring = append(x.ring, t) })
-	slices.SortFunc(x.ring, (*Target).compare)
-	x.ring = slices.Compact(x.ring)
-	return x
+// targets gives the destinations, each once, ordered by name.
+func (l list) targets() (all []*Target) {
+	l.each(func(t *Target) { all = append(all, t) })
+	slices.SortFunc(all, (*Target).compare)
+	return slices.Compact(all)
 }
 
 // Match implements Index.
 func (x *modulusHash) Match(m *Message, visit func(*Target)) {
-	if len(x.ring) > 0 {
-		visit(x.ring[hash64([]byte(m.Key))%uint64(len(x.ring))])
+	if ring := x.ring(); len(ring) > 0 {
+		visit(ring[hash64([]byte(m.Key))%uint64(len(ring))])
 	}
 }

@@ -2,7 +2,7 @@
 //
 // An Index is the bindings of one exchange, in the form its type needs: a map for direct, a trie for topic, a list for
 // fanout and headers, a ring for the hashing ones. It is immutable: With and Without give a new Index that shares what did
-// not change, so that a reader never waits and adding the hundred-thousandth binding costs no more than the tenth.
+// not change, so that a reader never waits for a change and adding the hundred-thousandth binding costs no more than the tenth.
 //
 //  1. New gives the empty index of an exchange type, after Validate accepted its arguments;
 //  2. With and Without follow the bindings as they are made and removed;
@@ -94,7 +94,7 @@ var kinds = []Kind{
 	{Name: "x-delayed-message", Description: "Delayed Message Exchange.", Memory: Delays},
 	{Name: "x-local-random", Description: "Picks one random local binding (queue) to route via (to).", make: plain(Index(&random{local: true})), bind: bindLocal},
 	{Name: "x-message-deduplication", Description: "Message Deduplication Exchange.", Memory: Deduplicates, make: newDeduplicating},
-	{Name: "x-modulus-hash", Description: "Modulus Hashing Exchange", make: plain(Index(&modulusHash{}))},
+	{Name: "x-modulus-hash", Description: "Modulus Hashing Exchange", make: plain(Index(newModulus(list{})))},
 	{Name: "x-random", Description: "Randomly picks a binding (queue) to route via (to).", make: plain(Index(&random{}))},
 	{Name: "x-recent-history", Description: "Recent History Exchange.", Memory: Remembers, make: newHistory},
 }

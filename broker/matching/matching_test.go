@@ -3,7 +3,9 @@ package matching
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -200,6 +202,37 @@ func slowWords(pattern, key []string) bool {
 		return false
 	}
 	return (pattern[0] == "*" || pattern[0] == key[0]) && slowWords(pattern[1:], key[1:])
+}
+
+// TestABindingCostsLittleAmongMany: a start makes all bindings one after the other, and a deletion takes them away so, while no other change is made.
+func TestABindingCostsLittleAmongMany(t *testing.T) {
+	const bindings, bytesEach = 4000, 8 << 10
+	for _, k := range Kinds() {
+		if k.Memory == Delays || k.Memory == Deduplicates { // they route as another type does
+			continue
+		}
+		key := "1"
+		if k.Name == "x-local-random" {
+			key = ""
+		}
+		list := make([]*Binding, bindings)
+		for i := range list {
+			list[i] = prepared(t, k.Name, key, "q"+strconv.Itoa(i), nil)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		x := empty(t, k.Name)
+		for _, b := range list {
+			x = x.With(b)
+		}
+		for _, b := range list {
+			x = x.Without(b)
+		}
+		runtime.ReadMemStats(&after)
+		if each := (after.TotalAlloc - before.TotalAlloc) / (2 * bindings); each > bytesEach {
+			t.Errorf("%s: %d bytes for a change", k.Name, each)
+		}
+	}
 }
 
 // BenchmarkFanoutUnbind takes away and adds one of a hundred thousand bindings that all have the same place.
