@@ -43,7 +43,7 @@ func (s *Set) afterRelease(c *consumer) {
 	s.forget(c)
 	s.electSingle(q)
 	q.invite(c)
-	s.settle(q)
+	s.settleFor(c)
 }
 
 func (a *Return) apply(s *Set) {
@@ -205,11 +205,7 @@ func (d *Down) apply(s *Set) {
 func (l *Leave) apply(s *Set) {
 	var all []*consumer
 	if ses := s.sessions[s.from]; ses != nil {
-		for _, c := range ses.sorted() {
-			if c.channel == l.Channel {
-				all = append(all, c)
-			}
-		}
+		all = ses.those(func(c *consumer) bool { return c.channel == l.Channel })
 	}
 	seen := make(map[uint32]uint64, len(l.Seen))
 	for _, one := range l.Seen {
@@ -255,7 +251,7 @@ func (a *Adjust) apply(s *Set) {
 	}
 	c.prefetch = a.Prefetch
 	c.queue.invite(c)
-	s.settle(c.queue)
+	s.settleFor(c)
 }
 
 func (k *Keep) apply(s *Set) {

@@ -192,6 +192,28 @@ func BenchmarkManyConsumers(b *testing.B) {
 	perMessage(b, consumers)
 }
 
+// BenchmarkManyReaders is a message for 3,000 readers of a stream, who each acknowledge it.
+func BenchmarkManyReaders(b *testing.B) {
+	const readers = 3000
+	w := newBench()
+	w.commands(b, declare(1, func(c *Config) { c.Type = Stream }))
+	for c := range uint32(readers) {
+		w.commands(b, &Attach{Queue: 1, Consumer: c + 1, Prefetch: 10, Window: 1 << 31})
+	}
+	publish := w.batch(SessionKey{1, 2}, burstOf(1, false, 1))
+	var batch Batch
+	number := uint64(0)
+	for b.Loop() {
+		number++
+		batch.Reset()
+		for c := range uint32(readers) {
+			batch.Add(&Settle{Consumer: c + 1, From: number, To: number})
+		}
+		w.apply(b, publish, oplog.Batch{From: oplog.Origin{Node: 1, Session: 1}, Data: batch.Bytes()})
+	}
+	perMessage(b, readers)
+}
+
 // BenchmarkLive asks for the spans in 4,096 segments of a log while there are 100,000 queues: all empty, or all with a message.
 func BenchmarkLive(b *testing.B) {
 	for name, filled := range map[string]bool{"empty queues": false, "queues with a message": true} {

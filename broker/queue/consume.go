@@ -39,7 +39,7 @@ func (a *Attach) apply(s *Set) {
 	s.answer(a.Request, Done, uint64(q.ready))
 	s.electSingle(q)
 	q.invite(c)
-	s.settle(q)
+	s.settleFor(c)
 }
 
 // inUse tells whether exclusive use, wanted or given, stands in the way of another consumer.
@@ -94,7 +94,7 @@ func (d *Detach) apply(s *Set) {
 		s.remove(q, Unused)
 	} else {
 		s.electSingle(q)
-		s.settle(q)
+		s.settleFor(c)
 	}
 	s.answerFor(d.Consumer, d.Request, Done, 0)
 }
@@ -171,7 +171,7 @@ func (cr *Credit) apply(s *Set) {
 	}
 	c.window += int64(cr.Bytes)
 	c.queue.invite(c)
-	s.settle(c.queue)
+	s.settleFor(c)
 }
 
 func (g *Get) apply(s *Set) {

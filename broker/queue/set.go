@@ -15,7 +15,6 @@ package queue
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
@@ -206,12 +205,25 @@ func (s *Set) reportLive() {
 }
 
 // settle brings a queue to rest after a command touched it.
-func (s *Set) settle(q *queue) {
+func (s *Set) settle(q *queue) { s.settleAmong(q, q.consumers) }
+
+// settleFor is settle after a command that touched only one consumer. The other readers of a stream have all that they have room for, unless
+// a scan was broken off.
+func (s *Set) settleFor(c *consumer) {
+	if q := c.queue; q.scanning {
+		s.settle(q)
+	} else {
+		s.settleAmong(q, []*consumer{c})
+	}
+}
+
+// settleAmong is settle that feeds only these readers of a stream.
+func (s *Set) settleAmong(q *queue, readers []*consumer) {
 	if q.deleted {
 		return
 	}
 	if q.config.Type == Stream {
-		s.feed(q)
+		s.feed(q, readers)
 		q.stream.Trim(q.config.MaxLengthBytes, q.config.MaxAgeMs, s.now, s.releaseBytes)
 		s.arm(q)
 		return
@@ -227,8 +239,15 @@ func (s *Set) settle(q *queue) {
 func (s *Set) ids() []ID { return sortedIDs(s.queues) }
 
 // sorted gives a session's consumers in order.
-func (ses *session) sorted() []*consumer {
-	list := slices.AppendSeq(make([]*consumer, 0, len(ses.consumers)), maps.Values(ses.consumers))
+func (ses *session) sorted() []*consumer { return ses.those(func(*consumer) bool { return true }) }
+
+// those gives those of them that are meant.
+func (ses *session) those(meant func(*consumer) bool) (list []*consumer) {
+	for _, c := range ses.consumers {
+		if meant(c) {
+			list = append(list, c)
+		}
+	}
 	slices.SortFunc(list, func(a, b *consumer) int { return cmp.Compare(a.id, b.id) })
 	return list
 }

@@ -34,10 +34,10 @@ func FilterHash(value []byte) uint32 {
 // scanMax bounds the runs that are passed over for consumers who filter, in one go; the rest follows with the next tick.
 const scanMax = 10000
 
-// feed sends a stream's readers what they have room for.
-func (s *Set) feed(q *queue) {
+// feed sends readers of a stream what they have room for.
+func (s *Set) feed(q *queue, readers []*consumer) {
 	scanned := 0
-	for _, c := range q.consumers {
+	for _, c := range readers {
 		for c.open() {
 			c.cursor = max(c.cursor, q.stream.First())
 			r, ok := q.stream.At(c.cursor)
