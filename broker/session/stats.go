@@ -328,13 +328,28 @@ func (s *Session) Channels() []ChannelInfo {
 	s.mu.Unlock()
 	list := make([]ChannelInfo, 0, len(tallies))
 	for number, t := range tallies {
-		answered := t.answered.Load() // first: it must not get ahead
-		list = append(list, ChannelInfo{
-			Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
-			Global: t.global.Load(), Unconfirmed: max(int64(t.numbered.Load()-answered), 0), Unacked: t.unacked.Load(),
-			Consumers: t.consumers.Load(), UncommittedAcks: t.uncommitted.Load(), Uncommitted: t.pending.Load(), Counts: t.Load(),
-		})
+		list = append(list, t.describe(number))
 	}
 	slices.SortFunc(list, func(a, b ChannelInfo) int { return cmp.Compare(a.Number, b.Number) })
 	return list
+}
+
+// Channel describes a channel, if it is open.
+func (s *Session) Channel(number uint16) (info ChannelInfo, open bool) {
+	s.mu.Lock()
+	t := s.tallies[number]
+	s.mu.Unlock()
+	if t == nil {
+		return info, false
+	}
+	return t.describe(number), true
+}
+
+func (t *tally) describe(number uint16) ChannelInfo {
+	answered := t.answered.Load() // first: it must not get ahead
+	return ChannelInfo{
+		Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
+		Global: t.global.Load(), Unconfirmed: max(int64(t.numbered.Load()-answered), 0), Unacked: t.unacked.Load(),
+		Consumers: t.consumers.Load(), UncommittedAcks: t.uncommitted.Load(), Uncommitted: t.pending.Load(), Counts: t.Load(),
+	}
 }

@@ -117,10 +117,8 @@ func (s *API) objectOf(p *objectRef, c *session.Session, a history.Ages) api.Obj
 	case p.Channel == 0:
 		return s.connectionObject(c, a)
 	default:
-		for _, ch := range c.Channels() {
-			if ch.Number == p.Channel {
-				return s.channelObject(c.Info(), &ch, a)
-			}
+		if ch, open := c.Channel(p.Channel); open {
+			return s.channelObject(c.Info(), &ch, a)
 		}
 	}
 	return api.Object{"name": p.Name, "node": s.Node}
