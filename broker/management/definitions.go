@@ -49,7 +49,7 @@ func (q *request) exportAll() (*api.Answer, error) {
 	}
 	for v := range q.Catalog.VHosts {
 		e.add("vhosts", q.vhostDefinition(v))
-		e.add("permissions", permissionsOf(v)...)
+		e.add("permissions", permissionsOf(v, nil)...)
 		e.topicPermissions(v)
 		e.contents(v, true)
 	}
@@ -125,7 +125,7 @@ func (e exported) into(o api.Object, lists ...string) {
 
 // topicPermissions adds those of a vhost. One that has outlived its exchange would have RabbitMQ refuse the file.
 func (e exported) topicPermissions(v *topology.VHost) {
-	for _, o := range topicPermissionsOf(v) {
+	for _, o := range topicPermissionsOf(v, nil) {
 		list := "topic_permissions"
 		if name, _ := o["exchange"].(string); v.Exchange(name) == nil {
 			list = ownTopicPermissions

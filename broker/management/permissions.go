@@ -32,39 +32,51 @@ func permissionRoutes() []route {
 	}
 }
 
-// permissionsOf gives the permissions in a vhost.
-func permissionsOf(v *topology.VHost) (list []api.Object) {
-	for p := range v.Permissions {
-		list = append(list, api.Object{
-			"user": p.User, "vhost": p.VHost, "configure": p.Configure.String(), "write": p.Write.String(), "read": p.Read.String(),
-		})
+// rightsIn gives the permissions in a vhost, or the topic permissions: of one user, or with nil of all.
+type rightsIn func(v *topology.VHost, user *string) []api.Object
+
+func permissionsOf(v *topology.VHost, user *string) []api.Object {
+	var list []*topology.Permission
+	if user == nil {
+		list = slices.Collect(v.Permissions)
+	} else if p := v.Permission(*user); p != nil {
+		list = append(list, p)
 	}
-	return list
+	return api.Each(list, func(p *topology.Permission) api.Object {
+		return api.Object{"user": p.User, "vhost": p.VHost, "configure": p.Configure.String(), "write": p.Write.String(), "read": p.Read.String()}
+	})
 }
 
-// topicPermissionsOf gives the topic permissions in a vhost.
-func topicPermissionsOf(v *topology.VHost) (list []api.Object) {
-	for p := range v.TopicPermissions {
-		list = append(list, api.Object{"user": p.User, "vhost": p.VHost, "exchange": p.Exchange, "write": p.Write, "read": p.Read})
+func topicPermissionsOf(v *topology.VHost, user *string) []api.Object {
+	var list []*topology.TopicPermission
+	if user == nil {
+		list = slices.Collect(v.TopicPermissions)
+	} else {
+		list = v.TopicPermissionsOf(*user)
 	}
-	return list
+	return api.Each(list, func(p *topology.TopicPermission) api.Object {
+		return api.Object{"user": p.User, "vhost": p.VHost, "exchange": p.Exchange, "write": p.Write, "read": p.Read}
+	})
 }
 
 // rights gives permissions, or topic permissions: of the vhost and of the user of the path, as far as it names them.
-func (q *request) rights(of func(*topology.VHost) []api.Object) []api.Object {
+func (q *request) rights(of rightsIn) []api.Object {
+	var user *string
+	if name, ofUser := q.Values["user"]; ofUser {
+		user = &name
+	}
 	vhost, inVHost := q.Values["vhost"]
-	user, ofUser := q.Values["user"]
 	all := []api.Object{}
 	for v := range q.Catalog.VHosts {
 		if !inVHost || v.Name == vhost {
-			all = append(all, slices.DeleteFunc(of(v), func(o api.Object) bool { return ofUser && o["user"] != user })...)
+			all = append(all, of(v, user)...)
 		}
 	}
 	return all
 }
 
 // listRights lists them, if there are such a vhost and such a user.
-func listRights(of func(*topology.VHost) []api.Object) func(*request) (*api.Answer, error) {
+func listRights(of rightsIn) func(*request) (*api.Answer, error) {
 	return func(q *request) (*api.Answer, error) {
 		vhost, inVHost := q.Values["vhost"]
 		user, ofUser := q.Values["user"]
@@ -76,7 +88,7 @@ func listRights(of func(*topology.VHost) []api.Object) func(*request) (*api.Answ
 }
 
 // someRights finds those of the user and the vhost of the path, who has to have some: topic permissions for all exchanges, even if it names one.
-func someRights(of func(*topology.VHost) []api.Object) func(*request) ([]api.Object, error) {
+func someRights(of rightsIn) func(*request) ([]api.Object, error) {
 	return func(q *request) ([]api.Object, error) {
 		if found := q.rights(of); len(found) > 0 {
 			return found, nil

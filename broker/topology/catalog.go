@@ -329,6 +329,19 @@ func (v *VHost) Permissions(visit func(*Permission) bool) { each(v.permissions, 
 // TopicPermissions visits the topic permissions in the vhost.
 func (v *VHost) TopicPermissions(visit func(*TopicPermission) bool) { each(v.topics, visit) }
 
+// TopicPermissionsOf gives those of one user.
+func (v *VHost) TopicPermissionsOf(user string) (list []*TopicPermission) {
+	it := v.topics.Iterator()
+	for it.Seek(pair(user, "")); !it.Done(); {
+		_, p, _ := it.Next()
+		if p.User != user {
+			break
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
 // Parameters visits the runtime parameters of the vhost.
 func (v *VHost) Parameters(visit func(*Parameter) bool) { each(v.parameters, visit) }
 

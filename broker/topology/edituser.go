@@ -46,10 +46,8 @@ func (e *Editor) DeleteUser(ctx context.Context, name string) (existed bool, err
 			if v.Permission(name) != nil {
 				txn.Ops = append(txn.Ops, drop(key(sectionPermission, v.Name, name)))
 			}
-			for p := range v.TopicPermissions {
-				if p.User == name {
-					txn.Ops = append(txn.Ops, drop(key(sectionTopic, v.Name, name, p.Exchange)))
-				}
+			for _, p := range v.TopicPermissionsOf(name) {
+				txn.Ops = append(txn.Ops, drop(key(sectionTopic, v.Name, name, p.Exchange)))
 			}
 		}
 		return txn, nil
@@ -125,8 +123,8 @@ func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string,
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
 		if v := c.VHost(vhost); v != nil {
-			for p := range v.TopicPermissions {
-				if p.User == user && (exchange == nil || *exchange == p.Exchange) {
+			for _, p := range v.TopicPermissionsOf(user) {
+				if exchange == nil || *exchange == p.Exchange {
 					txn.Ops = append(txn.Ops, drop(key(sectionTopic, vhost, user, p.Exchange)))
 				}
 			}

@@ -53,11 +53,12 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 	if replaced == nil {
 		return all, nil
 	}
+	names := slices.Collect(v.names(replaced))
 	for _, p := range v.Policies(operator) {
 		if p == replaced {
 			continue
 		}
-		if f, err := p.pattern.Foresee(v.names(replaced)); err == nil {
+		if f, err := p.pattern.Foresee(slices.Values(names)); err == nil {
 			all = append(all, f)
 		}
 	}

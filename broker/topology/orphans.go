@@ -89,11 +89,9 @@ func (b *builder) leaveUser(name string) {
 			v.permissions = v.permissions.Delete(name)
 			b.orphan(key(sectionPermission, v.Name, name), p.Revision)
 		}
-		for p := range v.TopicPermissions {
-			if p.User == name {
-				v.topics = v.topics.Delete(pair(name, p.Exchange))
-				b.orphan(key(sectionTopic, v.Name, name, p.Exchange), p.Revision)
-			}
+		for _, p := range v.TopicPermissionsOf(name) {
+			v.topics = v.topics.Delete(pair(name, p.Exchange))
+			b.orphan(key(sectionTopic, v.Name, name, p.Exchange), p.Revision)
 		}
 	}
 }

@@ -14,10 +14,11 @@ type removal struct {
 	v    *VHost
 	txn  meta.Txn
 	seen map[string]bool // keys that go
+	lost map[string]int  // how many bindings go, by the auto-delete exchange that they begin at
 }
 
 func (e *Editor) removalIn(c *Catalog, v *VHost) *removal {
-	return &removal{of: e, c: c, v: v, seen: map[string]bool{}}
+	return &removal{of: e, c: c, v: v, seen: map[string]bool{}, lost: map[string]int{}}
 }
 
 func (r *removal) drop(key string, ephemeral bool) {
@@ -81,12 +82,9 @@ func (r *removal) edge(e *Edge) {
 	if source == nil || !source.AutoDelete {
 		return
 	}
-	for other := range source.Outgoing {
-		if !r.seen[other.key] {
-			return
-		}
+	if r.lost[source.Name]++; r.lost[source.Name] == source.outgoing.Len() {
+		r.exchange(source)
 	}
-	r.exchange(source)
 }
 
 // lasting tells whether a binding survives a restart: both its ends do.

@@ -1,0 +1,51 @@
+package topology
+
+import (
+	"strconv"
+	"testing"
+)
+
+// TestTopicPermissionsOfAUserAreOnlyItsOwn has names that begin alike, and so lie side by side.
+func TestTopicPermissionsOfAUserAreOnlyItsOwn(t *testing.T) {
+	w := newWorld(t)
+	users := []string{"a", "a\x00", "a\x00\x00", "ab", "b"}
+	for _, user := range users {
+		w.write(key(sectionUser, user), "{}")
+		for _, exchange := range []string{"", "amq.topic", "z"} {
+			w.must(w.RestoreTopicPermission(ctx, "/", user, exchange, ".*", ".*"))
+		}
+	}
+	for _, user := range users {
+		own := w.vhost().TopicPermissionsOf(user)
+		if len(own) != 3 || own[0].User != user || own[2].User != user {
+			t.Errorf("%q has %v", user, own)
+		}
+	}
+	for _, nobody := range []string{"", "aa", "c"} {
+		if own := w.vhost().TopicPermissionsOf(nobody); len(own) > 0 {
+			t.Errorf("%q has %v", nobody, own)
+		}
+	}
+}
+
+// BenchmarkDeletingBindings deletes an auto-delete exchange, which nothing else passes. A binding is to cost the same among few and many.
+func BenchmarkDeletingBindings(b *testing.B) {
+	for _, kind := range []string{"direct", "fanout", "topic", "x-consistent-hash", "x-modulus-hash"} {
+		for _, bindings := range []int{1000, 10_000} {
+			b.Run(kind+"/"+strconv.Itoa(bindings), func(b *testing.B) {
+				w := newWorld(b)
+				w.queue("q")
+				for b.Loop() {
+					b.StopTimer()
+					w.exchange("x", kind, func(d *ExchangeDeclaration) { d.AutoDelete = true })
+					for i := range bindings {
+						w.bind(to("x", "q", strconv.Itoa(i+1)))
+					}
+					b.StartTimer()
+					w.must(w.DeleteExchange(ctx, "/", "x", false, &actor{}, nil))
+				}
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*bindings), "ns/binding")
+			})
+		}
+	}
+}
