@@ -406,7 +406,7 @@ linters:
           {list-mode: lax, files: ["**/broker/management/api/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/management/api$,
              github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
-             github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+             github.com/warrenmq/warren/broker/limits$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-management-fields:
           {list-mode: lax, files: ["**/broker/management/fields/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/management/api$, github.com/warrenmq/warren/broker/management/fields$,

@@ -20,7 +20,7 @@ import (
 func (b *Broker) makeHTTP() {
 	c := &b.config
 	b.management = management.New(management.Options{
-		Rules: c.ManagementRules, PathPrefix: c.ManagementPrefix, Answers: &b.budgets.Answers, Abandoned: c.abandoned,
+		Rules: c.ManagementRules, PathPrefix: c.ManagementPrefix, Budgets: &b.budgets, Abandoned: c.abandoned,
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,33 +148,49 @@ func (c *Conn) frame() (protocol.Frame, error) {
 			}
 			return f, nil
 		}
-		buffer := make([]byte, frameMost)
-		read, err := c.conn.Read(buffer)
+		c.in = slices.Grow(c.in, max(len(c.in), protocol.FrameMinSize))
+		read, err := c.conn.Read(c.in[len(c.in):cap(c.in)])
 		if err != nil {
 			return f, err
 		}
-		c.in = append(c.in, buffer[:read]...)
+		c.in = c.in[:len(c.in)+read]
 	}
 }
 
 // Content reads a message behind the method that announced it.
 func (c *Conn) Content() (protocol.Properties, []byte, error) {
+	props, size, err := c.Header()
+	if err != nil {
+		return nil, nil, err
+	}
+	body, err := c.Body(size)
+	return props, body, err
+}
+
+// Header reads the first part of it: its properties, and how large its body is.
+func (c *Conn) Header() (props protocol.Properties, size uint64, err error) {
 	f, err := c.frame()
 	if err != nil {
-		return nil, nil, err
+		return nil, 0, err
 	}
 	h, err := protocol.ParseContentHeader(f.Payload)
-	if err != nil {
-		return nil, nil, err
-	}
-	body := []byte{}
-	for uint64(len(body)) < h.BodySize {
-		if f, err = c.frame(); err != nil {
-			return nil, nil, err
+	return h.Properties, h.BodySize, err
+}
+
+// bodyAhead is how much memory a body is given before it has come.
+const bodyAhead = 16 << 20
+
+// Body reads the rest.
+func (c *Conn) Body(size uint64) ([]byte, error) {
+	body := make([]byte, 0, min(size, bodyAhead))
+	for uint64(len(body)) < size {
+		f, err := c.frame()
+		if err != nil {
+			return nil, err
 		}
 		body = append(body, f.Payload...)
 	}
-	return protocol.Properties(h.Properties), body, nil
+	return body, nil
 }
 
 // Release gives the connection away once it is open: what was read and not used yet, and how large frames may be.

@@ -15,8 +15,8 @@ type Budgets struct {
 	Deliveries Pool
 	// Transactions are messages that wait for a commit.
 	Transactions Pool
-	// Answers are those of the HTTP API that are made as a whole.
-	Answers Budget
+	// Requests are large bodies that the HTTP API is sent, Answers what it makes as a whole.
+	Requests, Answers Budget
 }
 
 // budgetLeast is the least memory that is shared out: one in which no broker could live is meant for publishers alone.
@@ -29,6 +29,7 @@ const (
 	buffersPart      = 32
 	deliveriesPart   = 16
 	transactionsPart = 8
+	requestsPart     = 8
 	answersPart      = 8
 	messagePart      = 16
 )
@@ -46,6 +47,7 @@ func (b *Budgets) Resize(memory uint64) {
 	b.Buffers.Resize(int64(memory / buffersPart))
 	b.Deliveries.Resize(int64(memory / deliveriesPart))
 	b.Transactions.Resize(int64(memory / transactionsPart))
+	b.Requests.Resize(int64(memory / requestsPart))
 	b.Answers.Resize(int64(memory / answersPart))
 }
 

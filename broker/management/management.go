@@ -39,8 +39,8 @@ type Options struct {
 	Rules
 	// PathPrefix stands before all paths that Serve answers.
 	PathPrefix string
-	// Answers is the memory for answers that are made as a whole. Nil: there is any amount.
-	Answers *limits.Budget
+	// Budgets have the memory for large requests and answers. Nil: there is any amount.
+	Budgets *limits.Budgets
 	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
 	Abandoned func(net.Conn) bool
 }
@@ -49,7 +49,7 @@ type Options struct {
 type Server struct {
 	*cluster.Self
 	Rules
-	answers *limits.Budget
+	budgets *limits.Budgets
 	history *history.Sampler
 	queues  *queues.API
 	router  *api.Router
@@ -74,7 +74,7 @@ const (
 // New makes the API. Serve lets clients reach it.
 func New(o Options) *Server {
 	self := cluster.NewSelf(o.Broker)
-	s := &Server{Self: self, Rules: o.Rules, answers: o.Answers}
+	s := &Server{Self: self, Rules: o.Rules, budgets: o.Budgets}
 	s.history = history.New(self, func(ctx context.Context) { s.queues.Recount(ctx) })
 	open := clients.New(self, s.history)
 	s.queues = queues.New(self, s.history, open)
@@ -153,7 +153,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.URL.RawQuery = api.Escaped(r.URL.RawQuery)
-	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax}, s}
+	q := &request{&api.Request{HTTP: r, Writer: w, Values: values, BodyMax: s.BodyMax, Budgets: s.budgets}, s}
+	defer q.Release()
 	if f := q.authorise(route); f != nil {
 		f.Send(w)
 		return
@@ -168,13 +169,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q.pay()
-	release, err := q.claim(route)
-	if err != nil {
-		h.Set("Retry-After", "5")
+	if err := q.claim(route); err != nil {
 		api.AsFailure(err).Send(w)
 		return
 	}
-	defer release()
 	a, err := route.Handle(q.Request)
 	if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
 		err = s.Editor.Settled(r.Context())

@@ -93,7 +93,7 @@ func newWorld(t testing.TB) *world {
 		Node: 1, Editor: editor, Authority: authority, Groups: w.groups, Inboxes: inboxes, Logger: zerolog.Nop(),
 		Registry: registry, Alarms: &limits.Alarms{}, Replies: session.NewReplies(1), Numbers: &numbers,
 	}
-	w.Server = New(Options{Broker: cluster.Broker{
+	w.Server = New(Options{Budgets: w.env.Budgets, Broker: cluster.Broker{
 		Editor: editor, Authority: authority, Registry: registry, Alarms: w.env.Alarms, Logger: zerolog.Nop(), Clock: clock,
 		Groups: func() []*group.Group { return []*group.Group{w.groups.one} }, Dial: func(net.Addr) net.Conn { return w.pipe(session.NewLocal) },
 		Listeners: func() []cluster.Listener {

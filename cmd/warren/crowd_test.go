@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -40,6 +41,8 @@ func TestACrowd(t *testing.T) {
 		"300 that ask for 20,000 queues and do not read":   askFor("queues"),
 		"300 that ask for all definitions and do not read": askFor("definitions"),
 		"120 connections that open 2,047 channels each":    openChannels,
+		"40 that publish 8 MiB each by HTTP":               publishByHTTP,
+		"16 that take 24 MiB each by HTTP":                 takeByHTTP,
 		"300 consumers that do not read":                   consumeNothing,
 		"400 that publish small messages without a pause":  publishSmall,
 	} {
@@ -262,6 +265,56 @@ func ask(t *testing.T, p *process, good *behaving, what string) {
 		fmt.Fprintf(conn, "GET /api/%s HTTP/1.1\r\nHost: x\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n%s\r\n", what, packed)
 	}
 	good.goOn(t, 300) // the answers are on their way by then
+}
+
+// postAtOnce sends the same request many times at once, and demands answers of some size at least.
+func postAtOnce(t *testing.T, p *process, clients int, path string, body []byte, least int64) {
+	url := "http://guest:guest@" + p.api() + "/api" + path
+	var all sync.WaitGroup
+	for range clients {
+		all.Go(func() {
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, bytes.NewReader(body))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			request.Header.Set("Content-Type", "application/json")
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer response.Body.Close()
+			if n, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK || n < least {
+				t.Errorf("%s, %d bytes, %v", response.Status, n, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func publishByHTTP(t *testing.T, p *process, _ *behaving) {
+	if _, err := p.channel().QueueDeclare("large", true, false, false, false, amqp.Table{"x-max-length": 1}); err != nil {
+		t.Fatal(err)
+	}
+	body := `{"routing_key":"large","properties":{},"payload_encoding":"string","payload":"` + strings.Repeat("a", 8<<20) + `"}`
+	postAtOnce(t, p, 40, "/exchanges/%2F/amq.default/publish", []byte(body), 1)
+}
+
+func takeByHTTP(t *testing.T, p *process, good *behaving) {
+	const clients, each = 16, 24
+	ch := p.channel()
+	if _, err := ch.QueueDeclare("large", true, false, false, false, nil); err != nil || ch.Confirm(false) != nil {
+		t.Fatal(err)
+	}
+	for range clients * each {
+		c, err := ch.PublishWithDeferredConfirm("", "large", true, false, amqp.Publishing{Body: make([]byte, 1<<20)})
+		if err != nil || !c.Wait() {
+			t.Fatal("a message is refused:", err)
+		}
+	}
+	good.longest.Store(0)
+	postAtOnce(t, p, clients, "/queues/%2F/large/get", fmt.Appendf(nil, `{"count":%d,"ackmode":"ack_requeue_false","encoding":"base64"}`, each), each<<20)
 }
 
 // openChannels opens as many channels as connections may have. From some number on the broker refuses more, and says why.

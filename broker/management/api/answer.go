@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 
@@ -137,6 +138,8 @@ func AsFailure(err error) *Failure {
 		return ErrNoVHost
 	case errors.As(err, &refusal):
 		return Refused(refusal)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return Unavailable("the broker has not answered in time; the request may still take effect")
 	}
 	return ErrInternal
 }
@@ -150,7 +153,7 @@ func Refused(refusal *protocol.Error) *Failure {
 		return Missing(refusal.Text)
 	}
 	if topology.Unavailable(refusal) {
-		return &Failure{Status: http.StatusServiceUnavailable, Kind: "service_unavailable", Reason: refusal.Text}
+		return Unavailable(refusal.Text)
 	}
 	return BadRequest(refusal.Text)
 }

@@ -25,6 +25,7 @@ type List struct {
 	Show  func(indexes []int) []Object
 	Keys  func(indexes []int, field []string) (c Column, ok bool) // the field of each, if there is a short way to it; may be nil
 	Paged bool                                                    // may be cut into pages
+	Large bool                                                    // its objects are made one at a time
 }
 
 // chunk is how many objects are made at a time.
@@ -279,6 +280,9 @@ func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 		most = chunkLeast
 	}
 	defer streams.Add(-1)
+	if l.Large {
+		most = 1
+	}
 	_, _ = io.WriteString(w, "[")
 	first := true
 	for part := range l.parts(indexes, most) {

@@ -23,18 +23,21 @@ import (
 
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/erlang"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
 // Request is a request on its way to an answer.
 type Request struct {
 	HTTP      *http.Request
-	Writer    http.ResponseWriter // for deadlines: handlers write nothing
+	Writer    http.ResponseWriter // for deadlines and headers: handlers write no body
 	Values    map[string]string   // of the variables in the path
 	Catalog   *topology.Catalog
 	Principal auth.Principal
-	Actor     topology.Actor // whom changes are made by: the principal
-	BodyMax   int64          // the largest body there may be, in bytes. 0: as large as its route takes
+	Actor     topology.Actor  // whom changes are made by: the principal
+	BodyMax   int64           // the largest body there may be, in bytes. 0: as large as its route takes
+	Budgets   *limits.Budgets // nil: there is any amount of memory
+	claims    []func()
 }
 
 // Context is that of the request, and says who makes its changes.
@@ -65,24 +68,6 @@ const (
 	ReadTime  = 2 * time.Minute
 	WriteTime = 5 * time.Minute
 )
-
-// BodyMax is the largest body that most routes take. Bytes.
-const BodyMax = 20 << 20
-
-// Raw reads the body, at most so much.
-func (q *Request) Raw(limit int64) ([]byte, error) {
-	if q.BodyMax > 0 {
-		limit = min(limit, q.BodyMax)
-	}
-	data, err := io.ReadAll(http.MaxBytesReader(nil, q.HTTP.Body, limit))
-	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
-	case tooLarge:
-		return nil, errTooLarge
-	case err != nil:
-		return nil, BadRequest("the request's body cannot be read")
-	}
-	return data, nil
-}
 
 var errNotUTF8 = errors.New("not UTF-8")
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -184,7 +183,7 @@ func (s *API) searchFrom(ctx context.Context, asked *browsed) (search *browse.Se
 	}
 	search = &browse.Search{Queue: queue.ID(one.ID)}
 	if search.Keys, err = s.Keys.VHost(ctx, one.VHost); err != nil {
-		return nil, &api.Failure{Status: http.StatusServiceUnavailable, Kind: "service_unavailable", Reason: err.Error()}
+		return nil, api.Unavailable(err.Error())
 	}
 	if search.Match, err = browse.Parse(asked.Match); err != nil {
 		return nil, api.BadRequest(err.Error())
@@ -218,8 +217,9 @@ func (s *API) searchFrom(ctx context.Context, asked *browsed) (search *browse.Se
 }
 
 func messageObject(m *browse.Message, encoding string, truncate int64) api.Object {
-	f := found{head: protocol.BasicGetOk{Redelivered: m.Redelivered, Exchange: m.Exchange, RoutingKey: m.RoutingKey}, props: m.Props, body: m.Body}
-	o := f.object(encoding, truncate)
+	f := found{head: protocol.BasicGetOk{Redelivered: m.Redelivered, Exchange: m.Exchange, RoutingKey: m.RoutingKey}, props: m.Props}
+	f.size, f.body = uint64(len(m.Body)), truncated(m.Body, truncate)
+	o := f.object(encoding)
 	delete(o, "message_count")
 	o["id"], o["state"] = browse.Name(m.Place), m.State.String()
 	for name, n := range map[string]int64{"came": m.CameMs, "due": m.Due, "expires": m.Expires, "delivery_count": int64(m.Stretch.Deliveries)} {

@@ -1,0 +1,190 @@
+package messages
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/warrenmq/warren/broker/client"
+	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/management/fields"
+	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
+)
+
+// ackModes are the things that may be done with messages that were looked at.
+var ackModes = []string{"ack_requeue_true", "ack_requeue_false", "reject_requeue_true", "reject_requeue_false"}
+
+// Bounds on what one request takes out of a queue.
+const (
+	messagesMax     = 50_000
+	messageBytesMax = 128 << 20
+)
+
+// getMessages takes messages out of a queue, and puts them back if that is wished.
+func (q *request) getMessages() (*api.Answer, error) {
+	one, err := q.Queue()
+	if err != nil {
+		return nil, api.Missing("queue_not_found")
+	}
+	body, err := q.Body("ackmode", "count", "encoding")
+	if err != nil {
+		return nil, err
+	}
+	mode, _ := body["ackmode"].(string)
+	if !slices.Contains(ackModes, mode) {
+		return nil, api.BadRequest(fmt.Sprintf("Invalid ackmode value: %v. Valid values are: %s", body["ackmode"], strings.Join(ackModes, ", ")))
+	}
+	encoding, _ := body["encoding"].(string)
+	if encoding != "auto" && encoding != "base64" {
+		return nil, api.BadRequest("Unsupported encoding. Please use auto or base64.")
+	}
+	truncate := int64(-1)
+	if value, given := body["truncate"]; given {
+		if truncate, err = api.Lenient(value); err != nil {
+			return nil, err
+		}
+	}
+	if refusal := one.Locked(topology.Owner{}); refusal != nil {
+		return nil, api.BadRequest(fmt.Sprintf("%d %s - %s", refusal.Code, protocol.Name(refusal.Code), refusal.Text))
+	}
+	count, err := api.Lenient(body["count"])
+	if err != nil {
+		return nil, err
+	}
+	if count < 0 { // as RabbitMQ: all there are
+		count = messagesMax
+	}
+	c, err := q.dialAsClient(one.VHost)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	t := taking{request: q, conn: c, count: min(count, messagesMax), truncate: truncate}
+	if err := t.take(one.Name, mode); err != nil {
+		return nil, mayNotRead(err)
+	}
+	list := api.NewList(t.all, func(found) string { return "" }, func(part []found) []api.Object {
+		return api.Each(part, func(f found) api.Object { return f.object(encoding) })
+	})
+	list.Large = t.claimed
+	return api.OK(list)
+}
+
+// mayNotRead tells a missing permission apart from what else may go wrong on a channel.
+func mayNotRead(err error) error {
+	if refusal, is := errors.AsType[*protocol.Error](err); is && refusal.Code == protocol.CodeAccessRefused {
+		return api.Unauthorised(refusal.ReplyText())
+	}
+	return onChannel(err)
+}
+
+// found is a message that was taken out of a queue.
+type found struct {
+	head  protocol.BasicGetOk
+	props protocol.Properties
+	size  uint64
+	body  []byte // as much as is shown
+}
+
+// truncated gives a body, or a copy of its first bytes; below 0 there is no bound.
+func truncated(body []byte, most int64) []byte {
+	if most < 0 || int64(len(body)) <= most {
+		return body
+	}
+	return slices.Clone(body[:most])
+}
+
+// errGone is the answer that nobody reads.
+var errGone = api.BadRequest("the client has closed its connection")
+
+// taking is messages that are being taken.
+type taking struct {
+	*request
+	conn     *client.Conn
+	count    int64
+	truncate int64 // below 0: bodies are whole
+	all      []found
+	bytes    uint64
+	claimed  bool
+}
+
+// take takes messages and then does with all of them what mode says. If whoever asked has gone by then, or there is no memory, they stay in the queue.
+func (t *taking) take(queue, mode string) error {
+	ctx := t.HTTP.Context()
+	var failure error
+	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && ctx.Err() == nil {
+		m, err := t.conn.Call(1, &protocol.BasicGet{Queue: queue})
+		if err != nil {
+			return err
+		}
+		head, there := m.(*protocol.BasicGetOk)
+		if !there {
+			break
+		}
+		one := found{head: *head}
+		if one.props, one.size, err = t.conn.Header(); err != nil {
+			return err
+		}
+		failure = t.makeRoom(one.size + uint64(len(one.props)))
+		if one.body, err = t.conn.Body(one.size); err != nil {
+			return err
+		}
+		one.body = truncated(one.body, t.truncate)
+		t.all = append(t.all, one)
+	}
+	if ctx.Err() != nil {
+		failure = errGone
+	}
+	if failure != nil {
+		mode = "ack_requeue_true"
+	}
+	return cmp.Or(settle(t.conn, t.all, mode), failure)
+}
+
+// makeRoom counts the next message. Once the answer is no small one, it claims what the rest may take.
+func (t *taking) makeRoom(size uint64) error {
+	if t.bytes += size; t.claimed || t.bytes <= api.Small {
+		return nil
+	}
+	t.claimed = true
+	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax
+	return t.ClaimAnswer(int64(api.Copies*size + min(further, messageBytesMax)))
+}
+
+func settle(c *client.Conn, all []found, mode string) error {
+	if len(all) == 0 {
+		return nil
+	}
+	switch last := all[len(all)-1].head.DeliveryTag; mode {
+	case "ack_requeue_false":
+		return c.Send(1, &protocol.BasicAck{DeliveryTag: last, Multiple: true})
+	case "ack_requeue_true":
+		return c.Send(1, &protocol.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true})
+	}
+	for i := range all {
+		m := &protocol.BasicReject{DeliveryTag: all[i].head.DeliveryTag, Requeue: mode == "reject_requeue_true"}
+		if err := c.Send(1, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *found) object(encoding string) api.Object {
+	o := api.Object{
+		"payload_bytes": f.size, "redelivered": f.head.Redelivered, "exchange": fields.Readable(f.head.Exchange),
+		"routing_key": fields.Readable(f.head.RoutingKey), "message_count": f.head.MessageCount,
+		"properties": fields.Properties(f.props),
+	}
+	if encoding == "base64" || !utf8.Valid(f.body) {
+		o["payload"], o["payload_encoding"] = base64.StdEncoding.EncodeToString(f.body), "base64"
+	} else {
+		o["payload"], o["payload_encoding"] = string(f.body), "string"
+	}
+	return o
+}
