@@ -7,7 +7,6 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/topology"
-	"github.com/warrenmq/warren/protocol"
 )
 
 // A declaration waits revisitTime at most for a queue that has ended to leave the metadata, as one by AMQP does, and looks every revisitPause.
@@ -33,7 +32,7 @@ func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, er
 		select {
 		case <-next:
 		case <-ctx.Done():
-			return false, protocol.NotFound("failed to perform operation on queue '%s' in vhost '%s' due to timeout", q.Name, q.VHost)
+			return false, topology.Unanswered(q.VHost, q.Name)
 		}
 	}
 	return true, nil

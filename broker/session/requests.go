@@ -29,7 +29,7 @@ func (s *Session) missing(name string) *protocol.Error {
 
 // unavailable is the refusal for a queue whose group has no leader.
 func (s *Session) unavailable(name string) *protocol.Error {
-	return protocol.NotFound("failed to perform operation on queue '%s' in vhost '%s' due to timeout", name, s.vhost)
+	return topology.Unanswered(s.vhost, name)
 }
 
 // consume attaches a consumer and answers when its queue has it.

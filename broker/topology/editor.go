@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -314,6 +315,18 @@ const unavailableText = "the metadata store cannot take changes: "
 // Unavailable tells whether a refusal is for want of the metadata store, and so no fault of the request.
 func Unavailable(refusal *protocol.Error) bool {
 	return refusal.Code == protocol.CodeResourceLocked && strings.HasPrefix(refusal.Text, unavailableText)
+}
+
+// Unanswered is the refusal for a queue that is there, but whose group has no leader. It has RabbitMQ's code, that for a queue that is not there.
+func Unanswered(vhost, name string) *protocol.Error {
+	return protocol.NotFound(unansweredText+"%s due to timeout", check.QueueName(vhost, name))
+}
+
+const unansweredText = "failed to perform operation on "
+
+// Passes tells whether a refusal is for want of the metadata store or of a leader: the same request may succeed later.
+func Passes(refusal *protocol.Error) bool {
+	return Unavailable(refusal) || refusal.Code == protocol.CodeNotFound && strings.HasPrefix(refusal.Text, unansweredText)
 }
 
 // waitBeyond waits until the Catalog is newer than revision.

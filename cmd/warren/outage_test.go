@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -216,6 +217,7 @@ func (o *outage) refusals() {
 			o.t.Errorf("%s: %v", what, err)
 		}
 	}
+	o.refusalsOverHTTP(name)
 	tx := o.channel()
 	err := tx.Tx()
 	if err == nil {
@@ -227,6 +229,24 @@ func (o *outage) refusals() {
 	var refusal *amqp.Error
 	if err := tx.TxCommit(); !errors.As(err, &refusal) || refusal.Code != amqp.PreconditionFailed || !strings.Contains(refusal.Reason, "partial tx completion") {
 		o.t.Errorf("a commit: %v", err)
+	}
+}
+
+// refusalsOverHTTP asks the API. Scripts take a 404 for a queue that is gone, and do not repeat what has got a 400.
+func (o *outage) refusalsOverHTTP(name string) {
+	queue := "queues/%2F/" + name
+	for _, r := range []struct {
+		method, path string
+		body         any
+	}{
+		{http.MethodDelete, queue, nil},
+		{http.MethodDelete, queue + "/contents", nil},
+		{http.MethodPost, queue + "/get", map[string]any{"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}},
+		{http.MethodPost, "warren/groups/1/leader/n1", nil},
+	} {
+		if status, said := o.c.api(o.t, 0, r.method, r.path, r.body); status != http.StatusServiceUnavailable {
+			o.t.Errorf("%s %s: %d %v", r.method, r.path, status, said)
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/meta"
 )
 
 // Object is a JSON object.
@@ -106,8 +107,11 @@ func BadRequest(reason any) *Failure {
 
 // Wrong makes what an error says a refusal; without one there is none.
 func Wrong(err error) error {
-	if err == nil {
+	switch {
+	case err == nil:
 		return nil
+	case errors.Is(err, meta.ErrUnavailable):
+		return Unavailable(err.Error())
 	}
 	return BadRequest(err.Error())
 }
@@ -146,14 +150,14 @@ func AsFailure(err error) *Failure {
 
 // Refused is a refusal of the broker as this API tells it: without the code's name.
 func Refused(refusal *protocol.Error) *Failure {
+	if topology.Passes(refusal) {
+		return Unavailable(refusal.Text)
+	}
 	switch refusal.Code {
 	case protocol.CodeAccessRefused:
 		return ErrRefused
 	case protocol.CodeNotFound:
 		return Missing(refusal.Text)
-	}
-	if topology.Unavailable(refusal) {
-		return Unavailable(refusal.Text)
 	}
 	return BadRequest(refusal.Text)
 }

@@ -120,7 +120,7 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 			"that only the others had are lost, also if these come back. If they are lost for good, say so: --force, or force=true", g.id, kept, l.last, l.words))
 	}
 	if err := q.Nodes.Renew(q.Context(), g.id, l.best, l.gone); err != nil {
-		return nil, api.BadRequest(err.Error())
+		return nil, api.Wrong(err)
 	}
 	return api.OK(api.Object{"group": g.id, "kept": kept, "last": l.last, "lost": named(names, l.gone), "already": false})
 }
@@ -141,7 +141,7 @@ func (q *request) giveUpGroup() (*api.Answer, error) {
 			"these nodes come back. If they are lost for good, say so: --force, or force=true", g.id, cmp.Or(l.words, "what it had")))
 	}
 	if err := q.Nodes.Renew(q.Context(), g.id, 0, l.gone); err != nil {
-		return nil, api.BadRequest(err.Error())
+		return nil, api.Wrong(err)
 	}
 	return api.OK(api.Object{"group": g.id, "lost": named(names, l.gone)})
 }

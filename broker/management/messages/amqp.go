@@ -104,7 +104,7 @@ var errRejected = api.BadRequest("rejected Unable to publish message. Check queu
 
 // onChannel is a refusal on a channel as RabbitMQ tells it: with its code.
 func onChannel(err error) error {
-	if refusal, is := errors.AsType[*protocol.Error](err); is {
+	if refusal, is := errors.AsType[*protocol.Error](err); is && !topology.Passes(refusal) {
 		return api.BadRequest(refusal.Error())
 	}
 	return err
