@@ -42,9 +42,10 @@ func (a *assignment) relieve(load map[uint64]int, move func(from, to uint64) boo
 	return false
 }
 
-// move moves a member of the first group of a size that can do with it, and tells whether there is one.
+// move moves a member of the first group of a size that can do with it, and tells whether there is one. Groups that have one copy only for want
+// of nodes stay: a second node may be gone again tomorrow, and with a third they are everywhere.
 func (a *assignment) move(size int, from, to uint64) bool {
-	if !a.view.Alive[from] {
+	if !a.view.Alive[from] || size > 1 && a.reachable(size) == 1 {
 		return false
 	}
 	for _, id := range a.ids {

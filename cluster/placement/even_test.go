@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/warrenmq/warren/cluster/membership"
@@ -58,6 +60,37 @@ func TestASizeThatIsSpreadStaysSo(t *testing.T) {
 		if all < 11 || all > 12 {
 			t.Errorf("node %d has %d", id, all)
 		}
+	}
+}
+
+// TestANodeThatJoinsTakesNoOnlyCopy: it is known before it lives, and gets groups of its own.
+func TestANodeThatJoinsTakesNoOnlyCopy(t *testing.T) {
+	v := nodes("")
+	v.Sizes = map[int]bool{1: true}
+	settle(t, v)
+	for _, id := range []uint64{2, 3} {
+		before := maps.Clone(v.Groups)
+		v.Nodes[id] = membership.Node{ID: id, Backend: true}
+		settle(t, v)
+		v.Alive[id] = true
+		settle(t, v)
+		for group, g := range before {
+			if now := v.Groups[group].Members; !slices.Contains(now, g.Members[0]) {
+				t.Errorf("node %d has joined, and group %d has gone from %v to %v", id, group, g.Members, now)
+			}
+		}
+		if all := load(v); all[id] != all[1] {
+			t.Errorf("node %d has joined, and they have %v", id, all)
+		}
+	}
+}
+
+// TestBalanceMovesNoGroupThatLacksCopies, however unlike two nodes are.
+func TestBalanceMovesNoGroupThatLacksCopies(t *testing.T) {
+	v := nodes("", "")
+	on(v, 3, []uint64{1}, []uint64{1}, []uint64{1}, []uint64{1})
+	if changed := Assign(v, Wishes{Even: true}); len(changed) != 0 {
+		t.Errorf("%v are to change", changed)
 	}
 }
 

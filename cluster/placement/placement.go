@@ -50,9 +50,10 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	for _, id := range a.ids {
 		a.mend(id)
 	}
-	a.add(a.size, perNode*len(a.nodes))
+	living := v.Living(a.nodes) // the groups for a new node wait until it can take them: else others, with messages, would move to it
+	a.add(a.size, perNode*living)
 	for _, size := range slices.Sorted(maps.Keys(v.Sizes)) {
-		a.add(Round(size), len(a.nodes))
+		a.add(Round(size), living)
 	}
 	if len(a.changed) == 0 && w.Even {
 		a.even()
