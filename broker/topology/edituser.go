@@ -63,7 +63,7 @@ var ErrNoExchange = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_
 
 // PutPermission lets a user do things in a vhost. A pattern that cannot be read is refused.
 func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, write, read string) (created bool, err error) {
-	if err := e.checkRights(vhost, configure, write, read); err != nil {
+	if err := e.checkRights(vhost, user, configure, write, read); err != nil {
 		return false, err
 	}
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {

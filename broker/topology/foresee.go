@@ -107,19 +107,25 @@ func (e *Editor) foreseeName(vhost, name string) (all answers) {
 	return all
 }
 
-// checkRights refuses patterns of permissions that cannot be read, or are too slow for the names of the vhost.
-func (e *Editor) checkRights(vhost string, texts ...string) error {
+// checkRights refuses patterns of permissions that cannot be read, or are too slow for the names of the vhost. Those that the user has already
+// are not tried again: an import brings all of them.
+func (e *Editor) checkRights(vhost, user string, texts ...string) error {
 	v := e.Catalog().VHost(vhost)
 	for _, text := range texts {
 		p, err := pattern.Compile(text)
-		if err == nil && v != nil {
-			var forget func()
-			forget, err = p.Foresee(v.names(nil))
-			forget()
+		if err == nil && v != nil && !v.Permission(user).has(text) {
+			var tried answers
+			tried, err = v.foreseeSlow(nil, p)
+			tried.forget()
 		}
 		if err != nil {
 			return &pattern.Error{Pattern: text, Err: err}
 		}
 	}
 	return nil
+}
+
+// has tells whether one of the three patterns is written so. A nil permission has none.
+func (p *Permission) has(text string) bool {
+	return p != nil && (p.Configure.String() == text || p.Write.String() == text || p.Read.String() == text)
 }

@@ -28,6 +28,26 @@ func TestTopicPermissionsOfAUserAreOnlyItsOwn(t *testing.T) {
 	}
 }
 
+// TestAPermissionCostsTheSameAmongManyQueues, if its patterns are quick or its own already: definitions bring thousands at each start.
+func TestAPermissionCostsTheSameAmongManyQueues(t *testing.T) {
+	const queues, notQuick = 2000, `^(?!amq\.)`
+	w := newWorld(t)
+	w.write(key(sectionUser, "u"), "{}")
+	n := 0
+	permit := func() {
+		n++
+		_, err := w.PutPermission(ctx, "/", "u", notQuick, "^q"+strconv.Itoa(n), ".*")
+		w.must(err)
+	}
+	few := testing.AllocsPerRun(5, permit)
+	for i := range queues {
+		w.queue("q" + strconv.Itoa(i))
+	}
+	if many := testing.AllocsPerRun(5, permit); many > 2*few {
+		t.Errorf("%v allocations among %d queues, %v without them", many, queues, few)
+	}
+}
+
 // BenchmarkDeletingBindings deletes an auto-delete exchange, which nothing else passes. A binding is to cost the same among few and many.
 func BenchmarkDeletingBindings(b *testing.B) {
 	for _, kind := range []string{"direct", "fanout", "topic", "x-consistent-hash", "x-modulus-hash"} {
