@@ -239,6 +239,9 @@ var chat = []string{
 	"Failed to detect schema version", "failed to update storage version",
 }
 
+// fieldMax is how many bytes of a field are logged: etcd quotes a slow request in full, and one may have megabytes.
+const fieldMax = 1000
+
 func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if slices.ContainsFunc(chat, func(known string) bool { return strings.HasPrefix(e.Message, known) }) {
 		return nil
@@ -250,6 +253,11 @@ func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	all := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {
 		f.AddTo(all)
+	}
+	for name, value := range all.Fields {
+		if text, is := value.(string); is && len(text) > fieldMax {
+			all.Fields[name] = strings.ToValidUTF8(text[:fieldMax], "") + "..."
+		}
 	}
 	event.Fields(all.Fields).Str("from", "etcd").Msg(e.Message)
 	return nil

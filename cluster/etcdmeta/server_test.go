@@ -1,6 +1,7 @@
 package etcdmeta
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -10,9 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"github.com/warrenmq/warren/store/meta"
 )
@@ -92,5 +95,15 @@ func TestAByteOrderMarkIsNamed(t *testing.T) {
 		if _, err := o.config(); err == nil || !strings.Contains(err.Error(), "marked.pem:3: the line begins with a byte order mark") {
 			t.Errorf("%v: %v", files, err)
 		}
+	}
+}
+
+// TestASlowRequestIsLoggedInAShortLine: that of a vhost's deletion names all its keys.
+func TestASlowRequestIsLoggedInAShortLine(t *testing.T) {
+	var log strings.Builder
+	request := bytes.NewBufferString("txn:<" + strings.Repeat("ü", 1<<20))
+	zap.New(zapCore{zerolog.New(&log)}).Warn("apply request took too long", zap.Stringer("request", request), zap.String("prefix", "short"))
+	if line := log.String(); len(line) > 2*fieldMax || !strings.Contains(line, `"request":"txn:<ü`) || !strings.Contains(line, `ü..."`) || !strings.Contains(line, `"short"`) {
+		t.Errorf("%d bytes: %.2000s", len(line), line)
 	}
 }
