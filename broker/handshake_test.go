@@ -263,3 +263,12 @@ func TestMethodsOutOfPlace(t *testing.T) {
 	c.send(1, &protocol.ConnectionOpen{VirtualHost: "/"})
 	c.wantClose(0, protocol.CodeCommandInvalid, "COMMAND_INVALID - unimplemented method")
 }
+
+// TestALongClusterNameKeepsNobodyOut: it is said before a size of frames is agreed on.
+func TestALongClusterNameKeepsNobodyOut(t *testing.T) {
+	c := dial(t, start(t, func(c *broker.Config) { c.ClusterName = strings.Repeat("ü", protocol.FrameMinSize) }))
+	c.write([]byte(protocol.ProtocolHeader))
+	if got, _ := expect[*protocol.ConnectionStart](c, 0).ServerProperties.Decode().Get("cluster_name"); got != strings.Repeat("ü", 127) {
+		t.Errorf("clients are told %.300q", got)
+	}
+}

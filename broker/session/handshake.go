@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/dispatch"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/scratch"
 )
@@ -197,7 +198,7 @@ var capabilities = func() (all protocol.Table) {
 func (r *reader) serverProperties() protocol.Table {
 	return protocol.Table{
 		{Key: "capabilities", Value: capabilities},
-		{Key: "cluster_name", Value: r.env.Editor.Catalog().ClusterName(r.env.ClusterName)},
+		{Key: "cluster_name", Value: check.Shortened(r.env.Editor.Catalog().ClusterName(r.env.ClusterName))}, // it has to fit the smallest frame
 		{Key: "copyright", Value: "Copyright (c) the Warren authors"},
 		{Key: "information", Value: "Licensed under the Apache License, Version 2.0"},
 		{Key: "platform", Value: r.env.Platform},
