@@ -85,6 +85,18 @@ func TestANodeThatJoinsTakesNoOnlyCopy(t *testing.T) {
 	}
 }
 
+// TestNodesThatComeForDeadOnesGetGroups: new queues need some that have a leader.
+func TestNodesThatComeForDeadOnesGetGroups(t *testing.T) {
+	v := nodes("", "", "")
+	settle(t, v)
+	grown := nodes(make([]string, 6)...)
+	grown.Groups, grown.Alive = v.Groups, map[uint64]bool{4: true, 5: true, 6: true}
+	settle(t, grown)
+	if all := load(grown); len(grown.Groups) != 12 || all[4] != 6 {
+		t.Errorf("%d groups, %v", len(grown.Groups), all)
+	}
+}
+
 // TestBalanceMovesNoGroupThatLacksCopies, however unlike two nodes are.
 func TestBalanceMovesNoGroupThatLacksCopies(t *testing.T) {
 	v := nodes("", "")

@@ -50,10 +50,10 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	for _, id := range a.ids {
 		a.mend(id)
 	}
-	living := v.Living(a.nodes) // the groups for a new node wait until it can take them: else others, with messages, would move to it
-	a.add(a.size, perNode*living)
+	arrived := a.arrived()
+	a.add(a.size, perNode*arrived)
 	for _, size := range slices.Sorted(maps.Keys(v.Sizes)) {
-		a.add(Round(size), living)
+		a.add(Round(size), arrived)
 	}
 	if len(a.changed) == 0 && w.Even {
 		a.even()
@@ -118,6 +118,17 @@ func (a *assignment) take(node uint64, size, more int) {
 }
 
 func (a *assignment) reachable(size int) int { return Reachable(size, len(a.nodes)) }
+
+// arrived counts the nodes that live or hold something. The groups for a new one wait until it can take them: else others, with messages, would
+// move to it.
+func (a *assignment) arrived() (count int) {
+	for _, id := range a.nodes {
+		if a.view.Alive[id] || a.load[id] > 0 {
+			count++
+		}
+	}
+	return count
+}
 
 // add makes groups of a size, until there are so many.
 func (a *assignment) add(size, count int) {
