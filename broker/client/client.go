@@ -43,7 +43,7 @@ func Open(conn net.Conn, mechanism, response, vhost string) (*Conn, error) {
 }
 
 func (c *Conn) open(mechanism, response, vhost string) error {
-	if err := c.conn.SetDeadline(time.Now().Add(Time)); err != nil {
+	if err := c.Prolong(); err != nil {
 		return err
 	}
 	if _, err := c.conn.Write([]byte(protocol.ProtocolHeader)); err != nil {
@@ -76,6 +76,9 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	_, err = c.Call(1, &protocol.ChannelOpen{})
 	return err
 }
+
+// Prolong lets Time begin anew.
+func (c *Conn) Prolong() error { return c.conn.SetDeadline(time.Now().Add(Time)) }
 
 // capabilities are those without which the broker would not say that a consumer is over.
 var capabilities = protocol.Table{{Key: "capabilities", Value: protocol.Table{{Key: "consumer_cancel_notify", Value: true}}}}

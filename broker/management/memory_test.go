@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -88,6 +89,34 @@ func TestMessagesStayIfThereIsNoMemoryForTheAnswer(t *testing.T) {
 		t.Errorf("%d messages are left, or others", len(left))
 	}
 	w.exhaust(budget)
+}
+
+// timed notes until when an answer may be written.
+type timed struct {
+	*httptest.ResponseRecorder
+	until time.Time
+}
+
+// SetWriteDeadline is for http.ResponseController.
+func (w *timed) SetWriteDeadline(until time.Time) error {
+	w.until = until
+	return nil
+}
+
+// TestAnAnswerWithTheOnlyCopyOfMessagesHasAllItsTime: one that is cut off loses them.
+func TestAnAnswerWithTheOnlyCopyOfMessagesHasAllItsTime(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for mode, onlyCopy := range map[string]bool{"ack_requeue_false": true, "reject_requeue_false": true, "ack_requeue_true": false} {
+		w.do(200, "POST", publishPath, publishing("{}", strings.Repeat("a", api.Small+1), "string"))
+		r := httptest.NewRequest(http.MethodPost, "/api/queues/%2F/q/get", strings.NewReader(`{"count":1,"encoding":"auto","ackmode":"`+mode+`"}`))
+		r.SetBasicAuth("guest", "guest")
+		out, began := &timed{ResponseRecorder: httptest.NewRecorder()}, time.Now()
+		w.ServeHTTP(out, r)
+		if has := out.until.Sub(began); out.Code != http.StatusOK || has < api.AnswerTime || has >= api.WriteTime != onlyCopy {
+			t.Errorf("%s: %d, within %v", mode, out.Code, has)
+		}
+	}
 }
 
 func TestPublishingDuringAnAlarmIsRefusedWithTheReason(t *testing.T) {

@@ -117,7 +117,7 @@ func (q *request) claim(r *api.Route) error {
 	for v := range q.Catalog.VHosts {
 		objects += int64(v.QueueCount() + v.ExchangeCount())
 	}
-	return q.ClaimAnswer(objects * wholeObjectBytes)
+	return q.ClaimAnswer(objects*wholeObjectBytes, api.AnswerTime)
 }
 
 // routes are those of RabbitMQ's resources. Other rooms have more.

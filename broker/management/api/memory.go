@@ -19,8 +19,10 @@ const (
 	// Copies is how often the bytes of a body or a message are in memory on their way from JSON, or into it.
 	Copies = 6
 
-	claimWait  = 20 * time.Second
-	answerTime = 2 * time.Minute // that an answer may be on its way once it has its memory
+	// AnswerTime is how long an answer that can be asked for again may be on its way once it has its memory.
+	AnswerTime = 2 * time.Minute
+
+	claimWait = 20 * time.Second
 )
 
 // Unavailable is a failure that passes.
@@ -40,15 +42,15 @@ func (q *Request) claim(budget *limits.Budget, bytes int64, what string) error {
 	return nil
 }
 
-// ClaimAnswer takes the memory for an answer that is made as a whole.
-func (q *Request) ClaimAnswer(bytes int64) error {
+// ClaimAnswer takes the memory for an answer that is made as a whole, and that has to be read within some time.
+func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if q.Budgets == nil {
 		return nil
 	}
 	if err := q.claim(&q.Budgets.Answers, bytes, "answer"); err != nil {
 		return err
 	}
-	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(answerTime)) // who does not read must not keep the memory
+	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(within)) // who does not read must not keep the memory
 	return nil
 }
 

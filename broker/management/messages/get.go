@@ -64,8 +64,8 @@ func (q *request) getMessages() (*api.Answer, error) {
 		return nil, err
 	}
 	defer c.Close()
-	t := taking{request: q, conn: c, count: min(count, messagesMax), truncate: truncate}
-	if err := t.take(one.Name, mode); err != nil {
+	t := taking{request: q, conn: c, mode: mode, count: min(count, messagesMax), truncate: truncate}
+	if err := t.take(one.Name); err != nil {
 		return nil, mayNotRead(err)
 	}
 	list := api.NewList(t.all, func(found) string { return "" }, func(part []found) []api.Object {
@@ -106,6 +106,7 @@ var errGone = api.BadRequest("the client has closed its connection")
 type taking struct {
 	*request
 	conn     *client.Conn
+	mode     string
 	count    int64
 	truncate int64 // below 0: bodies are whole
 	all      []found
@@ -113,8 +114,8 @@ type taking struct {
 	claimed  bool
 }
 
-// take takes messages and then does with all of them what mode says. If whoever asked has gone by then, or there is no memory, they stay in the queue.
-func (t *taking) take(queue, mode string) error {
+// take takes messages and then does with all of them what the mode says. If whoever asked has gone by then, or there is no memory, they stay in the queue.
+func (t *taking) take(queue string) error {
 	ctx := t.HTTP.Context()
 	var failure error
 	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && ctx.Err() == nil {
@@ -141,9 +142,9 @@ func (t *taking) take(queue, mode string) error {
 		failure = errGone
 	}
 	if failure != nil {
-		mode = "ack_requeue_true"
+		t.mode = "ack_requeue_true"
 	}
-	return cmp.Or(settle(t.conn, t.all, mode), failure)
+	return cmp.Or(settle(t.conn, t.all, t.mode), failure)
 }
 
 // makeRoom counts the next message. Once the answer is no small one, it claims what the rest may take.
@@ -153,7 +154,12 @@ func (t *taking) makeRoom(size uint64) error {
 	}
 	t.claimed = true
 	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax
-	return t.ClaimAnswer(int64(api.Copies*size + min(further, messageBytesMax)))
+	within := api.AnswerTime
+	if strings.HasSuffix(t.mode, "requeue_false") { // what is cut off is lost
+		within = api.WriteTime
+	}
+	failure := t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)
+	return cmp.Or(t.conn.Prolong(), failure)
 }
 
 func settle(c *client.Conn, all []found, mode string) error {
