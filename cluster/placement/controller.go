@@ -202,7 +202,7 @@ func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) 
 		return false
 	}
 	for _, p := range s.Peers {
-		if p.Node == to && !p.Leaves && !p.Starting && p.State == "StateReplicate" && p.Match+near >= s.Committed {
+		if p.Node == to && !p.Leaves && !p.Starting && !p.Slow && p.State == "StateReplicate" && p.Match+near >= s.Committed {
 			c.Logger.Info().Uint64("group", s.Group).Uint64("to", to).Msg("handing over the leadership")
 			return c.Host.Transfer(s.Group, to) == nil
 		}

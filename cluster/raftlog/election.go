@@ -56,15 +56,19 @@ func (m *member) turn(leader uint64) (before int) {
 }
 
 // watchLeader campaigns when it is this member's turn after the leader has fallen silent, or after an election has failed. It is called at
-// each tick.
+// each tick. A member whose disk is unfit lets its turn pass.
 func (m *member) watchLeader() {
+	moves := m.electionTick()
+	if moves {
+		m.raft.Tick()
+	}
 	now := m.noteFollowed()
 	leader := m.followed.node
 	if leader == raft.None || !slices.Contains(m.log.conf.Voters, m.host.Node) {
 		return
 	}
 	silent := leader != m.host.Node && m.worker.ticks == m.heard[leader]+uint64(silentFirstTicks+silentTurnTicks*m.turn(leader))
-	if silent || m.retryDue(&now) {
+	if silent && !m.worker.disk.unfit() || moves && m.retryDue(&now) {
 		m.campaign()
 	}
 }
@@ -72,15 +76,15 @@ func (m *member) watchLeader() {
 // lastResortTicks is how long a damaged member leaves it to the others to elect a leader.
 const lastResortTicks = 4 * electionTicks
 
-// watchDamaged is the tick of a damaged member that does not lead. Raft's clock stands still for it, so that it does not campaign. It has to forget a
-// silent leader, or it would vote for nobody. And if nobody else is elected it campaigns after all: its log may be the longest, and the others
-// can lead once it has sent them that.
+// watchDamaged is the tick of a damaged member that does not lead. Raft's clock stands still for it, so that it does not campaign. If nobody
+// else is elected it campaigns after all: its log may be the longest, and the others can lead once it has sent them that.
 func (m *member) watchDamaged() {
 	now := m.raft.BasicStatus()
 	if now.Lead != raft.None {
-		if m.retry = (retry{}); m.worker.ticks >= m.heard[now.Lead]+electionTicks {
-			m.forgetLeader()
-		}
+		m.retry = retry{}
+	}
+	m.forgetSilentLeader()
+	if !m.electionTick() || now.Lead != raft.None {
 		return
 	}
 	// Raft reads what is committed and not applied before it campaigns, and panics if it cannot.
@@ -149,7 +153,9 @@ func (m *member) lost(node uint64) {
 	m.followed.lostUntil = m.worker.ticks + lostTicks
 	m.forgetLost()
 	m.worker.goRoundFor(m)
-	m.campaignAfter(lostFirst + lostTurn*time.Duration(m.turn(node)))
+	if !m.worker.disk.unfit() {
+		m.campaignAfter(lostFirst + lostTurn*time.Duration(m.turn(node)))
+	}
 }
 
 // campaignAfter campaigns after a while, unless there is a leader or a newer election by then.
@@ -157,7 +163,7 @@ func (m *member) campaignAfter(wait time.Duration) {
 	term := m.raft.BasicStatus().GetTerm()
 	m.host.soon(wait, func() {
 		m.worker.call(func() {
-			if m.closed || m.dismissed || m.worker.disk.stalled || m.unfit() || !slices.Contains(m.log.conf.Voters, m.host.Node) {
+			if m.closed || m.dismissed || m.unfit() || !slices.Contains(m.log.conf.Voters, m.host.Node) {
 				return
 			}
 			if now := m.raft.BasicStatus(); now.Lead != raft.None || now.GetTerm() > term && now.GetVote() != raft.None {

@@ -47,6 +47,7 @@ type member struct {
 	early      early
 	followed   followed
 	retry      retry
+	patience   patience
 	leading    bool
 	handing    int    // ticks since it began to hand over, and nobody has taken it
 	term       uint64 // in which it leads

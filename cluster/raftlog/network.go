@@ -127,8 +127,9 @@ func (h *Host) Lost(node uint64) {
 // tick lets a tick pass for all members that are not alone.
 func (w *worker) tick() {
 	w.ticks++
-	if w.disk.tick(w.ticks); w.disk.toTell() {
-		w.host.Logger.Warn().Msg("the disk has not finished a write for half a second: this node leaves the lead of its groups to others until it does")
+	w.disk.tick(w.ticks)
+	if warning := w.disk.warning(); warning != "" {
+		w.host.Logger.Warn().Msg(warning + ": this node leaves the lead of its groups to others, if most have much quicker disks")
 	}
 	var r round
 	for _, m := range w.members {
@@ -152,24 +153,25 @@ func (w *worker) tick() {
 	}
 }
 
-// tick lets a tick pass. A member whose disk hangs does not seek to lead, and leads no longer than it must.
+// tick lets a tick pass.
 func (m *member) tick() {
-	unfit := m.worker.disk.stalled || m.unfit() // to lead
-	if (unfit || m.dismissed) && !m.leading {
-		if !m.worker.disk.stalled && !m.dismissed {
-			m.watchDamaged()
-		}
-		return
-	}
-	m.raft.Tick()
-	if m.leading {
+	switch {
+	case m.leading:
+		m.raft.Tick()
 		m.watchFollowers()
-	} else {
+	case m.dismissed:
+		return
+	case m.unfit():
+		m.watchDamaged()
+		return
+	default:
 		m.watchLeader()
 	}
 	m.giveUpHanding()
-	if unfit || m.leading && !isMember(m.log.conf, m.host.Node) { // it was elected with its own removal in its log
+	if m.leading && (m.unfit() || !isMember(m.log.conf, m.host.Node)) { // or it was elected with its own removal in its log
 		m.yield(nil)
+	} else if m.leading {
+		m.yieldToQuicker()
 	}
 	if m.worker.ticks%viewTicks == 0 {
 		m.changed = true

@@ -30,15 +30,11 @@ func (m *member) ready(r *round) {
 				m.omitRepeated(message)
 				r.send(m, message)
 			case raftpb.MsgHeartbeat:
-				if !m.worker.disk.stalled {
-					message.RejectHint = new(uint64(m.time.now())) // which raft does not look at here
-					r.send(m, message)
+				if !m.worker.disk.hangs() {
+					r.send(m, m.annotate(message))
 				}
 			case raftpb.MsgHeartbeatResp:
-				if m.worker.starting() {
-					message.Reject = new(true) // which raft does not look at here
-				}
-				r.send(m, message)
+				r.send(m, m.annotate(message))
 			default:
 				r.send(m, message)
 			}
@@ -48,6 +44,19 @@ func (m *member) ready(r *round) {
 		m.log.wanted = false
 		m.applier.do(m.applier.snapshotWanted)
 	}
+}
+
+// annotate adds to a heartbeat, or to the answer to one, what members tell each other in fields that raft does not look at there.
+func (m *member) annotate(beat *raftpb.Message) *raftpb.Message {
+	if lag := m.worker.disk.reported(); lag > 0 {
+		beat.LogTerm = new(lag)
+	}
+	if beat.GetType() == raftpb.MsgHeartbeat {
+		beat.RejectHint = new(uint64(m.time.now()))
+	} else if m.worker.starting() {
+		beat.Reject = new(true)
+	}
+	return beat
 }
 
 // heldMax is how many messages wait for a commit to be synced. More are dropped, and raft sends them again.
@@ -82,7 +91,7 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 	m.awaiting = 0
 	m.leading, m.told, m.probe, m.since = leading, false, probe{}, m.worker.ticks
 	if leading {
-		m.term, m.retry = m.noteFollowed().HardState.GetTerm(), retry{}
+		m.term, m.retry, m.patience = m.noteFollowed().HardState.GetTerm(), retry{}, patience{}
 		clear(m.serves)
 		m.mu.Lock()
 		if m.following {

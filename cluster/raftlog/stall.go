@@ -1,55 +1,143 @@
 package raftlog
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 )
 
-// diskWatch knows whether the disk answers. owner: worker, but for ended
-//
-// A leader whose disk hangs still hears the others, and could lead for ever without ever having anything itself: so it sends
-// no heartbeats for as long as a write is not on the disk for an election's time, and hands over to whoever has the log. Nor
-// does a member whose disk hangs seek to lead.
+// A leader applies nothing before it is on its own disk, so a group is as slow as its leader's disk. Members tell each other the lag of their
+// disks with heartbeats and their answers, and a leader whose disk stalls, or is slow for long, hands over if a majority has much quicker ones.
+// Otherwise it stays: a change would gain nothing, and slow confirms are better than none.
+const (
+	// stallTicks is the age of a write at which the disk stalls.
+	stallTicks = electionTicks
+	// hangTicks is the age at which it hangs. A leader then sends no heartbeats, so that it steps down and clients are told.
+	hangTicks = uint64(10 * time.Second / tickEvery)
+	// slowTicks is for how long a disk has to be much slower than another to count as slow, and as quick as the others to count so no more.
+	slowTicks = int(10 * time.Second / tickEvery)
+	// lagTicks is for how long the time that a write took says something about the disk.
+	lagTicks = uint64(10 * time.Second / tickEvery)
+	// quietTicks is how often the log hears of a disk that stalls or is slow, at most.
+	quietTicks = uint64(time.Minute / tickEvery)
+)
+
+// muchSlower compares the lags of two disks. The quickest write may end in the tick after the one in which it began.
+func muchSlower(lag, than uint64) bool { return lag+1 >= 4*max(than, 1) }
+
+// diskWatch knows how long writes take, here and on other nodes. All times are ticks. owner: worker, but for ended
 type diskWatch struct {
 	ended   atomic.Uint64 // writes
 	seen    uint64        // of these
-	began   []uint64      // at which tick those began that have not ended as far as was seen
-	now     uint64        // tick
-	stalled bool
-	quiet   uint64 // until which tick the log is not told again
+	writes  []write       // that have not ended as far as was seen
+	now     uint64
+	last    lagAt            // of the newest write that has ended
+	peers   map[uint64]lagAt // by node, as they said last
+	strikes int              // for how long the disk was much slower than another, less the time for which it was not
+	slow    uint64           // its lag when it last was, as long as it counts as slow; else 0
+	quiet   uint64           // until when the log is not told again
 }
 
-// quietTicks is how often the log hears of a disk that stalls, at most.
-const quietTicks = uint64(time.Minute / tickEvery)
+// write is a round that waits for the disk.
+type write struct {
+	began  uint64
+	synced bool // else it only waits for those before it
+}
+
+// lagAt is a lag, and when it was learned.
+type lagAt struct{ lag, at uint64 }
 
 // begin notes a write.
-func (d *diskWatch) begin() {
+func (d *diskWatch) begin(synced bool) {
 	d.forgetEnded() // on a broker that is alone nothing ticks
-	d.began = append(d.began, d.now)
-}
-
-// tick lets time pass.
-func (d *diskWatch) tick(now uint64) {
-	d.now = now
-	d.forgetEnded()
-	d.stalled = len(d.began) > 0 && now-d.began[0] >= electionTicks
-}
-
-// toTell tells whether the log is to say now that the disk stalls.
-func (d *diskWatch) toTell() bool {
-	if !d.stalled || d.now < d.quiet {
-		return false
-	}
-	d.quiet = d.now + quietTicks
-	return true
+	d.writes = append(d.writes, write{d.now, synced})
 }
 
 func (d *diskWatch) forgetEnded() {
-	ended := d.ended.Load()
-	d.began = slices.Delete(d.began, 0, int(ended-d.seen))
-	d.seen = ended
+	n := int(d.ended.Load() - d.seen)
+	if oldest := slices.IndexFunc(d.writes[:n], func(w write) bool { return w.synced }); oldest >= 0 {
+		d.last = lagAt{d.now - d.writes[oldest].began, d.now}
+	}
+	d.writes, d.seen = slices.Delete(d.writes, 0, n), d.seen+uint64(n)
 }
 
 // outstanding is how many writes have not ended.
-func (d *diskWatch) outstanding() int { return len(d.began) - int(d.ended.Load()-d.seen) }
+func (d *diskWatch) outstanding() int { return len(d.writes) - int(d.ended.Load()-d.seen) }
+
+// age is that of the oldest write that has not ended.
+func (d *diskWatch) age() uint64 {
+	if len(d.writes) == 0 {
+		return 0
+	}
+	return d.now - d.writes[0].began
+}
+
+func (d *diskWatch) stalls() bool { return d.age() >= stallTicks }
+func (d *diskWatch) hangs() bool  { return d.age() >= hangTicks }
+
+// lag is how long a write takes now.
+func (d *diskWatch) lag() uint64 {
+	if d.now > d.last.at+lagTicks {
+		return d.age()
+	}
+	return max(d.age(), d.last.lag)
+}
+
+// reported is the lag that others are told. One quick write of a slow disk does not bring the lead back.
+func (d *diskWatch) reported() uint64 { return max(d.lag(), d.slow) }
+
+// hear notes the lag that another node has reported. Versions that report none count as quick.
+func (d *diskWatch) hear(node, lag uint64) { d.peers[node] = lagAt{min(lag, math.MaxUint32), d.now} }
+
+// tick lets time pass.
+func (d *diskWatch) tick(now uint64) {
+	d.forgetEnded()
+	d.now = now
+	lag, behind := d.lag(), false
+	for node, peer := range d.peers {
+		if now > peer.at+electionTicks {
+			delete(d.peers, node)
+		} else if muchSlower(lag, peer.lag) {
+			behind = true
+		}
+	}
+	if !behind {
+		if d.strikes = max(d.strikes-1, 0); d.strikes == 0 {
+			d.slow = 0
+		}
+	} else if d.strikes = min(d.strikes+1, slowTicks); d.strikes == slowTicks || d.slow > 0 {
+		d.slow = lag
+	}
+}
+
+// unfit tells whether members with much quicker disks should lead.
+func (d *diskWatch) unfit() bool { return d.stalls() || d.slow > 0 }
+
+// warning is what the log is to say of the disk now, if anything.
+func (d *diskWatch) warning() string {
+	if !d.unfit() || d.now < d.quiet {
+		return ""
+	}
+	d.quiet = d.now + quietTicks
+	if d.stalls() {
+		return "the disk has not finished a write for half a second"
+	}
+	return "the disk has been much slower than another node's for ten seconds"
+}
+
+// yieldToQuicker has a leader whose disk is unfit hand over to a member that is up to date, if that and most others have much quicker ones.
+func (m *member) yieldToQuicker() {
+	disk := &m.worker.disk
+	if !disk.unfit() {
+		return
+	}
+	quicker := slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool {
+		peer, known := disk.peers[id]
+		return !known || !muchSlower(disk.lag(), peer.lag)
+	})
+	if len(quicker) > len(m.log.conf.Voters)/2 {
+		known := m.progress()
+		m.yield(slices.DeleteFunc(quicker, func(id uint64) bool { return known[id].Match < m.log.hard.Commit }))
+	}
+}

@@ -17,6 +17,7 @@ type Peer struct {
 	Behind bool
 	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
 	Starting bool
+	Slow     bool // its disk is much slower than the leader's
 }
 
 // Status is how a group stands, seen from here. Who leads and who is a member is as of now; the rest is at most a second old.
@@ -77,11 +78,12 @@ func (m *member) look() {
 		s.Silent = m.silent(b.Lead)
 	}
 	if m.leading && !m.log.alone(m.host.Node) {
+		disk := &m.worker.disk
 		for id, pr := range m.progress() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
-					Starting: !m.serves[id], Behind: m.needsKept(&pr),
+					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: muchSlower(disk.peers[id].lag, disk.lag()),
 				})
 			}
 		}

@@ -82,7 +82,7 @@ func TestWhatAWorkerRemembersIsBounded(t *testing.T) {
 		m.wait(i + 1)
 	}
 	n.stop()
-	if writes, recent := len(n.host.workers[0].disk.began), len(m.log.(*member).log.recent); writes > 10 || recent > recentEntries {
+	if writes, recent := len(n.host.workers[0].disk.writes), len(m.log.(*member).log.recent); writes > 10 || recent > recentEntries {
 		t.Errorf("it remembers %d writes and %d entries", writes, recent)
 	}
 }

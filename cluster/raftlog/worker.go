@@ -42,7 +42,7 @@ type step struct {
 }
 
 func newWorker(h *Host) *worker {
-	return &worker{host: h, wake: make(chan struct{}, 1), members: map[uint64]*member{}}
+	return &worker{host: h, wake: make(chan struct{}, 1), members: map[uint64]*member{}, disk: diskWatch{peers: map[uint64]lagAt{}}}
 }
 
 func (w *worker) signal() {
@@ -255,7 +255,7 @@ func (w *worker) commit(r *round) {
 		w.disk.ended.Add(1)
 		w.host.nudge()
 	}
-	w.disk.begin()
+	w.disk.begin(r.synced)
 	if r.synced {
 		w.host.Store.Commit(r.batch, done)
 		return
