@@ -91,7 +91,7 @@ func idle(b *testing.B, groups int) {
 	b.ResetTimer()
 	for b.Loop() {
 		for _, h := range hosts {
-			h.workers[0].tick()
+			h.workers[0].tick(1)
 		}
 		settle()
 	}

@@ -23,6 +23,9 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	if raft.IsLocalMsgTarget(from) {
 		return true
 	}
+	if m.ignoresStandIn(message) {
+		return false
+	}
 	if from != m.host.Node {
 		m.heard[from] = m.worker.ticks
 	}

@@ -124,10 +124,11 @@ func (h *Host) Lost(node uint64) {
 	}
 }
 
-// tick lets a tick pass for all members that are not alone.
-func (w *worker) tick() {
+// tick lets a tick pass for all members that are not alone, and for the disk as many as have passed.
+func (w *worker) tick(passed uint64) {
 	w.ticks++
-	w.disk.tick(w.ticks)
+	w.disk.tick(passed)
+	w.standIn.lag.Store(w.disk.reported())
 	if warning := w.disk.warning(); warning != "" {
 		w.host.Logger.Warn().Msg(warning + ": this node leaves the lead of its groups to others, if most have much quicker disks")
 	}
@@ -178,8 +179,7 @@ func (m *member) tick() {
 	}
 }
 
-// drive ticks until the host is closed. Ticks that a worker is too busy for are not made up for: it would think that all
-// others were silent.
+// drive ticks until the host is closed.
 func (h *Host) drive() {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
@@ -187,12 +187,7 @@ func (h *Host) drive() {
 		select {
 		case <-ticker.C:
 			for _, w := range h.workers {
-				if w.ticking.CompareAndSwap(false, true) {
-					w.call(func() {
-						w.ticking.Store(false)
-						w.tick()
-					})
-				}
+				w.offerTick()
 			}
 		case <-h.closed:
 			return

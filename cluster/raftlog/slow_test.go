@@ -153,3 +153,12 @@ func TestASlowLeaderStaysWhenTheGroupNeedsItsDisk(t *testing.T) {
 	s.takes[1] = 2 * stallTicks
 	s.wantSteady(2*slowTicks, 1)
 }
+
+// TestOneSlowWriteCostsNoLeader, though it is the last for long.
+func TestOneSlowWriteCostsNoLeader(t *testing.T) {
+	s := withSlowDisks(t, map[uint64]int{1: stallTicks - 2}, false)
+	s.pass(1)
+	must(t, errors.Join(s.run(stallTicks-3), s.stage.actors[1].unhang(), s.run(2*slowTicks)))
+	clear(s.takes)
+	s.wantSteady(electionTicks, 1)
+}

@@ -100,6 +100,7 @@ type actor struct {
 	tasks   []task
 	timers  []func()
 	lags    bool // its machine applies nothing
+	held    bool // its worker does nothing
 	hang    *hang
 }
 
@@ -213,7 +214,7 @@ func (s *stage) settle() error {
 
 // pass lets a node's worker and applier look into their inboxes once.
 func (a *actor) pass() bool {
-	if a.host == nil {
+	if a.host == nil || a.held {
 		return false
 	}
 	w := a.host.workers[0]
@@ -285,7 +286,7 @@ func (s *stage) quiet() bool {
 	}
 	s.mu.Unlock()
 	for _, a := range s.actors {
-		parked = parked && (a.host == nil || a.quiet())
+		parked = parked && (a.host == nil || a.held || a.quiet())
 	}
 	return parked
 }
@@ -397,7 +398,7 @@ func (a *actor) tick() error {
 		f()
 	}
 	for _, w := range a.host.workers {
-		w.tick()
+		w.offerTick()
 	}
 	return a.stage.settle()
 }

@@ -33,9 +33,10 @@ type diskWatch struct {
 	writes  []write       // that have not ended as far as was seen
 	now     uint64
 	last    lagAt            // of the newest write that has ended
+	worst   lagAt            // of the slowest of late
 	peers   map[uint64]lagAt // by node, as they said last
 	strikes int              // for how long the disk was much slower than another, less the time for which it was not
-	slow    uint64           // its lag when it last was, as long as it counts as slow; else 0
+	slow    bool             // since that reached slowTicks, and until it is 0
 	quiet   uint64           // until when the log is not told again
 }
 
@@ -48,6 +49,14 @@ type write struct {
 // lagAt is a lag, and when it was learned.
 type lagAt struct{ lag, at uint64 }
 
+// by gives the lag as long as it says something.
+func (l lagAt) by(now uint64) uint64 {
+	if now > l.at+lagTicks {
+		return 0
+	}
+	return l.lag
+}
+
 // begin notes a write.
 func (d *diskWatch) begin(synced bool) {
 	d.forgetEnded() // on a broker that is alone nothing ticks
@@ -57,7 +66,9 @@ func (d *diskWatch) begin(synced bool) {
 func (d *diskWatch) forgetEnded() {
 	n := int(d.ended.Load() - d.seen)
 	if oldest := slices.IndexFunc(d.writes[:n], func(w write) bool { return w.synced }); oldest >= 0 {
-		d.last = lagAt{d.now - d.writes[oldest].began, d.now}
+		if d.last = (lagAt{d.now - d.writes[oldest].began, d.now}); d.last.lag >= d.worst.by(d.now) {
+			d.worst = d.last
+		}
 	}
 	d.writes, d.seen = slices.Delete(d.writes, 0, n), d.seen+uint64(n)
 }
@@ -77,42 +88,37 @@ func (d *diskWatch) stalls() bool { return d.age() >= stallTicks }
 func (d *diskWatch) hangs() bool  { return d.age() >= hangTicks }
 
 // lag is how long a write takes now.
-func (d *diskWatch) lag() uint64 {
-	if d.now > d.last.at+lagTicks {
-		return d.age()
-	}
-	return max(d.age(), d.last.lag)
-}
+func (d *diskWatch) lag() uint64 { return max(d.age(), d.last.by(d.now)) }
 
-// reported is the lag that others are told. One quick write of a slow disk does not bring the lead back.
-func (d *diskWatch) reported() uint64 { return max(d.lag(), d.slow) }
+// reported is the lag that others are told: the worst of late. Saturated disks stall in turns, and none is the better one for being quick just now.
+func (d *diskWatch) reported() uint64 { return max(d.lag(), d.worst.by(d.now)) }
 
 // hear notes the lag that another node has reported. Versions that report none count as quick.
 func (d *diskWatch) hear(node, lag uint64) { d.peers[node] = lagAt{min(lag, math.MaxUint32), d.now} }
 
-// tick lets time pass.
-func (d *diskWatch) tick(now uint64) {
+// tick lets so many ticks pass. A write that has held the worker up ends in the last of them.
+func (d *diskWatch) tick(passed uint64) {
+	d.now += passed - 1
 	d.forgetEnded()
-	d.now = now
+	d.now++
 	lag, behind := d.lag(), false
 	for node, peer := range d.peers {
-		if now > peer.at+electionTicks {
+		if d.now > peer.at+electionTicks {
 			delete(d.peers, node)
 		} else if muchSlower(lag, peer.lag) {
 			behind = true
 		}
 	}
 	if !behind {
-		if d.strikes = max(d.strikes-1, 0); d.strikes == 0 {
-			d.slow = 0
-		}
-	} else if d.strikes = min(d.strikes+1, slowTicks); d.strikes == slowTicks || d.slow > 0 {
-		d.slow = lag
+		d.strikes = max(d.strikes-1, 0)
+	} else if len(d.writes) > 0 || d.now <= d.last.at+electionTicks { // one slow write before a pause does not make a slow disk
+		d.strikes = min(d.strikes+1, slowTicks)
 	}
+	d.slow = d.strikes == slowTicks || d.slow && d.strikes > 0
 }
 
 // unfit tells whether members with much quicker disks should lead.
-func (d *diskWatch) unfit() bool { return d.stalls() || d.slow > 0 }
+func (d *diskWatch) unfit() bool { return d.stalls() || d.slow }
 
 // warning is what the log is to say of the disk now, if anything.
 func (d *diskWatch) warning() string {

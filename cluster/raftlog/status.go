@@ -83,7 +83,7 @@ func (m *member) look() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
-					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: muchSlower(disk.peers[id].lag, disk.lag()),
+					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: muchSlower(disk.peers[id].lag, disk.reported()),
 				})
 			}
 		}

@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
@@ -22,7 +21,7 @@ type worker struct {
 
 	ticks   uint64 // so many have passed
 	intake  intake
-	ticking atomic.Bool // one waits in the inbox
+	standIn standIn
 	disk    diskWatch
 	started bool // see starting
 
