@@ -429,6 +429,7 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 	}{
 		{"all is well", []raftlog.Peer{near, {Node: 3, State: "StateReplicate"}}, true},
 		{"it gives up its copy", []raftlog.Peer{{Node: 2, State: "StateReplicate", Leaves: true}}, false},
+		{"its disk is slow", []raftlog.Peer{{Node: 2, State: "StateReplicate", Slow: true}}, false},
 		{"it lacks too much", []raftlog.Peer{{Node: 2, State: "StateProbe"}}, false},
 		{"another is being filled", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot"}}, false},
 		{"another lacks what only this leader has", []raftlog.Peer{near, {Node: 3, State: "StateReplicate", Behind: true}}, false},

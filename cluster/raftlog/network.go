@@ -183,14 +183,23 @@ func (m *member) tick() {
 func (h *Host) drive() {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
-	for {
+	for before := time.Now(); ; before = time.Now() {
 		select {
 		case <-ticker.C:
-			for _, w := range h.workers {
-				w.offerTick()
-			}
+			h.offerTicks(time.Since(before))
 		case <-h.closed:
 			return
 		}
+	}
+}
+
+// offerTicks has all workers tick, so long after the last time. A process that was frozen counts like a disk that has stalled: if it does so again
+// and again, and were given the lead back in between, each time would cost an election.
+func (h *Host) offerTicks(after time.Duration) {
+	for _, w := range h.workers {
+		if after >= stallTicks*tickEvery {
+			w.call(func() { w.disk.remember(stallTicks) })
+		}
+		w.offerTick()
 	}
 }

@@ -7,7 +7,7 @@ import "go.etcd.io/raft/v3"
 // with every election that gives no leader, because it does not know how slow the others are.
 const (
 	hastyElections = 1 + retriesMax // so many fail before that counts
-	doublingsMax   = 4
+	doublingsMax   = 4              // of the time that it takes
 )
 
 // patience is a member's clock for elections.
@@ -26,7 +26,8 @@ func (m *member) electionTick() bool {
 		p.elections++
 	}
 	p.term = now.GetTerm()
-	if p.waited++; p.waited < max(m.worker.disk.lag()/2, 1<<min(max(p.elections-hastyElections, 0), doublingsMax)) {
+	backoff := uint64(1) << min(max(p.elections-hastyElections, 0), doublingsMax)
+	if p.waited++; p.waited < max(backoff, min(m.worker.disk.lag()/2, 1<<doublingsMax)) {
 		m.forgetSilentLeader()
 		return false
 	}

@@ -224,8 +224,8 @@ func (s *simulation) fault() error {
 			}
 			continue
 		}
-		if s.lag[id]--; a.lags && s.lag[id] <= 0 {
-			a.lags = false
+		if s.lag[id]--; (a.lags || a.held) && s.lag[id] <= 0 {
+			a.lags, a.held = false, false
 			if err := s.settle(); err != nil {
 				return err
 			}
@@ -265,9 +265,11 @@ func (s *simulation) fault() error {
 	case s.chance(15) && a.host != nil:
 		a.hang.set(true)
 		s.hung[a.id] = 1 + s.random.IntN(30)
-	case s.chance(25) && a.host != nil:
-		a.lags = true
+	case s.chance(40) && a.host != nil:
+		a.held = s.chance(400)
+		a.lags = !a.held
 		s.lag[a.id] = 1 + s.random.IntN(20)
+		return s.settle()
 	case s.chance(10):
 		return s.lost(a.id)
 	case s.chance(10) && a.host != nil:
@@ -394,7 +396,7 @@ func (s *simulation) heal() error {
 				return err
 			}
 		}
-		a.lags = false
+		a.lags, a.held = false, false
 		if err := a.unhang(); err != nil {
 			return err
 		}

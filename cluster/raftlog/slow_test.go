@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/store/oplog"
 )
@@ -69,6 +70,12 @@ func (s *slowDisks) leader() *actor {
 	return nil
 }
 
+// isSlow tells what the leader says of a member.
+func (s *slowDisks) isSlow(node uint64) bool {
+	s.leader().member.look()
+	return slices.ContainsFunc(s.leader().host.Status()[0].Peers, func(p Peer) bool { return p.Node == node && p.Slow })
+}
+
 // wantSteady checks that one of the given members leads for a while, and that what it is given is applied.
 func (s *slowDisks) wantSteady(ticks int, among ...uint64) {
 	s.t.Helper()
@@ -129,17 +136,13 @@ func TestMembersWithSlowDisksElectALeader(t *testing.T) {
 func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
 	eachSlowness(t, func(t *testing.T, takes int, busy bool) {
 		s := withSlowDisks(t, map[uint64]int{1: takes + 1}, busy)
-		isSlow := func() bool {
-			s.leader().member.look()
-			return slices.ContainsFunc(s.leader().host.Status()[0].Peers, func(p Peer) bool { return p.Node == 1 && p.Slow })
-		}
 		s.pass(slowTicks + 10*takes)
 		s.wantSteady(4*takes, 2, 3)
 		clear(s.takes)
-		if s.pass(electionTicks); !isSlow() {
+		if s.pass(electionTicks); !s.isSlow(1) {
 			t.Error("it counts as quick at once")
 		}
-		if s.pass(slowTicks); isSlow() {
+		if s.pass(slowTicks); s.isSlow(1) {
 			t.Error("it counts as slow for good")
 		}
 	})
@@ -161,4 +164,16 @@ func TestOneSlowWriteCostsNoLeader(t *testing.T) {
 	must(t, errors.Join(s.run(stallTicks-3), s.stage.actors[1].unhang(), s.run(2*slowTicks)))
 	clear(s.takes)
 	s.wantSteady(electionTicks, 1)
+}
+
+// TestANodeThatWasFrozenCountsAsSlow for a while: it may freeze again.
+func TestANodeThatWasFrozenCountsAsSlow(t *testing.T) {
+	s := withSlowDisks(t, map[uint64]int{}, false)
+	s.stage.actors[2].host.offerTicks(time.Second)
+	if s.pass(electionTicks); !s.isSlow(2) || s.isSlow(3) {
+		t.Errorf("slow: 2 %v, 3 %v", s.isSlow(2), s.isSlow(3))
+	}
+	if s.pass(int(lagTicks)); s.isSlow(2) {
+		t.Error("it counts as slow for good")
+	}
 }

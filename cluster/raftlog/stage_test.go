@@ -158,7 +158,7 @@ func (a *actor) start() error {
 	a.host = newHost(o)
 	a.host.driven = a.stage.nudge
 	a.host.soon = func(_ time.Duration, f func()) { a.timers = append(a.timers, f) }
-	a.timers, a.lags = nil, false
+	a.timers, a.lags, a.held = nil, false, false
 	a.machine = newScribe(a.id, a.stage.told, a.stage.planted)
 	log, err := a.host.Open(theGroup, a.begins, a.machine)
 	if err != nil {
@@ -276,7 +276,7 @@ func (s *stage) quiet() bool {
 	}
 	s.mu.Lock()
 	for _, a := range s.actors {
-		if s.takes[a.id] > 0 && !a.holdsUp() {
+		if s.takes[a.id] > 0 && !a.held && !a.holdsUp() {
 			streams = append(streams, [2]uint64{})
 		}
 	}
@@ -397,9 +397,7 @@ func (a *actor) tick() error {
 	for _, f := range timers {
 		f()
 	}
-	for _, w := range a.host.workers {
-		w.offerTick()
-	}
+	a.host.offerTicks(tickEvery)
 	return a.stage.settle()
 }
 

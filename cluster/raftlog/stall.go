@@ -66,11 +66,17 @@ func (d *diskWatch) begin(synced bool) {
 func (d *diskWatch) forgetEnded() {
 	n := int(d.ended.Load() - d.seen)
 	if oldest := slices.IndexFunc(d.writes[:n], func(w write) bool { return w.synced }); oldest >= 0 {
-		if d.last = (lagAt{d.now - d.writes[oldest].began, d.now}); d.last.lag >= d.worst.by(d.now) {
-			d.worst = d.last
-		}
+		d.last = lagAt{d.now - d.writes[oldest].began, d.now}
+		d.remember(d.last.lag)
 	}
 	d.writes, d.seen = slices.Delete(d.writes, 0, n), d.seen+uint64(n)
+}
+
+// remember keeps a lag if it is the worst of late.
+func (d *diskWatch) remember(lag uint64) {
+	if lag >= d.worst.by(d.now) {
+		d.worst = lagAt{lag, d.now}
+	}
 }
 
 // outstanding is how many writes have not ended.

@@ -17,7 +17,7 @@ type Peer struct {
 	Behind bool
 	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
 	Starting bool
-	Slow     bool // its disk is much slower than the leader's
+	Slow     bool // of late its disk was much slower than the leader's, or it was frozen
 }
 
 // Status is how a group stands, seen from here. Who leads and who is a member is as of now; the rest is at most a second old.
