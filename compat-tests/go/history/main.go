@@ -143,23 +143,21 @@ func (w *world) end() {
 	for _, c := range w.courses {
 		c.ending.Store(true)
 	}
-	late := time.After(restTime)
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	for w.rest() > 0 {
-		select {
-		case <-again.C:
-			continue
-		case <-late:
+	least, since := w.rest(), time.Now()
+	for rest := least; rest > 0; rest = w.rest() {
+		if rest < least {
+			least, since = rest, time.Now()
+		} else if time.Since(since) > restTime {
 			w.cluster.dump() // to be looked at
+			break
 		}
-		break
+		time.Sleep(100 * time.Millisecond)
 	}
 	close(w.over)
 	w.clients.Wait()
 }
 
-// restTime is how long the consumers have to take what is left.
+// restTime is how long the consumers may get nothing of what is left. On a slow disk all of it takes longer, and is not lost.
 const restTime = 90 * time.Second
 
 // rest is how many messages are still to come.
