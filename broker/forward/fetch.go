@@ -118,9 +118,9 @@ func (f *Forwarder) askGroup() {
 	first := f.line[:min(len(f.line), fetchMax)]
 	err := f.group.Do(func(s *queue.Set) {
 		var list []batch
-		for i := 0; i < len(first) && left > 0; i++ {
-			r := &first[i]
-			b := f.collect(s, r.queue, r.from, min(r.most, left/2), r.again)
+		over := f.group.ReadRound()
+		for i := 0; i < len(first) && left > 0 && (i == 0 || !over()); i++ {
+			b := f.collect(s, &first[i], min(first[i].most, left/2), over)
 			list, left = append(list, b), left-b.bytes
 		}
 		f.tell(func() { f.letters = list })
@@ -144,21 +144,21 @@ func (f *Forwarder) sendAll(list []batch) {
 	f.line, f.asking = f.line[len(list):], false
 }
 
-// collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many. It
-// runs on the group's goroutine.
-func (f *Forwarder) collect(s *queue.Set, id queue.ID, from uint64, most int, again map[uint64]bool) batch {
-	b := batch{again: again}
-	b.from, _ = s.Origin(id)
-	b.from.ID = id
+// collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many, until the
+// round is over. It runs on the group's goroutine.
+func (f *Forwarder) collect(s *queue.Set, r *request, most int, over func() bool) batch {
+	b := batch{again: r.again}
+	b.from, _ = s.Origin(r.queue)
+	b.from.ID = r.queue
 	if b.lost = !f.group.Leading(); b.lost {
 		return b
 	}
-	s.Outbox(id, from, func(d queue.DeadLetter) bool {
+	s.Outbox(r.queue, r.from, func(d queue.DeadLetter) bool {
 		for ; d.Count > 0; d.Number, d.Count, d.Offset = d.Number+1, d.Count-1, d.Offset+d.Stride {
-			if again != nil && !again[d.Number] {
+			if r.again != nil && !r.again[d.Number] {
 				continue
 			}
-			if len(b.letters) == fetchMax || b.bytes > most {
+			if len(b.letters) == fetchMax || b.bytes > most || len(b.letters) > 0 && over() {
 				b.more = true
 				return false
 			}

@@ -21,6 +21,8 @@ const (
 	// fetchReads and fetchBytes bound a round of fetch.
 	fetchReads = 64
 	fetchBytes = 1 << 20
+	// readMs bounds a round of reads in time. Where they are not in the page cache, each may take milliseconds, and the whole group waits.
+	readMs = 3
 	// copyBelow: what is read is copied if it is shorter, so that it does not hold a whole entry in memory.
 	copyBelow = 64 << 10
 )
@@ -136,11 +138,18 @@ func (g *Group) fetchSoon() {
 	}
 }
 
+// ReadRound begins a round of reads on the goroutine that owns the machine. It gives what tells that the round has had its time.
+func (g *Group) ReadRound() (over func() bool) {
+	ends := g.log.Now() + readMs
+	return func() bool { return g.log.Now() >= ends }
+}
+
 // fetch reads for sessions that have room, and sends what it has read.
 func (g *Group) fetch() {
 	b := &g.backlog
 	b.fetching = false
-	for reads, size := 0, 0; len(b.lines) > 0 && reads < fetchReads && size < fetchBytes; reads++ {
+	over := g.ReadRound()
+	for reads, size := 0, 0; len(b.lines) > 0 && reads < fetchReads && size < fetchBytes && (reads == 0 || !over()); reads++ {
 		l := b.lines[0]
 		if l.of.parked || !g.outgo.welcome(l.of.to, g) {
 			l.of.parked = true

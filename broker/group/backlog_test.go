@@ -177,3 +177,30 @@ func TestAConsumerThatIsAlwaysBehind(t *testing.T) {
 		t.Errorf("%d octets and %d other effects are held for %d effects", data, others, behind)
 	}
 }
+
+// TestSlowReadsLeaveRoomForTheRestOfTheGroup: what comes during one is done before the next.
+func TestSlowReadsLeaveRoomForTheRestOfTheGroup(t *testing.T) {
+	const messages = 10
+	w := newWorld(t)
+	w.editor.Listen(func(c topology.Change) { w.group.Follow(c.Queues) })
+	q, other := w.declare("q").ID, w.declare("other").ID
+	for range messages {
+		w.publish(0, q, "m")
+		w.publish(0, other, "between")
+	}
+	waiting := 0
+	w.onMachine(func(*queue.Set) {
+		w.host.reading = func() {
+			if w.now.Add(readMs); waiting > 0 {
+				t.Errorf("%d tasks wait for a further read", waiting)
+			}
+			waiting++
+			_ = w.group.Do(func(*queue.Set) { waiting-- })
+		}
+	})
+	w.host.cold.Store(true)
+	w.attach(1, q, true)
+	for got := 0; got < messages; {
+		got += len(w.said())
+	}
+}

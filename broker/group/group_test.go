@@ -27,37 +27,39 @@ type host struct {
 	cold    atomic.Bool // what was written has left the memory
 	lost    atomic.Bool // and the disk
 	deposed atomic.Bool // another member leads, and this one does not know: nothing is committed
+	reading func()      // is called for each read from the disk; nil: nothing is
 }
 
 func (h *host) Open(group uint64, members []uint64, m oplog.Machine) (oplog.Log, error) {
 	h.machine = m
 	log, err := h.DirectHost.Open(group, members, m)
-	return &coldLog{Log: log, cold: &h.cold, lost: &h.lost, deposed: &h.deposed}, err
+	return &coldLog{log, h}, err
 }
 
 type coldLog struct {
 	oplog.Log
-	cold    *atomic.Bool
-	lost    *atomic.Bool
-	deposed *atomic.Bool
+	host *host
 }
 
 func (l *coldLog) Propose(b oplog.Batch) error {
-	if l.deposed.Load() {
+	if l.host.deposed.Load() {
 		return nil
 	}
 	return l.Log.Propose(b)
 }
 
 func (l *coldLog) Read(s oplog.Span) ([]byte, error) {
-	if l.lost.Load() {
+	if l.host.lost.Load() {
 		return nil, fmt.Errorf("%w: a test says so", oplog.ErrDamaged)
+	}
+	if l.host.reading != nil {
+		l.host.reading()
 	}
 	return l.Log.Read(s)
 }
 
 func (l *coldLog) Near(s oplog.Span) ([]byte, bool) {
-	if l.cold.Load() {
+	if l.host.cold.Load() {
 		return nil, false
 	}
 	return l.Log.Near(s)
