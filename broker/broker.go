@@ -64,6 +64,7 @@ type Broker struct {
 	drained    atomic.Bool                  // it is alone, and in maintenance mode
 	targets    atomic.Pointer[targets]      // nil: nobody has asked
 	operators  atomic.Pointer[http.Handler] // of other nodes
+	lateQueues atomic.Int64                 // that have ended, and are still in the metadata
 
 	mu        sync.Mutex // guards what follows
 	stopWatch context.CancelFunc

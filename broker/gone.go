@@ -19,9 +19,16 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	go func() {
 		err := b.editor.DeleteQueue(context.Background(), q.VHost, q.Name, q.ID, nil)
 		done()
-		if err != nil {
-			b.config.Logger.Error().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).Msg("a queue that ended is still in the metadata; its removal is tried again")
-			b.removeLate(q)
+		if err == nil {
+			return
+		}
+		if b.lateQueues.Add(1) == 1 { // thousands may end at once
+			b.config.Logger.Error().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).
+				Msg("a queue that ended is still in the metadata; its removal is tried again, as is that of others which end meanwhile")
+		}
+		b.removeLate(q)
+		if b.lateQueues.Add(-1) == 0 && b.running.Err() == nil {
+			b.config.Logger.Info().Msg("no queue that ended waits for its removal any more")
 		}
 	}()
 }

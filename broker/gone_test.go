@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"context"
+	"io"
 	"sync/atomic"
 	"testing"
 
@@ -31,9 +32,10 @@ func (s *awayStore) Commit(ctx context.Context, t meta.Txn, durable func(error))
 // come. It goes as soon as it can, unless somebody consumes from it again.
 func TestAnAutoDeleteQueueGoesThoughTheMetadataIsAway(t *testing.T) {
 	store := &awayStore{Memory: meta.NewMemory(nil, 0)}
+	var errorLines atomic.Int64
 	b := start(t, func(c *broker.Config) {
-		quiet := zerolog.Nop() // it says that the metadata is away
-		c.Meta, c.Logger = store, &quiet
+		logger := zerolog.New(io.Discard).Level(zerolog.ErrorLevel).Hook(zerolog.HookFunc(func(*zerolog.Event, zerolog.Level, string) { errorLines.Add(1) }))
+		c.Meta, c.Logger = store, &logger
 	})
 	cl := connect(t, b)
 	cl.channel(1)
@@ -73,6 +75,9 @@ func TestAnAutoDeleteQueueGoesThoughTheMetadataIsAway(t *testing.T) {
 	eventually(t, "the queue is gone", func() bool { return !there("left") })
 	if !there("consumed again") {
 		t.Error("a queue that is consumed from is gone")
+	}
+	if n := errorLines.Load(); n != 1 {
+		t.Errorf("one outage is %d errors in the log", n)
 	}
 }
 

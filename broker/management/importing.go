@@ -299,7 +299,8 @@ func (q *importing) importParameter(o api.Object, w []string) error {
 		return q.planPolicy(w[0], w[2], true, wish)
 	}
 	if check.Moves(w[1]) {
-		q.Logger.Warn().Str("vhost", w[0]).Str("component", w[1]).Str("name", w[2]).Msg("the definitions have a parameter that is kept and moves nothing: Warren has no shovels and no federation")
+		q.Logger.Warn().Str("vhost", check.Shortened(w[0])).Str("component", w[1]).Str("name", check.Shortened(w[2])).
+			Msg("the definitions have a parameter that is kept and moves nothing: Warren has no shovels and no federation")
 	}
 	_, err := q.setParameter(w[0], w[1], w[2], o["value"])
 	return err
