@@ -81,6 +81,7 @@ type member struct {
 	flight    int64 // bytes proposed that are not committed
 	closing   bool
 	following bool   // another member leads, or none
+	elected   uint64 // the last term in which it led; 0: none
 	untold    uint64 // the term in which it leads, and its machine does not know yet; 0: it knows
 	refuses   error  // why nothing is proposed any more
 	flaw      error  // damage that the group goes on with

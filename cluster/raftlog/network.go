@@ -105,6 +105,7 @@ func (h *Host) Receive(from uint64, data []byte) {
 		m := h.open[group]
 		h.mu.Unlock()
 		if m != nil && m.address() == at {
+			m.noticeSuccessor(message)
 			steps = append(steps, step{member: m, messages: []*raftpb.Message{message}})
 		}
 	}

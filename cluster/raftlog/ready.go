@@ -94,6 +94,7 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 		m.term, m.retry, m.patience = m.noteFollowed().HardState.GetTerm(), retry{}, patience{}
 		clear(m.serves)
 		m.mu.Lock()
+		m.elected = m.term
 		if m.following {
 			m.following, m.untold = false, m.term
 		}
@@ -111,6 +112,11 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 func (m *member) refuseProposals() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.dropProposals()
+}
+
+// dropProposals is refuseProposals with the lock held.
+func (m *member) dropProposals() {
 	m.following, m.untold = true, 0
 	m.waiting, m.due, m.flight = nil, false, 0
 }

@@ -19,6 +19,8 @@ const (
 	slowTicks = int(10 * time.Second / tickEvery)
 	// lagTicks is for how long the time that a write took says something about the disk.
 	lagTicks = uint64(10 * time.Second / tickEvery)
+	// halfTicks is after how long half of it does.
+	halfTicks = uint64(time.Second / tickEvery)
 	// quietTicks is how often the log hears of a disk that stalls or is slow, at most.
 	quietTicks = uint64(time.Minute / tickEvery)
 )
@@ -49,12 +51,12 @@ type write struct {
 // lagAt is a lag, and when it was learned.
 type lagAt struct{ lag, at uint64 }
 
-// by gives the lag as long as it says something.
+// by gives the lag as long as it says something. A long one fades to a stall's, or a disk that has hung would keep the next that does in the lead.
 func (l lagAt) by(now uint64) uint64 {
 	if now > l.at+lagTicks {
 		return 0
 	}
-	return l.lag
+	return max(l.lag>>((now-l.at)/halfTicks), min(l.lag, stallTicks))
 }
 
 // begin notes a write.

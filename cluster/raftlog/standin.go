@@ -54,6 +54,20 @@ func (w *worker) beatForMembers(lag uint64) {
 	out.send(h.Network)
 }
 
+// noticeSuccessor ends the lead of a member at a heartbeat of a later leader. Its worker would do the same when it gets to the message, and until
+// then the machine would answer from a state that is no longer the group's. It is safe beside the worker.
+func (m *member) noticeSuccessor(message *raftpb.Message) {
+	if message.GetType() != raftpb.MsgHeartbeat || message.GetReject() { // raft may never hear those of a stand-in
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.following && !m.closing && m.elected != 0 && m.elected < message.GetTerm() {
+		m.dropProposals()
+		m.applier.do(func() { m.applier.machine.Lead(false) })
+	}
+}
+
 // ignoresStandIn tells whether a message stands in for a leader that is held up for much longer than a write takes here. That counts as silence,
 // so a majority with quicker disks elects another.
 func (m *member) ignoresStandIn(message *raftpb.Message) bool {

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/warrenmq/warren/store/oplog"
@@ -57,4 +58,32 @@ func TestALeaderThatIsHeldUpIsReplacedOnlyByQuickerMembers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestALeaderThatIsHeldUpLearnsOfItsSuccessor, so that its machine no longer answers for the group. It can lead again.
+func TestALeaderThatIsHeldUpLearnsOfItsSuccessor(t *testing.T) {
+	p := ledByTheFirst(t)
+	a := p.stage.actors[1]
+	p.holdUp(3*electionTicks, 1)
+	a.member.applier.pass(&a.tasks)
+	if err := a.member.Propose(oplog.Batch{Data: []byte("x")}); a.machine.leading || !errors.Is(err, oplog.ErrNotLeading) {
+		t.Errorf("its machine leads: %v; a proposal: %v", a.machine.leading, err)
+	}
+	must(t, errors.Join(p.run(2), p.transfer(1), p.run(2), a.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: []byte("1 x")}), p.run(1)))
+	if !a.machine.leading || a.machine.state.Count != 1 {
+		t.Error(p.status())
+	}
+	must(t, p.stage.end())
+}
+
+// TestDisksThatHangInTurn cost seconds each, not as long as the one before has hung.
+func TestDisksThatHangInTurn(t *testing.T) {
+	p := ledByTheFirst(t)
+	p.stage.actors[3].hang.set(true)
+	must(t, errors.Join(p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: []byte("1 x")}), p.run(int(hangTicks))))
+	must(t, errors.Join(p.stage.actors[3].unhang(), p.run(4*electionTicks)))
+	if p.holdUp(7*electionTicks, 1); !p.stage.actors[2].machine.leading && !p.stage.actors[3].machine.leading {
+		t.Error(p.status())
+	}
+	must(t, p.stage.end())
 }
