@@ -88,6 +88,8 @@ type Config struct {
 	DataDir string
 	// Stuck tells of damage that keeps Log from giving space back, for the doctor. Default: there is none.
 	Stuck func() error
+	// Stalled tells for how long writes to Log have waited for the disk in vain, for the doctor and the health checks. Default: they never do.
+	Stalled func() time.Duration
 
 	// MaxConnections is how many connections there may be. Default 0: no limit.
 	MaxConnections int

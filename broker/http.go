@@ -25,7 +25,7 @@ func (b *Broker) makeHTTP() {
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
 			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.revisit, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.Listeners, Limits: b.limits,
-			Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
+			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
 				DataDir: c.DataDir, DefaultQueueType: c.DefaultQueueType, MaxConnections: c.MaxConnections, TargetNodes: c.TargetNodes,

@@ -68,6 +68,7 @@ type Store struct {
 	format    atomic.Uint32 // see Format
 	lives     lives
 	commits   atomic.Uint64 // that somebody waits for
+	stall     stallWatch
 	reclaimer *reclaimer
 	pacer     *pacer
 
@@ -192,6 +193,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 		}
 	}
 	s := &Store{dir: dir, lock: lock, say: o.Log, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
+	s.stall.opened, s.stall.now = o.now(), o.now
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
 	if err == nil && o.FS == vfs.Default {
 		d.lock, err = placeOf(o.FS.PathJoin(dir, lockFile))
@@ -254,6 +256,7 @@ func (s *Store) Commit(b *pebble.Batch, done func()) {
 		return // the process ends: nobody is told that it lasts
 	}
 	s.commits.Add(1)
+	s.stall.begin()
 	file, written := s.newest.Load(), b.Repr()
 	if err := s.DB.ApplyNoSyncWait(b, pebble.Sync); err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
@@ -310,6 +313,7 @@ func (s *Store) sync() {
 			continue
 		}
 		_ = c.batch.Close()
+		s.stall.end()
 		if c.done != nil {
 			c.done()
 		}

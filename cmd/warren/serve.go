@@ -269,7 +269,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 		return err
 	}
 	s.dir = dir
-	s.closeAll, config.Stuck = append(s.closeAll, s.store.Close), s.store.Stuck
+	s.closeAll, config.Stuck, config.Stalled = append(s.closeAll, s.store.Close), s.store.Stuck, s.store.Stalled
 	logs := raftlog.Options{
 		Node: config.Node, Store: s.store, Clock: config.Clock, Fatal: config.Fatal, Logger: s.journal.Area("ra"),
 	}

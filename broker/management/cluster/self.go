@@ -43,6 +43,8 @@ type Broker struct {
 	Damage func() map[uint64]error
 	// Stuck tells of damage that stays for as long as the data directory does. Nil: there is none.
 	Stuck func() error
+	// Stalled tells for how long writes have waited for the disk in vain. Nil: they never do.
+	Stalled func() time.Duration
 	// Dial opens an AMQP connection to the broker itself, on behalf of a peer.
 	Dial func(peer net.Addr) net.Conn
 	// Deposit puts messages into their queues, without routing them again, and tells which were refused.
@@ -125,6 +127,9 @@ type Self struct {
 func NewSelf(b Broker) *Self {
 	b.Upgrade = cmp.Or[format.Upgrade](b.Upgrade, format.Done{})
 	b.Nodes = cmp.Or(b.Nodes, Alone(b.Node, 1))
+	if b.Stalled == nil {
+		b.Stalled = func() time.Duration { return 0 }
+	}
 	s := &Self{Broker: b, answerers: map[string]answerer{}}
 	s.askEntry = NewQuestion(s, "entry", 0, s.entryHere)
 	return s

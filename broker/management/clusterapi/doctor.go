@@ -40,9 +40,10 @@ type condition struct {
 	Expiry   map[string]int64 `json:"expiry"`              // when certificates end, in milliseconds, by what they are for
 	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the authority of the certificate for other nodes ends
 	Damage   []string         `json:"damage"`
-	Closed   []string         `json:"closed,omitempty"` // encrypted vhosts, and why
-	Unfit    []string         `json:"unfit,omitempty"`  // open ones that the master key no longer fits, and why
-	Forged   uint64           `json:"forged,omitempty"` // messages that were not what was sealed
+	StallMs  int64            `json:"stall_ms,omitempty"` // for how long its disk has finished no write
+	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts, and why
+	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the master key no longer fits, and why
+	Forged   uint64           `json:"forged,omitempty"`   // messages that were not what was sealed
 	Alarms   []string         `json:"alarms"`
 	Low      []string         `json:"low"` // what is near an alarm
 	Full     bool             `json:"full"`
@@ -58,6 +59,8 @@ const (
 	clocksApart = time.Second          // how much clocks may differ
 	expiresSoon = 14 * 24 * time.Hour  // how long certificates should hold
 	caEndsSoon  = 180 * 24 * time.Hour // and their authority: a new one takes a stop of all nodes
+	diskStalls  = 2 * time.Second      // how long a write may take
+	diskHangs   = 10 * time.Second     // and from when on clients should go elsewhere
 	nearAlarm   = 1.2                  // how far from an alarm memory and disk should be, as a factor
 )
 
@@ -88,7 +91,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 		}
 	}
 	c.Forged = s.Keys.Refused()
-	c.Held = s.held()
+	c.Held, c.StallMs = s.held(), s.Stalled().Milliseconds()
 	c.TimeMs = time.Now().UnixMilli()
 	return c, nil
 }
@@ -261,6 +264,10 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	}
 	if n.Drained {
 		say(isWarning, "node "+n.Name+" is drained: it leads nothing and takes no clients", "rabbitmq-upgrade revive on it, when the work on it is done")
+	}
+	if stalled := time.Duration(c.StallMs) * time.Millisecond; stalled >= diskStalls {
+		say(isError, fmt.Sprintf("the disk of node %s has finished no write for %v", n.Name, stalled.Round(time.Second)),
+			"look at the disk, and at what else uses it; in a cluster, stop the node so that its clients go to others")
 	}
 	if c.Metadata != "" {
 		say(isError, "node "+n.Name+" does not reach etcd: "+c.Metadata, "messages go on, declarations do not: see that most members of etcd run and can be reached")

@@ -156,10 +156,13 @@ func (q *request) checkInService() (*api.Answer, error) {
 	return q.check(!drained, "node is in maintenance mode", nil)
 }
 
-// checkReady fails if the node would refuse one more connection.
+// checkReady fails if the node would refuse one more connection, or if its disk hangs.
 func (q *request) checkReady() (*api.Answer, error) {
 	if _, err := q.checkInService(); err != nil {
 		return nil, err
+	}
+	if stalled := q.Stalled(); stalled >= diskHangs {
+		return nil, failed(fmt.Sprintf("the disk has finished no write for %v", stalled.Round(time.Second)), nil)
 	}
 	return q.checkConnections()
 }
