@@ -12,7 +12,7 @@ import (
 // leader would be asked without end. Whoever begins to lead says so, and is asked at once.
 const (
 	answerTime      = 250 * time.Millisecond
-	answerDoublings = 5 // each time that it runs out: an answer takes an entry, which may be slow
+	answerDoublings = 7 // each time that it runs out: an answer takes an entry, which may wait many seconds for saturated disks
 	askPause        = 20 * time.Millisecond
 	askTurns        = 50            // and after so many of them, or once the breaker is open,
 	restPause       = 10 * askPause // a longer one

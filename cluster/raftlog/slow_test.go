@@ -105,7 +105,10 @@ func eachSlowness(t *testing.T, test func(t *testing.T, takes int, busy bool)) {
 // TestALeaderStaysWhenMostDisksAreSlow: nobody would do better.
 func TestALeaderStaysWhenMostDisksAreSlow(t *testing.T) {
 	eachSlowness(t, func(t *testing.T, takes int, busy bool) {
-		withSlowDisks(t, map[uint64]int{1: takes, 2: takes, 3: takes}, busy).wantSteady(2*slowTicks, 1)
+		all := withSlowDisks(t, map[uint64]int{1: takes, 2: takes, 3: takes}, busy)
+		if all.wantSteady(2*slowTicks, 1); all.isSlow(2) != (takes > stallTicks) {
+			t.Errorf("2 is slow: %v", all.isSlow(2))
+		}
 		withSlowDisks(t, map[uint64]int{1: takes, 2: takes}, busy).wantSteady(2*slowTicks, 1)
 	})
 }

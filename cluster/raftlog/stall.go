@@ -128,6 +128,11 @@ func (d *diskWatch) tick(passed uint64) {
 // unfit tells whether members with much quicker disks should lead.
 func (d *diskWatch) unfit() bool { return d.stalls() || d.slow }
 
+// slowPeer tells whether it is a bad time to give another node a lead. Where writes stall, a change takes many seconds, also if they do everywhere.
+func (d *diskWatch) slowPeer(node uint64) bool {
+	return d.peers[node].lag >= stallTicks || muchSlower(d.peers[node].lag, d.reported())
+}
+
 // warning is what the log is to say of the disk now, if anything.
 func (d *diskWatch) warning() string {
 	if !d.unfit() || d.now < d.quiet {

@@ -17,7 +17,7 @@ type Peer struct {
 	Behind bool
 	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
 	Starting bool
-	Slow     bool // of late its disk was much slower than the leader's, or it was frozen
+	Slow     bool // of late it was frozen, or its disk has stalled or was much slower than the leader's
 }
 
 // Status is how a group stands, seen from here. Who leads and who is a member is as of now; the rest is at most a second old.
@@ -83,7 +83,7 @@ func (m *member) look() {
 			if id != m.host.Node {
 				s.Peers = append(s.Peers, Peer{
 					Node: id, Learner: pr.IsLearner, Match: pr.Match, State: pr.State.String(), Silent: m.silent(id), Leaves: m.leaves[id] > m.worker.ticks,
-					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: muchSlower(disk.peers[id].lag, disk.reported()),
+					Starting: !m.serves[id], Behind: m.needsKept(&pr), Slow: disk.slowPeer(id),
 				})
 			}
 		}

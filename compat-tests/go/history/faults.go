@@ -34,6 +34,8 @@ var faults = []fault{
 	{name: "lost-directory", cluster: true, make: lostDirectory},
 	{name: "damaged-file", cluster: true, make: damagedFile},
 	{name: "full-disk", make: fullDisk},
+	{name: "hung-disk", make: hungDisk},
+	{name: "slow-disks", make: slowDisks},
 	{name: "old-directory", cluster: true, make: oldDirectory},
 	{name: "alarm", make: alarm},
 	{name: "backup", make: func(c *cluster, r *rand.Rand) error { return c.backup(r) }},

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+const syncs = "fsync,fdatasync"
+
+// slowDown has strace hold up some system calls of a node until end is called. Where it is missing, or may not attach to
+// the node, the disk stays as it is, and that is said.
+func (n *node) slowDown(calls string, by time.Duration) (end func()) {
+	n.mu.Lock()
+	strace := exec.Command("strace", "-q", "-f", "-o", "/dev/null", "-e", "trace="+calls,
+		"-e", fmt.Sprintf("inject=%s:delay_enter=%d", calls, by.Microseconds()), "-p", strconv.Itoa(n.cmd.Process.Pid))
+	n.mu.Unlock()
+	var said bytes.Buffer
+	strace.Stderr = &said
+	err := strace.Start()
+	return func() {
+		if err == nil {
+			_ = strace.Process.Signal(syscall.SIGTERM) // it may have ended with the node
+			if err = strace.Wait(); strace.ProcessState.ExitCode() <= 0 {
+				return
+			}
+		}
+		fmt.Printf("history: the disk of %s was not slowed down: %v %s\n", n.name, err, bytes.TrimSpace(said.Bytes()))
+	}
+}
+
+// hungDisk lets a disk finish no write for a while. Half of the time the node is killed then, and what has waited is never written.
+func hungDisk(c *cluster, r *rand.Rand) error {
+	n := c.one(r)
+	end := n.slowDown(syncs+",pwrite64", time.Minute)
+	time.Sleep(some(r, 12*time.Second))
+	if r.IntN(2) == 0 {
+		end()
+		return n.ready()
+	}
+	n.mu.Lock()
+	_ = n.cmd.Process.Kill() // it may have ended
+	n.mu.Unlock()
+	end()
+	n.signal(syscall.SIGKILL) // which waits for its end, and that for strace's
+	return c.back(n)
+}
+
+// slowDisks makes all disks slow at once. Clients are to be served before that is over.
+func slowDisks(c *cluster, r *rand.Rand) error {
+	for _, n := range c.nodes {
+		defer n.slowDown(syncs, 100*time.Millisecond+some(r, 700*time.Millisecond))()
+	}
+	time.Sleep(2*time.Second + some(r, 4*time.Second))
+	return c.served()
+}
