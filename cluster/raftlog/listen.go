@@ -58,7 +58,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 			return m.mayFill(from)
 		}
 	case raftpb.MsgHeartbeatResp:
-		m.worker.disk.hear(from, message.GetLogTerm())
+		m.worker.disk.hear(message)
 		if started := !message.GetReject(); started != m.serves[from] {
 			m.serves[from], m.changed = started, true
 		}
@@ -68,7 +68,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		}
 		m.nextBeat[from] = m.worker.ticks + 1
 	case raftpb.MsgHeartbeat:
-		m.worker.disk.hear(from, message.GetLogTerm())
+		m.worker.disk.hear(message)
 		if message.GetTerm() >= m.log.hard.Term {
 			m.time.hear(int64(message.GetRejectHint()))
 		}

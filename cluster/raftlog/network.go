@@ -129,7 +129,7 @@ func (h *Host) Lost(node uint64) {
 func (w *worker) tick(passed uint64) {
 	w.ticks++
 	w.disk.tick(passed)
-	w.standIn.lag.Store(w.disk.reported())
+	w.standIn.lag.Store(w.disk.report().recent)
 	if warning := w.disk.warning(); warning != "" {
 		w.host.Logger.Warn().Msg(warning + ": this node leaves the lead of its groups to others, if most have much quicker disks")
 	}

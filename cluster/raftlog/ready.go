@@ -48,8 +48,8 @@ func (m *member) ready(r *round) {
 
 // annotate adds to a heartbeat, or to the answer to one, what members tell each other in fields that raft does not look at there.
 func (m *member) annotate(beat *raftpb.Message) *raftpb.Message {
-	if lag := m.worker.disk.reported(); lag > 0 {
-		beat.LogTerm = new(lag)
+	if disk := m.worker.disk.report(); disk.worst > 0 {
+		beat.LogTerm, beat.Index = new(disk.recent), new(disk.worst)
 	}
 	if beat.GetType() == raftpb.MsgHeartbeat {
 		beat.RejectHint = new(uint64(m.time.now()))

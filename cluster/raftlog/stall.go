@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // A leader applies nothing before it is on its own disk, so a group is as slow as its leader's disk. Members tell each other the lag of their
@@ -17,10 +19,11 @@ const (
 	hangTicks = uint64(10 * time.Second / tickEvery)
 	// slowTicks is for how long a disk has to be much slower than another to count as slow, and as quick as the others to count so no more.
 	slowTicks = int(10 * time.Second / tickEvery)
-	// lagTicks is for how long the time that a write took says something about the disk.
+	// recentTicks is for how long a slow write keeps a member from replacing a leader. Saturated disks stall in turns, and none is the better
+	// one for being quick just now. It is short, or a disk that has hung would keep the next that does in the lead.
+	recentTicks = uint64(time.Second / tickEvery)
+	// lagTicks is for how long it keeps a member from being given a lead for balance.
 	lagTicks = uint64(10 * time.Second / tickEvery)
-	// halfTicks is after how long half of it does.
-	halfTicks = uint64(time.Second / tickEvery)
 	// quietTicks is how often the log hears of a disk that stalls or is slow, at most.
 	quietTicks = uint64(time.Minute / tickEvery)
 )
@@ -30,16 +33,16 @@ func muchSlower(lag, than uint64) bool { return lag+1 >= 4*max(than, 1) }
 
 // diskWatch knows how long writes take, here and on other nodes. All times are ticks. owner: worker, but for ended
 type diskWatch struct {
-	ended   atomic.Uint64 // writes
-	seen    uint64        // of these
-	writes  []write       // that have not ended as far as was seen
-	now     uint64
-	last    lagAt            // of the newest write that has ended
-	worst   lagAt            // of the slowest of late
-	peers   map[uint64]lagAt // by node, as they said last
-	strikes int              // for how long the disk was much slower than another, less the time for which it was not
-	slow    bool             // since that reached slowTicks, and until it is 0
-	quiet   uint64           // until when the log is not told again
+	ended         atomic.Uint64 // writes
+	seen          uint64        // of these
+	writes        []write       // that have not ended as far as was seen
+	now           uint64
+	last          lagAt                  // of the newest write that has ended
+	recent, worst lagAt                  // see report
+	peers         map[uint64]heardReport // by node, as they said last
+	strikes       int                    // for how long the disk was much slower than another, less the time for which it was not
+	slow          bool                   // since that reached slowTicks, and until it is 0
+	quiet         uint64                 // until when the log is not told again
 }
 
 // write is a round that waits for the disk.
@@ -51,12 +54,21 @@ type write struct {
 // lagAt is a lag, and when it was learned.
 type lagAt struct{ lag, at uint64 }
 
-// by gives the lag as long as it says something. A long one fades to a stall's, or a disk that has hung would keep the next that does in the lead.
-func (l lagAt) by(now uint64) uint64 {
-	if now > l.at+lagTicks {
+// within gives the lag if it is no older than so many ticks, else 0.
+func (l lagAt) within(ticks, now uint64) uint64 {
+	if now > l.at+ticks {
 		return 0
 	}
-	return max(l.lag>>((now-l.at)/halfTicks), min(l.lag, stallTicks))
+	return l.lag
+}
+
+// report is what a node says of its disk: the longest lag within recentTicks, and within lagTicks.
+type report struct{ recent, worst uint64 }
+
+// heardReport is a report, and when it came.
+type heardReport struct {
+	report
+	at uint64
 }
 
 // begin notes a write.
@@ -74,9 +86,12 @@ func (d *diskWatch) forgetEnded() {
 	d.writes, d.seen = slices.Delete(d.writes, 0, n), d.seen+uint64(n)
 }
 
-// remember keeps a lag if it is the worst of late.
+// remember keeps a lag if it is the longest of late.
 func (d *diskWatch) remember(lag uint64) {
-	if lag >= d.worst.by(d.now) {
+	if lag >= d.recent.within(recentTicks, d.now) {
+		d.recent = lagAt{lag, d.now}
+	}
+	if lag >= d.worst.within(lagTicks, d.now) {
 		d.worst = lagAt{lag, d.now}
 	}
 }
@@ -96,13 +111,19 @@ func (d *diskWatch) stalls() bool { return d.age() >= stallTicks }
 func (d *diskWatch) hangs() bool  { return d.age() >= hangTicks }
 
 // lag is how long a write takes now.
-func (d *diskWatch) lag() uint64 { return max(d.age(), d.last.by(d.now)) }
+func (d *diskWatch) lag() uint64 { return max(d.age(), d.last.within(lagTicks, d.now)) }
 
-// reported is the lag that others are told: the worst of late. Saturated disks stall in turns, and none is the better one for being quick just now.
-func (d *diskWatch) reported() uint64 { return max(d.lag(), d.worst.by(d.now)) }
+// report is what others are told.
+func (d *diskWatch) report() report {
+	recent := max(d.age(), d.recent.within(recentTicks, d.now))
+	return report{recent, max(recent, d.worst.within(lagTicks, d.now))}
+}
 
-// hear notes the lag that another node has reported. Versions that report none count as quick.
-func (d *diskWatch) hear(node, lag uint64) { d.peers[node] = lagAt{min(lag, math.MaxUint32), d.now} }
+// hear notes the report in a heartbeat, or in the answer to one: see member.annotate. Versions that send none count as quick.
+func (d *diskWatch) hear(beat *raftpb.Message) {
+	recent := min(beat.GetLogTerm(), math.MaxUint32)
+	d.peers[beat.GetFrom()] = heardReport{report{recent, max(recent, beat.GetIndex())}, d.now}
+}
 
 // tick lets so many ticks pass. A write that has held the worker up ends in the last of them.
 func (d *diskWatch) tick(passed uint64) {
@@ -113,7 +134,7 @@ func (d *diskWatch) tick(passed uint64) {
 	for node, peer := range d.peers {
 		if d.now > peer.at+electionTicks {
 			delete(d.peers, node)
-		} else if muchSlower(lag, peer.lag) {
+		} else if muchSlower(lag, peer.recent) {
 			behind = true
 		}
 	}
@@ -130,7 +151,7 @@ func (d *diskWatch) unfit() bool { return d.stalls() || d.slow }
 
 // slowPeer tells whether it is a bad time to give another node a lead. Where writes stall, a change takes many seconds, also if they do everywhere.
 func (d *diskWatch) slowPeer(node uint64) bool {
-	return d.peers[node].lag >= stallTicks || muchSlower(d.peers[node].lag, d.reported())
+	return d.peers[node].worst >= stallTicks || muchSlower(d.peers[node].worst, d.report().worst)
 }
 
 // warning is what the log is to say of the disk now, if anything.
@@ -153,7 +174,7 @@ func (m *member) yieldToQuicker() {
 	}
 	quicker := slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool {
 		peer, known := disk.peers[id]
-		return !known || !muchSlower(disk.lag(), peer.lag)
+		return !known || !muchSlower(disk.lag(), peer.recent)
 	})
 	if len(quicker) > len(m.log.conf.Voters)/2 {
 		known := m.progress()

@@ -76,13 +76,13 @@ func TestALeaderThatIsHeldUpLearnsOfItsSuccessor(t *testing.T) {
 	must(t, p.stage.end())
 }
 
-// TestDisksThatHangInTurn cost seconds each, not as long as the one before has hung.
+// TestDisksThatHangInTurn: one that has been quick again for a second counts as quick.
 func TestDisksThatHangInTurn(t *testing.T) {
 	p := ledByTheFirst(t)
 	p.stage.actors[3].hang.set(true)
 	must(t, errors.Join(p.stage.actors[1].propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: 1}, Data: []byte("1 x")}), p.run(int(hangTicks))))
-	must(t, errors.Join(p.stage.actors[3].unhang(), p.run(4*electionTicks)))
-	if p.holdUp(7*electionTicks, 1); !p.stage.actors[2].machine.leading && !p.stage.actors[3].machine.leading {
+	must(t, errors.Join(p.stage.actors[3].unhang(), p.run(int(recentTicks))))
+	if p.holdUp(2*electionTicks, 1); !p.stage.actors[2].machine.leading && !p.stage.actors[3].machine.leading {
 		t.Error(p.status())
 	}
 	must(t, p.stage.end())

@@ -41,7 +41,7 @@ type step struct {
 }
 
 func newWorker(h *Host) *worker {
-	return &worker{host: h, wake: make(chan struct{}, 1), members: map[uint64]*member{}, disk: diskWatch{peers: map[uint64]lagAt{}}}
+	return &worker{host: h, wake: make(chan struct{}, 1), members: map[uint64]*member{}, disk: diskWatch{peers: map[uint64]heardReport{}}}
 }
 
 func (w *worker) signal() {

@@ -24,7 +24,7 @@ func (n *node) slowDown(calls string, by time.Duration) (end func()) {
 	err := strace.Start()
 	return func() {
 		if err == nil {
-			_ = strace.Process.Signal(syscall.SIGTERM) // it may have ended with the node
+			_ = strace.Process.Kill() // it may have ended with the node. Asked more kindly, it may wait for a killed one for ever
 			if err = strace.Wait(); strace.ProcessState.ExitCode() <= 0 {
 				return
 			}
