@@ -22,6 +22,7 @@ type applier struct {
 	term     uint64
 	time     int64 // of the newest entry that was applied
 	progress progress
+	reads    readWatch
 	compaction
 	list    []oplog.Entry
 	batches []oplog.Batch

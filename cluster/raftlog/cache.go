@@ -104,7 +104,9 @@ func (a *applier) read(s oplog.Span) ([]byte, error) {
 		return data, nil
 	}
 	a.progress.coldReads.Add(1)
+	a.reads.mark()
 	b, err := a.entries.Bytes(s.Index)
+	a.reads.mark()
 	if err != nil {
 		a.member.damaged(err)
 		return nil, damage(err)

@@ -282,7 +282,9 @@ func (a *applier) packAll(round []entries.Segment) error {
 	left := make([]int64, len(round))
 	for i := range round {
 		var err error
-		if left[i], err = a.entries.PackTo(b, round[i].First, round[i].Last, live[i]); err != nil {
+		a.reads.mark()
+		left[i], err = a.entries.PackTo(b, round[i].First, round[i].Last, live[i])
+		if a.reads.mark(); err != nil {
 			return err
 		}
 	}

@@ -157,6 +157,7 @@ func (w *worker) tick(passed uint64) {
 
 // tick lets a tick pass.
 func (m *member) tick() {
+	m.applier.reads.tick()
 	switch {
 	case m.leading:
 		m.raft.Tick()
@@ -174,6 +175,7 @@ func (m *member) tick() {
 		m.yield(nil)
 	} else if m.leading {
 		m.yieldToQuicker()
+		m.yieldIfStuck()
 	}
 	if m.worker.ticks%viewTicks == 0 {
 		m.changed = true

@@ -15,7 +15,8 @@ type Peer struct {
 	Leaves  bool          // it gives up its copy, which is damaged
 	// Behind: it lacks entries that only the leader has kept. Another leader would have to send it everything.
 	Behind bool
-	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log. As a leader it would keep sessions waiting.
+	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log, or is stuck in a read. As a
+	// leader it would keep sessions waiting.
 	Starting bool
 	Slow     bool // of late it was frozen, or its disk has stalled or was much slower than the leader's
 }

@@ -1,0 +1,44 @@
+package raftlog
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// A disk may take writes and still hang on a read, or refuse it for long. The whole group then waits with its applier, though other members
+// have the same bytes. So a leader that is stuck in a read hands over, and is not given the lead again while it is.
+
+// stuckTicks is how long a read may take.
+const stuckTicks = uint64(2 * time.Second / tickEvery)
+
+// readWatch knows whether an applier is stuck in a read. owner: worker, but for marks
+type readWatch struct {
+	marks atomic.Uint64 // the applier adds one before each read, and one after it
+	seen  uint64
+	ticks uint64 // for which that read has lasted
+}
+
+func (r *readWatch) mark() { r.marks.Add(1) }
+
+func (r *readWatch) tick() {
+	marks := r.marks.Load()
+	if marks != r.seen || marks%2 == 0 {
+		r.seen, r.ticks = marks, 0
+	}
+	r.ticks++
+}
+
+func (r *readWatch) stuck() bool { return r.ticks > stuckTicks }
+
+// yieldIfStuck has a leader that is stuck in a read hand over to a member that is not.
+func (m *member) yieldIfStuck() {
+	reads := &m.applier.reads
+	if !reads.stuck() {
+		return
+	}
+	if reads.ticks == stuckTicks+1 {
+		m.logger.Warn().Msg("a read from the disk has taken two seconds: this node leaves the lead of the group to another that can take it")
+	}
+	m.yield(slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool { return !m.serves[id] }))
+}
