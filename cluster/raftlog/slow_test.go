@@ -85,7 +85,7 @@ func (s *slowDisks) wantSteady(ticks int, among ...uint64) {
 	}
 	term, applied := a.member.term, a.machine.state.Count
 	s.pass(ticks)
-	if s.leader() != a || a.member.term != term || int(a.machine.state.Count-applied) < ticks/2 {
+	if s.leader() != a || a.member.term != term || a.machine.state.Count-applied < ticks/2 {
 		s.t.Fatalf("%d led in term %d, with %d batches applied. %d ticks later:\n%s", a.id, term, applied, ticks, s.status())
 	}
 }
