@@ -15,10 +15,14 @@ const syncs = "fsync,fdatasync"
 // slowDown has strace hold up some system calls of a node until end is called. Where it is missing, or may not attach to
 // the node, the disk stays as it is, and that is said.
 func (n *node) slowDown(calls string, by time.Duration) (end func()) {
+	if !n.runs() { // its number may be another's by now
+		return func() {}
+	}
 	n.mu.Lock()
-	strace := exec.Command("strace", "-q", "-f", "-o", "/dev/null", "-e", "trace="+calls,
-		"-e", fmt.Sprintf("inject=%s:delay_enter=%d", calls, by.Microseconds()), "-p", strconv.Itoa(n.cmd.Process.Pid))
+	pid := strconv.Itoa(n.cmd.Process.Pid)
 	n.mu.Unlock()
+	inject := fmt.Sprintf("inject=%s:delay_enter=%d", calls, by.Microseconds())
+	strace := exec.Command("strace", "-q", "-f", "-o", "/dev/null", "-e", "trace="+calls, "-e", inject, "-p", pid) //nolint:gosec // a node that this program has started
 	var said bytes.Buffer
 	strace.Stderr = &said
 	err := strace.Start()
@@ -46,7 +50,7 @@ func hungDisk(c *cluster, r *rand.Rand) error {
 	_ = n.cmd.Process.Kill() // it may have ended
 	n.mu.Unlock()
 	end()
-	n.signal(syscall.SIGKILL) // which waits for its end, and that for strace's
+	n.signal(syscall.SIGKILL) // waits for its end, which is not told before strace has let go
 	return c.back(n)
 }
 
