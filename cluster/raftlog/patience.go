@@ -7,7 +7,7 @@ import "go.etcd.io/raft/v3"
 // with every election that gives no leader, because it does not know how slow the others are.
 const (
 	hastyElections = 1 + retriesMax // so many fail before that counts
-	doublingsMax   = 4              // of the time that it takes
+	doublingsMax   = 4              // the clock is never slower than by so many doublings
 )
 
 // patience is a member's clock for elections.
