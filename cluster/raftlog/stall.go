@@ -166,7 +166,7 @@ func (d *diskWatch) warning() string {
 	return "the disk has been much slower than another node's for ten seconds"
 }
 
-// yieldToQuicker has a leader whose disk is unfit hand over to a member that is up to date, if that and most others have much quicker ones.
+// yieldToQuicker has a leader whose disk is unfit hand over if a majority has much quicker ones. One of these has all that is committed.
 func (m *member) yieldToQuicker() {
 	disk := &m.worker.disk
 	if !disk.unfit() {
@@ -177,7 +177,6 @@ func (m *member) yieldToQuicker() {
 		return !known || !muchSlower(disk.lag(), peer.recent)
 	})
 	if len(quicker) > len(m.log.conf.Voters)/2 {
-		known := m.progress()
-		m.yield(slices.DeleteFunc(quicker, func(id uint64) bool { return known[id].Match < m.log.hard.Commit }))
+		m.yield(quicker)
 	}
 }
