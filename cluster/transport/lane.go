@@ -118,6 +118,12 @@ func (l *laneOut) set(open bool) {
 	l.arrived.Broadcast()
 }
 
+func (l *laneOut) isOpen() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.open
+}
+
 func (l *laneOut) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -32,8 +32,11 @@ type peer struct {
 	stop      context.CancelFunc
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
-	attempts  atomic.Int64  // to connect, since a lane was last opened
-	back      chan struct{} // one place: the peer has connected to this node
+	attempts  atomic.Int64           // to connect, since a lane was last opened
+	mute      atomic.Bool            // the last direct attempt has opened no lane, and was not refused
+	bypass    atomic.Pointer[bypass] // nil: the connection is direct
+	mended    atomic.Bool            // a bypass was ended on purpose
+	back      chan struct{}          // one place: the peer has connected to this node
 }
 
 // A lane rests for retryPause after a connection that failed, and longer after each further one, up to retryPauseMax.
@@ -53,6 +56,15 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 	for i := range p.lanes {
 		p.lanes[i].init(t.LaneBytes)
 	}
+	p.conn = t.client(address, p.dial)
+	return p
+}
+
+// connectTime is how long an attempt to connect may take, with its handshake.
+const connectTime = 2 * time.Second
+
+// client is a connection to an address, which is made when it is needed.
+func (t *Transport) client(address string, dial func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
 	secure := insecure.NewCredentials()
 	if t.TLS != nil {
 		secure = credentials.NewTLS(t.TLS)
@@ -60,29 +72,32 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(secure),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallSendMsgSize(receiveMax)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
-		grpc.WithContextDialer(p.dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
+		grpc.WithContextDialer(dial), grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: retryPause, Multiplier: 1, Jitter: 0.2, MaxDelay: retryPause},
-			MinConnectTimeout: 2 * time.Second,
+			MinConnectTimeout: connectTime,
 		}),
 	)
 	if err != nil {
 		bug("a client for %q: %v", address, err)
 	}
-	p.conn = conn
-	return p
+	return conn
 }
 
 // dial connects after a pause that grows with each failure and ends when the peer is back. gRPC's own pause is kept short instead of being reset:
 // ResetConnectBackoff reads a map without its lock.
-func (p *peer) dial(ctx context.Context, address string) (net.Conn, error) {
+func (p *peer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	failures := p.attempts.Add(1) - 1
 	select {
 	case <-time.After(min(time.Duration(failures)*retryPause, retryPauseMax-retryPause)):
 	case <-p.back:
 	case <-ctx.Done():
 	}
-	return p.transport.dial(ctx, address)
+	conn, err := p.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &heard{conn, p.transport.Silence}, nil
 }
 
 // hurry ends the pause before the next attempt to connect.
@@ -98,7 +113,7 @@ func (p *peer) close() {
 	for i := range p.lanes {
 		p.lanes[i].end()
 	}
-	_ = p.conn.Close()
+	p.transport.runs.Go(func() { _ = p.conn.Close() }) // it waits for a write that is stuck, and the caller holds up all who send
 }
 
 // Headers of every stream.
@@ -115,7 +130,7 @@ func (p *peer) run(lane Lane) {
 	for p.ctx.Err() == nil {
 		if err := p.send(lane); err != nil && p.ctx.Err() == nil {
 			level := zerolog.DebugLevel
-			if lane == Raft && said.news(err, time.Now()) {
+			if lane == Raft && !p.mended.Swap(false) && said.news(err, time.Now()) {
 				level = zerolog.WarnLevel
 			}
 			p.transport.Logger.WithLevel(level).Err(err).Uint64("peer", p.node).Str("address", p.address).Msg("there is no connection to a node")
@@ -179,6 +194,7 @@ func (p *peer) send(lane Lane) error {
 		return err
 	}
 	p.attempts.Store(0)
+	p.mute.Store(false)
 	out := &p.lanes[lane]
 	out.set(true)
 	p.transport.Handler.Found(p.node, lane)

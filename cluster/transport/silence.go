@@ -2,7 +2,9 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"time"
 
 	"google.golang.org/grpc"
@@ -24,12 +26,16 @@ type heard struct {
 	silence time.Duration
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It closes a silent connection itself: gRPC would first wait five seconds for a write that is stuck.
 func (h *heard) Read(p []byte) (int, error) {
 	if err := h.SetReadDeadline(time.Now().Add(h.silence)); err != nil {
 		return 0, err
 	}
-	return h.Conn.Read(p)
+	n, err := h.Conn.Read(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		_ = h.Close() // the error is the silence
+	}
+	return n, err
 }
 
 // dial connects to a peer.
@@ -43,7 +49,7 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 		return nil, err
 	}
 	eager(conn)
-	return &heard{conn, t.Silence}, nil
+	return conn, nil
 }
 
 // beat sends beats on a lane that a peer has opened, until ctx ends.

@@ -21,7 +21,29 @@ func (t *Transport) Through(ctx context.Context, node uint64, address string) (n
 	if err != nil {
 		return nil, err
 	}
-	living, cancel := context.WithCancel(metadata.AppendToOutgoingContext(p.ctx, headerAddress, address))
+	conn, err := p.tunnel(ctx, headerAddress, address)
+	if err != nil {
+		return nil, fmt.Errorf("through node %d to %s: %w", node, address, err)
+	}
+	return conn, nil
+}
+
+// tunnel is a connection that a peer carries.
+type tunnel struct {
+	net.Conn
+	ctx    context.Context // ends with it
+	cancel context.CancelFunc
+}
+
+// Close implements net.Conn. It also ends a stream that waits for the far end to read.
+func (t *tunnel) Close() error {
+	t.cancel()
+	return t.Conn.Close()
+}
+
+// tunnel has the peer connect to what a header says.
+func (p *peer) tunnel(ctx context.Context, header, to string) (*tunnel, error) {
+	living, cancel := context.WithCancel(metadata.AppendToOutgoingContext(p.ctx, header, to))
 	stop := context.AfterFunc(ctx, cancel)
 	stream, err := p.conn.NewStream(living, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Through")
 	if err == nil {
@@ -32,33 +54,37 @@ func (t *Transport) Through(ctx context.Context, node uint64, address string) (n
 	}
 	if err != nil {
 		cancel()
-		return nil, fmt.Errorf("through node %d to %s: %w", node, address, err)
+		return nil, err
 	}
 	ours, theirs := net.Pipe()
 	go func() {
 		defer cancel()
 		splice(stream, ours)
 	}()
-	return theirs, nil
+	return &tunnel{theirs, living, cancel}, nil
 }
 
-// serveThrough connects a peer to an address that Options.Connect knows.
+// serveThrough connects a peer to another, or to an address that Options.Connect knows.
 func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
 	if _, _, err := t.whose(stream); err != nil {
 		return err
 	}
-	headers, _ := metadata.FromIncomingContext(stream.Context())
-	address := headers.Get(headerAddress)
-	if t.Connect == nil || len(address) != 1 {
+	ctx := stream.Context()
+	connect, to := t.dialPeer, metadata.ValueFromIncomingContext(ctx, headerPeer)
+	if len(to) == 0 {
+		connect, to = t.Connect, metadata.ValueFromIncomingContext(ctx, headerAddress)
+	}
+	if connect == nil || len(to) != 1 {
 		return status.Error(codes.Unimplemented, "this node connects nobody")
 	}
-	conn, err := t.Connect(stream.Context(), address[0])
+	conn, err := connect(ctx, to[0])
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if err := stream.SendMsg([][]byte{}); err != nil {
 		return errors.Join(err, conn.Close())
 	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // a write to it may be waiting
 	splice(stream, conn)
 	return nil
 }

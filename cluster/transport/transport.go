@@ -6,7 +6,7 @@
 //     connection lives. When it breaks, Lost is called, and whoever needs an answer asks again once Found is called.
 //  3. Stream sends something long, such as a snapshot, beside the lanes.
 //
-// Each node dials every other: a connection carries messages one way, and beats the other.
+// Each node dials every other: a connection carries messages one way, and beats the other. Where a link fails, a third node carries the connection.
 package transport
 
 import (

@@ -1,0 +1,127 @@
+package transport
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The link between two nodes may fail while both reach a third. Neither loses a majority by that, so no leader moves, and each would be
+// without what the other leads. So the third carries their connection, whose TLS stays theirs, until the link works again.
+
+const (
+	// headerPeer says to which node a connection through another is to lead.
+	headerPeer = "warren-peer"
+	// bypassesMost is how many nodes are asked in one attempt to connect: all nodes ask again and again for one that is down.
+	bypassesMost = 3
+	// mendedAfter is how often in a row a peer has to answer directly, a beat apart, before a bypass ends: a link that flaps is not taken again.
+	mendedAfter = 4
+)
+
+// connect connects to the peer directly if it can. A peer that has just started must not be reached through a node that has found it
+// sooner, so a bypass comes first only if the direct attempt before has left no time for one.
+func (p *peer) connect(ctx context.Context) (net.Conn, error) {
+	p.bypass.Store(nil)
+	if p.mute.Swap(false) {
+		if conn := p.goRound(ctx); conn != nil {
+			return conn, nil
+		}
+	}
+	conn, err := p.transport.dial(ctx, p.address)
+	if err == nil || ctx.Err() != nil {
+		p.mute.Store(true) // until a lane opens
+	} else if round := p.goRound(ctx); round != nil {
+		return round, nil
+	}
+	return conn, err
+}
+
+// bypass is a connection to a peer through another node.
+type bypass struct {
+	*tunnel
+	through uint64
+}
+
+// goRound connects to the peer through another. It gives nil if none reaches it.
+func (p *peer) goRound(ctx context.Context) net.Conn {
+	t := p.transport
+	others := slices.DeleteFunc(t.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	for _, other := range others[:min(len(others), bypassesMost)] {
+		if conn, err := other.tunnel(ctx, headerPeer, strconv.FormatUint(p.node, 10)); err == nil {
+			t.Logger.Warn().Uint64("peer", p.node).Str("address", p.address).Uint64("through", other.node).Msg("a node is reached through another node")
+			p.bypass.Store(&bypass{conn, other.node})
+			go p.endWhenMended(conn)
+			return conn
+		}
+	}
+	return nil
+}
+
+func (t *Transport) allPeers() []*peer {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.peers))
+}
+
+// direct tells whether the peer is heard, and not through another.
+func (p *peer) direct() bool { return p.lanes[Raft].isOpen() && p.bypass.Load() == nil }
+
+// Bypassed gives the peers that are reached through another node, and that node.
+func (t *Transport) Bypassed() map[uint64]uint64 {
+	list := map[uint64]uint64{}
+	for _, p := range t.allPeers() {
+		if b := p.bypass.Load(); b != nil && p.lanes[Raft].isOpen() {
+			list[p.node] = b.through
+		}
+	}
+	return list
+}
+
+// dialPeer connects another node to a peer that this one hears.
+func (t *Transport) dialPeer(ctx context.Context, number string) (net.Conn, error) {
+	node, _ := strconv.ParseUint(number, 10, 64) // no peer has the number 0
+	p, err := t.peer(node)
+	if err != nil {
+		return nil, err
+	}
+	if !p.direct() {
+		return nil, ErrDropped
+	}
+	return t.dial(ctx, p.address)
+}
+
+// endWhenMended closes a bypass once the direct link works.
+func (p *peer) endWhenMended(conn *tunnel) {
+	every := time.NewTicker(p.transport.Silence / beats)
+	defer every.Stop()
+	for answers := 0; answers < mendedAfter; {
+		select {
+		case <-every.C:
+		case <-conn.ctx.Done():
+			return
+		}
+		if answers++; !p.answersDirectly(conn.ctx) {
+			answers = 0
+		}
+	}
+	p.transport.Logger.Info().Uint64("peer", p.node).Msg("a node is reached directly again")
+	p.mended.Store(true)
+	_ = conn.Close() // the lanes connect anew
+}
+
+// answersDirectly asks the peer for a method that there is not: a proxy before it may take connections that lead nowhere.
+func (p *peer) answersDirectly(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	conn := p.transport.client(p.address, p.transport.dial)
+	defer func() { _ = conn.Close() }()
+	return status.Code(conn.Invoke(ctx, "/"+service+"/None", [][]byte{}, new([]byte))) == codes.Unimplemented
+}
