@@ -47,9 +47,12 @@ type EmbedOptions struct {
 	Logger zerolog.Logger
 }
 
+// Endpoint is where clients reach the member.
+func (o *EmbedOptions) Endpoint() string { return cmp.Or(o.ClientAddress, o.ClientURL) }
+
 // advertised is where others reach the member.
 func (o *EmbedOptions) advertised() (client, peer string) {
-	return cmp.Or(o.ClientAddress, o.ClientURL), cmp.Or(o.PeerAddress, o.PeerURL)
+	return o.Endpoint(), cmp.Or(o.PeerAddress, o.PeerURL)
 }
 
 // ErrNotLost is returned for a member that can reach most of the others.

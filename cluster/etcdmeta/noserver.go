@@ -21,6 +21,12 @@ func Embed(context.Context, EmbedOptions) (*Embedded, error) {
 // Learner is never asked.
 func (*Embedded) Learner() (bool, uint64) { return false, 0 }
 
+// Follows is never asked.
+func (*Embedded) Follows(context.Context) error { return nil }
+
+// Others is never asked.
+func (*Embedded) Others() []string { return nil }
+
 func (*Embedded) decides() bool { return false }
 
 // Close does nothing.

@@ -198,6 +198,21 @@ func (e *Embedded) Learner() (bool, uint64) {
 	return e.server.Server.IsLearner(), uint64(e.server.Server.MemberID())
 }
 
+// Follows waits until the member has applied all that the leader has committed.
+func (e *Embedded) Follows(ctx context.Context) error {
+	return e.server.Server.LinearizableReadNotify(ctx)
+}
+
+// Others gives the URLs at which the other members with a vote serve clients.
+func (e *Embedded) Others() (list []string) {
+	for _, m := range e.server.Server.Cluster().Members() {
+		if !m.IsLearner && m.ID != e.server.Server.MemberID() {
+			list = append(list, m.ClientURLs...)
+		}
+	}
+	return list
+}
+
 // Close stops the member.
 func (e *Embedded) Close() {
 	e.stop()

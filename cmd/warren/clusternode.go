@@ -224,7 +224,7 @@ func etcdOptions(v *settings.Values, o *clustered.Options) error {
 			o.Grow = joined.Endpoints
 		}
 		if len(o.Endpoints) == 0 {
-			o.Endpoints = []string{cmp.Or(o.Embed.ClientAddress, o.Embed.ClientURL)}
+			o.Endpoints = []string{o.Embed.Endpoint()}
 		}
 	}
 	if len(o.Endpoints) == 0 {

@@ -32,6 +32,10 @@ type Cluster struct {
 	Reach func(context.Context) error
 	// Crowded tells that the store of the metadata is full, or soon will be; "" if it is not.
 	Crowded func(context.Context) string
+	// Bypassed gives the nodes that this one reaches only through another, and that other.
+	Bypassed func() map[uint64]uint64
+	// Standby gives the member of etcd that is used in place of this node's own; "" if none is.
+	Standby func() string
 	// Unreadable names the records of nodes and groups that cannot be read.
 	Unreadable func() []string
 	// Expiry is when the certificate for other nodes ends, and when the authority does that has signed it; zero for what is not known.

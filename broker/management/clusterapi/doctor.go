@@ -37,6 +37,8 @@ type condition struct {
 	Version  string           `json:"version"` // of Warren
 	Metadata string           `json:"metadata,omitempty"`
 	Crowded  string           `json:"crowded,omitempty"`
+	Bypassed []string         `json:"bypassed,omitempty"`  // nodes that it reaches only through another, and which
+	Standby  string           `json:"standby,omitempty"`   // the member of etcd that it uses in place of its own
 	Expiry   map[string]int64 `json:"expiry"`              // when certificates end, in milliseconds, by what they are for
 	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the authority of the certificate for other nodes ends
 	Damage   []string         `json:"damage"`
@@ -75,6 +77,7 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	}
 	if !s.Nodes.Single() {
 		c.noteExpiry(s.Nodes.Expiry())
+		c.Bypassed, c.Standby = s.bypassed(), s.Nodes.Standby()
 		ctx, cancel := context.WithTimeout(ctx, reachTime)
 		defer cancel()
 		if err := s.Nodes.Reach(ctx); err != nil {
@@ -104,6 +107,16 @@ func (c *condition) noteExpiry(own, authority time.Time) {
 	if !own.IsZero() && (authority.IsZero() || own.Before(authority)) {
 		c.Expiry["other nodes"] = own.UnixMilli()
 	}
+}
+
+// bypassed names the nodes that this one reaches only through another.
+func (s *API) bypassed() (list []string) {
+	names := s.Names()
+	for node, through := range s.Nodes.Bypassed() {
+		list = append(list, names(node)+" only through "+names(through))
+	}
+	slices.Sort(list)
+	return list
 }
 
 // held names the limits that hold clients back, and for how long they do.
@@ -306,7 +319,19 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 		say(isWarning, fmt.Sprintf("the clock of node %s is %d ms apart from the clock of the node that was asked", n.Name, c.apartMs),
 			"let both follow the same time server; messages do not suffer, timestamps and certificates do")
 	}
-	return append(list, expiring(n, c)...)
+	return slices.Concat(list, detours(n, c), expiring(n, c))
+}
+
+// detours says which faults a node gets round: clients do not notice them, until the next one.
+func detours(n cluster.Node, c *condition) []complaint {
+	list := api.Each(c.Bypassed, func(way string) complaint {
+		return complaint{isWarning, n.Name, "node " + n.Name + " reaches " + way, "look at the network and the firewalls between the two, before you stop any node"}
+	})
+	if c.Standby != "" {
+		list = append(list, complaint{isWarning, n.Name, "the member of etcd on node " + n.Name + " does not answer: the node uses " + c.Standby,
+			"look at its disk, and at the network to the other members, before you stop any node"})
+	}
+	return list
 }
 
 // remedies are what helps where something runs low.

@@ -212,6 +212,8 @@ func TestWhatTheDoctorSaysOfANode(t *testing.T) {
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["other nodes"] = in(48 * time.Hour) }), isWarning, "for other nodes ends at"},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Expiry["amqp/ssl"] = in(1000 * time.Hour) }), "", ""},
 		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Damage = []string{"0001.log at 7"} }), isError, "0001.log at 7"},
+		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Bypassed = []string{"b only through c"} }), isWarning, "a reaches b only through c"},
+		{cluster.Node{Name: "a", Alive: true}, change(func(c *condition) { c.Standby = "https://b:2379" }), isWarning, "uses https://b:2379"},
 	} {
 		list := complaintsOf(c.node, c.condition)
 		switch {

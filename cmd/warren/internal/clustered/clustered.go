@@ -11,7 +11,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"slices"
@@ -291,6 +290,7 @@ func (n *Node) control(ctx context.Context) error {
 	n.runs.Go(func() { n.current.run(running) })
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
+	n.runs.Go(func() { n.chooseMember(running) })
 	select {
 	case <-some:
 		return nil
@@ -418,76 +418,3 @@ func (n *Node) Close() (err error) {
 	n.undo = nil
 	return errors.Join(err, n.noteSetBack())
 }
-
-// handler gives what other nodes send to whom it is for.
-type handler struct{ *Node }
-
-// Receive implements transport.Handler.
-func (h handler) Receive(from uint64, lane transport.Lane, data []byte) {
-	switch lane {
-	case transport.Raft, transport.Pulse:
-		h.host.Receive(from, data)
-		return
-	case transport.Notes:
-		h.metadata.receive(from, data)
-		return
-	}
-	if b := h.broker.Load(); b != nil {
-		b.Receive(from, data)
-	}
-}
-
-// Found implements transport.Handler.
-func (h handler) Found(peer uint64, lane transport.Lane) {
-	if lane == transport.Notes {
-		h.current.soon()
-	}
-	if lane == transport.Calls {
-		h.living.reached(peer, true)
-	}
-	if b := h.broker.Load(); b != nil && lane == transport.Calls {
-		b.Found(peer)
-	}
-}
-
-// Lost implements transport.Handler.
-func (h handler) Lost(peer uint64, lane transport.Lane) {
-	if lane == transport.Raft {
-		h.host.Lost(peer)
-	}
-	if lane != transport.Calls {
-		return
-	}
-	if b := h.broker.Load(); b != nil {
-		b.Lost(peer)
-		h.metadata.ShutOut()
-	}
-	h.living.reached(peer, false)
-}
-
-// Stream implements transport.Handler.
-func (h handler) Stream(from uint64, r io.Reader) error { return h.host.ReceiveStream(from, r) }
-
-// raft is the transport as raftlog sees it.
-type raft struct{ *transport.Transport }
-
-// Send implements raftlog.Network. What is lost is sent again.
-func (r raft) Send(to uint64, data []byte, urgent bool) {
-	if !urgent || r.Transport.Send(to, transport.Pulse, data) != nil {
-		_ = r.Transport.Send(to, transport.Raft, data)
-	}
-}
-
-// lane is the transport as the broker sees it: one for what must come in order, one for questions.
-type lane struct {
-	*transport.Transport
-	number transport.Lane
-}
-
-// Send implements link.Peers.
-func (l lane) Send(node uint64, parts ...[]byte) error {
-	return l.Transport.Send(node, l.number, parts...)
-}
-
-// After implements peers.Queued.
-func (l lane) After(node uint64, then func()) { l.Transport.After(node, l.number, then) }

@@ -1,0 +1,100 @@
+package clustered
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/warrenmq/warren/cluster/etcdmeta"
+)
+
+// A node uses the member of etcd in its own process. That may be of no use while others are: it is cut off from etcd's leader, or its disk
+// hangs. Then the node uses another member, and so keeps its lease and can declare.
+
+const (
+	// memberTime is how often the own member is asked, and how long a member has to answer.
+	memberTime = time.Second
+	// recoveredAfter is how often in a row the own member has to answer before it is used again.
+	recoveredAfter = 5
+)
+
+// chooseMember keeps the node at a member of etcd that answers, until ctx ends.
+func (n *Node) chooseMember(ctx context.Context) {
+	if n.Embed == nil || !slices.Equal(n.Endpoints, []string{n.Embed.Endpoint()}) { // the settings choose
+		return
+	}
+	every := time.NewTicker(memberTime)
+	defer every.Stop()
+	for answers := 0; ; {
+		select {
+		case <-every.C:
+		case <-ctx.Done():
+			return
+		}
+		if answers++; !inTime(ctx, n.etcd.Follows) {
+			answers = 0
+		}
+		switch {
+		case answers == recoveredAfter:
+			n.useMember("")
+		case answers == 0 && (n.standby() == "" || !inTime(ctx, n.reach)):
+			if other := n.findMember(ctx); ctx.Err() == nil {
+				n.useMember(other)
+			}
+		}
+	}
+}
+
+func inTime(ctx context.Context, ask func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(ctx, memberTime)
+	defer cancel()
+	return ask(ctx) == nil
+}
+
+// findMember gives the URL of a member that answers while the own does not, or "". After an election all answer again.
+func (n *Node) findMember(ctx context.Context) string {
+	for _, url := range n.etcd.Others() {
+		if inTime(ctx, func(ctx context.Context) error { return n.reachAt(ctx, url) }) {
+			if inTime(ctx, n.etcd.Follows) {
+				return ""
+			}
+			return url
+		}
+	}
+	return ""
+}
+
+// reachAt is reach by one member.
+func (n *Node) reachAt(ctx context.Context, url string) error {
+	config := n.etcdConfig([]string{url})
+	config.Context = ctx
+	client, err := etcdmeta.Dial(config)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }()
+	_, err = client.Get(ctx, n.Prefix+"reach")
+	return err
+}
+
+// standby gives the URL of the member that is used in place of the own, or "".
+func (n *Node) standby() string {
+	if now := n.client.Endpoints(); len(now) == 1 && !slices.Equal(now, n.Endpoints) {
+		return now[0]
+	}
+	return ""
+}
+
+// useMember turns to the member at a URL; "" is the own.
+func (n *Node) useMember(url string) {
+	if url == n.standby() {
+		return
+	}
+	if url == "" {
+		url = n.Embed.Endpoint()
+		n.Logger.Info().Msg("the node uses its own member of etcd again")
+	} else {
+		n.Logger.Warn().Str("etcd", url).Msg("the node's own member of etcd does not answer: it uses another")
+	}
+	n.ways.Leave(func() { n.client.SetEndpoints(url) })
+}
