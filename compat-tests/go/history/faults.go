@@ -30,6 +30,7 @@ var faults = []fault{
 	{name: "etcd-tells-some", cluster: true, make: etcdTellsSome},
 	{name: "cut-from-etcd", cluster: true, make: cutFromEtcd},
 	{name: "hears-nobody", cluster: true, make: hearsNobody},
+	{name: "broken-link", cluster: true, make: brokenLink},
 	{name: "flapping", cluster: true, make: flapping},
 	{name: "lost-directory", cluster: true, make: lostDirectory},
 	{name: "damaged-file", cluster: true, make: damagedFile},
@@ -175,6 +176,18 @@ func hearsNobody(c *cluster, r *rand.Rand) error {
 	time.Sleep(some(r, 8*time.Second))
 	n.inbound.set(open)
 	return nil
+}
+
+// brokenLink parts two nodes that both reach the third. The link stays broken until all clients are served.
+func brokenLink(c *cluster, r *rand.Rand) error {
+	first := r.IntN(len(c.nodes))
+	a, b, how := c.nodes[first], c.nodes[(first+1)%len(c.nodes)], []way{held, cut}[r.IntN(2)]
+	a.inbound.setFor(how, b.owns)
+	b.inbound.setFor(how, a.owns)
+	defer a.inbound.set(open)
+	defer b.inbound.set(open)
+	time.Sleep(time.Second + some(r, 8*time.Second))
+	return c.served()
 }
 
 func flapping(c *cluster, r *rand.Rand) error {

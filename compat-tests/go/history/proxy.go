@@ -1,7 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"sync"
 )
 
@@ -21,8 +26,9 @@ type proxy struct {
 
 	mu    sync.Mutex // guards what follows
 	now   way
-	again *sync.Cond // with mu: it was changed
-	conns map[net.Conn]bool
+	whose func(net.Conn) bool // which of the connections that come are treated so; nil: all
+	again *sync.Cond          // with mu: it was changed
+	conns map[net.Conn]way    // that have come
 }
 
 func newProxy(target string) (*proxy, error) {
@@ -30,7 +36,7 @@ func newProxy(target string) (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &proxy{listener: l, target: target, conns: map[net.Conn]bool{}}
+	p := &proxy{listener: l, target: target, conns: map[net.Conn]way{}}
 	p.again = sync.NewCond(&p.mu)
 	go p.accept()
 	return p, nil
@@ -38,17 +44,27 @@ func newProxy(target string) (*proxy, error) {
 
 func (p *proxy) addr() string { return p.listener.Addr().String() }
 
-func (p *proxy) set(w way) {
+func (p *proxy) set(w way) { p.setFor(w, nil) }
+
+func (p *proxy) setFor(w way, whose func(net.Conn) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now = w
-	if w == cut {
-		for c := range p.conns {
-			_ = c.Close()
-		}
-		clear(p.conns)
+	p.now, p.whose = w, whose
+	for in := range p.conns {
+		p.treat(in)
 	}
 	p.again.Broadcast()
+}
+
+// treat decides on a connection.
+func (p *proxy) treat(in net.Conn) {
+	p.conns[in] = open
+	if p.whose == nil || p.whose(in) {
+		p.conns[in] = p.now
+	}
+	if p.conns[in] == cut {
+		_ = in.Close()
+	}
 }
 
 func (p *proxy) accept() {
@@ -58,36 +74,27 @@ func (p *proxy) accept() {
 			return
 		}
 		out, err := net.Dial("tcp", p.target)
-		if err != nil || !p.keep(in, out) {
+		if err != nil {
 			_ = in.Close()
-			if err == nil {
-				_ = out.Close()
-			}
 			continue
 		}
-		go p.carry(in, out)
-		go p.carry(out, in)
+		p.mu.Lock()
+		p.treat(in)
+		p.mu.Unlock()
+		go p.carry(in, in, out)
+		go p.carry(in, out, in)
 	}
 }
 
-// keep notes connections, unless there are to be none.
-func (p *proxy) keep(conns ...net.Conn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range conns {
-		p.conns[c] = true
-	}
-	return p.now != cut
-}
-
-func (p *proxy) carry(from, to net.Conn) {
+// carry hands on one direction of a connection that has come in.
+func (p *proxy) carry(in, from, to net.Conn) {
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
 		if err != nil {
 			break
 		}
-		p.wait()
+		p.wait(in)
 		if _, err := to.Write(buffer[:n]); err != nil {
 			break
 		}
@@ -95,15 +102,29 @@ func (p *proxy) carry(from, to net.Conn) {
 	_, _ = from.Close(), to.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.conns, from)
-	delete(p.conns, to)
+	delete(p.conns, in)
+	p.again.Broadcast()
 }
 
-// wait waits while nothing is handed on.
-func (p *proxy) wait() {
+// wait waits while nothing of a connection is handed on.
+func (p *proxy) wait(in net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.now == held {
+	for p.conns[in] == held {
 		p.again.Wait()
 	}
+}
+
+// owns tells whether the node's process has the other end of a connection on this machine.
+func (n *node) owns(conn net.Conn) bool {
+	n.mu.Lock()
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.cmd.Process.Pid)) // the pattern is right
+	n.mu.Unlock()
+	table, _ := os.ReadFile("/proc/net/tcp") // without it nothing is owned
+	ends := regexp.MustCompile(fmt.Sprintf(`:%04X \w+:%04X(?: +\S+){6} +(\d+)`, conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port))
+	inode := ends.FindSubmatch(table)
+	return inode != nil && slices.ContainsFunc(files, func(file string) bool {
+		target, _ := os.Readlink(file) // it may have been closed
+		return target == "socket:["+string(inode[1])+"]"
+	})
 }
