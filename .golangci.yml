@@ -175,14 +175,17 @@ linters:
           {list-mode: lax, files: ["**/store/metadb/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/keys$, github.com/warrenmq/warren/store/meta$,
              github.com/warrenmq/warren/store/metadb$]}
+        cluster-hosts:
+          {list-mode: lax, files: ["**/cluster/hosts/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/cluster/hosts$]}
         cluster-authority:
           {list-mode: lax, files: ["**/cluster/authority/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/cluster/authority$,
+           allow: [github.com/warrenmq/warren/cluster/authority$, github.com/warrenmq/warren/cluster/hosts$,
              github.com/warrenmq/warren/store$, github.com/warrenmq/warren/store/pemfile$]}
         cluster-transport:
           {list-mode: lax, files: ["**/cluster/transport/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/oplog$,
-             github.com/warrenmq/warren/store/scratch$]}
+             github.com/warrenmq/warren/store/scratch$, github.com/warrenmq/warren/cluster/hosts$]}
         cluster-raftlog:
           {list-mode: lax, files: ["**/cluster/raftlog/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/cluster/raftlog$, github.com/warrenmq/warren/cluster/transport$, github.com/warrenmq/warren/store$,

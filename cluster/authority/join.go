@@ -16,6 +16,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/warrenmq/warren/cluster/hosts"
 )
 
 // The protocols by which connections for certificates are told from those for messages. On each the node that has dialed
@@ -202,16 +204,20 @@ func begin(ctx context.Context, address string, config *tls.Config, ask func(*tl
 	if config.ServerName, _, err = net.SplitHostPort(address); err != nil {
 		return nil, r, err
 	}
-	if conn, err = (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address); err != nil {
+	if conn, err = hosts.Dial(ctx, "tcp", address); err != nil {
 		return nil, r, fmt.Errorf("%s: %w", address, err)
 	}
-	secured := conn.(*tls.Conn)
+	secured := tls.Client(conn, config)
+	if err = secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, r, fmt.Errorf("%s: %w", address, err)
+	}
 	defer context.AfterFunc(ctx, func() { _ = secured.Close() })()
 	if r, err = exchange(secured, address, ask); err != nil {
-		_ = conn.Close()
+		_ = secured.Close()
 		return nil, r, err
 	}
-	return conn, r, nil
+	return secured, r, nil
 }
 
 func exchange(conn *tls.Conn, address string, ask func(*tls.Conn) (*question, error)) (r reply, err error) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/warrenmq/warren/cluster/hosts"
 )
 
 // A peer that vanishes without a word (its power is gone, a cable is) leaves connections that look open. So on every lane
@@ -42,7 +44,7 @@ func (h *heard) Read(p []byte) (int, error) {
 func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) {
 	dial := t.Dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = hosts.Dial
 	}
 	conn, err := dial(ctx, "tcp", address)
 	if err != nil {

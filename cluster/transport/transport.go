@@ -67,7 +67,7 @@ type Options struct {
 	Silence time.Duration
 	// LaneBytes is how many bytes may wait on a lane before its connection is given up, if that is more than 256 MiB.
 	LaneBytes int
-	// Dial connects to an address; nil: as net.Dialer does.
+	// Dial connects to an address; nil: as hosts.Dial does.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Connect connects peers to an address that they cannot reach by themselves; nil: nobody is.
 	Connect func(ctx context.Context, address string) (net.Conn, error)

@@ -80,6 +80,7 @@ func (n *Node) etcdConfig(endpoints []string) clientv3.Config {
 	return clientv3.Config{
 		Endpoints: endpoints, TLS: n.EtcdTLS, Username: n.EtcdUser, Password: n.EtcdPassword,
 		DialTimeout: 5 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialDirectly)},
 	}
 }
 

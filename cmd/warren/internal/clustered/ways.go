@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/cluster/detour"
+	"github.com/warrenmq/warren/cluster/hosts"
 )
 
 // A node that does not reach etcd, while others do, reaches it through one of them: so it goes on taking messages and declarations.
@@ -17,11 +18,10 @@ func newWays(n *Node) *detour.Ways {
 
 // dialDirectly connects to an address as etcd's client writes it.
 func dialDirectly(ctx context.Context, address string) (net.Conn, error) {
-	network := "tcp"
 	if path, local := strings.CutPrefix(address, "unix:"); local {
-		network, address = "unix", strings.TrimPrefix(path, "//")
+		return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
 	}
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return hosts.Dial(ctx, "tcp", address)
 }
 
 // helpers are the other nodes, as detour sees them.

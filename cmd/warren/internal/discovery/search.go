@@ -68,8 +68,10 @@ func Open(plan *Plan, o Options) (*Search, error) {
 	return s, nil
 }
 
-// askTime bounds asking the DNS, and asking the peers.
-const askTime = 5 * time.Second
+const (
+	askTime     = 5 * time.Second  // for asking the peers
+	resolveTime = 20 * time.Second // for asking the DNS: a name server that is silent takes five seconds before the next is asked
+)
 
 // Ask asks all peers at once. One goroutine calls it.
 func (s *Search) Ask(ctx context.Context) Verdict {
@@ -133,7 +135,7 @@ func (s *Search) addresses(ctx context.Context) (list []string, err error) {
 	if s.plan.Hostname == "" {
 		return list, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
 	ips, err := s.Resolve(ctx, "ip", s.plan.Hostname)
 	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }) { // the others are the same nodes

@@ -1,0 +1,119 @@
+// Package hosts owns the addresses of the host names that nodes connect to. An attempt to connect has a second or two, and the DNS may
+// take longer, or be away. So a lookup outlasts the attempt that began it, and what it found serves while the next is late or fails.
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// freshTime is how long an attempt waits for a lookup if there are addresses from the one before.
+	freshTime = 250 * time.Millisecond
+	// lookupTime bounds a lookup: a resolver gives each name server that is silent five seconds, for each domain that it searches.
+	lookupTime = time.Minute
+)
+
+// book remembers addresses. It is safe for concurrent use.
+type book struct {
+	lookup func(ctx context.Context, host string) ([]string, error)
+	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+
+	mu    sync.Mutex // guards what follows, and the entries
+	hosts map[string]*entry
+}
+
+// entry is what is known of a name.
+type entry struct {
+	addresses []string
+	err       error         // of the last lookup
+	looking   chan struct{} // closed when the lookup that runs is over; nil: none runs
+}
+
+var system = &book{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
+
+// Dial connects over TCP, as net.Dialer does.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return system.connect(ctx, network, address)
+}
+
+func (b *book) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address) // the dialer says what is wrong with it
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		return b.dial(ctx, network, address)
+	}
+	addresses, failed := b.resolve(ctx, host)
+	for i, ip := range addresses {
+		conn, err := b.try(ctx, network, net.JoinHostPort(ip, port), len(addresses)-i)
+		if err == nil {
+			return conn, nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, failed
+}
+
+// try connects to the first of so many addresses, in its share of the time.
+func (b *book) try(ctx context.Context, network, address string, left int) (net.Conn, error) {
+	if deadline, bounded := ctx.Deadline(); bounded && left > 1 {
+		share, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
+		defer cancel()
+		ctx = share
+	}
+	return b.dial(ctx, network, address)
+}
+
+// resolve gives the addresses of a host, or why there are none.
+func (b *book) resolve(ctx context.Context, host string) ([]string, error) {
+	e, over, late := b.look(ctx, host)
+	select {
+	case <-over:
+	case <-late:
+	case <-ctx.Done():
+		return nil, &net.DNSError{Err: "the DNS has not answered yet", Name: host, IsTimeout: true, UnwrapErr: ctx.Err()}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(e.addresses) == 0 {
+		return nil, e.err
+	}
+	return e.addresses, nil
+}
+
+// look begins a lookup, unless one runs. late is nil if there is nothing to go on without it.
+func (b *book) look(ctx context.Context, host string) (e *entry, over <-chan struct{}, late <-chan time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e = b.hosts[host]; e == nil {
+		e = &entry{}
+		b.hosts[host] = e
+	}
+	if e.looking == nil {
+		e.looking = make(chan struct{})
+		go b.renew(context.WithoutCancel(ctx), host, e)
+	}
+	if len(e.addresses) > 0 {
+		late = time.After(freshTime)
+	}
+	return e, e.looking, late
+}
+
+// renew looks a host up. Only an answer replaces what is known, also the answer that there is no such host.
+func (b *book) renew(ctx context.Context, host string, e *entry) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	addresses, err := b.lookup(ctx, host)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var said *net.DNSError
+	if err == nil || errors.As(err, &said) && said.IsNotFound {
+		e.addresses = addresses
+	}
+	close(e.looking)
+	e.err, e.looking = err, nil
+}
