@@ -23,6 +23,7 @@ type current struct {
 	again      chan struct{} // one place: ask at once
 	asking     sync.Mutex    // of etcd: one question at a time
 	probing    sync.Mutex    // the same
+	allowed    time.Duration // how long etcd has for the next probe; guarded by probing
 	unanswered atomic.Bool   // etcd has not answered the last probe
 	told       atomic.Bool   // the log says that messages are refused
 
@@ -41,6 +42,8 @@ const (
 	askingTime = 3 * rights.Lasts
 	// answerTime is how long etcd has to answer what takes it no time, until another way to it is looked for.
 	answerTime = rights.Lasts / 2
+	// answerTimeMost is how long one has that is always slow.
+	answerTimeMost = 4 * answerTime
 	// catchUpTime is how long etcd has to tell everything to a node that asks, before it is asked again.
 	catchUpTime = time.Second
 	// probeEvery is how often it is asked that.
@@ -48,7 +51,7 @@ const (
 )
 
 func newCurrent(n *Node) *current {
-	c := &current{node: n, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
+	c := &current{node: n, allowed: answerTime, again: make(chan struct{}, 1), behind: make(chan struct{}, 1), seen: map[uint64]time.Duration{}}
 	c.rights = rights.New(rights.Env{
 		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
 		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.caughtUp, Again: c.soon,
@@ -232,15 +235,21 @@ func (c *current) probeEtcd(ctx context.Context) {
 		return
 	}
 	defer c.probing.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, c.allowed)
 	defer cancel()
 	asked := sinceBoot()
 	c.unanswered.Store(true)
 	err := c.node.metadata.Answers(ctx)
 	c.unanswered.Store(err != nil)
+	c.allowed = nextAllowed(c.allowed, sinceBoot()-asked)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		c.node.ways.Silent(asked)
 	}
+}
+
+// nextAllowed gives a probe twice the time that the last has taken, and takes time back slowly: no other way helps with an etcd that is overloaded.
+func nextAllowed(allowed, took time.Duration) time.Duration {
+	return min(max(2*took, allowed*7/8, answerTime), answerTimeMost)
 }
 
 // on tells whether all nodes can answer.

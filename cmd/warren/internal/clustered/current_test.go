@@ -20,3 +20,27 @@ func TestANodeHasAskedUntilItIsSeenNotTo(t *testing.T) {
 		t.Error("a change would not wait for a node that has just lost its lease")
 	}
 }
+
+// TestASlowEtcdKeepsItsConnection after the first probes, and one that is quick again is missed as soon as before.
+func TestASlowEtcdKeepsItsConnection(t *testing.T) {
+	allowed := answerTime
+	probes := func(takes ...time.Duration) (closed int) {
+		for i := range 30 {
+			took := takes[i%len(takes)]
+			if took >= allowed {
+				closed++
+			}
+			allowed = nextAllowed(allowed, min(took, allowed))
+		}
+		return closed
+	}
+	if closed := probes(1500*time.Millisecond, 600*time.Millisecond, 10*time.Millisecond); closed > 2 {
+		t.Errorf("%d of 30 probes close the connection to an etcd that answers", closed)
+	}
+	if probes(time.Hour); allowed > 2*time.Second {
+		t.Errorf("after an outage etcd has %v", allowed)
+	}
+	if probes(time.Millisecond); allowed != answerTime {
+		t.Errorf("a quick etcd has %v", allowed)
+	}
+}
