@@ -40,6 +40,7 @@ func clusterCommand(args []string, out io.Writer) error {
 	if len(args) == 0 {
 		return errClusterUsage
 	}
+	configure.IgnoreProxies()
 	c := &clusterCall{valid: authority.TokenLife, out: out}
 	if err := c.parse(args[1:]); err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/warrenmq/warren/broker/settings"
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // spansTime is how long the last spans have to leave.
@@ -34,7 +35,7 @@ func openTracer(ctx context.Context, v *settings.Values, node string, logger zer
 	if !asked || os.Getenv("OTEL_SDK_DISABLED") == "true" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" {
 		return nil, nil, nil
 	}
-	var options []otlptracehttp.Option
+	options := []otlptracehttp.Option{otlptracehttp.WithProxy(configure.ByProxy)}
 	if endpoint != "" {
 		u, err := url.Parse(endpoint)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {

@@ -120,7 +120,7 @@ func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New("is no URL")
 	}
-	transport := &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}
+	transport := &http.Transport{TLSClientConfig: config}
 	defer transport.CloseIdleConnections()
 	answer, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {

@@ -68,14 +68,14 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 			return strings.TrimSpace(string(text)), err
 		},
 	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	c.Transport, transport.Proxy = transport, ByProxy
 	if authorities := v.Text("encryption.transit.cacertfile"); authorities != "" {
 		pool, err := pemfile.Authorities(authorities)
 		if err != nil {
 			return nil, fmt.Errorf("encryption.transit.cacertfile: %w", err)
 		}
-		transport := http.DefaultTransport.(*http.Transport).Clone()
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
-		c.Transport = transport
 	}
 	return sealing.NewTransit(c), nil
 }

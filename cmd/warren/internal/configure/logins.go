@@ -188,7 +188,7 @@ const connectionsMax = 128
 // overHTTP makes connections to a server. connect bounds how long that takes; 0 is no bound of its own.
 func overHTTP(config *tls.Config, connect time.Duration) *http.Transport {
 	return &http.Transport{
-		TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connect}).DialContext, ForceAttemptHTTP2: true,
+		TLSClientConfig: config, DialContext: (&net.Dialer{Timeout: connect}).DialContext, ForceAttemptHTTP2: true,
 		MaxConnsPerHost: connectionsMax, MaxIdleConnsPerHost: connectionsMax, IdleConnTimeout: time.Minute,
 	}
 }
