@@ -271,7 +271,7 @@ func (l *loading) variables() error {
 			if err != nil {
 				return err
 			}
-			if !ok || value == "" && !strings.HasPrefix(name, "WARREN_") {
+			if !ok || value == "" && !strings.HasPrefix(name, "WARREN_") || l.isServiceLink(name) {
 				continue
 			}
 			if err := l.putWhole(s, value, name, fromVariable); err != nil {
@@ -281,12 +281,24 @@ func (l *loading) variables() error {
 	}
 	names := slices.Sorted(maps.Keys(mine))
 	for name := range l.environ {
-		if strings.HasPrefix(name, "WARREN_") && !mine[name] {
+		if strings.HasPrefix(name, "WARREN_") && !mine[name] && !l.isServiceLink(name) {
 			l.warn("the variable %s is not known%s", name, didYouMean(Nearest(name, names)))
 		}
 	}
 	slices.Sort(l.values.Warnings)
 	return nil
+}
+
+// isServiceLink tells whether a variable is one of those that Kubernetes gives every pod for each Service of its namespace.
+func (l *loading) isServiceLink(name string) bool {
+	if service, is := strings.CutSuffix(name, "_PORT"); is && l.environ[service+"_SERVICE_HOST"] != "" {
+		return strings.Contains(l.environ[name], "://") // else it was set on purpose
+	}
+	service, _, is := strings.Cut(name, "_SERVICE_")
+	if !is {
+		service, _, is = strings.Cut(name, "_PORT_")
+	}
+	return is && l.environ[service+"_SERVICE_HOST"] != ""
 }
 
 func didYouMean(nearest string) string {

@@ -52,8 +52,8 @@ func openTracer(ctx context.Context, v *settings.Values, node string, logger zer
 	}
 	about, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "warren"), attribute.String("service.instance.id", node),
 		attribute.String("service.version", version())), resource.WithFromEnv())
-	if err != nil {
-		return nil, nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
+	if err != nil { // the variable may be meant for other programs
+		logger.Warn().Err(err).Msg("a part of OTEL_RESOURCE_ATTRIBUTES is ignored")
 	}
 	otel.SetErrorHandler(&spanErrors{logger: logger})
 	provider := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(about))

@@ -121,8 +121,9 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// TestSpansNobodyTakes: a receiver that is away holds nothing up, and one that cannot be is refused.
+// TestSpansNobodyTakes: a receiver that is away holds nothing up, nor do attributes that cannot be read. A receiver that cannot be is refused.
 func TestSpansNobodyTakes(t *testing.T) {
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "team=a,")
 	dir := t.TempDir()
 	p := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", "--ready-file", "ready", "--tracing-otlp-endpoint", "http://127.0.0.1:1")
 	p.ready()
