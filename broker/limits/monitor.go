@@ -25,6 +25,7 @@ type Monitor struct {
 	FreeDisk func()
 	Logger   zerolog.Logger
 
+	unknown  [kinds]bool   // it could not be measured when it was last looked at
 	relieved int           // checks since Relieve
 	left     uint64        // bytes until the disk alarm, when it was last looked at; 0: it is raised, or there is no limit
 	since    time.Duration // that memory was looked at
@@ -112,8 +113,10 @@ func (m *Monitor) relieve() bool {
 }
 
 func (m *Monitor) judge(k Kind, err error, low bool, have, limit uint64) {
-	if err != nil {
+	if err != nil && !m.unknown[k] {
 		m.Logger.Warn().Err(err).Stringer("alarm", k).Msg("cannot be measured")
+	}
+	if m.unknown[k] = err != nil; err != nil {
 		return
 	}
 	if !m.Alarms.Set(k, low) {

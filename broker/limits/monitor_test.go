@@ -1,6 +1,8 @@
 package limits
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,5 +109,18 @@ func TestSpaceIsAskedBackWhileTheDiskAlarmIsRaised(t *testing.T) {
 	}
 	if m.Alarms.Raised(Disk) || free != 105 {
 		t.Errorf("%d bytes are free, and raised is %v", free, m.Alarms.Raised(Disk))
+	}
+}
+
+// TestWhatCannotBeMeasuredIsSaidOnce each time that begins: some file systems never tell how much is free.
+func TestWhatCannotBeMeasuredIsSaidOnce(t *testing.T) {
+	var said strings.Builder
+	var failure error
+	m := &Monitor{Alarms: &Alarms{}, DiskLimit: 100, Logger: zerolog.New(&said), DiskFree: func() (uint64, error) { return 200, failure }}
+	for _, failure = range []error{errors.ErrUnsupported, errors.ErrUnsupported, nil, errors.ErrUnsupported, errors.ErrUnsupported} {
+		m.Check()
+	}
+	if strings.Count(said.String(), "cannot be measured") != 2 {
+		t.Errorf("the log has %s", said.String())
 	}
 }

@@ -51,12 +51,10 @@ type bypass struct {
 
 // goRound connects to the peer through another. It gives nil if none reaches it.
 func (p *peer) goRound(ctx context.Context) net.Conn {
-	t := p.transport
-	others := slices.DeleteFunc(t.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
+	others := slices.DeleteFunc(p.transport.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	for _, other := range others[:min(len(others), bypassesMost)] {
 		if conn, err := other.tunnel(ctx, headerPeer, strconv.FormatUint(p.node, 10)); err == nil {
-			t.Logger.Warn().Uint64("peer", p.node).Str("address", p.address).Uint64("through", other.node).Msg("a node is reached through another node")
 			p.bypass.Store(&bypass{conn, other.node})
 			go p.endWhenMended(conn)
 			return conn

@@ -195,6 +195,9 @@ func (p *peer) send(lane Lane) error {
 	}
 	p.attempts.Store(0)
 	p.mute.Store(false)
+	if b := p.bypass.Load(); b != nil && lane == Raft {
+		p.transport.Logger.Warn().Uint64("peer", p.node).Str("address", p.address).Uint64("through", b.through).Msg("a node is reached through another node")
+	}
 	out := &p.lanes[lane]
 	out.set(true)
 	p.transport.Handler.Found(p.node, lane)

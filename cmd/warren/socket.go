@@ -10,8 +10,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
@@ -45,10 +47,13 @@ type attached struct {
 // socketPathMax is the longest path that a socket can have on every system.
 const socketPathMax = 100
 
+// noSockets are what file systems answer that have no sockets, such as shares of Windows and folders that are shared with a virtual machine.
+var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS}
+
 // operatorTime is how long a request's head may take, and a request when the broker ends.
 const operatorTime = 5 * time.Second
 
-// openSocket listens; it gives nil if there is to be no socket. A path that is too long for one is no reason not to start.
+// openSocket listens; it gives nil if there is to be no socket. A data directory that cannot have one is no reason not to start.
 func (p *program) openSocket(path string) (*controlSocket, error) {
 	if len(path) > socketPathMax {
 		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
@@ -58,6 +63,11 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 		return nil, nil
 	}
 	l, err := listenAt(path)
+	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
+		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
+			"the file system of the data directory has no sockets; set control_socket to a path on another")
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +113,7 @@ func listenAt(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(path, 0o600); err != nil {
+	if err := os.Chmod(path, 0o600); err != nil && !knowsPeers { // not every file system has modes
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil

@@ -105,7 +105,8 @@ func (s *server) copyData(to string) error {
 	if err := s.store.Checkpoint(to, clustered.OwnFiles()...); err != nil {
 		return err
 	}
-	return os.Chmod(to, 0o750) //nolint:gosec // like the original
+	_ = os.Chmod(to, 0o750) //nolint:gosec // like the original, on a file system that has modes
+	return nil
 }
 
 // Bounds of one request with messages to import.

@@ -6,6 +6,9 @@ import (
 	"syscall"
 )
 
+// knowsPeers says that trusted needs no help from the mode of the socket's file.
+const knowsPeers = true
+
 // trusted tells whether the other end of a unix socket is root or the user of this process.
 func trusted(conn net.Conn) bool {
 	unix, ok := conn.(*net.UnixConn)

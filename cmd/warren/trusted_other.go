@@ -4,5 +4,7 @@ package main
 
 import "net"
 
+const knowsPeers = false
+
 // trusted leaves it to the file's mode: only the user of this process and root can open the socket.
 func trusted(net.Conn) bool { return true }
