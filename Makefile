@@ -20,7 +20,7 @@ RACE = $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
 # Else each test binary sleeps for a second before it ends.
 export GORACE ?= atexit_sleep_ms=0
 
-.PHONY: help build run test test-packages test-program test-long test-encrypted test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
+.PHONY: help build run test test-packages test-program test-long test-encrypted test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
 
 ## help: these words, with what they do
 help:
@@ -100,7 +100,7 @@ balancer-test:
 	$(GO) test -run 'TestBalancers$$' -v -count=1 -timeout 10m ./cmd/warren
 
 ## nightly: every long test in its long form, one after another, for hours
-nightly: test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
+nightly: portable test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
 	$(MAKE) fuzz FUZZTIME=2m
 
@@ -179,6 +179,13 @@ race:
 
 vet:
 	@for module in $(MODULES); do echo "go vet in $$module"; (cd $$module && $(GO) vet ./...); done
+
+SYSTEMS ?= darwin/arm64 windows/amd64 linux/arm
+## portable: the program builds for other systems; without optimising that takes half the time
+portable:
+	@set -e; for system in $(SYSTEMS); do \
+		echo "building for $$system"; GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/warren; \
+	done
 
 ## lint: every module by .golangci.yml, superfluous requirements, generated files, known vulnerabilities, and the scripts of the page
 lint: $(TOOLS)/golangci-lint vulncheck lint-page

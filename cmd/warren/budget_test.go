@@ -5,7 +5,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,21 +19,6 @@ var (
 )
 
 const budgetBytes = 256 << 20
-
-// peak is the most memory that was resident in a process so far, in bytes.
-func (p *process) peak() int64 {
-	p.t.Helper()
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(data), "VmHWM:")
-	kilobytes, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return kilobytes << 10
-}
 
 // TestABudgetHolds: with so many messages waiting, in so many queues, while they come, after a restart, and while they go, no
 // more memory is resident than was allowed; all of them are there.

@@ -122,7 +122,7 @@ func (p *program) open() (err error) {
 	if err := keepClaim(p.values); err != nil {
 		return err
 	}
-	if p.socket, err = p.openSocket(configure.ControlSocket(p.values)); err != nil {
+	if p.socket, err = p.openSocket(configure.ControlSocket(p.values), listenAt); err != nil {
 		return err
 	}
 	if p.socket != nil {

@@ -3,43 +3,56 @@
 package main
 
 import (
+	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
-)
 
-// refusing starts a broker to which some system calls fail with an error.
-func refusing(t *testing.T, dir, calls, errno string, args ...string) *process {
-	t.Helper()
-	strace := []string{"strace", "-D", "-f", "-q", "-o", "/dev/null", "-e", "trace=" + calls, "-e", "inject=" + calls + ":error=" + errno}
-	if out, err := exec.Command(strace[0], append(strace[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("strace cannot be used here: %v %s", err, out)
-	}
-	broker := []string{binary, "--data-dir", "d", "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", ""}
-	return launchCommand(t, dir, slices.Concat(strace, broker, args))
-}
+	"github.com/rs/zerolog"
+
+	"github.com/warrenmq/warren/broker/settings"
+)
 
 // TestAFileSystemWithoutModes, as a folder is that a container shares with its host: the broker starts, and the tools work.
 func TestAFileSystemWithoutModes(t *testing.T) {
+	refusing := strings.Fields("strace -D -f -q -o /dev/null -e trace=/chmod -e inject=/chmod:error=EINVAL")
+	if out, err := exec.Command(refusing[0], append(refusing[1:], "true")...).CombinedOutput(); err != nil {
+		t.Skipf("strace cannot be used here: %v %s", err, out)
+	}
 	dir := t.TempDir()
-	p := refusing(t, dir, "/chmod", "EINVAL")
+	p := launchCommand(t, dir, slices.Concat(refusing, []string{binary, "--data-dir", "d", "--listen", "127.0.0.1:0", "--management-listen", "", "--metrics-listen", ""}))
 	p.ready()
 	command(t, "store", "backup", "--data-dir", filepath.Join(dir, "d"), filepath.Join(dir, "copy"))
 	p.stop()
 }
 
-// TestAFileSystemWithoutSockets: the broker says what to do, and goes on to its port, which the injected error hits too. A socket that was
-// asked for has to be there.
+// TestAFileSystemWithoutSockets: the broker goes on, and says what to do. It does not if the socket was asked for, or fails for another reason.
 func TestAFileSystemWithoutSockets(t *testing.T) {
-	dir := t.TempDir()
-	p := refusing(t, dir, "bind", "EOPNOTSUPP")
-	if p.ends(); !strings.Contains(p.stdout.String(), "set control_socket") || !strings.Contains(p.stderr.String(), "127.0.0.1:0") {
-		t.Errorf("the broker says %s%s", p.stdout.String(), p.stderr.String())
-	}
-	p = refusing(t, dir, "bind", "EOPNOTSUPP", "--control-socket", "own.sock")
-	if code := p.ends(); code != 1 || !strings.Contains(p.stderr.String(), "own.sock") {
-		t.Errorf("exit code %d: %s", code, p.stderr.String())
+	for _, c := range []struct {
+		setting string
+		errno   syscall.Errno
+		goesOn  bool
+	}{
+		{"WARREN_DATA_DIR=d", syscall.EOPNOTSUPP, true},
+		{"WARREN_DATA_DIR=d", syscall.EPERM, true},
+		{"WARREN_DATA_DIR=d", syscall.EACCES, false},
+		{"WARREN_CONTROL_SOCKET=d/control.sock", syscall.EOPNOTSUPP, false},
+	} {
+		values, err := settings.Load(settings.Sources{Environ: []string{c.setting}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var said strings.Builder
+		p := &program{values: values, logger: zerolog.New(&said)}
+		_, err = p.openSocket("d/control.sock", func(string) (net.Listener, error) {
+			return nil, &net.OpError{Op: "listen", Net: "unix", Err: os.NewSyscallError("bind", c.errno)}
+		})
+		if (err == nil) != c.goesOn || strings.Contains(said.String(), "set control_socket") != c.goesOn {
+			t.Errorf("%s, %v: %v; the log has %s", c.setting, c.errno, err, said.String())
+		}
 	}
 }

@@ -54,7 +54,7 @@ var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, sysca
 const operatorTime = 5 * time.Second
 
 // openSocket listens; it gives nil if there is to be no socket. A data directory that cannot have one is no reason not to start.
-func (p *program) openSocket(path string) (*controlSocket, error) {
+func (p *program) openSocket(path string, listen func(string) (net.Listener, error)) (*controlSocket, error) {
 	if len(path) > socketPathMax {
 		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
 		path = ""
@@ -62,7 +62,7 @@ func (p *program) openSocket(path string) (*controlSocket, error) {
 	if path == "" {
 		return nil, nil
 	}
-	l, err := listenAt(path)
+	l, err := listen(path)
 	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
 		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
 			"the file system of the data directory has no sockets; set control_socket to a path on another")

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/cluster/raftlog"
@@ -132,8 +131,8 @@ func giveToOwner(dir string) error {
 	if err != nil {
 		return err
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok {
+	uid, gid, known := ownerOf(info)
+	if !known {
 		return nil
 	}
 	return filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
@@ -143,7 +142,7 @@ func giveToOwner(dir string) error {
 		if entry.Name() == lostAndFound && entry.IsDir() {
 			return filepath.SkipDir
 		}
-		return os.Lchown(path, int(owner.Uid), int(owner.Gid)) //nolint:gosec // nobody else has the directory yet
+		return os.Lchown(path, uid, gid) //nolint:gosec // nobody else has the directory yet
 	})
 }
 

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/warrenmq/warren/cluster/membership"
 	"github.com/warrenmq/warren/cluster/rights"
 	"github.com/warrenmq/warren/cluster/transport"
@@ -58,13 +56,6 @@ func newCurrent(n *Node) *current {
 		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // it is asked again
 	})
 	return c
-}
-
-// sinceBoot is a clock that runs while the machine is suspended.
-func sinceBoot() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // it fails for clocks that there are not
-	return time.Duration(t.Nano())
 }
 
 // others gives the other nodes that belong to the cluster.

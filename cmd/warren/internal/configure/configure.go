@@ -186,7 +186,7 @@ func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 			return 0, nil
 		}
 		total, err := TotalMemory(v)
-		if err != nil {
+		if err != nil && v.Said(key) { // by default there is no alarm then
 			return 0, fmt.Errorf("%s: the memory there is cannot be measured: %w", key, err)
 		}
 		return uint64(math.Round(ratio * float64(total))), nil

@@ -82,7 +82,7 @@ func leaveFree(values *settings.Values, file string) uint64 {
 		return 0
 	}
 	to, err := os.Stat(filepath.Dir(file))
-	if err != nil || device(data) != device(to) {
+	if err != nil || !backup.SameDisk(data, to) {
 		return 0
 	}
 	_, disk, err := configure.Alarms(values)
@@ -90,13 +90,6 @@ func leaveFree(values *settings.Values, file string) uint64 {
 		return 0
 	}
 	return disk + disk/2
-}
-
-func device(info os.FileInfo) uint64 {
-	if s, ok := info.Sys().(*syscall.Stat_t); ok {
-		return uint64(s.Dev) //nolint:unconvert // it has another type on other systems
-	}
-	return 0
 }
 
 // restoreLeaves is what a restore leaves free: with less, a broker takes no messages unless it is told otherwise.

@@ -1,0 +1,5 @@
+package clustered
+
+import "golang.org/x/sys/unix"
+
+const bootClock = unix.CLOCK_MONOTONIC

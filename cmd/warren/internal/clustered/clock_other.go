@@ -1,0 +1,11 @@
+//go:build !linux && !darwin
+
+package clustered
+
+import "time"
+
+// booted is well before the process began: a moment that was never noted is long ago.
+var booted = time.Now().Add(-time.Hour)
+
+// sinceBoot is Go's own clock, which may stand still while the machine is suspended.
+func sinceBoot() time.Duration { return time.Since(booted) }
