@@ -21,6 +21,8 @@ const (
 	headerPeer = "warren-peer"
 	// bypassesMost is how many nodes are asked in one attempt to connect: all nodes ask again and again for one that is down.
 	bypassesMost = 3
+	// bypassTime is how long each has to connect: one that has just frozen must not keep a peer waiting that has just started.
+	bypassTime = connectTime / (bypassesMost + 1)
 	// mendedAfter is how often in a row a peer has to answer directly, a beat apart, before a bypass ends: a link that flaps is not taken again.
 	mendedAfter = 4
 )
@@ -35,7 +37,7 @@ func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 		}
 	}
 	conn, err := p.transport.dial(ctx, p.address)
-	if err == nil || ctx.Err() != nil {
+	if deadline, _ := ctx.Deadline(); err == nil || time.Until(deadline) < bypassTime {
 		p.mute.Store(true) // until a lane opens
 	} else if round := p.goRound(ctx); round != nil {
 		return round, nil
@@ -54,7 +56,9 @@ func (p *peer) goRound(ctx context.Context) net.Conn {
 	others := slices.DeleteFunc(p.transport.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	for _, other := range others[:min(len(others), bypassesMost)] {
-		if conn, err := other.tunnel(ctx, headerPeer, strconv.FormatUint(p.node, 10)); err == nil {
+		short, cancel := context.WithTimeout(ctx, bypassTime)
+		conn, err := other.tunnel(short, headerPeer, strconv.FormatUint(p.node, 10))
+		if cancel(); err == nil {
 			p.bypass.Store(&bypass{conn, other.node})
 			go p.endWhenMended(conn)
 			return conn

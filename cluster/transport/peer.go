@@ -33,7 +33,7 @@ type peer struct {
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
 	attempts  atomic.Int64           // to connect, since a lane was last opened
-	mute      atomic.Bool            // the last direct attempt has opened no lane, and was not refused
+	mute      atomic.Bool            // the last direct attempt has opened no lane, and left no time for a bypass
 	bypass    atomic.Pointer[bypass] // nil: the connection is direct
 	mended    atomic.Bool            // a bypass was ended on purpose
 	back      chan struct{}          // one place: the peer has connected to this node
