@@ -260,10 +260,11 @@ func TestClosingTheConnectionReturnsUnacknowledged(t *testing.T) {
 // The client closes its channel while the broker does so too, for a mistake: that is no matter of the connection.
 func TestClosingAChannelBehindAMistake(t *testing.T) {
 	t.Parallel()
-	c := connect(t)
+	c, socket := connectCorked(t)
 	for range 100 {
 		ch, err := c.conn.Channel()
 		c.must(err, "channel.open")
+		socket.cork()
 		c.must(ch.Ack(999, false), "basic.ack")
 		_ = ch.Close() // fails if the broker was first
 	}
@@ -289,12 +290,13 @@ func TestAnAutoDeleteQueueIsGoneWhenItsChannelFails(t *testing.T) {
 
 func TestNothingIsDeletedBehindAWrongAcknowledgement(t *testing.T) {
 	t.Parallel()
-	c := connect(t)
+	c, socket := connectCorked(t)
 	exchange := c.exchange("fanout", nil)
 	q := c.boundQueue(exchange, "")
 	for i := range 60 {
 		failing := c.channel()
 		closed := failing.closed()
+		socket.cork()
 		c.must(failing.Ack(999, false), "basic.ack")
 		switch i % 3 { // each fails
 		case 0:
