@@ -20,7 +20,7 @@ RACE = $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
 # Else each test binary sleeps for a second before it ends.
 export GORACE ?= atexit_sleep_ms=0
 
-.PHONY: help build run test test-packages test-program test-long test-encrypted test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
+.PHONY: help build run test test-packages test-program test-long test-encrypted test-32 test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
 
 ## help: these words, with what they do
 help:
@@ -61,6 +61,10 @@ test-long:
 test-encrypted:
 	WARREN_TEST_ENCRYPTED=1 $(GO) test $(RACE) -count=1 -timeout 40m ./broker
 
+## test-32: the short tests as programs of 32 bits, which a processor of Intel or AMD runs in place of ARM
+test-32:
+	GOARCH=386 CGO_ENABLED=0 $(GO) test -short -timeout 20m ./...
+
 ## test-whole: whole brokers and clusters in their full length, one after another: they share one machine as it is
 test-whole:
 	$(GO) test $(RACE) -timeout 60m ./cmd/warren
@@ -100,7 +104,7 @@ balancer-test:
 	$(GO) test -run 'TestBalancers$$' -v -count=1 -timeout 10m ./cmd/warren
 
 ## nightly: every long test in its long form, one after another, for hours
-nightly: portable test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
+nightly: portable test-32 test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
 	$(MAKE) fuzz FUZZTIME=2m
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -26,7 +27,8 @@ func ResidentMemory() (uint64, error) {
 	return pages * uint64(os.Getpagesize()), err
 }
 
-// TotalMemory gives the memory of the machine, or of the process's control group and those around it, whichever is least.
+// TotalMemory gives the memory of the machine, or of the process's control group and those around it, whichever is least. A program of 32 bits counts
+// 2 GiB at most: it would run out of addresses before a share of more raised the alarm.
 func TotalMemory() (uint64, error) {
 	var info syscall.Sysinfo_t
 	if err := syscall.Sysinfo(&info); err != nil {
@@ -34,7 +36,7 @@ func TotalMemory() (uint64, error) {
 	}
 	total := uint64(info.Totalram) * uint64(info.Unit) //nolint:unconvert // it has another type on other systems
 	own, _ := os.ReadFile("/proc/self/cgroup")         // without it there are no control groups
-	return groupLimit(string(own), total, os.ReadFile), nil
+	return groupLimit(string(own), min(total, math.MaxInt), os.ReadFile), nil
 }
 
 // groupLimit gives the least of a total and the limits of the control groups that /proc/self/cgroup names: lines such as 0::/a/b, or

@@ -349,8 +349,8 @@ func Parse(rec []byte, m *Message) error {
 	if m.Flags&FlagSealed != 0 {
 		return ErrSealed
 	}
-	plen, blen := int(m.Properties), int(m.Size)
-	if len(rest) < plen+blen {
+	plen, blen := uint64(m.Properties), uint64(m.Size)
+	if uint64(len(rest)) < plen+blen {
 		return ErrTruncated
 	}
 	m.Props, rest = rest[:plen:plen], rest[plen:]

@@ -2,6 +2,8 @@ package message
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math"
 	"reflect"
 	"testing"
 )
@@ -53,6 +55,28 @@ func TestTruncatedRecordIsRefused(t *testing.T) {
 		if err := Parse(rec[:n], &m); err == nil {
 			t.Fatalf("%d of %d bytes were taken for a record", n, len(rec))
 		}
+	}
+}
+
+// TestALengthOfGigabytesIsRefused, also where an int has 32 bits: make test-32.
+func TestALengthOfGigabytesIsRefused(t *testing.T) {
+	in := full()
+	rec := Append(nil, &in)
+	refused := 0
+	for at := range len(rec) - 3 {
+		for _, length := range []uint32{math.MaxInt32, math.MaxInt32 + 1, math.MaxUint32} {
+			damaged := bytes.Clone(rec)
+			binary.LittleEndian.PutUint32(damaged[at:], length)
+			var m Message
+			if err := Parse(damaged, &m); err != nil {
+				refused++
+			} else if uint32(len(m.Props)) != m.Properties || uint32(len(m.Body)) != m.Size {
+				t.Errorf("%d at byte %d: %d and %d bytes were taken for %d and %d", length, at, len(m.Props), len(m.Body), m.Properties, m.Size)
+			}
+		}
+	}
+	if refused == 0 {
+		t.Error("no length was hit")
 	}
 }
 

@@ -79,8 +79,8 @@ func ParseSealed(rec []byte, m *Message) (clear, sealed []byte, err error) {
 		return nil, nil, err
 	}
 	m.Props, m.Body = nil, nil
-	length := int(m.Properties) + int(m.Size) + TagSize
-	if m.Flags&FlagSealed == 0 || len(rest) < length {
+	length := uint64(m.Properties) + uint64(m.Size) + TagSize
+	if m.Flags&FlagSealed == 0 || uint64(len(rest)) < length {
 		return nil, nil, ErrTruncated
 	}
 	at := len(rec) - len(rest)

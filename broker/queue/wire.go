@@ -296,7 +296,7 @@ func (c *Move) code(w *codec.Codec) {
 	codec.List(w, &c.Parts, func(p *runs.Part) {
 		p.Place.Code(w)
 		codec.Int32(w, &p.Stride, &p.Count, &p.To)
-		w.Require(int(p.To) < len(c.Targets))
+		w.Require(uint64(p.To) < uint64(len(c.Targets)))
 	})
 }
 

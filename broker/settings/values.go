@@ -3,6 +3,7 @@ package settings
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -119,6 +120,9 @@ func (v *Values) Number(key string) int64 {
 	n, _ := strconv.ParseInt(v.Text(key), 10, 64) // it was checked; "" is 0
 	return n
 }
+
+// Count gives a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
+func (v *Values) Count(key string) int { return int(min(v.Number(key), math.MaxInt)) }
 
 // Ratio gives a Ratio, 0 where there is none.
 func (v *Values) Ratio(key string) float64 {

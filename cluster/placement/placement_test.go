@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -139,7 +140,7 @@ func TestGroupsOfSizesThatAreWanted(t *testing.T) {
 
 // TestSizesAreOdd, and bounded.
 func TestSizesAreOdd(t *testing.T) {
-	for wish, want := range map[int]int{-1: 1, 0: 1, 1: 1, 2: 3, 3: 3, 4: 5, 5: 5, 6: 7, 7: 7, 8: 7, 9: 7, 1 << 62: 7} {
+	for wish, want := range map[int]int{-1: 1, 0: 1, 1: 1, 2: 3, 3: 3, 4: 5, 5: 5, 6: 7, 7: 7, 8: 7, 9: 7, math.MaxInt: 7} {
 		if size := Round(wish); size != want {
 			t.Errorf("who wants %d gets %d, not %d", wish, size, want)
 		}

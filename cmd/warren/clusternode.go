@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -74,7 +75,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 		s.closeAll = append(s.closeAll, inBackground(signing.run))
 	}
 	node.Configure(config)
-	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), int(s.values.Size("cluster_backlog"))
+	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), backlogBytes(s.values)
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
 	s.cluster, s.logs = node, node.Host()
 	return s.noteBegun(&o)
@@ -169,9 +170,9 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 	o = clustered.Options{
 		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
-		Size: int(v.Number("quorum_queue.initial_cluster_size")), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
-		Reconciles: v.Boolean(reconciliation + "enabled"), Target: int(v.Number(reconciliation + "target_group_size")),
-		Backlog: int(v.Size("cluster_backlog")),
+		Size: v.Count("quorum_queue.initial_cluster_size"), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
+		Reconciles: v.Boolean(reconciliation + "enabled"), Target: v.Count(reconciliation + "target_group_size"),
+		Backlog: backlogBytes(v),
 	}
 	identity, ours, err := clusterIdentity(v)
 	if err != nil {
@@ -247,3 +248,6 @@ func loopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address) // what is none has no host
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
+
+// backlogBytes is the setting cluster_backlog, so far as an int can count the four backlogs that may wait for one node.
+func backlogBytes(v *settings.Values) int { return int(min(v.Size("cluster_backlog"), math.MaxInt/4)) }

@@ -82,11 +82,12 @@ func ParseEntry(index uint64, data []byte, reuse []Batch) (Entry, error) {
 			return e, ErrEntry
 		}
 		h := data[at:]
-		n := int(binary.LittleEndian.Uint32(h[24:]))
+		length := binary.LittleEndian.Uint32(h[24:])
 		at += batchHeadSize
-		if len(data)-at < n {
+		if uint64(len(data)-at) < uint64(length) {
 			return e, ErrEntry
 		}
+		n := int(length)
 		reuse = append(reuse, Batch{
 			From: Origin{
 				Node:    binary.LittleEndian.Uint64(h),

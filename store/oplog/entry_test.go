@@ -2,7 +2,9 @@ package oplog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"testing"
 )
@@ -41,6 +43,13 @@ func TestDamagedEntryIsRefused(t *testing.T) {
 	}
 	if _, err := ParseEntry(1, append(bytes.Clone(data), 0), nil); !errors.Is(err, ErrEntry) {
 		t.Fatal("a byte too many was taken for part of the entry")
+	}
+	for _, length := range []uint32{math.MaxInt32, math.MaxInt32 + 1, math.MaxUint32} { // an int may have 32 bits: make test-32
+		damaged := bytes.Clone(data)
+		binary.LittleEndian.PutUint32(damaged[entryHeadSize+batchHeadSize-4:], length)
+		if _, err := ParseEntry(1, damaged, nil); !errors.Is(err, ErrEntry) {
+			t.Fatalf("a batch of %d bytes was found in an entry of %d", length, len(data))
+		}
 	}
 	data[0]++
 	if _, err := ParseEntry(1, data, nil); !errors.Is(err, ErrEntry) {

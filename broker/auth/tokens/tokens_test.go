@@ -51,7 +51,7 @@ func TestASecretThatAnybodyCanFetch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "rabbitmq", "exp": 4000000000})
+	token := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "rabbitmq", "exp": int64(4000000000)})
 	token.Header["kid"] = "1"
 	signed, err := token.SignedString([]byte("secret-secret-secret-secret"))
 	if err != nil {

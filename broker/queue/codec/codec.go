@@ -64,6 +64,7 @@ func Int32[T ~uint32 | ~int](c *Codec, values ...*T) {
 			c.Data = binary.LittleEndian.AppendUint32(c.Data, uint32(*v))
 		} else if b := c.Take(4); b != nil {
 			*v = T(binary.LittleEndian.Uint32(b))
+			c.Require(*v >= 0) // an int may have 32 bits
 		}
 	}
 }

@@ -74,7 +74,7 @@ func extended(runs []Run, r Run) []Run {
 	case n < runsKept/4:
 		runs = slices.Grow(runs, runsKept/4-n)
 	case n < runsKept:
-		runs = slices.Grow(runs, runsKept-n)
+		runs = append(make([]Run, 0, runsKept), runs...) // slices.Grow may give more than is kept
 	default:
 		runs = slices.Grow(runs, laneHead)
 	}
