@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -25,13 +26,15 @@ const (
 	bypassTime = connectTime / (bypassesMost + 1)
 	// mendedAfter is how often in a row a peer has to answer directly, a beat apart, before a bypass ends: a link that flaps is not taken again.
 	mendedAfter = 4
+	// probeBytes is more than a jumbo frame holds: a link may lose only the packets that are full.
+	probeBytes = 16 << 10
 )
 
 // connect connects to the peer directly if it can. A peer that has just started must not be reached through a node that has found it
-// sooner, so a bypass comes first only if the direct attempt before has left no time for one.
+// sooner, so a bypass comes first only if the direct attempt before has left no time for one, or has stalled.
 func (p *peer) connect(ctx context.Context) (net.Conn, error) {
-	p.bypass.Store(nil)
-	if p.mute.Swap(false) {
+	opened, wasDirect := p.opened.Swap(nil), p.bypass.Swap(nil) == nil
+	if p.mute.Swap(false) || wasDirect && opened != nil && p.transport.stalled(time.Since(*opened)) {
 		if conn := p.goRound(ctx); conn != nil {
 			return conn, nil
 		}
@@ -43,6 +46,12 @@ func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 		return round, nil
 	}
 	return conn, err
+}
+
+// stalled tells by how long a connection has lasted whether it fell silent soon after it opened. It does so on a link that loses large packets.
+// Only one end sees the silence, and closes: to the other that is an end like any.
+func (t *Transport) stalled(lasted time.Duration) bool {
+	return lasted > t.Silence/2 && lasted < 3*t.Silence
 }
 
 // bypass is a connection to a peer through another node.
@@ -110,7 +119,7 @@ func (p *peer) endWhenMended(conn *tunnel) {
 		case <-conn.ctx.Done():
 			return
 		}
-		if answers++; !p.answersDirectly(conn.ctx) {
+		if answers++; !p.answersDirectly() {
 			answers = 0
 		}
 	}
@@ -119,11 +128,23 @@ func (p *peer) endWhenMended(conn *tunnel) {
 	_ = conn.Close() // the lanes connect anew
 }
 
-// answersDirectly asks the peer for a method that there is not: a proxy before it may take connections that lead nowhere.
-func (p *peer) answersDirectly(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
+// answersDirectly sends the peer a probe: a proxy before it may take connections that lead nowhere. An older node says that it knows none.
+func (p *peer) answersDirectly() bool {
+	ctx, cancel := context.WithTimeout(p.ctx, connectTime)
 	defer cancel()
 	conn := p.transport.client(p.address, p.transport.dial)
 	defer func() { _ = conn.Close() }()
-	return status.Code(conn.Invoke(ctx, "/"+service+"/None", [][]byte{}, new([]byte))) == codes.Unimplemented
+	err := conn.Invoke(ctx, "/"+service+"/Probe", [][]byte{make([]byte, probeBytes)}, new([]byte))
+	return err == nil || status.Code(err) == codes.Unimplemented
+}
+
+// serveProbe answers when all of a probe has arrived.
+func (t *Transport) serveProbe(_ any, stream grpc.ServerStream) error {
+	if _, _, err := t.whose(stream); err != nil {
+		return err
+	}
+	if err := stream.RecvMsg(new([]byte)); err != nil {
+		return err
+	}
+	return stream.SendMsg([][]byte{})
 }

@@ -3,10 +3,12 @@ package transport
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -116,6 +118,12 @@ func TestABypassStaysWhileTheLinkIsBroken(t *testing.T) {
 	x.second.Peer(3, x.third.address)
 	x.first.Peer(3, x.third.address)
 	x.reaches(t, map[uint64]uint64{3: 2})
+	x.staysBypassed(t)
+}
+
+// staysBypassed waits until the direct link was tried more often than it takes to end a bypass.
+func (x *triangle) staysBypassed(t *testing.T) {
+	t.Helper()
 	for tries := 0; tries <= 2*mendedAfter; {
 		select {
 		case <-x.tried:
@@ -128,6 +136,43 @@ func TestABypassStaysWhileTheLinkIsBroken(t *testing.T) {
 			t.Fatal("the link is not tried again")
 		}
 	}
+}
+
+// narrow is a link that loses large packets. What is written behind one does not arrive either.
+type narrow struct {
+	net.Conn
+	stuck atomic.Bool
+}
+
+func (n *narrow) Write(p []byte) (int, error) {
+	if len(p) > 8900 || n.stuck.Load() {
+		n.stuck.Store(true)
+		return len(p), nil
+	}
+	return n.Conn.Write(p)
+}
+
+// TestALinkThatLosesLargePacketsIsBypassed, though connections open there, and small requests are answered.
+func TestALinkThatLosesLargePacketsIsBypassed(t *testing.T) {
+	t.Parallel()
+	var x *triangle
+	x = newTriangle(t, func(ctx context.Context) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", x.third.address)
+		return &narrow{Conn: conn}, err
+	})
+	x.second.Peer(3, x.third.address)
+	x.second.wait("found", Raft)
+	x.first.Peer(3, x.third.address)
+	x.first.wait("found", Raft)
+	if err := x.first.Send(3, Raft, make([]byte, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	x.first.wait("lost", Raft)
+	x.reaches(t, map[uint64]uint64{3: 2})
+	x.staysBypassed(t)
+	x.mend()
+	x.first.wait("lost", Raft)
+	x.reaches(t, nil)
 }
 
 // TestWhoIsConnectedTo: a node carries connections only to a peer that it hears, and not through yet another.
@@ -151,21 +196,31 @@ func TestWhoIsConnectedTo(t *testing.T) {
 	}
 }
 
-// TestSilenceEndsAWriteThatIsStuck: under load there always is one, and the peer would be lost twice as late.
+// endedByPeer is a connection whose other end has given it up, over a link that takes nothing more.
+type endedByPeer struct{ net.Conn }
+
+func (endedByPeer) Read([]byte) (int, error) { return 0, io.EOF }
+
+// TestSilenceEndsAWriteThatIsStuck, whichever end notices it: under load there always is one, and the peer would be lost twice as late.
 func TestSilenceEndsAWriteThatIsStuck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ours, theirs := net.Pipe()
-		defer theirs.Close()
-		conn, written := &heard{ours, time.Second}, make(chan error, 1)
-		go func() {
-			_, err := conn.Write([]byte("x"))
-			written <- err
-		}()
-		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("reading: %v", err)
-		}
-		if synctest.Wait(); len(written) == 0 {
-			t.Error("the write still waits")
-		}
-	})
+	for want, link := range map[error]func(net.Conn) net.Conn{
+		os.ErrDeadlineExceeded: func(c net.Conn) net.Conn { return c },
+		io.EOF:                 func(c net.Conn) net.Conn { return endedByPeer{c} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, theirs := net.Pipe()
+			defer theirs.Close()
+			conn, written := &heard{link(ours), time.Second}, make(chan error, 1)
+			go func() {
+				_, err := conn.Write([]byte("x"))
+				written <- err
+			}()
+			if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, want) {
+				t.Errorf("reading: %v, want %v", err, want)
+			}
+			if synctest.Wait(); len(written) == 0 {
+				t.Errorf("after %v the write still waits", want)
+			}
+		})
+	}
 }

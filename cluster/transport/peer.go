@@ -32,11 +32,12 @@ type peer struct {
 	stop      context.CancelFunc
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
-	attempts  atomic.Int64           // to connect, since a lane was last opened
-	mute      atomic.Bool            // the last direct attempt has opened no lane, and left no time for a bypass
-	bypass    atomic.Pointer[bypass] // nil: the connection is direct
-	mended    atomic.Bool            // a bypass was ended on purpose
-	back      chan struct{}          // one place: the peer has connected to this node
+	attempts  atomic.Int64              // to connect, since a lane was last opened
+	mute      atomic.Bool               // the last direct attempt has opened no lane, and left no time for a bypass
+	opened    atomic.Pointer[time.Time] // when the connection's first lane was; nil: none yet
+	bypass    atomic.Pointer[bypass]    // nil: the connection is direct
+	mended    atomic.Bool               // a bypass was ended on purpose
+	back      chan struct{}             // one place: the peer has connected to this node
 }
 
 // A lane rests for retryPause after a connection that failed, and longer after each further one, up to retryPauseMax.
@@ -195,6 +196,7 @@ func (p *peer) send(lane Lane) error {
 	}
 	p.attempts.Store(0)
 	p.mute.Store(false)
+	p.opened.CompareAndSwap(nil, new(time.Now()))
 	if b := p.bypass.Load(); b != nil && lane == Raft {
 		p.transport.Logger.Warn().Uint64("peer", p.node).Str("address", p.address).Uint64("through", b.through).Msg("a node is reached through another node")
 	}

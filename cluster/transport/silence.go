@@ -2,9 +2,7 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"net"
-	"os"
 	"time"
 
 	"google.golang.org/grpc"
@@ -28,14 +26,14 @@ type heard struct {
 	silence time.Duration
 }
 
-// Read implements net.Conn. It closes a silent connection itself: gRPC would first wait five seconds for a write that is stuck.
+// Read implements net.Conn. It closes a connection itself that is silent, or that the peer has ended: gRPC would first wait five seconds for a write that is stuck.
 func (h *heard) Read(p []byte) (int, error) {
 	if err := h.SetReadDeadline(time.Now().Add(h.silence)); err != nil {
 		return 0, err
 	}
 	n, err := h.Conn.Read(p)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		_ = h.Close() // the error is the silence
+	if err != nil {
+		_ = h.Close() // the first error says why
 	}
 	return n, err
 }

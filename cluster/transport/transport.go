@@ -115,6 +115,7 @@ func New(o Options) *Transport {
 			{StreamName: "Messages", ClientStreams: true, Handler: t.serveMessages},
 			{StreamName: "Long", ClientStreams: true, Handler: t.serveStream},
 			{StreamName: "Through", ClientStreams: true, ServerStreams: true, Handler: t.serveThrough},
+			{StreamName: "Probe", Handler: t.serveProbe},
 		},
 	}, t)
 	return t
