@@ -106,7 +106,7 @@ func (l *loading) passphrase() (string, error) {
 
 // decrypt opens a value in the manner that the settings say, or in RabbitMQ's.
 func (l *loading) decrypt(text, passphrase string) (string, error) {
-	said := Encryption{Cipher: l.said(decoderCipher), Hash: l.said(decoderHash), Iterations: l.values.Count(decoderIterations)}
+	said := Encryption{Cipher: l.said(decoderCipher), Hash: l.said(decoderHash), Iterations: l.values.Int(decoderIterations)}
 	plain, err := said.Decrypt(text, passphrase)
 	if errors.Is(err, errNotOpened) {
 		err = fmt.Errorf("%w; if it was made with --cipher, --hash or --iterations, say the same in %s, %s and %s", err, decoderCipher, decoderHash, decoderIterations)

@@ -121,8 +121,8 @@ func (v *Values) Number(key string) int64 {
 	return n
 }
 
-// Count gives a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
-func (v *Values) Count(key string) int { return int(min(v.Number(key), math.MaxInt)) }
+// Int gives a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
+func (v *Values) Int(key string) int { return int(min(v.Number(key), math.MaxInt)) }
 
 // Ratio gives a Ratio, 0 where there is none.
 func (v *Values) Ratio(key string) float64 {

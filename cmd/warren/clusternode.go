@@ -170,8 +170,8 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 	o = clustered.Options{
 		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
 		Endpoints: strings.Fields(strings.ReplaceAll(v.Text("etcd_endpoints"), ",", " ")), Prefix: v.Text("etcd_prefix"), Lease: v.Duration("cluster_lease"),
-		Size: v.Count("quorum_queue.initial_cluster_size"), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
-		Reconciles: v.Boolean(reconciliation + "enabled"), Target: v.Count(reconciliation + "target_group_size"),
+		Size: v.Int("quorum_queue.initial_cluster_size"), EtcdUser: v.Text("etcd_user"), EtcdPassword: v.Text("etcd_password"),
+		Reconciles: v.Boolean(reconciliation + "enabled"), Target: v.Int(reconciliation + "target_group_size"),
 		Backlog: backlogBytes(v),
 	}
 	identity, ours, err := clusterIdentity(v)

@@ -46,7 +46,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	if identity.Revoked, err = revocations(v, v.Text(key(".crl_check")), failed, own, base); err != nil {
 		return nil, err
 	}
-	if depth := v.Count(key(".depth")); v.Said(key(".depth")) {
+	if depth := v.Int(key(".depth")); v.Said(key(".depth")) {
 		identity.Depth = &depth
 	}
 	others, certs := v.Each("ssl_options.sni.$name.certfile")

@@ -38,19 +38,19 @@ func Broker(v *settings.Values, failed func(error)) (broker.Config, error) {
 func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(error)) (broker.Config, error) {
 	c := broker.Config{
 		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), DefaultQueueType: v.Text("default_queue_type"),
-		MaxConnections: v.Count("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
-		TargetNodes: v.Count("cluster_formation.target_cluster_size_hint"), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
+		MaxConnections: v.Int("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
+		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
 		Session: session.Settings{
 			FrameMax: uint32(v.Bytes("frame_max")), ChannelMax: channelMax(v), MaxMessageSize: v.Size("max_message_size"),
-			HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: v.Count("consumer_max_per_channel"),
-			AddressConnectionMax: v.Count("max_connections_per_address"),
+			HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: v.Int("consumer_max_per_channel"),
+			AddressConnectionMax: v.Int("max_connections_per_address"),
 		},
 		Caps: broker.Caps{
 			VHosts: v.Number("vhost_max"), Exchanges: v.Number("cluster_exchange_limit"), Queues: v.Number("cluster_queue_limit"),
-			Channels: v.Count("channel_max_per_node"),
+			Channels: v.Int("channel_max_per_node"),
 		},
 		LoopbackOnly: loopbackOnly(v), PasswordHash: hashes[v.Text("password_hash")], Permit: permitted(v),
-		LoginLimits: auth.Limits{Address: v.Count("login_failures_address"), User: v.Count("login_failures_user")},
+		LoginLimits: auth.Limits{Address: v.Int("login_failures_address"), User: v.Int("login_failures_user")},
 	}
 	if c.ConsumerTimeout = milliseconds(v.Number("consumer_timeout")); c.ConsumerTimeout == 0 {
 		c.ConsumerTimeout = -time.Millisecond // undefined, infinity

@@ -48,7 +48,7 @@ func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error)
 	case "distinguished_name":
 		c.CertificateName = auth.DistinguishedName
 	default:
-		c.CertificateName = auth.AlternativeName(v.Text("ssl_cert_login_san_type"), v.Count("ssl_cert_login_san_index"))
+		c.CertificateName = auth.AlternativeName(v.Text("ssl_cert_login_san_type"), v.Int("ssl_cert_login_san_index"))
 	}
 	c.Validate, err = passwordValidator(v)
 	return c, err
@@ -58,7 +58,7 @@ func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error)
 func passwordValidator(v *settings.Values) (func(string) error, error) {
 	switch v.Text("credential_validator.validation_backend") {
 	case "min_password_length":
-		least := v.Count("credential_validator.min_length")
+		least := v.Int("credential_validator.min_length")
 		return func(password string) error {
 			if len(password) < least {
 				return fmt.Errorf("minimum required password length is %d", least)
@@ -196,7 +196,7 @@ func overHTTP(config *tls.Config, connect time.Duration) *http.Transport {
 func (l *logins) directory() (auth.Backend, error) {
 	v := l.values
 	c := directory.Config{
-		Port: v.Count("auth_ldap.port"), Connections: v.Count("auth_ldap.connection_pool_size"),
+		Port: v.Int("auth_ldap.port"), Connections: v.Int("auth_ldap.connection_pool_size"),
 		Timeout: milliseconds(v.Number("auth_ldap.timeout")), IdleTimeout: milliseconds(v.Number("auth_ldap.idle_timeout")),
 		Secure: v.Boolean("auth_ldap.use_ssl"), StartTLS: v.Boolean("auth_ldap.use_starttls"),
 		UserDN: v.Text("auth_ldap.user_dn_pattern"), UserBind: orNone(v.Text("auth_ldap.user_bind_pattern")),
@@ -258,7 +258,7 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 		return nil, err
 	}
 	config.MinVersion, config.MaxVersion, config.CipherSuites = spoken.least, spoken.most, spoken.ciphers
-	if depth := v.Count(prefix + ".depth"); v.Said(prefix + ".depth") {
+	if depth := v.Int(prefix + ".depth"); v.Said(prefix + ".depth") {
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			if len(state.VerifiedChains) > 0 && !slices.ContainsFunc(state.VerifiedChains, func(chain []*x509.Certificate) bool { return len(chain)-2 <= depth }) {
 				return fmt.Errorf("there are more than %d certificates between the server's and its authority's", depth)
