@@ -20,8 +20,10 @@ import (
 // cluster is the nodes that hold queues; with several, one more that has etcd and takes no part in the faults of the others.
 type cluster struct {
 	binary, dir string
+	drives      string // see newDrive; "": the nodes have none of their own
 	nodes       []*node
 	etcd        *node                  // nil: there is one node
+	etcdAt      string                 // where it serves the nodes
 	served      func() error           // waits until every load has a confirm
 	backup      func(*rand.Rand) error // takes one, and judges it
 	broken      atomic.Pointer[broken]
@@ -32,7 +34,8 @@ type cluster struct {
 // node is a broker that is started again and again.
 type node struct {
 	name       string
-	dir        string
+	dir, log   string
+	drive      *drive // nil: it has none of its own
 	amqp, http string
 	args       []string
 	inbound    *proxy        // for what other nodes say to it
@@ -48,8 +51,8 @@ type node struct {
 // readyTime is how long a node has to be ready: it may have to wait for others.
 const readyTime = 60 * time.Second
 
-func startCluster(binary, dir string, nodes int) (*cluster, error) {
-	c := &cluster{binary: binary, dir: dir}
+func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
+	c := &cluster{binary: binary, dir: dir, drives: drives}
 	c.hits()
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(c.keyFile(), octets[:32], 0o600)); err != nil {
 		return c, err
@@ -104,34 +107,53 @@ func ports(n int) (list []string, err error) {
 
 // startEtcd starts a node without queues whose etcd the others use.
 func (c *cluster) startEtcd() error {
-	at, err := ports(5)
+	at, err := ports(3)
 	if err != nil {
 		return err
 	}
-	c.etcd = &node{name: "etcd", dir: filepath.Join(c.dir, "etcd"), amqp: at[0], http: at[1], args: []string{
-		"--role", "frontend", "--cluster-listen", at[2], "--etcd-embed", "--etcd-listen", at[3], "--etcd-peer-listen", at[4], "--cluster-lease", "3s",
-		"--encryption-key-file", c.keyFile(),
-	}}
+	if c.etcd, err = c.newNode("etcd"); err != nil {
+		return err
+	}
+	c.etcdAt = at[1]
+	c.etcd.args = append(c.etcd.args,
+		"--role", "frontend", "--cluster-listen", at[0], "--etcd-embed", "--etcd-listen", at[1], "--etcd-peer-listen", at[2], "--cluster-lease", "3s",
+	)
 	return c.etcd.start(c.binary) // it is ready when there are groups
 }
 
-func (c *cluster) add(name string) (*node, error) {
-	at, err := ports(3)
+// newNode gives a node its addresses for clients, and a place for its data.
+func (c *cluster) newNode(name string) (*node, error) {
+	at, err := ports(2)
 	if err != nil {
 		return nil, err
 	}
-	n := &node{name: name, dir: filepath.Join(c.dir, name), amqp: at[0], http: at[1], args: []string{"--encryption-key-file", c.keyFile()}}
-	if c.etcd == nil {
-		return n, nil
+	home := filepath.Join(c.dir, name)
+	n := &node{name: name, dir: home, log: home + ".log", amqp: at[0], http: at[1], args: []string{"--encryption-key-file", c.keyFile()}}
+	if c.drives != "" {
+		n.dir = filepath.Join(home, "data")
+		n.drive, err = newDrive(home, c.drives)
 	}
-	if n.inbound, err = newProxy(at[2]); err != nil {
+	return n, err
+}
+
+// add makes a node that holds queues.
+func (c *cluster) add(name string) (*node, error) {
+	n, err := c.newNode(name)
+	if err != nil || c.etcd == nil {
+		return n, err
+	}
+	at, err := port()
+	if err != nil {
 		return nil, err
 	}
-	if n.metadata, err = newProxy(c.etcd.args[6]); err != nil {
+	if n.inbound, err = newProxy(at); err != nil {
+		return nil, err
+	}
+	if n.metadata, err = newProxy(c.etcdAt); err != nil {
 		return nil, err
 	}
 	n.args = append(n.args,
-		"--cluster-listen", at[2], "--cluster-address", n.inbound.addr(), "--etcd-endpoints", "http://"+n.metadata.addr(),
+		"--cluster-listen", at, "--cluster-address", n.inbound.addr(), "--etcd-endpoints", "http://"+n.metadata.addr(),
 		"--cluster-lease", "3s", "--cluster-patience", "3s",
 	)
 	return n, nil
@@ -140,7 +162,7 @@ func (c *cluster) add(name string) (*node, error) {
 func (n *node) start(binary string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	log, err := os.OpenFile(n.dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
@@ -175,6 +197,13 @@ func (n *node) signal(s syscall.Signal) {
 	}
 }
 
+// kill does not wait for the end of the process.
+func (n *node) kill() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_ = n.cmd.Process.Kill() // it may have ended
+}
+
 // runs tells whether the process does.
 func (n *node) runs() bool {
 	n.mu.Lock()
@@ -191,13 +220,13 @@ func (n *node) runs() bool {
 func (n *node) ready() error {
 	for late := time.Now().Add(readyTime); time.Now().Before(late); time.Sleep(20 * time.Millisecond) {
 		if !n.runs() {
-			return fmt.Errorf("node %s has ended by itself, see %s.log", n.name, n.dir)
+			return fmt.Errorf("node %s has ended by itself, see %s", n.name, n.log)
 		}
 		if conn, err := net.Dial("tcp", n.amqp); err == nil {
 			return conn.Close()
 		}
 	}
-	return fmt.Errorf("node %s is not ready after %v, see %s.log", n.name, readyTime, n.dir)
+	return fmt.Errorf("node %s is not ready after %v, see %s", n.name, readyTime, n.log)
 }
 
 // call asks the node's API.
@@ -289,6 +318,10 @@ func (c *cluster) stop() {
 	for _, n := range c.all() {
 		if n.cmd != nil && n.runs() {
 			n.signal(syscall.SIGKILL)
+		}
+		if n.drive != nil {
+			_ = n.drive.unmount() // else it goes with the namespace
+			n.drive = nil
 		}
 	}
 }

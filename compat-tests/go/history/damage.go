@@ -109,7 +109,7 @@ func (c *cluster) readLogs(hit []string) {
 
 // newInLog gives the whole lines that the node has logged since the last call. What cannot be read now is read then.
 func (n *node) newInLog() []byte {
-	log, err := os.Open(n.dir + ".log")
+	log, err := os.Open(n.log)
 	if err != nil {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 type fault struct {
 	name    string
 	cluster bool // it takes several nodes
+	drives  bool // and drives of their own
 	make    func(*cluster, *rand.Rand) error
 }
 
@@ -42,6 +43,8 @@ var faults = []fault{
 	{name: "backup", make: func(c *cluster, r *rand.Rand) error { return c.backup(r) }},
 	{name: "handovers", cluster: true, make: handovers},
 	{name: "replica-removed", cluster: true, make: replicaRemoved},
+	{name: "power-cut", drives: true, make: powerCut},
+	{name: "blackout", cluster: true, drives: true, make: blackout},
 }
 
 // one gives the node that the fault at hand is for.
@@ -253,13 +256,13 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 	chosen := strings.Split(names, ",")
 	var list []fault
 	for _, f := range faults {
-		if f.cluster && w.cluster.etcd == nil || names != "" && !slices.Contains(chosen, f.name) {
+		if f.cluster && w.cluster.etcd == nil || f.drives && w.cluster.drives == "" || names != "" && !slices.Contains(chosen, f.name) {
 			continue
 		}
 		list = append(list, f)
 	}
 	if len(list) == 0 {
-		return fmt.Errorf("there is no fault %q for so many nodes", names)
+		return fmt.Errorf("there is no fault %q for so many nodes, or without -drives", names)
 	}
 	for until := time.Now().Add(lasts); time.Now().Before(until); {
 		time.Sleep(some(w.random, 2*time.Second))

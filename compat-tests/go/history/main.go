@@ -30,6 +30,7 @@ type options struct {
 	faults string
 	loads  string
 	keep   string
+	drives string
 	light  bool
 }
 
@@ -43,15 +44,23 @@ func main() {
 	flag.StringVar(&o.loads, "loads", "", "only these loads. Default: the same")
 	flag.StringVar(&o.keep, "dir", "", "where data and logs go, and stay. Default: a directory that is removed if no rule was broken")
 	flag.BoolVar(&o.light, "light", false, "the same loads, slower and with small bodies: for measuring waits on a machine that the full ones saturate")
+	flag.StringVar(&o.drives, "drives", "", "gives each node a drive that can lose its power: ext4 or xfs, perhaps with options as in ext4,data=writeback. Needs root")
 	flag.Parse()
-	broken, err := run(&o)
+	code, err := exitCode(&o)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "history:", err)
-		os.Exit(2)
+		code = 2
 	}
-	if broken > 0 {
-		os.Exit(1)
+	os.Exit(code)
+}
+
+// exitCode is 1 for a run in which a rule was broken.
+func exitCode(o *options) (int, error) {
+	if o.drives != "" && os.Getenv(apart) == "" {
+		return runApart()
 	}
+	broken, err := run(o)
+	return min(broken, 1), err
 }
 
 // run gives how often a rule was broken.
@@ -66,7 +75,7 @@ func run(o *options) (broken int, err error) {
 		return 0, err
 	}
 	fmt.Printf("history: %d nodes for %v, seed %d; data and logs in %s\n", o.nodes, o.lasts, o.seed, dir)
-	c, err := startCluster(o.binary, dir, o.nodes)
+	c, err := startCluster(o.binary, dir, o.drives, o.nodes)
 	defer c.stop()
 	if err != nil {
 		return 0, err

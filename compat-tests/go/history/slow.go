@@ -46,9 +46,7 @@ func hungDisk(c *cluster, r *rand.Rand) error {
 		end()
 		return n.ready()
 	}
-	n.mu.Lock()
-	_ = n.cmd.Process.Kill() // it may have ended
-	n.mu.Unlock()
+	n.kill()
 	end()
 	n.signal(syscall.SIGKILL) // waits for its end, which is not told before strace has let go
 	return c.back(n)

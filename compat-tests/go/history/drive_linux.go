@@ -1,0 +1,104 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// drive is a file system that can lose its power. Its image lies on another one, whose page cache stands for the drive's write cache: so what was
+// written with direct I/O is lost too, unless it was synced.
+type drive struct{ cache, fs mount }
+
+// mount is a file system in an image.
+type mount struct{ image, dir, options string }
+
+// driveBytes is the size of a drive. Its image takes only what has been written.
+const driveBytes = 8 << 30
+
+// newDrive mounts a new drive at dir. kind is a type of file system, perhaps with options for mounting it: "ext4,data=writeback".
+func newDrive(dir, kind string) (*drive, error) {
+	fs, options, _ := strings.Cut(kind, ",")
+	d := &drive{cache: mount{image: dir + ".img", dir: dir + ".cache"}}
+	d.fs = mount{filepath.Join(d.cache.dir, "image"), dir, options}
+	if err := d.cache.create("ext4", driveBytes+driveBytes/8); err != nil {
+		return nil, err
+	}
+	return d, d.fs.create(fs, driveBytes)
+}
+
+// cut drops all that is not synced, and fails every write from now on.
+func (d *drive) cut() error { return errors.Join(d.cache.shutDown(), d.fs.shutDown()) }
+
+// restore mounts a drive again that was cut. Nobody may use it any more.
+func (d *drive) restore() error {
+	if err := d.unmount(); err != nil {
+		return err
+	}
+	if err := d.cache.mount(); err != nil {
+		return err
+	}
+	return d.fs.mount()
+}
+
+func (d *drive) unmount() error { return errors.Join(d.fs.unmount(), d.cache.unmount()) }
+
+func (m mount) create(fs string, bytes int64) error {
+	if err := errors.Join(os.Mkdir(m.dir, 0o700), os.WriteFile(m.image, nil, 0o600), os.Truncate(m.image, bytes)); err != nil {
+		return err
+	}
+	if err := system("mkfs."+fs, "-q", m.image); err != nil {
+		return err
+	}
+	return m.mount()
+}
+
+func (m mount) mount() error { return system("mount", "-o", "loop,"+m.options, m.image, m.dir) }
+
+// unmount waits for the loop device above, which lets go of its image a moment after its own file system has gone.
+func (m mount) unmount() error {
+	for late := time.Now().Add(readyTime); ; time.Sleep(10 * time.Millisecond) {
+		if err := unix.Unmount(m.dir, 0); !errors.Is(err, unix.EBUSY) || time.Now().After(late) {
+			return os.NewSyscallError("unmounting "+m.dir, err)
+		}
+	}
+}
+
+// shutDown ends a file system of the types ext4 and XFS without writing anything more, not even its journal.
+func (m mount) shutDown() error {
+	const request, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN, with their flag NOLOGFLUSH
+	dir, err := os.Open(m.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return os.NewSyscallError("shutting down "+m.dir, unix.IoctlSetPointerInt(int(dir.Fd()), request, withoutFlush))
+}
+
+func system(name string, args ...string) error {
+	if said, err := exec.Command(name, args...).CombinedOutput(); err != nil { //nolint:gosec // for the drives of this program
+		return fmt.Errorf("%s %v: %w: %s", name, args, err, said)
+	}
+	return nil
+}
+
+// apart marks the program that runs in a mount namespace of its own.
+const apart = "HISTORY_APART"
+
+// runApart runs the program again in a mount namespace of its own, so that its drives end with it in any case. It gives the exit code.
+func runApart() (int, error) {
+	again := exec.Command("/proc/self/exe", os.Args[1:]...) //nolint:gosec // this program
+	again.Env, again.Stdout, again.Stderr = append(os.Environ(), apart+"=1"), os.Stdout, os.Stderr
+	again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if err := again.Run(); again.ProcessState == nil {
+		return 0, fmt.Errorf("-drives needs root, to mount them: %w", err)
+	}
+	return again.ProcessState.ExitCode(), nil
+}
