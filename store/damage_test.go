@@ -414,3 +414,20 @@ func TestASectorThatCannotBeRead(t *testing.T) {
 		t.Errorf("what puts the files in order meets %v", met)
 	}
 }
+
+// TestAMarkThatNeverReachedTheDiskIsNoDamage: it is not synced, and after a power cut some file systems have its size without its content.
+func TestAMarkThatNeverReachedTheDiskIsNoDamage(t *testing.T) {
+	for _, size := range []int{0, syncedSize} {
+		fs := vfs.NewMem()
+		s := openAt(t, fs)
+		s.set(t, "x", "one")
+		must(t, s.Close())
+		mark, err := fs.Create(path.Join("data", keys.SyncedFile), vfs.WriteCategoryUnspecified)
+		must(t, err)
+		_, err = mark.Write(make([]byte, size))
+		must(t, errors.Join(err, mark.Close()))
+		s = openAt(t, fs)
+		s.want(t, "x", "one")
+		must(t, s.Close())
+	}
+}

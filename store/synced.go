@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -61,8 +62,8 @@ func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return p, err
 	}
-	if len(data) == 0 {
-		return p, nil // made, and the process ended
+	if len(data) == 0 || bytes.Equal(data, make([]byte, syncedSize)) {
+		return p, nil // made, and the process ended; or the power went when its size was on the disk and its content was not
 	}
 	if len(data) < syncedSize || binary.LittleEndian.Uint32(data[syncedSum:]) != crc32.Checksum(data[:syncedSum], syncedSums) {
 		return p, fmt.Errorf("%w: file %s, offset 0: the mark of what is synced is not whole; if nothing else is wrong, remove it",

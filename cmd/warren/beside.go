@@ -36,7 +36,7 @@ func settle(from settings.Sources) (*settings.Values, error) {
 		_ = store.MakeDir(filepath.Dir(file), 0o700)
 		if f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			_, _ = f.WriteString(claim)
-			_ = f.Close()
+			_, _ = f.Sync(), f.Close() // keepClaim will find it written
 		}
 	}
 	text, _ := os.ReadFile(file) // without it the data are this node's

@@ -35,7 +35,15 @@ func newDrive(dir, kind string) (*drive, error) {
 }
 
 // cut drops all that is not synced, and fails every write from now on.
-func (d *drive) cut() error { return errors.Join(d.cache.shutDown(), d.fs.shutDown()) }
+func (d *drive) cut() error {
+	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH
+	dir, err := os.Open(d.cache.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return os.NewSyscallError("shutting down "+d.cache.dir, unix.IoctlSetPointerInt(int(dir.Fd()), shutDown, withoutFlush))
+}
 
 // restore mounts a drive again that was cut. Nobody may use it any more.
 func (d *drive) restore() error {
@@ -69,17 +77,6 @@ func (m mount) unmount() error {
 			return os.NewSyscallError("unmounting "+m.dir, err)
 		}
 	}
-}
-
-// shutDown ends a file system of the types ext4 and XFS without writing anything more, not even its journal.
-func (m mount) shutDown() error {
-	const request, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN, with their flag NOLOGFLUSH
-	dir, err := os.Open(m.dir)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return os.NewSyscallError("shutting down "+m.dir, unix.IoctlSetPointerInt(int(dir.Fd()), request, withoutFlush))
 }
 
 func system(name string, args ...string) error {
