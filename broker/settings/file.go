@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -116,7 +117,7 @@ func filesOf(path string) ([]string, error) {
 	}
 	info, err := os.Stat(path)
 	switch target, _ := os.Readlink(path); {
-	case isPattern(path) && isAbsent(path):
+	case isPattern(path) && (isAbsent(path) || err != nil && runtime.GOOS == "windows"): // there no file can have such a name
 		return glob(path)
 	case err != nil && target != "":
 		return nil, fmt.Errorf("%w (it is a link to %s)", err, target)

@@ -39,6 +39,8 @@ func TestAFileSystemWithoutSockets(t *testing.T) {
 	}{
 		{"WARREN_DATA_DIR=d", syscall.EOPNOTSUPP, true},
 		{"WARREN_DATA_DIR=d", syscall.EPERM, true},
+		{"WARREN_DATA_DIR=d", syscall.EAFNOSUPPORT, true},
+		{"WARREN_DATA_DIR=d", 10047, true}, // the same on Windows
 		{"WARREN_DATA_DIR=d", syscall.EACCES, false},
 		{"WARREN_CONTROL_SOCKET=d/control.sock", syscall.EOPNOTSUPP, false},
 	} {

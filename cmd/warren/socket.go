@@ -47,8 +47,12 @@ type attached struct {
 // socketPathMax is the longest path that a socket can have on every system.
 const socketPathMax = 100
 
-// noSockets are what file systems answer that have no sockets, such as shares of Windows and folders that are shared with a virtual machine.
-var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS}
+// noSockets are what file systems answer that have no sockets, such as shares of Windows and folders that are shared with a virtual machine; and
+// what systems answer that give the process no such sockets at all.
+var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS, syscall.EAFNOSUPPORT, winsockNoFamily, winsockNotSupported}
+
+// Windows has numbers of its own for EAFNOSUPPORT and EOPNOTSUPP.
+const winsockNoFamily, winsockNotSupported syscall.Errno = 10047, 10045
 
 // operatorTime is how long a request's head may take, and a request when the broker ends.
 const operatorTime = 5 * time.Second
@@ -65,7 +69,7 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 	l, err := listen(path)
 	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
 		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
-			"the file system of the data directory has no sockets; set control_socket to a path on another")
+			"the data directory cannot hold a socket; set control_socket to a path on another file system")
 		return nil, nil
 	}
 	if err != nil {
