@@ -188,6 +188,9 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 		if pr := known[id]; !slices.Contains(m.wish, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
 		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
+			if dead, is := m.deadWeight(known); is {
+				return raftpb.ConfChangeRemoveNode, dead, true
+			}
 			return raftpb.ConfChangeAddNode, id, true
 		}
 	}
@@ -207,6 +210,19 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 		return raftpb.ConfChangeRemoveNode, id, true
 	}
 	return 0, 0, false
+}
+
+// deadWeight gives a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
+// group would need that learner, which has just been sent everything and may be the next to fail.
+func (m *member) deadWeight(known map[uint64]tracker.Progress) (node uint64, is bool) {
+	voters := m.log.conf.Voters
+	at := slices.IndexFunc(voters, func(id uint64) bool {
+		return id != m.host.Node && !slices.Contains(m.wish, id) && m.silent(id) > electionTicks*tickEvery && m.canDoWithout(id, known)
+	})
+	if at < 0 || len(voters)%2 == 0 {
+		return 0, false
+	}
+	return voters[at], true
 }
 
 // progress is what the leader knows of the members.

@@ -294,3 +294,33 @@ func TestAFarLearnerIsPromotedUnderLoad(t *testing.T) {
 	}
 	must(t, s.end())
 }
+
+// TestAReplacementThatFailsCostsNoMajority: the member that it replaces is dead, and it fails the moment it has a vote. Two of four would not go on.
+// A member that lives stays until then, for the same reason.
+func TestAReplacementThatFailsCostsNoMajority(t *testing.T) {
+	for _, dead := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, small).long()
+			leader := c.leader(0)
+			replaced, stays := leader%3+1, (leader+1)%3+1
+			if dead {
+				c.stop(replaced)
+			}
+			c.propose(leader, 50)
+			time.Sleep(time.Second)
+			c.add(4, nil)
+			c.must(c.nodes[leader].host.Reach(1, []uint64{leader, stays, 4}))
+			var voters []uint64
+			c.wait("the vote of node 4", func() bool {
+				voters, _, _ = c.nodes[leader].host.Members(1)
+				return slices.Contains(voters, 4)
+			})
+			c.stop(4)
+			if !dead && !slices.Contains(voters, replaced) {
+				t.Errorf("node %d lives, and was removed before its replacement had a vote: %v", replaced, voters)
+			}
+			c.propose(leader, 50)
+			c.readable(stays)
+		})
+	}
+}
