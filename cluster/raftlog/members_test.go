@@ -56,7 +56,8 @@ func TestALaggardIsSentTheState(t *testing.T) {
 		c.propose(leader, 20)
 		away := leader%nodes + 1
 		c.applied(away)
-		for range 2 { // the second time it replaces one that was sent
+		before := c.newestSnapshot(away).Generation // not 0 if the others had gone on before it first answered
+		for range 2 {                               // the second time it replaces one that was sent
 			_, had := c.reaches(away)
 			c.stop(away)
 			for from := uint64(0); from <= had; from, _ = c.reaches(leader) { // how many entries that makes, chance decides
@@ -70,8 +71,8 @@ func TestALaggardIsSentTheState(t *testing.T) {
 			c.start(away)
 			c.readable(away)
 		}
-		if space := c.newestSnapshot(away).Generation; space != 2 {
-			t.Errorf("it lies in space %d", space)
+		if space := c.newestSnapshot(away).Generation; space != before+2 {
+			t.Errorf("it was sent %d states, want 2", space-before)
 		}
 		c.stop(leader)
 		for id, n := range c.nodes {
