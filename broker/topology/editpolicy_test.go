@@ -3,6 +3,7 @@ package topology
 import (
 	"encoding/json"
 	"errors"
+	"math"
 	"strings"
 	"testing"
 
@@ -83,6 +84,19 @@ func TestPoliciesAreChecked(t *testing.T) {
 	_, err := w.PutPolicy(ctx, "/", "p", false, PolicyWish{Pattern: json.Number("5"), ApplyTo: "foo", Priority: "x", Definition: fromJSON(t, `{"a":1}`)})
 	if got := text(err); strings.Count(got, "\n") != 6 || !strings.Contains(got, "pattern should be a binary but was 5\npriority should be a number, actually was <<\"x\">>\n") {
 		t.Errorf("several faults: %q", got)
+	}
+}
+
+// TestAPriorityOfAnySizeKeepsItsSign: who writes many nines wants the policy to overrule all others.
+func TestAPriorityOfAnySizeKeepsItsSign(t *testing.T) {
+	for written, want := range map[json.Number]int64{
+		"7": 7, "7.9": 7, "-7.9": -7, "1e3": 1000, "9223372036854775807": math.MaxInt64, "9223372036854775808": math.MaxInt64,
+		"99999999999999999999": math.MaxInt64, "1e30": math.MaxInt64, "-1e30": math.MinInt64,
+	} {
+		var r PolicyRecord
+		if wrong := (&PolicyWish{Priority: written}).readPriority(&r); wrong != "" || r.Priority != want {
+			t.Errorf("%s is %d, want %d %s", written, r.Priority, want, wrong)
+		}
 	}
 }
 

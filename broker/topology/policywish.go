@@ -3,6 +3,7 @@ package topology
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,7 @@ func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyReco
 	return r, nil
 }
 
-// readPriority takes any number, of which RabbitMQ keeps fractions too; here they are cut.
+// readPriority takes any number, of which RabbitMQ keeps fractions too; here they are cut, and one beyond 64 bits is the highest or lowest.
 func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 	if w.Priority == nil {
 		return ""
@@ -53,7 +54,9 @@ func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 		if err != nil {
 			return "priority should be a number, actually was " + number.String()
 		}
-		n = int64(f)
+		if n = int64(max(f, math.MinInt64)); f >= math.MaxInt64 { // what does not fit is converted otherwise by each processor
+			n = math.MaxInt64
+		}
 	}
 	r.Priority = n
 	return ""
