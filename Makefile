@@ -20,7 +20,7 @@ RACE = $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
 # Else each test binary sleeps for a second before it ends.
 export GORACE ?= atexit_sleep_ms=0
 
-.PHONY: help build run test test-packages test-program test-long test-encrypted test-32 test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory check-history torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
+.PHONY: help build run test test-packages test-program test-long test-encrypted test-32 test-whole nightly sim sim-cluster cluster cluster-test balancer-test upgrade-test directory history check-history power-test torture deadletters moves disk bench-peers bench-disk bench-memory bench-pages bench-operators bench-zones bench-neighbours bench-encryption race vet portable lint lint-page vulncheck page-test page-pictures page-speed bench fuzz compat compat-projects compat-cluster compat-containers compat-reference generate clean
 
 ## help: these words, with what they do
 help:
@@ -106,6 +106,7 @@ balancer-test:
 ## nightly: every long test in its long form, one after another, for hours
 nightly: portable test-32 test-long test-encrypted test-whole upgrade-test sim sim-cluster torture deadletters moves disk cluster-test balancer-test bench-memory compat compat-projects compat-cluster
 	$(MAKE) check-history HISTORY="60m 120m"
+	$(MAKE) power-test POWER=2m DRIVES="ext4 ext4,data=writeback,nodelalloc xfs btrfs"
 	$(MAKE) fuzz FUZZTIME=2m
 
 # The version that users have. Its programs are built from the repository's history.
@@ -128,14 +129,25 @@ upgrade-test: $(BEFORE)/warren
 directory: $(BEFORE)/warren
 	MAKE_DIRECTORY=$(FORMAT) $(GO) test -run TestMakeADirectory -count=1 ./cmd/warren -args -released $<
 
+history: build
+	cd compat-tests/go && $(GO) vet ./history && $(GO) test ./history && $(GO) build -o $(CURDIR)/bin/ ./history
+
 # How long check-history makes faults, with one node and with three.
 HISTORY ?= 40s 80s
 ## check-history: one node and three under many kinds of load, broken at random; judged by what clients were told. HISTORY="30m 30m", SEED=N, ARGS=-light
-check-history: build
-	cd compat-tests/go && $(GO) vet ./history && $(GO) test ./history && $(GO) build -o $(CURDIR)/bin/ ./history
+check-history: history
 	bin/history -warren bin/warren -nodes 3 -for 8s -light -faults etcd-tells-some
 	bin/history -warren bin/warren -nodes 1 -for $(firstword $(HISTORY)) $(if $(filter command%,$(origin SEED)),-seed $(SEED)) $(ARGS)
 	bin/history -warren bin/warren -nodes 3 -for $(lastword $(HISTORY)) $(if $(filter command%,$(origin SEED)),-seed $(SEED)) $(ARGS)
+
+POWER  ?= 10s
+DRIVES ?= ext4
+AS_ROOT = $(if $(filter 0,$(shell id -u)),,sudo)
+## power-test: the same loads while one node, or all, lose their power and what they have not synced; needs root. POWER=5m, DRIVES="ext4 xfs btrfs", SEED=N
+power-test: history
+	for drives in $(DRIVES); do for nodes in 1 3; do \
+		$(AS_ROOT) bin/history -warren bin/warren -nodes $$nodes -for $(POWER) -drives $$drives -faults power-cut,blackout $(if $(filter command%,$(origin SEED)),-seed $(SEED)) $(ARGS); \
+	done; done
 
 ## disk: 20 GB through a store that holds 1 GB: what lies on the disk stays near what is alive
 disk:

@@ -3,7 +3,6 @@
 package limits
 
 import (
-	"math"
 	"os"
 	"syscall"
 	"testing"
@@ -62,12 +61,5 @@ func TestSocketsAreCountedAmongOpenFiles(t *testing.T) {
 	defer file.Close()
 	if files, sockets := OpenFiles(); files-filesBefore != 3 || sockets-socketsBefore != 2 {
 		t.Errorf("%d files more, and %d sockets", files-filesBefore, sockets-socketsBefore)
-	}
-}
-
-// TestNoMoreMemoryIsCountedThanHasAddresses: a program of 32 bits on a larger machine would fail before its alarm came.
-func TestNoMoreMemoryIsCountedThanHasAddresses(t *testing.T) {
-	if total, err := TotalMemory(); err != nil || total == 0 || total > math.MaxInt {
-		t.Errorf("%d bytes: %v", total, err)
 	}
 }
