@@ -5,10 +5,12 @@ package etcdmeta
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -25,6 +27,9 @@ var roomEvery = 10 * time.Second
 // roomTime bounds what a look asks of the other members.
 const roomTime = time.Minute
 
+// diskSpare is what has to stay free on the disk while the member's file is there twice.
+const diskSpare = 256 << 20
+
 // Parts of the quota.
 const (
 	historyMost = 1.0 / 8  // by how much the data may grow between two compactions
@@ -36,6 +41,7 @@ const (
 type room struct {
 	server *etcdserver.EtcdServer
 	quota  float64
+	disk   func() (vfs.DiskUsage, error) // on which its file lies
 	logger zerolog.Logger
 
 	revision int64   // at the last look: watches that are well have come so far
@@ -60,16 +66,24 @@ func (r *room) keep(ctx context.Context, every time.Duration) {
 func (r *room) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roomTime)
 	defer cancel()
-	if err := r.compact(ctx); err != nil {
+	err := r.compact(ctx)
+	if err != nil {
 		return err
 	}
 	if file, used := r.sizes(); file > fileMost*r.quota && file-used > gainLeast*r.quota {
-		r.logger.Info().Int64("bytes", int64(file)).Int64("used", int64(used)).Msg("the embedded etcd is defragmented")
-		if err := r.server.Defragment(); err != nil {
-			return err
-		}
+		err = r.defragment(uint64(file), uint64(used))
 	}
-	return r.disarm(ctx)
+	return errors.Join(err, r.disarm(ctx))
+}
+
+// defragment writes the member's file anew, beside the old one. That must not fill the disk: the node's messages lie there too, and a write
+// of those that fails ends the process.
+func (r *room) defragment(file, used uint64) error {
+	if disk, err := r.disk(); err == nil && disk.AvailBytes < used+diskSpare {
+		return fmt.Errorf("its file is nearly as large as its quota; to rewrite it, free %d MB more on its disk", (used+diskSpare-disk.AvailBytes)/1e6+1)
+	}
+	r.logger.Info().Uint64("bytes", file).Uint64("used", used).Msg("the embedded etcd is defragmented")
+	return r.server.Defragment()
 }
 
 // sizes are the bytes of the member's file, and those of them that are in use.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -28,13 +29,19 @@ func smallServer(t *testing.T) (s *server, look func()) {
 	s.stop()
 	s.options.Quota = smallQuota
 	s.start()
-	r := &room{server: s.running.server.Server, quota: smallQuota, logger: zerolog.Nop()}
+	r := s.room(1 << 40)
 	return s, func() {
 		t.Helper()
 		if err := r.look(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// room keeps the server within the small quota, on a disk that has so many bytes free.
+func (s *server) room(free uint64) *room {
+	disk := func() (vfs.DiskUsage, error) { return vfs.DiskUsage{AvailBytes: free}, nil }
+	return &room{server: s.running.server.Server, quota: smallQuota, disk: disk, logger: zerolog.Nop()}
 }
 
 // fillUp writes pairs of these keys until etcd is full, and gives how many it has written.
@@ -79,6 +86,21 @@ func TestAMemberThatStartsFullMakesRoom(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	a.commit(meta.Txn{Ops: []meta.Op{put("same", largeValue)}})
+}
+
+// TestAMemberDoesNotFillItsDiskToMakeRoom: it says what it needs, and goes on when that is there.
+func TestAMemberDoesNotFillItsDiskToMakeRoom(t *testing.T) {
+	s, look := smallServer(t)
+	a := s.open(Options{})
+	a.fillUp(func(int) string { return "same" })
+	r := s.room(diskSpare)
+	before, _ := r.sizes()
+	err := errors.Join(r.look(t.Context()), r.look(t.Context())) // the first only notes how far the history reaches
+	if after, _ := r.sizes(); after < before || err == nil || !strings.Contains(err.Error(), "MB more on its disk") {
+		t.Errorf("the file had %.0f bytes, and has %.0f: %v", before, after, err)
+	}
+	look()
 	a.commit(meta.Txn{Ops: []meta.Op{put("same", largeValue)}})
 }
 

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3"
@@ -92,7 +93,8 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 // keepRoom keeps the member within its quota until it is closed.
 func (e *Embedded) keepRoom(ctx context.Context, quota int64, logger zerolog.Logger) {
 	ctx, e.stop = context.WithCancel(ctx)
-	r, every := &room{server: e.server.Server, quota: float64(quota), logger: logger}, roomEvery
+	disk := func() (vfs.DiskUsage, error) { return vfs.Default.GetDiskUsage(e.server.Config().Dir) }
+	r, every := &room{server: e.server.Server, quota: float64(quota), disk: disk, logger: logger}, roomEvery
 	e.runs.Go(func() { r.keep(ctx, every) })
 }
 
