@@ -222,6 +222,9 @@ func oldDirectory(c *cluster, r *rand.Rand) error {
 	if err := os.CopyFS(copied, os.DirFS(n.dir)); err != nil {
 		return err
 	}
+	if n.drive != nil {
+		syscall.Sync() // else a power cut would leave a part of the copy
+	}
 	if err := errors.Join(c.back(n), c.strong()); err != nil {
 		return err
 	}
