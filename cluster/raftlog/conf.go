@@ -188,7 +188,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 		if pr := known[id]; !slices.Contains(m.wish, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
 		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
-			if dead, is := m.deadWeight(known); is {
+			if dead, is := m.removableFirst(known); is {
 				return raftpb.ConfChangeRemoveNode, dead, true
 			}
 			return raftpb.ConfChangeAddNode, id, true
@@ -212,9 +212,9 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	return 0, 0, false
 }
 
-// deadWeight gives a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
+// removableFirst gives a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
 // group would need that learner, which has just been sent everything and may be the next to fail.
-func (m *member) deadWeight(known map[uint64]tracker.Progress) (node uint64, is bool) {
+func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64, is bool) {
 	voters := m.log.conf.Voters
 	at := slices.IndexFunc(voters, func(id uint64) bool {
 		return id != m.host.Node && !slices.Contains(m.wish, id) && m.silent(id) > electionTicks*tickEvery && m.canDoWithout(id, known)
