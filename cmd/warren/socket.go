@@ -69,7 +69,7 @@ func (p *program) openSocket(path string, listen func(string) (net.Listener, err
 	l, err := listen(path)
 	if slices.ContainsFunc(noSockets, func(no error) bool { return errors.Is(err, no) }) && !p.values.Said("control_socket") {
 		p.logger.Warn().Err(err).Msg("there is no control socket, which the command-line tools and joining by the cookie need: " +
-			"the data directory cannot hold a socket; set control_socket to a path on another file system")
+			"no socket can be made in the data directory; if its file system has none, set control_socket to a path on another")
 		return nil, nil
 	}
 	if err != nil {

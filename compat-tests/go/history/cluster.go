@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// cluster is the nodes that hold queues; with several, one more that has etcd and takes no part in the faults of the others.
+// cluster is the nodes that hold queues; with several, one more that has etcd, which is spared all faults but its own and a blackout.
 type cluster struct {
 	binary, dir string
 	drives      string // see newDrive; "": the nodes have none of their own
