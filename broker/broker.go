@@ -217,7 +217,7 @@ func (b *Broker) watch(memory, disk uint64) {
 	b.sessions.Go(func() { defer close(ended); monitor.Run(ctx) })
 }
 
-// limits gives the limits in force.
+// limits returns the limits in force.
 func (b *Broker) limits() (memory, disk uint64) {
 	now := b.bounds.Load()
 	return now[0], now[1]
@@ -290,7 +290,7 @@ func (b *Broker) startGroups() error {
 	}})
 }
 
-// SessionsOf gives the first session number of a life that begins at a time, in milliseconds: those of lives that began
+// SessionsOf returns the first session number of a life that begins at a time, in milliseconds: those of lives that began
 // before are below.
 func SessionsOf(nowMs int64) uint64 { return uint64(nowMs) << 20 }
 
@@ -370,7 +370,7 @@ func (b *Broker) Addr() net.Addr { return b.listeners[0].Addr() }
 // with TLS the Expiry of the first certificate to end.
 type Listener = cluster.Listener
 
-// Listeners gives the addresses that the broker listens on, those for AMQP first, in the order of the Config.
+// Listeners returns the addresses that the broker listens on, those for AMQP first, in the order of the Config.
 func (b *Broker) Listeners() (list []Listener) {
 	add := func(opened []*listen.Listener, plain, secure string) {
 		for _, l := range opened {

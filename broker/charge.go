@@ -51,7 +51,7 @@ func (c *charge) Post(events []group.Event) {
 // Room implements group.Inbox: nothing is delivered here.
 func (c *charge) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// over tells whether the group has the list. It then need not know where it came from.
+// over reports whether the group has the list. It then need not know where it came from.
 func (c *charge) over() bool {
 	select {
 	case <-c.applied:

@@ -47,13 +47,13 @@ type Cluster struct {
 	Term    func(group uint64) (uint64, error)
 	// FirstSession is lower than the number of any session of this life of the node, and higher than all before.
 	FirstSession uint64
-	// Leader gives the node that is said to lead a group, 0 if nobody knows.
+	// Leader returns the node that is said to lead a group, 0 if nobody knows.
 	Leader func(group uint64) uint64
-	// Reachable tells whether this node has a connection to another. Nil: to all that live.
+	// Reachable reports whether this node has a connection to another. Nil: to all that live.
 	Reachable func(node uint64) bool
 	// Aside carries questions and answers beside Peers, so that nothing waits behind them; they go to Broker.Receive too.
 	Aside peers.Carrier
-	// Size gives the size of the groups for queues that are to lie on so many nodes; 0: it was not said on how many.
+	// Size returns the size of the groups for queues that are to lie on so many nodes; 0: it was not said on how many.
 	Size func(copies int64) int
 	// Want has groups of a size made, waits until there is one, and gives all groups.
 	Want func(ctx context.Context, size int) (map[uint64]Placement, error)
@@ -74,7 +74,7 @@ type Cluster struct {
 
 // Picture is the node's picture of the metadata: whether somebody may have been told of something that it lacks.
 type Picture interface {
-	// Holds tells whether the node may route by it now.
+	// Holds reports whether the node may route by it now.
 	Holds() bool
 	// Wait waits until it may. It gives false once the node could not for as long as patience, or when stop is closed.
 	Wait(stop <-chan struct{}, patience time.Duration) bool
@@ -173,7 +173,7 @@ func (c *Cluster) validate() error {
 	return nil
 }
 
-// membersOf gives the nodes that hold a group. One for queues that do not last is on the node in its number.
+// membersOf returns the nodes that hold a group. One for queues that do not last is on the node in its number.
 func (g *groups) membersOf(id uint64) []uint64 {
 	if owner := ownerOf(id); owner != 0 {
 		return []uint64{owner}
@@ -181,7 +181,7 @@ func (g *groups) membersOf(id uint64) []uint64 {
 	return g.copies.Layout().Of(id).Members
 }
 
-// ownerOf gives the node that a group lives and dies with, 0 if there is none.
+// ownerOf returns the node that a group lives and dies with, 0 if there is none.
 func ownerOf(id uint64) uint64 {
 	if id >= transientBase {
 		return (id &^ transientBase) >> 16
@@ -189,7 +189,7 @@ func ownerOf(id uint64) uint64 {
 	return 0
 }
 
-// reaches tells whether there is a connection to another node.
+// reaches reports whether there is a connection to another node.
 func (c *Cluster) reaches(node uint64) bool {
 	return c == nil || c.Reachable == nil || c.Reachable(node)
 }
@@ -284,7 +284,7 @@ func (b *Broker) Alive(nodes map[uint64]uint64) {
 	}
 }
 
-// belongs tells whether a node is one of the cluster, alive or not.
+// belongs reports whether a node is one of the cluster, alive or not.
 func (b *Broker) belongs(node uint64) bool {
 	return slices.ContainsFunc(b.nodes().Nodes(), func(n cluster.Node) bool { return n.ID == node })
 }
@@ -327,7 +327,7 @@ func (b *Broker) Arrange(groups map[uint64]Placement) error { return b.groups.co
 // replied takes a direct reply from another node.
 func (b *Broker) replied(name, props, body []byte) { b.env.Load().Replies.Take(name, props, body) }
 
-// others gives the other nodes that live.
+// others returns the other nodes that live.
 func (g *groups) others() (list []uint64) {
 	if alive := g.alive.Load(); alive != nil {
 		for node := range *alive {

@@ -153,11 +153,11 @@ type Config struct {
 
 	// Logger takes the broker's log. Default: nothing is logged.
 	Logger *zerolog.Logger
-	// Area gives the logger of an area: connection, channel, queue, user. Default: Logger for all.
+	// Area returns the logger of an area: connection, channel, queue, user. Default: Logger for all.
 	Area func(name string) zerolog.Logger
 	// Audit takes what matters for security. Default: nothing is recorded.
 	Audit *audit.Log
-	// Clock gives milliseconds since the epoch. Default: the machine's clock at the start, and from then on its monotonic
+	// Clock returns milliseconds since the epoch. Default: the machine's clock at the start, and from then on its monotonic
 	// clock, so that setting the clock expires nothing.
 	Clock func() int64
 	// FirstSession is the number of this life's first session, above all of earlier lives with the same Log. Default: made of
@@ -296,7 +296,7 @@ func (c *Config) consumerTimeoutMs() int64 {
 	return c.ConsumerTimeout.Milliseconds()
 }
 
-// area gives the logger of an area.
+// area returns the logger of an area.
 func (c *Config) area(name string) zerolog.Logger {
 	if c.Area == nil {
 		return *c.Logger

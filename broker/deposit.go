@@ -140,7 +140,7 @@ func (d *depositor) settle(e *queue.Effect) {
 // Room implements group.Inbox: nothing is delivered here.
 func (d *depositor) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// wait gives which messages were refused, when all have their answer.
+// wait returns which messages were refused, when all have their answer.
 func (d *depositor) wait(ctx context.Context, count int) (refused []int, err error) {
 	if count == 0 {
 		return nil, nil

@@ -52,7 +52,7 @@ type opening struct {
 	logger          zerolog.Logger
 }
 
-// at gives a group that has a member here, nil if it has none.
+// at returns a group that has a member here, nil if it has none.
 func (g *groups) at(id uint64) *group.Group { return (*g.open.Load())[id] }
 
 // transientBase is where the ids of groups begin whose queues live and die with their node: 1<<63, the node, the number.
@@ -88,7 +88,7 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	return ids[number%uint64(len(ids))]
 }
 
-// choose gives one of those that fit: the same for the same number, and all alike often.
+// choose returns one of those that fit: the same for the same number, and all alike often.
 func choose(ids []uint64, number uint64, fits func(uint64) bool) (id uint64, ok bool) {
 	fitting := slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !fits(id) })
 	if len(fitting) == 0 {
@@ -204,7 +204,7 @@ func (g *groups) deadLetters(from *group.Group, id queue.ID) {
 	f.Wake(id)
 }
 
-// refused gives a letter of a queue's outbox that its targets refuse, 0 if there is none.
+// refused returns a letter of a queue's outbox that its targets refuse, 0 if there is none.
 func (g *groups) refused(of uint64, id queue.ID) uint64 {
 	g.mu.Lock()
 	f := g.forwarders[of]

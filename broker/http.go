@@ -141,7 +141,7 @@ func (b *Broker) countQueues(created, deleted uint64) {
 	b.registry.Board.Churn.QueuesDeleted.Add(deleted)
 }
 
-// list gives the groups that are open on this node.
+// list returns the groups that are open on this node.
 func (g *groups) list() []*group.Group {
 	open := *g.open.Load()
 	list := make([]*group.Group, 0, len(open))

@@ -5,7 +5,7 @@ import "github.com/warrenmq/warren/cluster/copies"
 // member is a Cluster whose functions are set one by one, as a copies.Member.
 type member struct{ *Cluster }
 
-// member gives what the copies of groups are told of the cluster, nil if there is none.
+// member returns what the copies of groups are told of the cluster, nil if there is none.
 func (c *Cluster) member() copies.Member {
 	switch {
 	case c == nil:

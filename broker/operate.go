@@ -17,7 +17,7 @@ import (
 // API is the HTTP API, for listeners that the Config does not know of.
 func (b *Broker) API() http.Handler { return b.management }
 
-// Operator gives the credentials, for AMQP and HTTP, of whoever administers the broker from its own machine.
+// Operator returns the credentials, for AMQP and HTTP, of whoever administers the broker from its own machine.
 func (b *Broker) Operator() (user, password string) { return b.env.Load().Authority.Operator() }
 
 // ForgetLogins has back ends other than the broker itself asked anew about who somebody is, and what they may do.

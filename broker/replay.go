@@ -112,7 +112,7 @@ func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, b
 	}
 }
 
-// find gives the exchange and the binding, nil if that is not there.
+// find returns the exchange and the binding, nil if that is not there.
 func (k replayKey) find(c *topology.Catalog) (*topology.Exchange, *topology.Edge) {
 	memory := c.QueueByID(k.memory)
 	if memory == nil || !memory.Hidden() {

@@ -90,7 +90,7 @@ func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool))
 	})
 }
 
-// inTouch tells whether a node lives and can be reached, as far as is known.
+// inTouch reports whether a node lives and can be reached, as far as is known.
 func (g *groups) inTouch(node uint64) bool {
 	alive := g.alive.Load()
 	if alive == nil {

@@ -59,7 +59,7 @@ func (r *resealing) tell(groups int, messages, unreadable uint64) {
 	r.progress = cluster.Resealing{Groups: groups, Messages: messages, Unreadable: unreadable}
 }
 
-// has tells whether nothing is to be done.
+// has reports whether nothing is to be done.
 func (r *resealing) has(wanted map[string]uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -59,7 +59,7 @@ func (b *Broker) renewLease(ctx context.Context, q *topology.Queue) {
 	}
 }
 
-// askQueue gives the counts of a queue. known is false if nobody can say, or has said before ctx ends.
+// askQueue returns the counts of a queue. known is false if nobody can say, or has said before ctx ends.
 func (b *Broker) askQueue(ctx context.Context, q *topology.Queue) (c queue.Counts, known bool) {
 	type answer struct {
 		queue.Counts

@@ -53,7 +53,7 @@ func (b *Broker) watchOutbox(ctx context.Context, memory *topology.Queue) {
 	}
 }
 
-// askOutbox gives queue.Set.OutboxNumbers of the leader. known is false if that has not answered in time.
+// askOutbox returns queue.Set.OutboxNumbers of the leader. known is false if that has not answered in time.
 func (b *Broker) askOutbox(ctx context.Context, q *topology.Queue) (first, next uint64, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, routedPatience)
 	defer cancel()

@@ -52,7 +52,7 @@ type doubt struct {
 	over time.Time
 }
 
-// stays tells whether a queue is not about to end, or is not waited for any longer. Its group is asked: a node that can be reached may be
+// stays reports whether a queue is not about to end, or is not waited for any longer. Its group is asked: a node that can be reached may be
 // stopping, or be in its next life before that is known.
 func (d doubt) stays(q *topology.Queue) bool {
 	owner := ownerOf(q.Group)
@@ -88,7 +88,7 @@ func (d doubt) rests() bool {
 
 func (g *groups) has(q *topology.Queue) bool { return g.env.Catalog().QueueByID(q.ID) != nil }
 
-// counts gives the counts of a queue, on the goroutine of its group. One that is about to end is doomed: else it would be declared, and be gone when it
+// counts returns the counts of a queue, on the goroutine of its group. One that is about to end is doomed: else it would be declared, and be gone when it
 // is bound.
 func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts {
 	c := of.Counts(id)
@@ -96,7 +96,7 @@ func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts
 	return c
 }
 
-// losesOwner tells whether a queue that does not last is about to end with this node of a cluster, or with its connection.
+// losesOwner reports whether a queue that does not last is about to end with this node of a cluster, or with its connection.
 func (g *groups) losesOwner(id queue.ID) bool {
 	if g.cluster == nil {
 		return false
@@ -105,7 +105,7 @@ func (g *groups) losesOwner(id queue.ID) bool {
 	return g.closing.Load() || q != nil && q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)
 }
 
-// seemsLost tells whether a session is of a node that cannot be reached, or may be of an earlier life of its node.
+// seemsLost reports whether a session is of a node that cannot be reached, or may be of an earlier life of its node.
 func (g *groups) seemsLost(key queue.SessionKey) bool {
 	alive := g.alive.Load()
 	if alive == nil || key.Node == g.node {

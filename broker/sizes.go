@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// fitting gives the groups in which queues may be that are to lie on so many nodes. A node that is alone has only one size.
+// fitting returns the groups in which queues may be that are to lie on so many nodes. A node that is alone has only one size.
 func (g *groups) fitting(copies int64) []uint64 {
 	l := g.copies.Layout()
 	if g.cluster == nil {
@@ -32,7 +32,7 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 	return max((copies-1)|1, usualSize) // odd, and no more than there are
 }
 
-// most tells whether most of a group's members live and can be reached, as far as is known. A lease outlasts its node by seconds.
+// most reports whether most of a group's members live and can be reached, as far as is known. A lease outlasts its node by seconds.
 func (g *groups) most(id uint64) bool {
 	members, lives := g.copies.Layout().Of(id).Members, 0
 	if g.alive.Load() == nil {

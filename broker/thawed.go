@@ -13,7 +13,7 @@ import (
 // abandonedTime is for how long after a freeze requests may be from before its end. Later, who asks and leaves at once is served as ever.
 const abandonedTime = 10 * time.Second
 
-// abandoned tells whether what is read from a connection may have waited through a freeze, and its client has left.
+// abandoned reports whether what is read from a connection may have waited through a freeze, and its client has left.
 func (c *Config) abandoned(conn net.Conn) bool {
 	return c.Cluster != nil && c.Cluster.Nodes.Thawed != nil && c.Cluster.Nodes.Thawed(abandonedTime) && listen.HungUp(conn)
 }

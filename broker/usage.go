@@ -105,7 +105,7 @@ func (a *accountant) work(ctx context.Context) {
 	a.bill(now)
 }
 
-// knows tells whether the metadata have an account's user and vhost. Some requests are of no vhost.
+// knows reports whether the metadata have an account's user and vhost. Some requests are of no vhost.
 func (a *accountant) knows(account queue.Account) bool {
 	c := a.editor.Catalog()
 	return c.User(account.User) != nil && (account.VHost == "" || c.VHost(account.VHost) != nil)

@@ -56,7 +56,7 @@ func writeErlangOctets(out *strings.Builder, octets []byte, columns int) {
 	out.WriteString(">>")
 }
 
-// isErlangUnicode tells whether octets are printable UTF-8, and more than ASCII.
+// isErlangUnicode reports whether octets are printable UTF-8, and more than ASCII.
 func isErlangUnicode(octets []byte) bool {
 	return utf8.Valid(octets) && utf8.RuneCount(octets) < len(octets) &&
 		!bytes.ContainsFunc(octets, func(r rune) bool { return r < '\u00a0' && !erlangPrintable(r) })

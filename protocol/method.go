@@ -36,7 +36,7 @@ func (id MethodID) Class() uint16 { return uint16(id >> 16) }
 // Method returns the method-id, for a close.
 func (id MethodID) Method() uint16 { return uint16(id) }
 
-// Known tells whether AMQP, with RabbitMQ's extensions, has such a method.
+// Known reports whether AMQP, with RabbitMQ's extensions, has such a method.
 func (id MethodID) Known() bool { return methods[id].name != "" }
 
 // String returns the specification's name, such as "basic.publish".

@@ -71,7 +71,7 @@ func (d *disk) mayCreate(name string) error {
 	return nil
 }
 
-// writesAnew tells whether it is called where Pebble writes a blob anew, and not a new one.
+// writesAnew reports whether it is called where Pebble writes a blob anew, and not a new one.
 func writesAnew() bool {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
@@ -102,7 +102,7 @@ func (d *disk) readBlob(name string) error {
 	return errors.Join(err, f.Close())
 }
 
-// startsOf gives where each block of a blob begins, and where the last one ends. The index is a block of columns, of which the second
+// startsOf returns where each block of a blob begins, and where the last one ends. The index is a block of columns, of which the second
 // says that.
 func startsOf(f sstable.ReadableFile) (list []int64, err error) {
 	readable, err := sstable.NewSimpleReadable(f)

@@ -18,7 +18,7 @@ import (
 // ownName matches the files that a broker writes its data to. An operator may keep others beside them: settings, keys, the cookie, logs.
 var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
 
-// Used tells whether a broker has written data to a directory, whole or not.
+// Used reports whether a broker has written data to a directory, whole or not.
 func Used(dir string) bool {
 	files, _ := os.ReadDir(dir) // Open says why it cannot be read
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return ownName.MatchString(f.Name()) || f.Name() == keys.SyncedFile })

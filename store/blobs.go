@@ -127,7 +127,7 @@ func (f *blobFile) ReadAt(p []byte, at int64) (int, error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksums gives the checksum that stands at the end of a block, and the one it has. Pebble's own check, which would come next, looks for a bit that was
+// checksums returns the checksum that stands at the end of a block, and the one it has. Pebble's own check, which would come next, looks for a bit that was
 // flipped: in a large block that takes a processor for minutes.
 func checksums(whole []byte) (want, is uint32) {
 	end := len(whole) - crc32.Size

@@ -50,7 +50,7 @@ func (s *Store) Written() (syncs, bytes int64) {
 // markerPrefix is what Pebble's marker files begin with.
 const markerPrefix = "marker."
 
-// own tells whether a file lies in the data directory itself.
+// own reports whether a file lies in the data directory itself.
 func (d *disk) own(name string) bool { return d.PathDir(name) == d.PathDir(d.PathJoin(d.dir, "x")) }
 
 // errShared is why a file is copied.
@@ -98,7 +98,7 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	return d.forWriting(name, category, f, err)
 }
 
-// forWriting gives a file that is written from its beginning.
+// forWriting returns a file that is written from its beginning.
 func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.File, err error) (vfs.File, error) {
 	if err != nil || category != logCategory {
 		return d.watch(f, err)

@@ -17,7 +17,7 @@ type lives struct {
 	commits           uint64 // how many there were when the mark was raised
 }
 
-// BeginLife gives a number for this life of the directory's owner: at least the one that is asked for, and at least so far
+// BeginLife returns a number for this life of the directory's owner: at least the one that is asked for, and at least so far
 // apart from that of the life before. It is on the disk when BeginLife returns.
 func (s *Store) BeginLife(least, apart uint64) (uint64, error) {
 	if _, err := s.NextLife(least, apart); err != nil {
@@ -81,7 +81,7 @@ func (s *Store) Served() error {
 	return s.put(keys.Tried, binary.LittleEndian.AppendUint32(value, uint32(format.Newest)))
 }
 
-// Tried tells whether the owner has served in the life before this one, with a program that knew the newest format too.
+// Tried reports whether the owner has served in the life before this one, with a program that knew the newest format too.
 func (s *Store) Tried() (bool, error) {
 	value, ok, err := s.Get(keys.Tried)
 	if err != nil || !ok || len(value) != 12 {

@@ -47,7 +47,7 @@ func newLogFile(f vfs.File, name string, began time.Time) *logFile {
 	return &logFile{File: f, name: name, began: began, memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
 }
 
-// aligned gives an empty part of memory with room for size bytes, at an address that is a multiple of logBlock.
+// aligned returns an empty part of memory with room for size bytes, at an address that is a multiple of logBlock.
 func aligned(memory []byte, size int) []byte {
 	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(memory))) % logBlock) //nolint:gosec // the address is only looked at
 	return memory[skip : skip : skip+size]

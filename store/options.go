@@ -79,7 +79,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 	return p
 }
 
-// hears gives what is told of damage.
+// hears returns what is told of damage.
 func hears(r *reports, stuck func(error)) func(error) {
 	return func(err error) {
 		r.say("%v", err)

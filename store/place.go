@@ -20,7 +20,7 @@ func placeOf(path string) (place, error) {
 	return place{path, file}, err
 }
 
-// left tells whether the name no longer leads to the file, with at least so many bytes. If the file system does not say, the next write shows what is wrong.
+// left reports whether the name no longer leads to the file, with at least so many bytes. If the file system does not say, the next write shows what is wrong.
 func (p place) left(size int64) bool {
 	if p.path == "" {
 		return false

@@ -71,7 +71,7 @@ func (r *reclaimer) wish() {
 	}
 }
 
-// MakeRoom tells whether the disk has room for a copy of some megabytes, whose original is freed only by a compaction. Where room gets short, it
+// MakeRoom reports whether the disk has room for a copy of some megabytes, whose original is freed only by a compaction. Where room gets short, it
 // compacts first, and waits for that.
 func (s *Store) MakeRoom() bool {
 	if free := s.free(); free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free) {
@@ -92,7 +92,7 @@ func (s *Store) free() uint64 {
 	return usage.AvailBytes
 }
 
-// mayCompact tells whether a compaction fits into so many bytes: it flushes the memtable, begins a log, and may write all tables anew.
+// mayCompact reports whether a compaction fits into so many bytes: it flushes the memtable, begins a log, and may write all tables anew.
 func (s *Store) mayCompact(free uint64) bool {
 	m := s.DB.Metrics()
 	return free > m.Table.Local.LiveSize+m.WAL.Size+s.reclaimer.room/2

@@ -33,7 +33,7 @@ const (
 	longestPause = time.Second
 )
 
-// mayPass tells whether an error is the system's, and says something else than that the file is gone.
+// mayPass reports whether an error is the system's, and says something else than that the file is gone.
 func mayPass(err error) bool {
 	errno, is := errors.AsType[syscall.Errno](err)
 	return is && !errno.Is(fs.ErrNotExist)

@@ -21,7 +21,7 @@ func NewScan(r pebble.Reader, from, to []byte) *Scan {
 	return &Scan{r: r, at: bytes.Clone(from), to: to}
 }
 
-// Next gives a pair, borrowed until the next call; neither key nor error: that was all. One can go on behind ErrDamaged, which has a key if it is about one
+// Next returns a pair, borrowed until the next call; neither key nor error: that was all. One can go on behind ErrDamaged, which has a key if it is about one
 // value, and otherwise stands for any number of keys.
 func (s *Scan) Next() (key, value []byte, err error) {
 	if key, err = s.NextKey(); key != nil {
@@ -61,7 +61,7 @@ func (s *Scan) Close() {
 	}
 }
 
-// begin gives an iterator that has looked for the first key from one on; none if that is behind the end.
+// begin returns an iterator that has looked for the first key from one on; none if that is behind the end.
 func (s *Scan) begin(from []byte) (*pebble.Iterator, error) {
 	if bytes.Compare(from, s.to) >= 0 {
 		return nil, nil

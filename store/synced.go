@@ -48,7 +48,7 @@ func openSynced(fs vfs.FS, dir string) (*syncedMark, error) {
 	return &syncedMark{file: f}, nil
 }
 
-// readSynced gives what was promised, if anything was.
+// readSynced returns what was promised, if anything was.
 func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 	path := fs.PathJoin(dir, keys.SyncedFile)
 	f, err := fs.Open(path)
@@ -81,7 +81,7 @@ func (m *syncedMark) note(p promise) error {
 	return err
 }
 
-// endOf gives the sequence number behind a batch that was applied. It is asked with what was written: a batch that takes half a memtable
+// endOf returns the sequence number behind a batch that was applied. It is asked with what was written: a batch that takes half a memtable
 // or more is Pebble's from then on, and has nothing to tell.
 func endOf(written []byte) uint64 {
 	head, _ := batchrepr.ReadHeader(written)

@@ -179,7 +179,7 @@ var rabbitFiles = []string{
 	"msg_stores", "quorum", "coordination", "schema.DAT", "DECISION_TAB.LOG", "cluster_nodes.config", "nodes_running_at_shutdown", "node-type.txt", "rabbit_serial",
 }
 
-// rabbitMQ gives a file that only RabbitMQ makes, "" if there is none. Its nodes have directories of their own, such as rabbit@host,
+// rabbitMQ returns a file that only RabbitMQ makes, "" if there is none. Its nodes have directories of their own, such as rabbit@host,
 // in one called mnesia or in the one that they were told.
 func rabbitMQ(fs vfs.FS, dir string, depth int) string {
 	names, err := fs.List(dir)

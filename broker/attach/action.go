@@ -68,7 +68,7 @@ const (
 // actions is what a core has decided and nobody has taken yet.
 type actions []Action
 
-// Take gives what is to be done, in order, in exchange for memory to note more.
+// Take returns what is to be done, in order, in exchange for memory to note more.
 func (a *actions) Take(memory []Action) []Action {
 	taken := *a
 	*a = memory[:0]
@@ -102,7 +102,7 @@ func Failed(list []Action, node, epoch uint64) {
 	}
 }
 
-// follows tells whether an action may only be done if what was before it, for the same node under the same epoch, was.
+// follows reports whether an action may only be done if what was before it, for the same node under the same epoch, was.
 func (a *Action) follows(node, epoch uint64) bool {
 	ordered := a.Kind >= HandIn && a.Kind <= Release || a.Kind == Propose || a.Kind == Attach
 	return ordered && a.Node == node && a.Epoch == epoch

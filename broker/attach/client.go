@@ -124,7 +124,7 @@ func (c *Client) goOn(s *session) (said []group.Event) {
 	return nil
 }
 
-// inOrder gives all sessions in the order of their keys: the same history has the same outcome.
+// inOrder returns all sessions in the order of their keys: the same history has the same outcome.
 func (c *Client) inOrder() []*session {
 	return slices.SortedFunc(maps.Values(c.sessions), func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.key.Node, b.key.Node), cmp.Compare(a.key.Session, b.key.Session))

@@ -15,7 +15,7 @@ import (
 // And a session that ends does not wait for a group that has had no leader for too long: it is told at once that it is not
 // known any more, and the Client goes on without it.
 
-// ends gives the sessions that d ends.
+// ends returns the sessions that d ends.
 func (c *Client) ends(d *queue.Down) iter.Seq[*session] {
 	return func(yield func(*session) bool) {
 		if d.Last-d.First < 8 {
@@ -48,7 +48,7 @@ func (c *Client) silence(d *queue.Down) {
 	}
 }
 
-// mustWait tells whether a batch must wait: it ends sessions of which something before it is not applied.
+// mustWait reports whether a batch must wait: it ends sessions of which something before it is not applied.
 func (c *Client) mustWait(of *session, p *pending) bool {
 	if p.down == nil {
 		return false
@@ -63,7 +63,7 @@ func (c *Client) mustWait(of *session, p *pending) bool {
 	return false
 }
 
-// forgotten gives what a session hears that the group does not know any more. Whom it was to end besides itself, and whom the group does know,
+// forgotten returns what a session hears that the group does not know any more. Whom it was to end besides itself, and whom the group does know,
 // ends by a batch of its own: whoever leads, and behind everything that it has handed in.
 func (c *Client) forgotten(s *session) []group.Event {
 	for i := range s.pending {

@@ -53,7 +53,7 @@ func NewServer(node uint64) *Server {
 	}
 }
 
-// Leading tells whether the group is led here.
+// Leading reports whether the group is led here.
 func (s *Server) Leading() bool { return s.leading }
 
 // Sessions is how many sessions of other nodes something is kept for.
@@ -112,7 +112,7 @@ func (s *Server) Attach(from, epoch uint64, sessions []group.ResumingSession, la
 	return true
 }
 
-// Attached tells whether a node is attached under an epoch.
+// Attached reports whether a node is attached under an epoch.
 func (s *Server) Attached(node, epoch uint64) bool {
 	a := s.attachments[node]
 	return a != nil && a.epoch == epoch
@@ -184,7 +184,7 @@ func (s *Server) wake(key queue.SessionKey, r *remoteSession) {
 	}
 }
 
-// NodeOf gives the node of a session; elsewhere is false if it is this one.
+// NodeOf returns the node of a session; elsewhere is false if it is this one.
 func (s *Server) NodeOf(key queue.SessionKey) (node uint64, elsewhere bool) {
 	node = key.Node
 	if node == queue.Forwarders {
@@ -214,7 +214,7 @@ func (s *Server) Unsent(node, epoch uint64) {
 	}
 }
 
-// Room tells whether deliveries to a session elsewhere are welcome. If not, the group is woken once they are.
+// Room reports whether deliveries to a session elsewhere are welcome. If not, the group is woken once they are.
 func (s *Server) Room(node uint64, to queue.SessionKey) bool {
 	if a := s.attachments[node]; a != nil {
 		if r := a.sessions[to]; r != nil && r.inFlight >= remoteWindow {

@@ -96,7 +96,7 @@ func (s *session) tellHeard(b *oplog.Batch) {
 	b.Data = append(queue.Encode(&queue.Heard{Seq: heard}), b.Data...)
 }
 
-// heard gives the number up to which the session has heard all answers. A batch whose messages wait for their queue is answered behind
+// heard returns the number up to which the session has heard all answers. A batch whose messages wait for their queue is answered behind
 // later ones.
 func (s *session) heard() uint64 {
 	for i := range s.pending {
@@ -126,7 +126,7 @@ func (s *session) consumer(id uint32) *consumer {
 	return con
 }
 
-// resumption gives what a new leader has to know of the session. Its consumers wait for what is said again. One whose Attach is
+// resumption returns what a new leader has to know of the session. Its consumers wait for what is said again. One whose Attach is
 // not answered is not among them: the client must hear first that it is there.
 func (s *session) resumption() group.ResumingSession {
 	coming := map[uint32]bool{}
@@ -166,12 +166,12 @@ func (s *session) take(events []group.Event) []group.Event {
 	return kept
 }
 
-// saidAgain tells whether an event answers messages of a batch that was applied before.
+// saidAgain reports whether an event answers messages of a batch that was applied before.
 func saidAgain(e *group.Event) bool {
 	return (e.Kind == queue.Confirm || e.Kind == queue.Refuse) && e.Redelivered
 }
 
-// awaits tells whether nobody has heard yet that the batch was applied that the first event is about: that it was comes behind
+// awaits reports whether nobody has heard yet that the batch was applied that the first event is about: that it was comes behind
 // its answers. Handed in twice to one leader, a batch is answered twice.
 func (s *session) awaits(events []group.Event) bool {
 	at := slices.IndexFunc(events, func(e group.Event) bool { return e.Kind == queue.Applied })
@@ -209,7 +209,7 @@ func (s *session) takes(e *group.Event) bool {
 	return true
 }
 
-// detachesAgain tells whether the session itself has ended a consumer with a leader before, and waits for the answer. That this leader
+// detachesAgain reports whether the session itself has ended a consumer with a leader before, and waits for the answer. That this leader
 // does not know the consumer is no news then.
 func (s *session) detachesAgain(consumer uint32) bool {
 	for i := range s.pending {
@@ -222,7 +222,7 @@ func (s *session) detachesAgain(consumer uint32) bool {
 	return false
 }
 
-// delivered tells whether a delivery has something new, and cuts off what is not.
+// delivered reports whether a delivery has something new, and cuts off what is not.
 func (s *session) delivered(e *group.Event) bool {
 	con, last := s.consumer(e.Consumer), e.Number+uint64(e.Count)-1
 	if con.lost || last <= con.seen {

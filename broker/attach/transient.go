@@ -85,7 +85,7 @@ func (s *session) renumber(b *oplog.Batch) {
 	}
 }
 
-// refresh tells whether the group has forgotten what it knew of a session under its old numbers. If not, it is told to.
+// refresh reports whether the group has forgotten what it knew of a session under its old numbers. If not, it is told to.
 func (c *Client) refresh(s *session, last uint64, asked bool) bool {
 	if s.stale = s.stale && (last > 0 || !asked); !s.stale {
 		return true

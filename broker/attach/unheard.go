@@ -50,7 +50,7 @@ func (s *session) hears(e *group.Event) bool {
 	return false
 }
 
-// lacksAnswers tells whether messages of a batch are still noted.
+// lacksAnswers reports whether messages of a batch are still noted.
 func (s *session) lacksAnswers(seq uint64) bool {
 	for i := 0; i < len(s.pending) && seq <= s.doubted; i++ {
 		if p := &s.pending[i]; p.batch.From.Seq == seq {

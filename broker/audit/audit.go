@@ -96,7 +96,7 @@ func Identify(r *http.Request, user string) {
 	}
 }
 
-// audited tells whether a request is one to remember: not the reading ones, but exports are; not messages. It goes by the places of words in
+// audited reports whether a request is one to remember: not the reading ones, but exports are; not messages. It goes by the places of words in
 // the path, for a user or a queue may have any name.
 func audited(r *http.Request) bool {
 	words := strings.Split(strings.TrimSuffix(strings.TrimPrefix(r.URL.EscapedPath(), "/api/"), "/"), "/")

@@ -19,7 +19,7 @@ func (t *attempts) note(err error) {
 	}
 }
 
-// Attempts gives the logins since the start, or since they were forgotten. Protocols by which nobody has tried are left out.
+// Attempts returns the logins since the start, or since they were forgotten. Protocols by which nobody has tried are left out.
 func (a *Authority) Attempts() (list []Attempts) {
 	for _, one := range []struct {
 		protocol string

@@ -30,7 +30,7 @@ import (
 
 // Authority checks who somebody is.
 type Authority struct {
-	// Catalog gives the newest metadata.
+	// Catalog returns the newest metadata.
 	Catalog func() *topology.Catalog
 	// Chain says who is asked, in this order, and WebChain who is asked about requests over HTTP. Without a link it is Internal;
 	// without one in WebChain it is Chain.
@@ -43,7 +43,7 @@ type Authority struct {
 	Anonymous, AnonymousPassword string
 	// Allowed are the mechanisms that may be used. Nil: all but EXTERNAL.
 	Allowed []string
-	// CertificateName gives the user that a certificate stands for, for the mechanism EXTERNAL. Default: DistinguishedName.
+	// CertificateName returns the user that a certificate stands for, for the mechanism EXTERNAL. Default: DistinguishedName.
 	CertificateName func(*x509.Certificate) (string, error)
 	// WithoutBasic refuses names and passwords over HTTP, but for the operator's.
 	WithoutBasic bool
@@ -116,7 +116,7 @@ const External = "EXTERNAL"
 // Mechanisms are the SASL mechanisms that there are, in the order in which they are offered.
 var Mechanisms = []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", External}
 
-// Offers tells whether clients may use a mechanism. EXTERNAL is for those whose connection is secure, and only if it is named.
+// Offers reports whether clients may use a mechanism. EXTERNAL is for those whose connection is secure, and only if it is named.
 func (a *Authority) Offers(mechanism string) bool {
 	switch {
 	case !slices.Contains(Mechanisms, mechanism), mechanism == "ANONYMOUS" && (a.Anonymous == "" || a.Anonymous == "none"):

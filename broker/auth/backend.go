@@ -54,13 +54,13 @@ type Account struct {
 	Name string
 	// Tags are the user's tags, such as administrator.
 	Tags []string
-	// Check tells whether the user may do something: nil is yes, an ErrRefused no, any other error says why there is no answer.
+	// Check reports whether the user may do something: nil is yes, an ErrRefused no, any other error says why there is no answer.
 	Check func(ctx context.Context, q Question) error
 	// AtOnce tells that Check asks nobody, so that there is no need to remember its answers.
 	AtOnce bool
 	// Expires is when the login ends; zero is never.
 	Expires time.Time
-	// Renew gives the account that a new secret stands for. Nil: a new secret changes nothing.
+	// Renew returns the account that a new secret stands for. Nil: a new secret changes nothing.
 	Renew func(ctx context.Context, secret Secret) (*Account, error)
 
 	kept bool // the Catalog says what the user may do

@@ -96,7 +96,7 @@ func (m *memory) has(d digestSum, now time.Time) bool {
 // fitting is the password that fits a record, for records of which somebody has had it: another one does not, and needs no hash.
 type fitting struct{ digests[digestSum] }
 
-// another tells whether what was tried is not what is known to fit.
+// another reports whether what was tried is not what is known to fit.
 func (f *fitting) another(record, tried digestSum) bool {
 	fits, known := f.get(record)
 	return known && fits != tried

@@ -36,7 +36,7 @@ func subjectOf(c *x509.Certificate) (parts []attributeSET, err error) {
 	return parts, nil
 }
 
-// DistinguishedName gives the subject of a certificate as RabbitMQ writes it: RFC 4514, the last part first.
+// DistinguishedName returns the subject of a certificate as RabbitMQ writes it: RFC 4514, the last part first.
 func DistinguishedName(c *x509.Certificate) (string, error) {
 	parts, err := subjectOf(c)
 	if err != nil {
@@ -60,12 +60,12 @@ func DistinguishedName(c *x509.Certificate) (string, error) {
 	return strings.Join(words, ","), nil
 }
 
-// IssuerName gives who has signed a certificate, written as DistinguishedName does.
+// IssuerName returns who has signed a certificate, written as DistinguishedName does.
 func IssuerName(c *x509.Certificate) (string, error) {
 	return DistinguishedName(&x509.Certificate{RawSubject: c.RawIssuer})
 }
 
-// CommonName gives the common name in the subject; of several all, with commas between them.
+// CommonName returns the common name in the subject; of several all, with commas between them.
 func CommonName(c *x509.Certificate) (string, error) {
 	parts, err := subjectOf(c)
 	if err != nil {
@@ -88,7 +88,7 @@ func CommonName(c *x509.Certificate) (string, error) {
 // alternativeTags are the kinds of names in the extension for alternative names (RFC 5280, 4.2.1.6).
 var alternativeTags = map[string]int{"other_name": 0, "email": 1, "dns": 2, "uri": 6, "ip": 7}
 
-// AlternativeName gives the name of a kind (dns, ip, email, uri, other_name) among a certificate's alternative names, counted
+// AlternativeName returns the name of a kind (dns, ip, email, uri, other_name) among a certificate's alternative names, counted
 // from 0.
 func AlternativeName(kind string, index int) func(*x509.Certificate) (string, error) {
 	return func(c *x509.Certificate) (string, error) {
@@ -131,7 +131,7 @@ func alternativeText(kind string, v *asn1.RawValue) (string, error) {
 	return string(v.Bytes), nil
 }
 
-// textOf gives a string of ASN.1 as UTF-8.
+// textOf returns a string of ASN.1 as UTF-8.
 func textOf(v asn1.RawValue) string {
 	var runes []rune
 	switch b := v.Bytes; v.Tag {

@@ -39,7 +39,7 @@ func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 	return p, err
 }
 
-// guessed tells whether a login that could not be checked everywhere was at least a wrong password for one of the Catalog's users: while
+// guessed reports whether a login that could not be checked everywhere was at least a wrong password for one of the Catalog's users: while
 // another back end is away, nobody may guess those unhindered.
 func (a *Authority) guessed(err error, c *Credentials, chain []Step) bool {
 	u := a.Catalog().User(c.User)
@@ -114,7 +114,7 @@ func (a *Authority) account(ctx context.Context, b Backend, c *Credentials) (*Ac
 	return account, err
 }
 
-// knows tells whether the Catalog has the user, with that password if nobody vouches. It takes the same time whether there is
+// knows reports whether the Catalog has the user, with that password if nobody vouches. It takes the same time whether there is
 // the user or not.
 func (a *Authority) knows(c *Credentials) bool {
 	u := a.Catalog().User(c.User)

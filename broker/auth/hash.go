@@ -47,7 +47,7 @@ var argonPlaces = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 // argonTime is how long an argon2id hash took of late, in nanoseconds; 0: there was none.
 var argonTime atomic.Int64
 
-// Known tells whether passwords can be hashed with that algorithm.
+// Known reports whether passwords can be hashed with that algorithm.
 func Known(algorithm string) bool { return algorithm == Argon2 || salted[algorithm] != nil }
 
 // AlgorithmOf tells by its length which of RabbitMQ's algorithms has made a hash; SHA256 if none has.
@@ -98,7 +98,7 @@ func digest(algorithm string, salt []byte, password string) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// verify tells whether the password is the one of the record, in a time that does not depend on where they differ.
+// verify reports whether the password is the one of the record, in a time that does not depend on where they differ.
 func verify(u *topology.UserRecord, password string) bool {
 	stored, err := base64.StdEncoding.DecodeString(u.PasswordHash)
 	size := saltBytes(u.Algorithm)

@@ -90,7 +90,7 @@ func (p Principal) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.
 	return protocol.AccessRefused("%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'%s", o, routingKey, exchange, vhost, p.user, because(err))
 }
 
-// MayEnter tells whether the user may do anything in the vhost.
+// MayEnter reports whether the user may do anything in the vhost.
 func (p Principal) MayEnter(c *topology.Catalog, vhost string) bool { return p.Enter(c, vhost) == nil }
 
 // Enter refuses whoever may do nothing in the vhost.
@@ -116,7 +116,7 @@ func (p Principal) outside(vhost string, err error) *protocol.Error {
 	return protocol.Errorf(protocol.CodeNotAllowed, "access to vhost '%s' refused for user '%s'%s", vhost, p.user, because(err))
 }
 
-// HasTag tells whether the user has one of the tags. An operator has all.
+// HasTag reports whether the user has one of the tags. An operator has all.
 func (p Principal) HasTag(c *topology.Catalog, tags ...string) bool {
 	if p.operator {
 		return true
@@ -144,7 +144,7 @@ func (p Principal) Tags(c *topology.Catalog) []string {
 	return slices.Compact(tags)
 }
 
-// InCatalog tells whether it is the Catalog that says what the user may do.
+// InCatalog reports whether it is the Catalog that says what the user may do.
 func (p Principal) InCatalog() bool { return p.rights == nil || p.rights.may.Load().kept }
 
 // Turn changes when answers that were given before may no longer hold, apart from changes of the Catalog.

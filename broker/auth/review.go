@@ -50,7 +50,7 @@ func (a *Authority) reviewAll(work context.Context) {
 	}
 }
 
-// nextReview gives the review that has waited longest.
+// nextReview returns the review that has waited longest.
 func (a *Authority) nextReview() (next review, found bool) {
 	a.besideMu.Lock()
 	defer a.besideMu.Unlock()
@@ -63,7 +63,7 @@ func (a *Authority) nextReview() (next review, found bool) {
 	return next, true
 }
 
-// ask gives what is refused. A back end that does not answer is not asked for the rest.
+// ask returns what is refused. A back end that does not answer is not asked for the rest.
 func (r *review) ask(work context.Context) (lost []Question) {
 	may := r.rights.may.Load()
 	for _, q := range r.uses {

@@ -49,7 +49,7 @@ func newRights(a *Authority, who, may *Account) *rights {
 
 func (a *Authority) remember() time.Duration { return cmp.Or(max(a.Remember, 0), defaultRemember) }
 
-// hasTag tells whether the user has one of the tags.
+// hasTag reports whether the user has one of the tags.
 func (r *rights) hasTag(c *topology.Catalog, tags []string) bool {
 	is := func(tag string) bool { return slices.Contains(tags, tag) }
 	if slices.ContainsFunc(r.who.Load().Tags, is) || slices.ContainsFunc(r.may.Load().Tags, is) {
@@ -87,7 +87,7 @@ func (r *rights) note(q Question, asked time.Time) {
 	r.leaves[q] = &leave{asked: asked, until: time.Now().Add(r.authority.remember())}
 }
 
-// remembers tells whether there is leave. If that is old, it has it asked for again.
+// remembers reports whether there is leave. If that is old, it has it asked for again.
 func (r *rights) remembers(may *Account, q Question) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,7 +101,7 @@ func (r *rights) remembers(may *Account, q Question) bool {
 	return true
 }
 
-// old tells whether leave no longer counts without being asked for again.
+// old reports whether leave no longer counts without being asked for again.
 func (a *Authority) old(l *leave) bool {
 	forgotten := a.forgotten.Load()
 	return time.Now().After(l.until) || forgotten != nil && l.asked.Before(*forgotten)
@@ -171,7 +171,7 @@ func (r *rights) renew(secret Secret) (changed bool, err error) {
 	return true, nil
 }
 
-// renewed gives the account that a new secret stands for; the same one if it has no use for secrets.
+// renewed returns the account that a new secret stands for; the same one if it has no use for secrets.
 func (r *rights) renewed(ctx context.Context, have *Account, secret Secret) (*Account, error) {
 	if have.Renew == nil {
 		return have, nil
@@ -214,7 +214,7 @@ func (a *Authority) working() context.Context {
 	return a.work
 }
 
-// complains tells whether the log is to hear that a back end does not answer beside the work: once in a while, however many
+// complains reports whether the log is to hear that a back end does not answer beside the work: once in a while, however many
 // connections there are.
 func (a *Authority) complains() bool {
 	a.besideMu.Lock()

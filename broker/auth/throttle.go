@@ -42,7 +42,7 @@ func (t *throttle) set(l Limits) {
 	t.limits = l
 }
 
-// full tells whether somebody has been wrong too often.
+// full reports whether somebody has been wrong too often.
 func (t *throttle) full(peer net.Addr, user string, now time.Time) bool {
 	address := hostOf(peer)
 	t.mu.Lock()

@@ -101,14 +101,14 @@ func (r *refusedError) Error() string { return r.reason }
 // Is makes it an ErrRefused.
 func (r *refusedError) Is(target error) bool { return target == ErrRefused }
 
-// Ticket gives a word that Redeem takes once for the principal. cancel forgets it, if nobody has come with it.
+// Ticket returns a word that Redeem takes once for the principal. cancel forgets it, if nobody has come with it.
 func (a *Authority) Ticket(p Principal) (word string, cancel func()) {
 	word = rand.Text()
 	a.tickets.Store(word, p)
 	return word, func() { a.Redeem(word) }
 }
 
-// Redeem gives the principal whose ticket it is.
+// Redeem returns the principal whose ticket it is.
 func (a *Authority) Redeem(word string) (p Principal, valid bool) {
 	held, _ := a.tickets.LoadAndDelete(word)
 	p, valid = held.(Principal)

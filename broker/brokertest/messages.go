@@ -19,7 +19,7 @@ type Message struct {
 	Redelivered bool // its next delivery says so
 }
 
-// Messages gives the messages of a queue in the first vhost, oldest first, those of a consumer that has not acknowledged them too. It takes none:
+// Messages returns the messages of a queue in the first vhost, oldest first, those of a consumer that has not acknowledged them too. It takes none:
 // nobody who consumes notices.
 func (b *Broker) Messages(queue string) (all []Message) {
 	b.t.Helper()

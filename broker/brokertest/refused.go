@@ -19,7 +19,7 @@ type Refusal struct {
 	Why string
 }
 
-// Refused gives the messages that the broker has not taken since it was started, in the order in which it said so. What a client has been told is in
+// Refused returns the messages that the broker has not taken since it was started, in the order in which it said so. What a client has been told is in
 // it already.
 func (b *Broker) Refused() []Refusal {
 	b.refusals.mu.Lock()

@@ -85,7 +85,7 @@ func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visi
 	return nil
 }
 
-// view gives the next messages.
+// view returns the next messages.
 func (s *Search) view(ctx context.Context) (group.View, error) {
 	from := s.End
 	v, err := asked(ctx, s, func(set *queue.Set) group.View { return s.Group.Look(set, s.Queue, from, stretches) })
@@ -93,7 +93,7 @@ func (s *Search) view(ctx context.Context) (group.View, error) {
 	return v, err
 }
 
-// misses tells whether the group has to be asked again about a message whose bytes are gone: only it knows whether that has left the queue, or
+// misses reports whether the group has to be asked again about a message whose bytes are gone: only it knows whether that has left the queue, or
 // lies elsewhere in a copy that was sent anew. One that is missed twice cannot be read.
 func (s *Search) misses(at runs.Place, failed error) bool {
 	if !errors.Is(failed, oplog.ErrGone) || s.missed == at {

@@ -35,7 +35,7 @@ func NewHeads() *Heads {
 	return &Heads{known: known}
 }
 
-// Timestamps gives what publishers said when they made the first messages of queues of a group, in seconds since the epoch. A message counts until it
+// Timestamps returns what publishers said when they made the first messages of queues of a group, in seconds since the epoch. A message counts until it
 // is settled. Queues are left out whose first message has no timestamp, or is one too many to be read from the disk: the next call goes on.
 func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) map[queue.ID]uint64 {
 	views, err := group.Asked(ctx, g, func(set *queue.Set) []group.View {
@@ -77,7 +77,7 @@ func (h *Heads) remembered(id queue.ID, at runs.Place) (timestamp uint64, known 
 	return 0, false
 }
 
-// read gives the timestamp of the only message of a view, 0 if it has none.
+// read returns the timestamp of the only message of a view, 0 if it has none.
 func (h *Heads) read(id queue.ID, v *group.View) (timestamp uint64) {
 	first := v.List[0]
 	v.Each(func(_ *queue.Stretch, record []byte, _ int64, failed error) bool {

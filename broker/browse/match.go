@@ -135,7 +135,7 @@ type Death struct {
 	TimeMs        int64 // since the epoch
 }
 
-// DeathOf gives a message's newest death; ok is false if it has not died.
+// DeathOf returns a message's newest death; ok is false if it has not died.
 func DeathOf(m *Message) (d Death, ok bool) {
 	_, ok = lastDeath(m)
 	where, _ := death(m, "queue")
@@ -176,7 +176,7 @@ func header(m *Message, name string) value {
 	return number(v.Float())
 }
 
-// takes tells whether all conditions hold of a message.
+// takes reports whether all conditions hold of a message.
 func (x *Match) takes(m *Message, nowMs int64) bool {
 	if x == nil {
 		return true

@@ -196,7 +196,7 @@ func (c *Conn) Body(size uint64) ([]byte, error) {
 	return body, nil
 }
 
-// Release gives the connection away once it is open: what was read and not used yet, and how large frames may be.
+// Release returns the connection away once it is open: what was read and not used yet, and how large frames may be.
 func (c *Conn) Release() (conn net.Conn, rest []byte, frameMax uint32, err error) {
 	return c.conn, c.in, c.size, c.conn.SetDeadline(time.Time{})
 }

@@ -8,7 +8,7 @@ import "github.com/warrenmq/warren/broker/queue"
 // Pays says for whom it counts what the session does, as long as counts tells that anything is counted. It comes before the first batch.
 func (d *Door) Pays(account queue.Account, counts func() bool) { d.account, d.counts = account, counts }
 
-// Counting tells whether groups count.
+// Counting reports whether groups count.
 func (d *Door) Counting() bool { return d.counts != nil && d.counts() }
 
 // identify tells a group who pays.

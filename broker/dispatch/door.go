@@ -45,7 +45,7 @@ var ErrUnpublished = errors.New("the group takes no messages at the moment")
 
 // Groups finds the groups. It is safe for concurrent use.
 type Groups interface {
-	// Handle gives the way to a group; an error names what is in the way.
+	// Handle returns the way to a group; an error names what is in the way.
 	Handle(group uint64) (Handle, error)
 }
 
@@ -92,7 +92,7 @@ func NewDoor(key queue.SessionKey, groups Groups) *Door {
 // Key is the session whose commands these are.
 func (d *Door) Key() queue.SessionKey { return d.key }
 
-// Backend gives the way to a group.
+// Backend returns the way to a group.
 func (d *Door) Backend(group uint64) (*Backend, error) {
 	if n := len(d.open); n > 0 && d.open[n-1].group == group && d.open[n-1].open {
 		return d.open[n-1], nil
@@ -142,7 +142,7 @@ func (d *Door) Hasten() {
 	}
 }
 
-// underWay tells whether the group has batches that are not applied.
+// underWay reports whether the group has batches that are not applied.
 func (d *Door) underWay(l *Backend) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -152,7 +152,7 @@ func (d *Door) underWay(l *Backend) bool {
 // spreadMost is how much the open batches may spread. A group does nothing else while it puts one into its queues.
 const spreadMost = 256 << 10
 
-// Laden tells whether it is time to Flush and Wait, though the burst is not over: its messages are for very many queues.
+// Laden reports whether it is time to Flush and Wait, though the burst is not over: its messages are for very many queues.
 func (d *Door) Laden() bool { return d.spread > spreadMost }
 
 // Flush hands in all open batches.
@@ -235,7 +235,7 @@ func (d *Door) Wait() bool {
 	return !d.closed
 }
 
-// crowded tells whether too much is under way, to all groups together or to one.
+// crowded reports whether too much is under way, to all groups together or to one.
 func (d *Door) crowded() bool {
 	if d.used == 0 || d.used > Window {
 		return d.used > Window
@@ -314,7 +314,7 @@ func (d *Door) answered(group, seq uint64) (ready []behind) {
 	return ready
 }
 
-// Visited gives the groups that may hold something of the session. It may be called from any goroutine.
+// Visited returns the groups that may hold something of the session. It may be called from any goroutine.
 func (d *Door) Visited() []uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

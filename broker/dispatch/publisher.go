@@ -96,7 +96,7 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 	return x, nil
 }
 
-// Route gives where a message with this key goes from the exchange that Exchange gave last, or refuses a key that the
+// Route returns where a message with this key goes from the exchange that Exchange gave last, or refuses a key that the
 // user may not use there. key is borrowed, as are more and properties.
 func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties) (*routing.Route, *protocol.Error) {
 	k := p.last
@@ -172,7 +172,7 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 	return nil
 }
 
-// Traced tells whether the vhost wants a copy of what is published to the exchange that Exchange gave last.
+// Traced reports whether the vhost wants a copy of what is published to the exchange that Exchange gave last.
 func (p *Publisher) Traced() bool { return p.last.vhost.Tracing }
 
 // Count notes a message that takes a route from the exchange that Exchange gave last.

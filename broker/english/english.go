@@ -3,7 +3,7 @@ package english
 
 import "fmt"
 
-// Count gives a number with the words that agree with it: "1 node", "2 nodes". The plural is the singular with an s, unless it is
+// Count returns a number with the words that agree with it: "1 node", "2 nodes". The plural is the singular with an s, unless it is
 // given: Count(n, "entry is", "entries are").
 func Count[N ~int | ~int64 | ~uint64](n N, singular string, plural ...string) string {
 	switch {

@@ -139,7 +139,7 @@ func (a *Announcer) Post(events []group.Event) {
 // Room implements group.Inbox: nothing is delivered to an Announcer.
 func (a *Announcer) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// heard tells whether somebody has bound something to an exchange.
+// heard reports whether somebody has bound something to an exchange.
 func (a *Announcer) heard(vhost, exchange string) bool {
 	x := a.Catalog().VHost(vhost).Exchange(exchange)
 	return x != nil && !x.Unbound()
@@ -259,7 +259,7 @@ func (a *Announcer) publishChange(c *change) {
 	}
 }
 
-// publisher gives the way into a vhost. Each holds on to the Catalog that it has last routed by, so all go when there is another: their vhosts
+// publisher returns the way into a vhost. Each holds on to the Catalog that it has last routed by, so all go when there is another: their vhosts
 // may be gone, or traced no more.
 func (a *Announcer) publisher(vhost string) *dispatch.Publisher {
 	if c := a.Catalog(); c != a.seen {

@@ -18,7 +18,7 @@ type Passing struct {
 	Body                    []byte
 }
 
-// Traced tells whether messages of a vhost are to be shown.
+// Traced reports whether messages of a vhost are to be shown.
 func (a *Announcer) Traced(vhost string) bool {
 	if a == nil {
 		return false

@@ -36,7 +36,7 @@ type Env struct {
 	// does.
 	Reply func(vhost string, m *message.Message) bool
 	Keys  *sealing.Keys // of encrypted vhosts; nil: there are none
-	// MayRoute tells whether the Catalog is the newest. Nil: it always is.
+	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
 	MayRoute func() bool
 	Logger   zerolog.Logger
 }

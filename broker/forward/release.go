@@ -37,7 +37,7 @@ func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released 
 	return routing.Find(v, x, want)
 }
 
-// spent gives the properties with their x-delay turned negative.
+// spent returns the properties with their x-delay turned negative.
 func spent(props []byte) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()

@@ -21,7 +21,7 @@ type pace struct {
 	halvings int
 }
 
-// next gives the pause before the next round.
+// next returns the pause before the next round.
 func (p *pace) next() time.Duration {
 	if p.placed >= retryGain {
 		p.halvings = min(p.halvings+1, retryHalvings)
@@ -58,7 +58,7 @@ func (f *Forwarder) noteRefused(id queue.ID, o *outbox, number uint64) {
 	}
 }
 
-// Refused gives a letter of a queue's outbox that was refused and is tried again and again, 0 if there is none.
+// Refused returns a letter of a queue's outbox that was refused and is tried again and again, 0 if there is none.
 func (f *Forwarder) Refused(id queue.ID) (number uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

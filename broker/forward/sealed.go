@@ -27,7 +27,7 @@ func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (op
 	return true, false
 }
 
-// keyIsGone tells whether a record of a deleted queue was sealed in a vhost that is deleted too. v has its name now, or is nil.
+// keyIsGone reports whether a record of a deleted queue was sealed in a vhost that is deleted too. v has its name now, or is nil.
 func keyIsGone(v *topology.VHost, record []byte) bool {
 	var h message.Head
 	if message.ParseHead(record, &h) != nil || h.Flags&message.FlagSealed == 0 {

@@ -80,7 +80,7 @@ func (h *lines) Pop() any {
 	return l
 }
 
-// carries tells whether an event of that kind has bytes.
+// carries reports whether an event of that kind has bytes.
 func carries(kind queue.Kind) bool { return kind == queue.Deliver || kind == queue.Got }
 
 // span is where the records of a delivery lie, as the machine counts them.
@@ -102,7 +102,7 @@ func (g *Group) unpin(e *queue.Effect) {
 	}
 }
 
-// line gives the line that an event has to stand in, nil if there is none.
+// line returns the line that an event has to stand in, nil if there is none.
 func (b *backlog) line(e *Event) *line {
 	if e.Consumer == 0 {
 		return nil
@@ -175,7 +175,7 @@ func (g *Group) fetch() {
 	g.fetchSoon()
 }
 
-// bytesOf gives bytes that hold no more memory than they need.
+// bytesOf returns bytes that hold no more memory than they need.
 func bytesOf(data []byte) []byte {
 	if len(data) < copyBelow {
 		return bytes.Clone(data)

@@ -105,7 +105,7 @@ func (g *Group) leave(id queue.ID, s stage) bool {
 // Stays tells that the removal of a queue that has come back is given up.
 func (g *Group) Stays(id queue.ID) { g.leave(id, overdue) }
 
-// Counts gives the counts of a queue, and whether it can be relied on to be there. Only on the goroutine that owns the machine.
+// Counts returns the counts of a queue, and whether it can be relied on to be there. Only on the goroutine that owns the machine.
 func (g *Group) Counts(id queue.ID) queue.Counts {
 	c, there := g.set.Counts(id)
 	g.following.Lock()

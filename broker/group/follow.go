@@ -58,7 +58,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 	g.proposeOwn(&b)
 }
 
-// mayConfigure tells whether a Catalog is no older than those that earlier leaders have configured by.
+// mayConfigure reports whether a Catalog is no older than those that earlier leaders have configured by.
 func (g *Group) mayConfigure(c *topology.Catalog) bool {
 	configured := g.configured.Load()
 	return g.sure.Load() || configured != 0 && c.Revision >= configured

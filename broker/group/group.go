@@ -28,7 +28,7 @@ import (
 
 // Hooks is what a group needs of the world above it. They are called on the log's goroutine and must not block.
 type Hooks struct {
-	// Catalog gives the newest metadata.
+	// Catalog returns the newest metadata.
 	Catalog func() *topology.Catalog
 	// CaughtUp calls done, once and from anywhere, as soon as the metadata have everything that there was when it was called. Nil: they
 	// always have.
@@ -175,16 +175,16 @@ func (g *Group) Ask(f func(s *queue.Set)) error {
 	})
 }
 
-// Read gives live bytes of the log. Only on the goroutine that owns the machine.
+// Read returns live bytes of the log. Only on the goroutine that owns the machine.
 func (g *Group) Read(s oplog.Span) ([]byte, error) { return g.log.Read(s) }
 
-// Leading tells whether effects are performed here. Only on the goroutine that owns the machine.
+// Leading reports whether effects are performed here. Only on the goroutine that owns the machine.
 func (g *Group) Leading() bool { return g.leading }
 
 // Damage tells that what is stored of the group is damaged, nil if it is not. It refuses, unless Serves says otherwise.
 func (g *Group) Damage() error { return g.log.Damage() }
 
-// Serves tells whether a group with such damage goes on with what is whole.
+// Serves reports whether a group with such damage goes on with what is whole.
 func Serves(damage error) bool { return damage == nil || errors.Is(damage, oplog.ErrPartly) }
 
 // Close stops the log, and with it the group.

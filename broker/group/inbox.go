@@ -19,7 +19,7 @@ type Event struct {
 type Inbox interface {
 	// Post takes events; the slice is borrowed.
 	Post(events []Event)
-	// Room tells whether deliveries to that session are welcome. If not, w is told once they are.
+	// Room reports whether deliveries to that session are welcome. If not, w is told once they are.
 	Room(to queue.SessionKey, w Waker) bool
 }
 
@@ -70,7 +70,7 @@ func (x *Inboxes) AddForwarder(inbox Inbox) queue.SessionKey {
 	return key
 }
 
-// HomeOf gives the node of a forwarder. It is 0 for one of a version that has the number of its queue in the key, which is odd.
+// HomeOf returns the node of a forwarder. It is 0 for one of a version that has the number of its queue in the key, which is odd.
 func HomeOf(key queue.SessionKey) uint64 {
 	if key.Session%2 == 1 {
 		return 0
@@ -126,14 +126,14 @@ func (x *Inboxes) Post(to queue.SessionKey, events []Event) {
 	}
 }
 
-// Find gives the inbox of a session, nil if it is not here.
+// Find returns the inbox of a session, nil if it is not here.
 func (x *Inboxes) Find(key queue.SessionKey) Inbox {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.list[key]
 }
 
-// room tells whether a session has room for deliveries of a group.
+// room reports whether a session has room for deliveries of a group.
 func (x *Inboxes) room(to queue.SessionKey, g *Group) (room, elsewhere bool) {
 	if x.gate != nil {
 		if room, elsewhere := x.gate.Room(g.ID, to, g); elsewhere {
@@ -143,7 +143,7 @@ func (x *Inboxes) room(to queue.SessionKey, g *Group) (room, elsewhere bool) {
 	return x.Room(to, g), false
 }
 
-// Room tells whether a session has room; if not, w is told once it has. One that is not here has: what is sent to it is
+// Room reports whether a session has room; if not, w is told once it has. One that is not here has: what is sent to it is
 // dropped.
 func (x *Inboxes) Room(to queue.SessionKey, w Waker) bool {
 	inbox := x.Find(to)

@@ -65,7 +65,7 @@ type Viewed struct {
 // viewMax is how much of the memory a View may hold, but for its last stretch. Bytes.
 const viewMax = 4 << 20
 
-// Look gives messages of a queue from a place on, in the order in which they came. Only on the goroutine that owns the machine, for which it
+// Look returns messages of a queue from a place on, in the order in which they came. Only on the goroutine that owns the machine, for which it
 // is some microseconds' work: what is on the disk is read by View.Each.
 func (g *Group) Look(s *queue.Set, id queue.ID, from runs.Place, most int) View {
 	v := View{aside: g.log.Reader(), End: from}
@@ -101,7 +101,7 @@ func (g *Group) arrival(index uint64) int64 {
 	})
 }
 
-// InMemory tells whether visiting these messages reads nothing from the disk.
+// InMemory reports whether visiting these messages reads nothing from the disk.
 func (s *Viewed) InMemory() bool { return s.records != nil }
 
 func (s *Viewed) span() oplog.Span {

@@ -83,12 +83,12 @@ func (o *outgoing) send(x *Inboxes) {
 	o.list = o.list[:0]
 }
 
-// room tells whether a session may be sent more in this round.
+// room reports whether a session may be sent more in this round.
 func (o *outgoing) room(to queue.SessionKey, g *Group) bool {
 	return o.welcome(to, g) && o.last.bytes < g.inboxes.roundBytes() && (!o.last.remote || o.remote < remoteMost)
 }
 
-// welcome tells whether a session has room at all. If not, it will wake the group.
+// welcome reports whether a session has room at all. If not, it will wake the group.
 func (o *outgoing) welcome(to queue.SessionKey, g *Group) bool {
 	if o.last == nil || o.last.to != to {
 		o.last = o.parcel(to)

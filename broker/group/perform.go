@@ -39,7 +39,7 @@ func (g *Group) perform(entries []oplog.Entry) {
 	g.outgo.send(g.inboxes)
 }
 
-// near gives the records that an effect names, if they are in memory.
+// near returns the records that an effect names, if they are in memory.
 func (g *Group) near(e *queue.Effect, entries []oplog.Entry) ([]byte, bool) {
 	at := records(e)
 	if data, ok := dataOf(entries, e.Index); ok {

@@ -12,7 +12,7 @@ import (
 type Gate interface {
 	// Pass takes the events of one group for a session, and gives those that are to be posted here; it may change the slice.
 	Pass(to queue.SessionKey, events []Event) []Event
-	// Room tells whether deliveries of a group to a session of another node are welcome; here is false for sessions of this
+	// Room reports whether deliveries of a group to a session of another node are welcome; here is false for sessions of this
 	// one. If they are not, w is told once they are.
 	Room(group uint64, to queue.SessionKey, w Waker) (room, elsewhere bool)
 	// Leads tells that a group began or ceased to lead here.

@@ -43,7 +43,7 @@ func (g *Group) judgeAgain(id queue.ID) {
 	})
 }
 
-// own gives a queue of this group, nil if there is none of that number.
+// own returns a queue of this group, nil if there is none of that number.
 func (g *Group) own(c *topology.Catalog, id queue.ID) *topology.Queue {
 	if q := c.QueueByID(uint64(id)); q != nil && q.Group == g.ID {
 		return q

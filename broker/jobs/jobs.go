@@ -29,7 +29,7 @@ type Env struct {
 	Clock   func() int64  // milliseconds since the epoch
 	Keys    *sealing.Keys // of encrypted vhosts; nil: there are none
 	Rates   *limits.Rates // for the quotas
-	// MayRoute tells whether the Catalog is the newest. Nil: it always is.
+	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
 	MayRoute func() bool
 	Logger   zerolog.Logger
 }
@@ -103,7 +103,7 @@ func (w *Workers) work(at key) {
 	}
 }
 
-// rest tells whether a worker has nothing more to do: it was not woken meanwhile.
+// rest reports whether a worker has nothing more to do: it was not woken meanwhile.
 func (w *Workers) rest(at key) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -111,7 +111,7 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	return !route.Unroutable && !slices.Contains(queuesOf(route), r.from.ID)
 }
 
-// queuesOf gives the queues on a route, in order.
+// queuesOf returns the queues on a route, in order.
 func queuesOf(route *routing.Route) (list []queue.ID) {
 	for _, g := range route.Groups {
 		list = append(list, g.Queues...)
@@ -120,7 +120,7 @@ func queuesOf(route *routing.Route) (list []queue.ID) {
 	return list
 }
 
-// withinLimits tells whether a message could be published where it is to go. One that only changes its queue within the vhost takes no more
+// withinLimits reports whether a message could be published where it is to go. One that only changes its queue within the vhost takes no more
 // room, and so no quota holds it: dead letters that fill a vhost can be retried.
 func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
 	if len(to.Queues) == 0 {
@@ -143,12 +143,12 @@ func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
 	return sizes.Refuse(uint64(len(arrives.Body)), arrives.Props) == nil || r.forbid()
 }
 
-// may tells whether whoever asked may do something with a queue or exchange, now.
+// may reports whether whoever asked may do something with a queue or exchange, now.
 func (r *router) may(o topology.Operation, v *topology.VHost, name string) bool {
 	return r.allow(v != nil && v.Permission(r.task.User).Permits(o, name))
 }
 
-// mayUseKey tells whether whoever asked may publish to an exchange with a routing key, now.
+// mayUseKey reports whether whoever asked may publish to an exchange with a routing key, now.
 func (r *router) mayUseKey(v *topology.VHost, x *topology.Exchange, key string) bool {
 	p := v.TopicPermission(r.task.User, x.Name)
 	return r.allow(x.Type != "topic" || p == nil || p.Permits(topology.Write, key))

@@ -72,7 +72,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	return true, at.group.Carry(w.ctx, &b, o.over(at.queue))
 }
 
-// over tells whether the job is no longer where it was.
+// over reports whether the job is no longer where it was.
 func (o *order) over(id queue.ID) func(*queue.Set) bool {
 	return func(s *queue.Set) bool {
 		for _, j := range s.Jobs(id) {

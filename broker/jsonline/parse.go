@@ -161,7 +161,7 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 	return nil
 }
 
-// hasLongName tells whether a JSON value has a name that no field of a table can have.
+// hasLongName reports whether a JSON value has a name that no field of a table can have.
 func hasLongName(v any) bool {
 	list, _ := v.([]any)
 	object, _ := v.(map[string]any)

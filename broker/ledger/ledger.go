@@ -51,7 +51,7 @@ func (l *Ledger[T]) Restore(c Chunk[T]) {
 	l.open += bits.OnesCount64(c.Open)
 }
 
-// Has tells whether number is open.
+// Has reports whether number is open.
 func (l *Ledger[T]) Has(number uint64) bool {
 	i := l.find(number)
 	if i >= len(l.chunks) {
@@ -121,7 +121,7 @@ func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) {
 	}
 }
 
-// All tells whether holds is true of the items of all open numbers from..to.
+// All reports whether holds is true of the items of all open numbers from..to.
 func (l *Ledger[T]) All(from, to uint64, holds func(item *T) bool) bool {
 	for i := l.find(from); i < len(l.chunks) && l.chunks[i].First <= to; i++ {
 		if c := &l.chunks[i]; c.Open&window(c.First, from, to) != 0 && !holds(&c.Item) {
@@ -131,7 +131,7 @@ func (l *Ledger[T]) All(from, to uint64, holds func(item *T) bool) bool {
 	return true
 }
 
-// window gives the bits of a chunk starting at first that lie in from..to.
+// window returns the bits of a chunk starting at first that lie in from..to.
 func window(first, from, to uint64) uint64 {
 	mask := ^uint64(0)
 	if from > first {
@@ -149,7 +149,7 @@ func window(first, from, to uint64) uint64 {
 	return mask
 }
 
-// find gives the position of the chunk that would hold number, or of the next one.
+// find returns the position of the chunk that would hold number, or of the next one.
 func (l *Ledger[T]) find(number uint64) int {
 	if l.head < len(l.chunks) && number <= l.chunks[l.head].First {
 		return l.head

@@ -49,13 +49,13 @@ type Alarms struct {
 	cleared chan struct{}          // closed when the last alarm is cleared
 }
 
-// Active tells whether any alarm is raised, here or on another node.
+// Active reports whether any alarm is raised, here or on another node.
 func (a *Alarms) Active() bool { return a.active.Load() }
 
-// Raised tells whether one alarm is raised here.
+// Raised reports whether one alarm is raised here.
 func (a *Alarms) Raised(k Kind) bool { return kindSet(a.Bits()).has(k) }
 
-// Here gives the alarms that are raised here.
+// Here returns the alarms that are raised here.
 func (a *Alarms) Here() []Kind { return kindSet(a.Bits()).list() }
 
 // Set raises or clears an alarm, and tells whether that changed anything.
@@ -100,7 +100,7 @@ func (a *Alarms) low() kindSet {
 	return low
 }
 
-// living gives the alarms of the other nodes that live. The lock is held.
+// living returns the alarms of the other nodes that live. The lock is held.
 func (a *Alarms) living() map[uint64]kindSet {
 	others := maps.Clone(a.others)
 	maps.DeleteFunc(others, func(node uint64, _ kindSet) bool { return !a.holds(node) })
@@ -149,7 +149,7 @@ func (a *Alarms) Others(f func(node uint64, k Kind)) {
 	}
 }
 
-// Cleared gives a channel that is closed once no alarm is raised, and the reason in RabbitMQ's words; nil if none is.
+// Cleared returns a channel that is closed once no alarm is raised, and the reason in RabbitMQ's words; nil if none is.
 func (a *Alarms) Cleared() (cleared <-chan struct{}, reason string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -28,7 +28,7 @@ func (b *Budget) Resize(bytes int64) {
 	b.serve()
 }
 
-// fits tells whether so much more may be taken. Whoever is alone gets what it wants.
+// fits reports whether so much more may be taken. Whoever is alone gets what it wants.
 func (b *Budget) fits(bytes int64) bool {
 	return b.size == 0 || b.taken == 0 || b.taken+bytes <= b.size
 }
@@ -87,7 +87,7 @@ func (b *Budget) Return(bytes int64) {
 	b.serve()
 }
 
-// Wanted tells whether somebody waits.
+// Wanted reports whether somebody waits.
 func (b *Budget) Wanted() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

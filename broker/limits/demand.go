@@ -199,7 +199,7 @@ type news struct {
 	stored
 }
 
-// News gives what there is for the other nodes since the last Exchange, once; or all that a node has to know which was just found: shares
+// News returns what there is for the other nodes since the last Exchange, once; or all that a node has to know which was just found: shares
 // it is told anyway. nil: nothing. As long as limits are not shared nobody is told anything, since he would not be told of the next change.
 func (r *Rates) News(all bool) json.RawMessage {
 	r.mu.Lock()

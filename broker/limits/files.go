@@ -15,7 +15,7 @@ const (
 	filesMost = 1200
 )
 
-// TakesKept tells whether a connection has taken one of these files. The system numbers them from the lowest number on that is free.
+// TakesKept reports whether a connection has taken one of these files. The system numbers them from the lowest number on that is free.
 func TakesKept(conn any) bool {
 	socket, is := conn.(syscall.Conn)
 	if !is {

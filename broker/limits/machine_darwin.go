@@ -2,10 +2,10 @@ package limits
 
 import "golang.org/x/sys/unix"
 
-// TotalMemory gives the memory of the machine.
+// TotalMemory returns the memory of the machine.
 func TotalMemory() (uint64, error) { return unix.SysctlUint64("hw.memsize") }
 
-// DiskSpace gives the bytes free for us on the disk that holds a directory, and its size.
+// DiskSpace returns the bytes free for us on the disk that holds a directory, and its size.
 func DiskSpace(dir string) (free, total uint64, err error) {
 	var info unix.Statfs_t
 	err = unix.Statfs(dir, &info)

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// ResidentMemory gives the bytes of memory the process holds.
+// ResidentMemory returns the bytes of memory the process holds.
 func ResidentMemory() (uint64, error) {
 	data, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -27,7 +27,7 @@ func ResidentMemory() (uint64, error) {
 	return pages * uint64(os.Getpagesize()), err
 }
 
-// TotalMemory gives the memory of the machine, or of the process's control group and those around it, whichever is least. A program of 32 bits counts
+// TotalMemory returns the memory of the machine, or of the process's control group and those around it, whichever is least. A program of 32 bits counts
 // 2 GiB at most: it would run out of addresses before a share of more raised the alarm.
 func TotalMemory() (uint64, error) {
 	var info syscall.Sysinfo_t
@@ -39,7 +39,7 @@ func TotalMemory() (uint64, error) {
 	return groupLimit(string(own), min(total, math.MaxInt), os.ReadFile), nil
 }
 
-// groupLimit gives the least of a total and the limits of the control groups that /proc/self/cgroup names: lines such as 0::/a/b, or
+// groupLimit returns the least of a total and the limits of the control groups that /proc/self/cgroup names: lines such as 0::/a/b, or
 // 4:memory:/a/b where each resource has groups of its own. A group has what those around it leave it. In a container that sees its own
 // group as the outermost, the path that is named may not be there.
 func groupLimit(own string, total uint64, read func(file string) ([]byte, error)) uint64 {
@@ -68,7 +68,7 @@ func groupLimit(own string, total uint64, read func(file string) ([]byte, error)
 	return total
 }
 
-// DiskSpace gives the bytes free for us on the disk that holds a directory, and its size.
+// DiskSpace returns the bytes free for us on the disk that holds a directory, and its size.
 func DiskSpace(dir string) (free, total uint64, err error) {
 	var info syscall.Statfs_t
 	if err := syscall.Statfs(dir, &info); err != nil {

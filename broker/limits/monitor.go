@@ -10,15 +10,15 @@ import (
 // Monitor watches memory and disk.
 type Monitor struct {
 	Alarms *Alarms
-	// Memory gives the bytes the process holds; MemoryLimit is from where on that is too much. 0: no limit.
+	// Memory returns the bytes the process holds; MemoryLimit is from where on that is too much. 0: no limit.
 	Memory      func() (uint64, error)
 	MemoryLimit uint64
 	// Relieve gives memory back that the process holds and does not need. It is asked before the alarm is raised, and now and
 	// then while it is: nothing is freed by itself in a process that does nothing. Nil: there is no way.
 	Relieve func()
-	// Spare gives the bytes that Relieve could give back at most: Relieve takes a while, and is not asked where that is too little. Nil: all.
+	// Spare returns the bytes that Relieve could give back at most: Relieve takes a while, and is not asked where that is too little. Nil: all.
 	Spare func() uint64
-	// DiskFree gives the bytes free on the data directory's disk; DiskLimit is how many there must be. 0: no limit.
+	// DiskFree returns the bytes free on the data directory's disk; DiskLimit is how many there must be. 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
 	// FreeDisk has space on the disk given back that nobody needs. It is asked at each check while the alarm is raised. Nil: there is no way.
@@ -97,7 +97,7 @@ func (m *Monitor) checkDisk() {
 	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
 
-// couldDo tells whether memory would be below its limit if Relieve gave back all that it can.
+// couldDo reports whether memory would be below its limit if Relieve gave back all that it can.
 func (m *Monitor) couldDo(used uint64) bool {
 	return m.Spare == nil || used <= m.MemoryLimit+m.Spare()
 }

@@ -113,7 +113,7 @@ type Rates struct {
 	unsettled int // Exchanges since some node that lives has said nothing
 }
 
-// Of gives the bucket for a limit, nil if there is none.
+// Of returns the bucket for a limit, nil if there is none.
 func (r *Rates) Of(c *topology.Catalog, k Key) *Rate {
 	limit := k.limit(c)
 	if limit == 0 {
@@ -143,7 +143,7 @@ func (r *Rates) add(k Key, whole string, limit int64) *Rate {
 	return rate
 }
 
-// OfQueue gives the buckets for the limits that policies set for a queue.
+// OfQueue returns the buckets for the limits that policies set for a queue.
 func (r *Rates) OfQueue(c *topology.Catalog, q *topology.Queue, what ...topology.Rate) (list []*Rate) {
 	for _, what := range what {
 		if rate := r.Of(c, Key{What: what, Of: OfQueue, Name: q.Name, In: q.VHost}); rate != nil {
@@ -201,7 +201,7 @@ type Holding struct {
 	Since time.Time
 }
 
-// Holding gives the limits that hold somebody back at the moment.
+// Holding returns the limits that hold somebody back at the moment.
 func (r *Rates) Holding(now time.Time) (list []Holding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,7 +234,7 @@ func (r *Rates) Hold(d Debt, now time.Time, connection, user string) {
 	e.Msg("a limit holds somebody back")
 }
 
-// begins tells whether nobody has rested for some time.
+// begins reports whether nobody has rested for some time.
 func (r *Rate) begins(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

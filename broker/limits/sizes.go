@@ -15,7 +15,7 @@ type Size struct {
 // Sizes are the limits that a message has to keep to.
 type Sizes []Size
 
-// SizesOf gives those of a user in a vhost.
+// SizesOf returns those of a user in a vhost.
 func SizesOf(c *topology.Catalog, user, vhost string) (s Sizes) {
 	if u := c.User(user); u != nil {
 		s = s.with(Key{Of: OfUser, Name: u.Name}, u.Limit)

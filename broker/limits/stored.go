@@ -158,7 +158,7 @@ type Quota struct {
 	Near        bool // it is all used, or nearly
 }
 
-// Quotas gives all of them, with what the whole cluster keeps.
+// Quotas returns all of them, with what the whole cluster keeps.
 func (r *Rates) Quotas() (list []Quota) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

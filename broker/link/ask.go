@@ -73,7 +73,7 @@ func (l *Links) leaderOf(id uint64, turn int) uint64 {
 	return members[turn%len(members)]
 }
 
-// LeaderOf gives the node that most likely leads a group, 0 if nobody knows.
+// LeaderOf returns the node that most likely leads a group, 0 if nobody knows.
 func (l *Links) LeaderOf(id uint64) uint64 {
 	w := l.known(id)
 	if w != nil && w.leading() {

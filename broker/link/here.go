@@ -19,12 +19,12 @@ type here struct {
 	inboxes      *group.Inboxes
 }
 
-// Stays tells whether a group never leaves this node.
+// Stays reports whether a group never leaves this node.
 func (l *Links) Stays(id uint64) bool {
 	return l.Brokers == nil || l.Owner != nil && l.Owner(id) == l.Node
 }
 
-// here gives the way to a group that stays.
+// here returns the way to a group that stays.
 func (l *Links) here(id uint64) (dispatch.Handle, error) {
 	opened := l.Local(id)
 	way := dispatch.Unshared{Group: &here{opened, id, l.Inboxes}}

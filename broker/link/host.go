@@ -35,7 +35,7 @@ func (h *host) leading() bool {
 	return h.server.Leading()
 }
 
-// nodeOf gives the node of a session; elsewhere is false if it is this one.
+// nodeOf returns the node of a session; elsewhere is false if it is this one.
 func (h *host) nodeOf(key queue.SessionKey) (node uint64, elsewhere bool) {
 	if key.Node != queue.Forwarders {
 		return key.Node, key.Node != h.links.Node

@@ -31,18 +31,18 @@ type Env struct {
 	First   uint64         // number of the first session of this life of the node
 	Brokers *peers.Brokers // nil: there are no other nodes
 	Inboxes *group.Inboxes
-	// Local gives a group that has a member here, nil if it has none; Damage tells why it could not be opened, nil if there is none.
+	// Local returns a group that has a member here, nil if it has none; Damage tells why it could not be opened, nil if there is none.
 	Local  func(id uint64) *group.Group
 	Damage func(id uint64) error
-	// Members gives the nodes that hold a group.
+	// Members returns the nodes that hold a group.
 	Members func(id uint64) []uint64
-	// Leader gives the node that is said to lead a group, 0 if nobody knows.
+	// Leader returns the node that is said to lead a group, 0 if nobody knows.
 	Leader func(id uint64) uint64
-	// Owner gives the node that a group lives and dies with, 0 if there is none. Nil: there never is.
+	// Owner returns the node that a group lives and dies with, 0 if there is none. Nil: there never is.
 	Owner func(id uint64) uint64
-	// Era gives which era of a group is known of, and which one this node's part of it is of. Nil: there is only one.
+	// Era returns which era of a group is known of, and which one this node's part of it is of. Nil: there is only one.
 	Era func(id uint64) (known, here uint64)
-	// Revision gives up to which revision this node's groups were told everything, and Newest that of the newest thing in its Catalog.
+	// Revision returns up to which revision this node's groups were told everything, and Newest that of the newest thing in its Catalog.
 	Revision, Newest func() int64
 	// Patience is how long a group may have no leader until what is new is refused. Backlog is how many bytes may wait for one
 	// group.
@@ -109,7 +109,7 @@ func (l *Links) Handle(id uint64) (dispatch.Handle, error) {
 	return w.route, nil
 }
 
-// way gives the way to a group, nil once the Links are closed.
+// way returns the way to a group, nil once the Links are closed.
 func (l *Links) way(id uint64) *way {
 	if w := l.known(id); w != nil {
 		return w
@@ -127,7 +127,7 @@ func (l *Links) way(id uint64) *way {
 	return w
 }
 
-// known gives the way to a group that somebody has used, or nil.
+// known returns the way to a group that somebody has used, or nil.
 func (l *Links) known(id uint64) *way { return (*l.ways.Load())[id] }
 
 func (l *Links) routes(do func(c *attach.Client)) {
@@ -142,7 +142,7 @@ func (l *Links) hosts(do func(s *attach.Server)) {
 	}
 }
 
-// Leading tells whether a group is led here.
+// Leading reports whether a group is led here.
 func (l *Links) Leading(id uint64) bool {
 	w := l.known(id)
 	return l.Brokers == nil || w != nil && w.leading()
@@ -251,7 +251,7 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 	l.routes(func(c *attach.Client) { c.Lives(nodes) })
 }
 
-// Met tells whether this node has seen a node alive that had a session of such a number: if it has gone since, the broker lived on without it.
+// Met reports whether this node has seen a node alive that had a session of such a number: if it has gone since, the broker lived on without it.
 func (l *Links) Met(node, session uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -275,7 +275,7 @@ type RouteStatus struct {
 	attach.ClientStatus
 }
 
-// RouteStatuses gives the state of all ways that sessions of this node use.
+// RouteStatuses returns the state of all ways that sessions of this node use.
 func (l *Links) RouteStatuses() (list []RouteStatus) {
 	ways := *l.ways.Load()
 	for _, id := range slices.Sorted(maps.Keys(ways)) {
@@ -312,7 +312,7 @@ func (e *Env) eras(id uint64) (known, led uint64) {
 	return e.Era(id)
 }
 
-// past tells whether what is led here is of another era than the one that somebody knows.
+// past reports whether what is led here is of another era than the one that somebody knows.
 func (e *Env) past(id, known uint64) bool {
 	_, led := e.eras(id)
 	return led != known

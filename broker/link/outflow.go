@@ -22,7 +22,7 @@ type outflow struct {
 	parked   map[queue.SessionKey]struct{}
 }
 
-// hasWay tells whether deliveries to a session of a node may be sent. If not, the group is told when. The lock is held.
+// hasWay reports whether deliveries to a session of a node may be sent. If not, the group is told when. The lock is held.
 func (h *host) hasWay(node uint64, to queue.SessionKey) bool {
 	o := h.outflows[node]
 	if o == nil || o.bytes < outflowMax {

@@ -220,7 +220,7 @@ func replaceOutcome(events []group.Event, from, to queue.Outcome) {
 	}
 }
 
-// sound tells whether an event is one that a group sends, and has the records that it says it has.
+// sound reports whether an event is one that a group sends, and has the records that it says it has.
 func sound(e *group.Event) bool {
 	if e.Kind < queue.Deliver || e.Kind > queue.Active || e.Outcome > queue.TimedOut || e.Number+uint64(e.Count) < e.Number {
 		return false

@@ -23,7 +23,7 @@ func (p Pair) Load(password string) (tls.Certificate, error) {
 	return pemfile.Pair(p.Cert, p.Key, func(key []byte) ([]byte, error) { return openKey(key, password) })
 }
 
-// openKey gives PEM text with its private keys decrypted.
+// openKey returns PEM text with its private keys decrypted.
 func openKey(text []byte, password string) (opened []byte, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block, err = openBlock(block, password); err != nil {

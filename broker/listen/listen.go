@@ -135,7 +135,7 @@ func (l *Listener) Close() error {
 	return l.socket.Close()
 }
 
-// Secure tells whether the listener speaks TLS.
+// Secure reports whether the listener speaks TLS.
 func (l *Listener) Secure() bool { return l.tls != nil }
 
 // Expiry is when the first of the listener's certificates ends; zero without TLS.
@@ -243,7 +243,7 @@ func (p *proxied) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// NetConn gives the connection below.
+// NetConn returns the connection below.
 func (p *proxied) NetConn() net.Conn { return p.Conn }
 
 // RemoteAddr implements net.Conn.

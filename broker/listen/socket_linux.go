@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HungUp tells whether the other end has closed a connection, though not everything that it has sent may be read yet. Without a socket the answer is no.
+// HungUp reports whether the other end has closed a connection, though not everything that it has sent may be read yet. Without a socket the answer is no.
 func HungUp(conn net.Conn) (closed bool) {
 	withSocket(conn, func(fd uintptr) {
 		asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}

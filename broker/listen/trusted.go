@@ -59,7 +59,7 @@ func (v *vouched) ConnectionState() tls.ConnectionState {
 	return state
 }
 
-// vouch gives a connection whose handshake is done.
+// vouch returns a connection whose handshake is done.
 func (c *Certificates) vouch(conn *tls.Conn) net.Conn {
 	shown := conn.ConnectionState().PeerCertificates
 	if c.identity.Trusts == nil || len(shown) == 0 {

@@ -22,7 +22,7 @@ type waiting struct {
 	writes   atomic.Int64 // since then
 }
 
-// NetConn gives the connection below.
+// NetConn returns the connection below.
 func (w *waiting) NetConn() net.Conn { return w.Conn }
 
 // Read implements net.Conn.

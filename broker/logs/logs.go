@@ -90,7 +90,7 @@ func New(levels Levels, outputs ...Output) *Book {
 	return b
 }
 
-// Area gives the logger of an area.
+// Area returns the logger of an area.
 func (b *Book) Area(name string) zerolog.Logger {
 	return b.out.Hook(cmp.Or(b.areas[name], b.areas[rest]))
 }

@@ -57,7 +57,7 @@ func bindingList(edges []*topology.Edge) *api.List {
 	})
 }
 
-// outgoing gives the bindings that begin at an exchange.
+// outgoing returns the bindings that begin at an exchange.
 func outgoing(v *topology.VHost, x *topology.Exchange) (list []*topology.Edge) {
 	if x.Name == "" {
 		for q := range v.Queues {
@@ -78,7 +78,7 @@ func (q *request) listBindings(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(bindingList(all))
 }
 
-// listBindingsFrom gives nothing for an exchange that is not there.
+// listBindingsFrom returns nothing for an exchange that is not there.
 func (q *request) listBindingsFrom() (*api.Answer, error) {
 	x, err := q.Exchange()
 	if err != nil {
@@ -107,7 +107,7 @@ func (q *request) listQueueBindings() (*api.Answer, error) {
 	return api.OK(bindingList(incoming(one)))
 }
 
-// between gives the bindings between the ends that the path names.
+// between returns the bindings between the ends that the path names.
 func (q *request) between() ([]*topology.Edge, error) {
 	v := q.Catalog.VHost(q.Values["vhost"])
 	source, destination := api.ExchangeName(q.Values["source"]), api.ExchangeName(q.Values["destination"])

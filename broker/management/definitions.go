@@ -76,7 +76,7 @@ func (q *request) vhostDefinition(v *topology.VHost) api.Object {
 	return o
 }
 
-// limitsOf gives the limits of a vhost that RabbitMQ knows too, an empty object if it has none.
+// limitsOf returns the limits of a vhost that RabbitMQ knows too, an empty object if it has none.
 func limitsOf(v *topology.VHost) map[string]int64 { return knownLimits(v.Limits, true) }
 
 // metadata is what a vhost says of itself.
@@ -189,7 +189,7 @@ type definitions struct {
 	file  []byte
 }
 
-// objects gives a list in the file; what is absent is empty.
+// objects returns a list in the file; what is absent is empty.
 func (d definitions) objects(name string) ([]api.Object, error) {
 	raw, given := d.lists[name]
 	if !given {

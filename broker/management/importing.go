@@ -50,7 +50,7 @@ func (q *request) readDefinitions() (d definitions, err error) {
 	return d, nil
 }
 
-// formFile gives the part of a form that is called file.
+// formFile returns the part of a form that is called file.
 func formFile(data []byte, boundary string) ([]byte, error) {
 	r := multipart.NewReader(bytes.NewReader(data), boundary)
 	for {
@@ -167,7 +167,7 @@ func (of *imported) takeOne(q *importing, o api.Object) error {
 	return of.take(q, o, words)
 }
 
-// byPriority gives the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Where they
+// byPriority returns the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Where they
 // are too many for one transaction, an early one would drop messages of a queue that a later one is meant for.
 func byPriority(objects []api.Object) []int {
 	order, priorities := make([]int, len(objects)), make([]float64, len(objects))

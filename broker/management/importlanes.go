@@ -45,7 +45,7 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 	return refused, err
 }
 
-// laneOf gives the same number to objects whose order counts: those of one name, of which the first is taken, and the bindings of an exchange that
+// laneOf returns the same number to objects whose order counts: those of one name, of which the first is taken, and the bindings of an exchange that
 // goes by their order.
 func (q *importing) laneOf(list string, o api.Object, index int) uint32 {
 	vhost, _ := o["vhost"].(string)

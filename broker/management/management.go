@@ -41,7 +41,7 @@ type Options struct {
 	PathPrefix string
 	// Budgets have the memory for large requests and answers. Nil: there is any amount.
 	Budgets *limits.Budgets
-	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
+	// Abandoned reports whether the client of a connection has left while the node was frozen. Nil: none has.
 	Abandoned func(net.Conn) bool
 }
 

@@ -45,7 +45,7 @@ func notNilLimits(limits map[string]int64) map[string]int64 {
 	return limits
 }
 
-// parametersOf gives the parameters of a vhost that are of some components, those too that are stored as something else.
+// parametersOf returns the parameters of a vhost that are of some components, those too that are stored as something else.
 func parametersOf(v *topology.VHost, wanted func(component string) bool) (list []api.Object) {
 	add := func(component, name string, value any) {
 		if wanted(component) {

@@ -59,7 +59,7 @@ func topicPermissionsOf(v *topology.VHost, user *string) []api.Object {
 	})
 }
 
-// rights gives permissions, or topic permissions: of the vhost and of the user of the path, as far as it names them.
+// rights returns permissions, or topic permissions: of the vhost and of the user of the path, as far as it names them.
 func (q *request) rights(of rightsIn) []api.Object {
 	var user *string
 	if name, ofUser := q.Values["user"]; ofUser {

@@ -35,7 +35,7 @@ func policyObject(p *topology.Policy) api.Object {
 	return o
 }
 
-// policiesOf gives the policies of a vhost by name.
+// policiesOf returns the policies of a vhost by name.
 func policiesOf(v *topology.VHost, operator bool) []*topology.Policy {
 	return slices.SortedFunc(slices.Values(v.Policies(operator)), func(a, b *topology.Policy) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -30,7 +30,7 @@ func (q *request) awaitTurn() (refused *limits.Rate) {
 	return q.Registry.Rates.Admit(q.Catalog, topology.RequestRate, q.Principal.Name(), q.Values["vhost"], q.HTTP.Context().Done())
 }
 
-// isKept tells whether the Catalog has the user, who can be given permissions there.
+// isKept reports whether the Catalog has the user, who can be given permissions there.
 func (q *request) isKept() bool {
 	return !q.Principal.IsOperator() && q.Editor.Catalog().User(q.Principal.Name()) != nil
 }
@@ -85,7 +85,7 @@ func (q *request) need(r *api.Route) api.Need {
 
 const referencePath = "/openapi.json"
 
-// isFixed tells whether a request would change what nobody may change over this API.
+// isFixed reports whether a request would change what nobody may change over this API.
 func (q *request) isFixed(r *api.Route) bool {
 	operatorPolicy := strings.HasPrefix(r.Path, "/operator-policies/") || q.Values["component"] == topology.ComponentOperator
 	fixed := q.FixedOperatorPolicies && operatorPolicy || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
@@ -103,7 +103,7 @@ func (q *request) howToLogIn() (*api.Answer, error) {
 // wholeObjectBytes is what one object takes in an answer that is made as a whole, until it is sent.
 const wholeObjectBytes = 1500
 
-// isWhole tells whether a route's answer is made as a whole.
+// isWhole reports whether a route's answer is made as a whole.
 func isWhole(r *api.Route) bool {
 	return r.Method == http.MethodGet && (strings.HasPrefix(r.Path, "/definitions") || r.Path == "/all-configuration" || strings.HasPrefix(r.Path, "/consumers"))
 }

@@ -37,7 +37,7 @@ type placed struct {
 	leave func()
 }
 
-// NetConn gives the connection below.
+// NetConn returns the connection below.
 func (p *placed) NetConn() net.Conn { return p.Conn }
 
 // Close implements net.Conn.

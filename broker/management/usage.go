@@ -20,7 +20,7 @@ func usageRoutes() []route {
 	return []route{api.Get("/usage", api.Monitor, (*request).usage, "What users have used of vhosts, by the hour; as JSON or CSV")}
 }
 
-// usageHere gives what the groups that are led here have not handed over to the metadata.
+// usageHere returns what the groups that are led here have not handed over to the metadata.
 func (s *Server) usageHere(ctx context.Context, _ struct{}) (list []usage.GroupUsage, err error) {
 	if s.Usage == nil {
 		return nil, nil
@@ -113,7 +113,7 @@ func moment(text string, otherwise time.Time) (time.Time, error) {
 	return otherwise, fmt.Errorf("%q is no time: it is like 2026-12-31 or 2026-12-31T23:00:00Z", text)
 }
 
-// unfiled gives what all groups have not handed over, and waits for what they have. A bill without one of them would be wrong: there is
+// unfiled returns what all groups have not handed over, and waits for what they have. A bill without one of them would be wrong: there is
 // none then.
 func (q *request) unfiled() ([]usage.GroupUsage, error) {
 	s, newest := q.Server, map[uint64]usage.GroupUsage{}

@@ -50,7 +50,7 @@ func (q *request) user() (*topology.User, error) { return api.Found(q.Catalog.Us
 
 func (q *request) getUser(u *topology.User) (*api.Answer, error) { return api.OK(userObject(u)) }
 
-// protects tells whether a user has the tag that leaves changing and deleting it to who administers the broker from its own machine.
+// protects reports whether a user has the tag that leaves changing and deleting it to who administers the broker from its own machine.
 // It asks the newest Catalog: the body of a request may have taken any time to come.
 func (q *request) protects(user string) bool { return q.protectsIn(q.Editor.Catalog(), user) }
 

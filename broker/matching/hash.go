@@ -98,7 +98,7 @@ func (x *consistentHash) With(b *Binding) Index { return x.source.index(x.all.wi
 // Without implements Index.
 func (x *consistentHash) Without(b *Binding) Index { return x.source.index(x.all.without(b)) }
 
-// shares gives the ring of a consistent-hash exchange with these bindings.
+// shares returns the ring of a consistent-hash exchange with these bindings.
 func (l list) shares() (ring []share) {
 	bindings := slices.Concat(l.chunks...)
 	slices.SortFunc(bindings, func(a, b *Binding) int {
@@ -130,7 +130,7 @@ func (x *consistentHash) Match(m *Message, visit func(*Target)) {
 	visit(ring[sort.Search(len(ring), func(i int) bool { return bucket < ring[i].end })].target)
 }
 
-// of gives the bytes to be hashed. What is missing hashes the same for all. A number is written to spare, which is empty.
+// of returns the bytes to be hashed. What is missing hashes the same for all. A number is written to spare, which is empty.
 func (s *hashSource) of(m *Message, spare []byte) []byte {
 	switch {
 	case s.header != "":
@@ -201,7 +201,7 @@ func (x *modulusHash) Without(b *Binding) Index { return newModulus(x.all.withou
 // ByKey implements Index.
 func (x *modulusHash) ByKey() bool { return true }
 
-// targets gives the destinations, each once, ordered by name.
+// targets returns the destinations, each once, ordered by name.
 func (l list) targets() (all []*Target) {
 	l.each(func(t *Target) { all = append(all, t) })
 	slices.SortFunc(all, (*Target).compare)

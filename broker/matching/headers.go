@@ -95,7 +95,7 @@ func sameValue(want, have protocol.RawValue) bool {
 
 const millisecondsPerSecond = 1000
 
-// whole gives an integer, or a timestamp in so many parts of a second.
+// whole returns an integer, or a timestamp in so many parts of a second.
 func whole(v protocol.RawValue, parts int64) (int64, bool) {
 	if v.Tag == 'T' {
 		return int64(binary.BigEndian.Uint64(v.Data)) * parts, true

@@ -65,7 +65,7 @@ type Index interface {
 	ByKey() bool
 }
 
-// PicksOne tells whether an index selects one target for a message, however many routing keys that has.
+// PicksOne reports whether an index selects one target for a message, however many routing keys that has.
 func PicksOne(x Index) bool {
 	switch x.(type) {
 	case *consistentHash, *modulusHash, *random:
@@ -112,10 +112,10 @@ func Lookup(name string) (Kind, bool) {
 	return kinds[i], true
 }
 
-// Kinds gives all exchange types, ordered by name.
+// Kinds returns all exchange types, ordered by name.
 func Kinds() []Kind { return slices.Clone(kinds) }
 
-// New gives the empty index of an exchange with these arguments, or the refusal of its declaration.
+// New returns the empty index of an exchange with these arguments, or the refusal of its declaration.
 func (k Kind) New(arguments protocol.RawTable) (Index, *protocol.Error) {
 	if k.Memory != Delays {
 		return k.make(arguments)

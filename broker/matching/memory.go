@@ -29,7 +29,7 @@ const (
 // historyDefault is how many messages a recent-history exchange keeps if it does not say.
 const historyDefault = 20
 
-// inner gives the type that routes what an x-delayed-message exchange lets go.
+// inner returns the type that routes what an x-delayed-message exchange lets go.
 func inner(arguments protocol.RawTable) (Kind, *protocol.Error) {
 	value, _ := arguments.Lookup(argDelayedType)
 	name, isText := value.Bytes()
@@ -43,7 +43,7 @@ func inner(arguments protocol.RawTable) (Kind, *protocol.Error) {
 	return kind, nil
 }
 
-// Routing gives the kind whose bindings an exchange with these arguments has: its own, or the one it says.
+// Routing returns the kind whose bindings an exchange with these arguments has: its own, or the one it says.
 func (k Kind) Routing(arguments protocol.RawTable) Kind {
 	if k.Memory == Delays {
 		if kind, refusal := inner(arguments); refusal == nil {

@@ -49,7 +49,7 @@ func bindLocal(b *Binding) *protocol.Error {
 	return nil
 }
 
-// at gives the binding at a position.
+// at returns the binding at a position.
 func (l list) at(i int) *Binding {
 	for _, chunk := range l.chunks {
 		if i < len(chunk) {

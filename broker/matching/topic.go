@@ -51,7 +51,7 @@ func (x *topic) Without(b *Binding) Index {
 
 func (x *topic) ByKey() bool { return true }
 
-// changed gives a copy in which the bindings of a pattern are what change makes of them.
+// changed returns a copy in which the bindings of a pattern are what change makes of them.
 func (x *topic) changed(pattern string, change func(list) list) Index {
 	if n := x.root.changed(pattern, pattern != "", change); n != nil {
 		return &topic{*n}

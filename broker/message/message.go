@@ -214,7 +214,7 @@ func appendExtras(dst []byte, m *Message) []byte {
 	return dst
 }
 
-// HeadOf gives the bytes that ParseHead reads of a record, borrowed.
+// HeadOf returns the bytes that ParseHead reads of a record, borrowed.
 func HeadOf(rec []byte) ([]byte, error) {
 	var h Head
 	at, err := parseHead(rec, &h)

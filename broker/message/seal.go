@@ -58,7 +58,7 @@ func Bind[ID ~uint64](m *Message, queues []ID) {
 	m.Seal = seal
 }
 
-// For tells whether a sealed record is for a queue.
+// For reports whether a sealed record is for a queue.
 func (h *Head) For(queue uint64) bool {
 	names := h.Seal[MarkSize+1:]
 	if len(names) == 0 {

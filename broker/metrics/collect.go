@@ -110,7 +110,7 @@ func zeros[T any](families []family[T]) [][]float64 {
 	return list
 }
 
-// queues gives the queues that are wanted, and the timestamps of their first messages if heads says so.
+// queues returns the queues that are wanted, and the timestamps of their first messages if heads says so.
 func (s *Server) queues(ctx context.Context, c *topology.Catalog, f *filter, heads bool) (rows []queueRow) {
 	for _, g := range s.Groups() {
 		part, _ := group.Asked(ctx, g, func(set *queue.Set) (part []queueRow) {
@@ -145,7 +145,7 @@ func (s *Server) addHeads(ctx context.Context, g *group.Group, rows []queueRow) 
 	}
 }
 
-// exchanges gives the exchanges that messages were published to, and are wanted.
+// exchanges returns the exchanges that messages were published to, and are wanted.
 func (all *picture) exchanges(f *filter) (rows []exchangeRow) {
 	all.board.Exchanges(func(vhost, name string, c stats.Counts) {
 		if f.wants(vhost) && all.catalog.VHost(vhost) != nil {

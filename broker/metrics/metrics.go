@@ -58,7 +58,7 @@ type Options struct {
 	Unreachable func() int
 	Settings
 	Identity
-	// Limits gives how much memory may be used and how much disk must be free, in bytes; 0: no limit.
+	// Limits returns how much memory may be used and how much disk must be free, in bytes; 0: no limit.
 	Limits func() (memory, disk uint64)
 	Logger zerolog.Logger
 }
@@ -209,7 +209,7 @@ func (s *Server) send(w http.ResponseWriter, r *http.Request, write func(*page))
 	p.flush()
 }
 
-// mayLook tells whether a request comes from somebody who monitors.
+// mayLook reports whether a request comes from somebody who monitors.
 func (s *Server) mayLook(r *http.Request) bool {
 	peer := &net.TCPAddr{}
 	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
@@ -247,7 +247,7 @@ func readFilter(r *http.Request) (f filter, err error) {
 	return f, nil
 }
 
-// wants tells whether an object of a vhost is asked for; of queues, only those whose name fits.
+// wants reports whether an object of a vhost is asked for; of queues, only those whose name fits.
 func (f *filter) wants(vhost string) bool { return f.vhosts == nil || slices.Contains(f.vhosts, vhost) }
 
 func (f *filter) wantsQueue(vhost, name string) bool {

@@ -81,7 +81,7 @@ func wanted[T any](p *page, prefix string, names map[string]bool, families []fam
 	}
 }
 
-// anyOf tells whether one of the families is asked for.
+// anyOf reports whether one of the families is asked for.
 func anyOf[T any](names map[string]bool, families []family[T]) bool {
 	return slices.ContainsFunc(families, func(f family[T]) bool { return names[f.name] })
 }

@@ -125,7 +125,7 @@ func (r *reader) conditional() part {
 	return r.choose(holds, list[0], list[1])
 }
 
-// condition gives nil if none stands next.
+// condition returns nil if none stands next.
 func (r *reader) condition() test {
 	if look := r.token(lookForm); look != nil {
 		return r.lookAround(look, true)

@@ -144,7 +144,7 @@ func (r *reader) quantified(item part) part {
 	return r.repeat(item, least, most, r.take("?") != r.on("U"))
 }
 
-// bounds gives how often a quantifier repeats.
+// bounds returns how often a quantifier repeats.
 func bounds(quantifier string) (least, most int, ok bool) {
 	switch quantifier {
 	case "*":

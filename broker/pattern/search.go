@@ -212,7 +212,7 @@ func (s *search) ask(t *thread, i *instruction) bool {
 	return found
 }
 
-// heldBy gives what a group has matched last.
+// heldBy returns what a group has matched last.
 func (s *search) heldBy(t *thread, opens int) (text string, held bool) {
 	end := -1
 	for h := t.held; h != nil; h = h.before {

@@ -37,7 +37,7 @@ func (r *reader) verb(name, label string) part {
 	return r.single(instruction{op: opSave, edge: r.label(label)})
 }
 
-// label gives the edge under which a thread holds the place of a (*MARK), or where a branch began. These are below those of groups; 0 is none.
+// label returns the edge under which a thread holds the place of a (*MARK), or where a branch began. These are below those of groups; 0 is none.
 func (r *reader) label(name string) int {
 	if _, known := r.labels[name]; !known && name != "" {
 		r.labels[name] = r.newLabel()
@@ -123,7 +123,7 @@ func (s *search) backOver(t thread, threads []thread) []thread {
 	return nil
 }
 
-// placeOf gives what is held under a label.
+// placeOf returns what is held under a label.
 func (s *search) placeOf(h *hold, label int) (at int, held bool) {
 	for ; h != nil && label != 0; h = h.before {
 		if s.steps--; h.edge == label {

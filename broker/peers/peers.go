@@ -31,7 +31,7 @@ type Env struct {
 	Node  uint64
 	Lane  Carrier // what is said on it arrives in order with everything else
 	Aside Carrier // and here nothing waits behind it
-	// Nodes gives the other nodes that live.
+	// Nodes returns the other nodes that live.
 	Nodes func() []uint64
 	// Answers says who answers the requests of other nodes.
 	Answers map[Kind]Answerer

@@ -33,7 +33,7 @@ var All = []Property{
 	{"cluster_id", protocol.FlagClusterID, func(l *protocol.PropertyList) any { return &l.ClusterID }},
 }
 
-// Of gives the properties that a message has: their names, and the values of their fields.
+// Of returns the properties that a message has: their names, and the values of their fields.
 func Of(p protocol.Properties) iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
 		list := p.Decode()
@@ -45,7 +45,7 @@ func Of(p protocol.Properties) iter.Seq2[string, any] {
 	}
 }
 
-// Given gives the flags of the properties that have a value.
+// Given returns the flags of the properties that have a value.
 func Given(l *protocol.PropertyList) (flags protocol.PropertyFlags) {
 	for _, one := range All {
 		if !reflect.ValueOf(one.In(l)).Elem().IsZero() {

@@ -98,7 +98,7 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 	})
 }
 
-// failed tells whether a return counts toward the delivery limit.
+// failed reports whether a return counts toward the delivery limit.
 func failed(cause Cause) bool { return cause == CauseReject || cause == CauseClosed }
 
 // count notes a delivery that came back. A failure stays with the message, through dead-lettering from queue to queue, and
@@ -120,7 +120,7 @@ func (q *queue) failures(r *runs.Run) uint32 {
 	return r.Deliveries
 }
 
-// exhausted tells whether a message has failed too often.
+// exhausted reports whether a message has failed too often.
 func (q *queue) exhausted(r *runs.Run) bool {
 	return q.config.Type == Quorum && q.config.DeliveryLimit >= 0 && int64(r.Deliveries) > q.config.DeliveryLimit
 }
@@ -149,12 +149,12 @@ func (a *Reject) apply(s *Set) {
 // lookedUp is how many sessions are looked up one by one.
 const lookedUp = 8
 
-// ends tells whether a session is among those that are gone.
+// ends reports whether a session is among those that are gone.
 func (d *Down) ends(key SessionKey) bool {
 	return key.Node == d.Node && key.Session >= d.First && key.Session <= d.Last
 }
 
-// sessionsOf gives the sessions that a Down is about. Those of one connection are looked up: there may be very many others.
+// sessionsOf returns the sessions that a Down is about. Those of one connection are looked up: there may be very many others.
 func (s *Set) sessionsOf(d *Down) []*session {
 	var list []*session
 	if more := d.Last - d.First; more < lookedUp {

@@ -33,7 +33,7 @@ func (s *Set) answerAgain(c Command) {
 	}
 }
 
-// Without gives how a request ends if its group is gone, and all queues in it.
+// Without returns how a request ends if its group is gone, and all queues in it.
 func Without(c Command) Outcome {
 	switch c.(type) {
 	case *Attach, *Get, *Purge:

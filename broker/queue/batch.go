@@ -66,7 +66,7 @@ func (b *Batch) Bytes() []byte {
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() { *b = Batch{data: b.data[:0]} }
 
-// Bare tells whether the batch has no memory.
+// Bare reports whether the batch has no memory.
 func (b *Batch) Bare() bool { return cap(b.data) == 0 }
 
 // Lend gives a bare batch memory to begin with.
@@ -90,7 +90,7 @@ func (b *Batch) Add(c Command) {
 	le.PutUint32(b.data[at+2:], uint32(len(b.data)-at-commandHead))
 }
 
-// Encode gives a batch of one command.
+// Encode returns a batch of one command.
 func Encode(c Command) []byte {
 	var b Batch
 	b.Add(c)

@@ -42,12 +42,12 @@ func (a *Attach) apply(s *Set) {
 	s.settleFor(c)
 }
 
-// inUse tells whether exclusive use, wanted or given, stands in the way of another consumer.
+// inUse reports whether exclusive use, wanted or given, stands in the way of another consumer.
 func (q *queue) inUse(exclusive bool) bool {
 	return q.exclusive != nil || exclusive && (len(q.consumers) > 0 || q.config.SingleActive)
 }
 
-// live gives a queue that is there for commands.
+// live returns a queue that is there for commands.
 func (s *Set) live(id ID) *queue {
 	if q := s.queues[id]; q != nil && !q.deleted {
 		return q
@@ -143,7 +143,7 @@ func (s *Set) forget(c *consumer) {
 	}
 }
 
-// abandoned tells whether auto-delete strikes.
+// abandoned reports whether auto-delete strikes.
 func (s *Set) abandoned(q *queue) bool {
 	return q.config.AutoDelete && q.everUsed && len(q.consumers) == 0
 }
@@ -219,7 +219,7 @@ func (s *Set) got(c *consumer, g *Get, number uint64, one runs.Run, noAck bool) 
 	})
 }
 
-// holder gives the consumer that stands for what a channel got, new if it holds nothing.
+// holder returns the consumer that stands for what a channel got, new if it holds nothing.
 func (s *Set) holder(q *queue, g *Get) *consumer {
 	ses := s.session(s.from)
 	if c := ses.consumers[g.Consumer]; c != nil {

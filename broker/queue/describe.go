@@ -55,7 +55,7 @@ func (q *queue) counts() Counts {
 	return c
 }
 
-// shown gives the counts as operators see them, and the bytes of the unacknowledged: what the readers of a stream hold is among its
+// shown returns the counts as operators see them, and the bytes of the unacknowledged: what the readers of a stream hold is among its
 // ready messages still.
 func (q *queue) shown() (c Counts, unackedBytes int64) {
 	if c = q.counts(); q.config.Type == Stream {
@@ -129,7 +129,7 @@ func (s *Set) Consumers(id ID, visit func(ConsumerInfo)) {
 	}
 }
 
-// Stats gives the numbers of a queue; ok is false if it is not here. It costs less than Info.
+// Stats returns the numbers of a queue; ok is false if it is not here. It costs less than Info.
 func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 	q := s.live(id)
 	if q == nil {

@@ -32,7 +32,7 @@ func (a *SettleEarly) apply(s *Set) {
 // errNotEarly ends the search of onlyEarly.
 var errNotEarly = errors.New("queue: another command")
 
-// onlyEarly tells whether an entry has no other commands than SettleEarly, and some of these.
+// onlyEarly reports whether an entry has no other commands than SettleEarly, and some of these.
 func onlyEarly(e *oplog.Entry) bool {
 	for i := range e.Batches {
 		data := e.Batches[i].Data

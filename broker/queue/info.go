@@ -23,7 +23,7 @@ type Counts struct {
 // Messages is the queue's total, as RabbitMQ counts it.
 func (c Counts) Messages() uint64 { return c.Ready + c.Unacked + c.Kept }
 
-// Counts gives the counts of a queue; ok is false if it is not here.
+// Counts returns the counts of a queue; ok is false if it is not here.
 func (s *Set) Counts(id ID) (c Counts, ok bool) {
 	q := s.live(id)
 	if q == nil {
@@ -59,7 +59,7 @@ type Origin struct {
 	Format format.Version
 }
 
-// Origin gives where dead letters come from; ok is false if nothing is left of the queue.
+// Origin returns where dead letters come from; ok is false if nothing is left of the queue.
 func (s *Set) Origin(id ID) (o Origin, ok bool) {
 	q := s.queues[id]
 	if q == nil {
@@ -71,7 +71,7 @@ func (s *Set) Origin(id ID) (o Origin, ok bool) {
 	}, true
 }
 
-// OutboxNumbers gives the lowest number in a queue's outbox, and the one that its next letter will have. They are equal if it is empty.
+// OutboxNumbers returns the lowest number in a queue's outbox, and the one that its next letter will have. They are equal if it is empty.
 func (s *Set) OutboxNumbers(id ID) (first, next uint64) {
 	q := s.queues[id]
 	if q == nil {
@@ -84,7 +84,7 @@ func (s *Set) OutboxNumbers(id ID) (first, next uint64) {
 	return first, q.outboxNext
 }
 
-// Config gives a queue's configuration; ok is false if it is not here.
+// Config returns a queue's configuration; ok is false if it is not here.
 func (s *Set) Config(id ID) (config Config, ok bool) {
 	q := s.live(id)
 	if q == nil {
@@ -111,12 +111,12 @@ func (s *Set) Pending(visit func(Effect)) {
 	}
 }
 
-// IDs gives the queues that are here, in order.
+// IDs returns the queues that are here, in order.
 func (s *Set) IDs() []ID {
 	return slices.DeleteFunc(s.ids(), func(id ID) bool { return s.live(id) == nil })
 }
 
-// Ended gives the queues that were deleted and still have messages in their outboxes, in order.
+// Ended returns the queues that were deleted and still have messages in their outboxes, in order.
 func (s *Set) Ended() []ID {
 	return slices.DeleteFunc(s.ids(), func(id ID) bool { return s.live(id) != nil })
 }
@@ -150,7 +150,7 @@ func (s *Set) Messages(id ID, visit func(oplog.Span)) {
 	})
 }
 
-// Keeps tells whether the messages of a delivery that was made before are still there. Before format.V3 a stream dropped them by its
+// Keeps reports whether the messages of a delivery that was made before are still there. Before format.V3 a stream dropped them by its
 // retention, whoever had them in his hands.
 func (s *Set) Keeps(delivery *Effect) bool {
 	if !delivery.Stream || s.format >= format.V3 {
@@ -173,7 +173,7 @@ func (s *Set) Reckon(account func(index uint64, bytes int64)) {
 	s.eachEarly(func(r *runs.Run) { account(r.Index, r.Live()) })
 }
 
-// Holds tells whether any queue has messages.
+// Holds reports whether any queue has messages.
 func (s *Set) Holds() bool {
 	for _, q := range s.queues {
 		if q.ready > 0 || q.unacked > 0 {
@@ -183,7 +183,7 @@ func (s *Set) Holds() bool {
 	return false
 }
 
-// EndsWith tells whether a queue is auto-deleted, has consumers, and has none but those of the sessions that are meant.
+// EndsWith reports whether a queue is auto-deleted, has consumers, and has none but those of the sessions that are meant.
 func (s *Set) EndsWith(id ID, meant func(SessionKey) bool) bool {
 	q := s.live(id)
 	return q != nil && q.config.AutoDelete && len(q.consumers) > 0 &&

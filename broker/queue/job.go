@@ -125,10 +125,10 @@ func (c *StartJob) apply(s *Set) {
 	s.callWorker(q.id)
 }
 
-// over tells whether nothing of the job goes on.
+// over reports whether nothing of the job goes on.
 func (j *Job) over() bool { return j.State >= JobDone && j.Moving == 0 }
 
-// job gives a job of a queue, nil if there is none of that number.
+// job returns a job of a queue, nil if there is none of that number.
 func (s *Set) job(id ID, number uint64) *Job {
 	for _, j := range s.jobs[id] {
 		if j.Number == number {
@@ -248,7 +248,7 @@ func (s *Set) callWorker(id ID) {
 	s.emit(Effect{Kind: Work, Queue: id})
 }
 
-// NextJob gives the job of a queue that is to go on. They do so one after another. ok is false if none does, or if enough is under way.
+// NextJob returns the job of a queue that is to go on. They do so one after another. ok is false if none does, or if enough is under way.
 func (s *Set) NextJob(id ID) (j Job, ok bool) {
 	for _, j := range s.jobs[id] {
 		if j.State == JobRunning {
@@ -258,7 +258,7 @@ func (s *Set) NextJob(id ID) (j Job, ok bool) {
 	return j, false
 }
 
-// Jobs gives the jobs of a queue, oldest first.
+// Jobs returns the jobs of a queue, oldest first.
 func (s *Set) Jobs(id ID) []Job {
 	list := make([]Job, len(s.jobs[id]))
 	for i, j := range s.jobs[id] {
@@ -267,5 +267,5 @@ func (s *Set) Jobs(id ID) []Job {
 	return list
 }
 
-// Working gives the queues that have or had jobs, in order.
+// Working returns the queues that have or had jobs, in order.
 func (s *Set) Working() []ID { return slices.Sorted(maps.Keys(s.jobs)) }

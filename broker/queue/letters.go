@@ -68,7 +68,7 @@ func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 	return fresh
 }
 
-// have tells whether a letter is here.
+// have reports whether a letter is here.
 func (p letters) have(l *message.Letter) bool {
 	a := p[ID(l.Source)]
 	return a != nil && a.Has(l.Number)

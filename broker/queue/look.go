@@ -50,7 +50,7 @@ func (s *Stretch) Skip(n uint32) {
 	s.Number += uint64(n)
 }
 
-// Look gives the messages of a queue from a place on, in the order in which they came, at most so many stretches of them. It changes
+// Look returns the messages of a queue from a place on, in the order in which they came, at most so many stretches of them. It changes
 // nothing. What has left the queue and is on its way elsewhere is not among them. more tells that others follow.
 func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool) {
 	q := s.live(id)
@@ -79,7 +79,7 @@ func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool)
 	return l.end()
 }
 
-// PlaceAt gives the place of an offset in a stream, or of the oldest message if that is newer; ok is false if nothing has come there yet.
+// PlaceAt returns the place of an offset in a stream, or of the oldest message if that is newer; ok is false if nothing has come there yet.
 func (s *Set) PlaceAt(id ID, offset uint64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {
@@ -89,7 +89,7 @@ func (s *Set) PlaceAt(id ID, offset uint64) (at runs.Place, ok bool) {
 	return r.Place(), ok
 }
 
-// PlaceSince gives the place of the first message of a stream that came at a log time or later; ok is false if there is none yet.
+// PlaceSince returns the place of the first message of a stream that came at a log time or later; ok is false if there is none yet.
 func (s *Set) PlaceSince(id ID, timeMs int64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {

@@ -11,12 +11,12 @@ type Numbers struct{ spans []span }
 // span is numbers first..last.
 type span struct{ first, last uint64 }
 
-// find gives the place of the first span that does not end before n.
+// find returns the place of the first span that does not end before n.
 func (s *Numbers) find(n uint64) int {
 	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].last >= n })
 }
 
-// Has tells whether a number is in the set.
+// Has reports whether a number is in the set.
 func (s *Numbers) Has(n uint64) bool {
 	i := s.find(n)
 	return i < len(s.spans) && s.spans[i].first <= n
@@ -44,7 +44,7 @@ func (s *Numbers) join(all span) {
 	s.spans = slices.Replace(s.spans, i, end, all)
 }
 
-// Clone gives a copy.
+// Clone returns a copy.
 func (s *Numbers) Clone() Numbers { return Numbers{slices.Clone(s.spans)} }
 
 // Limit makes one span of the lowest two until there are no more than most: so numbers between them come in.

@@ -51,7 +51,7 @@ func (w *parkedRuns) add(id ID, e parkedRun) {
 	}
 }
 
-// take gives what waits for a queue, which waits no longer.
+// take returns what waits for a queue, which waits no longer.
 func (w *parkedRuns) take(id ID) []parkedRun {
 	waiting := w.queues[id]
 	delete(w.queues, id)
@@ -107,7 +107,7 @@ func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate 
 	return waits
 }
 
-// mustWait tells whether a message has a producer's number, and a publisher that would send it again. No queue is here to note its refusal, and it
+// mustWait reports whether a message has a producer's number, and a publisher that would send it again. No queue is here to note its refusal, and it
 // would then be dropped as a copy. The windows of their sessions bound such messages. From format.V3 on.
 func (s *Set) mustWait(p *publish, head []byte) bool {
 	var h message.Head
@@ -203,7 +203,7 @@ func (s *Set) turnBack(id ID) {
 	}
 }
 
-// reroutes tells whether a publisher is refused what was for a queue that has ended. From format.V3 on a forwarder is: it finds another way for
+// reroutes reports whether a publisher is refused what was for a queue that has ended. From format.V3 on a forwarder is: it finds another way for
 // a letter that has to arrive, or keeps it.
 func (s *Set) reroutes(from SessionKey) bool { return from.Node == Forwarders && s.format >= format.V3 }
 
@@ -215,7 +215,7 @@ func (s *Set) leaves(e *parkedRun) {
 	}
 }
 
-// awaits tells whether a message of the session that asks is going to be answered for by a queue that is to come.
+// awaits reports whether a message of the session that asks is going to be answered for by a queue that is to come.
 func (s *Set) awaits(channel uint16, number uint64) bool {
 	for _, waiting := range s.parked.queues {
 		for i := range waiting {

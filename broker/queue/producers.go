@@ -21,7 +21,7 @@ const producersMax = 1024
 // between them that was taken is taken once more if it comes again, and none is lost.
 const refusedMax = 4096
 
-// repeated tells whether a producer's message, or a letter, is in the queue already, and notes it if it is not. unsent is what the
+// repeated reports whether a producer's message, or a letter, is in the queue already, and notes it if it is not. unsent is what the
 // producer's session has refused itself: see Unsent.
 func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
 	if h.Flags&message.FlagLetter != 0 {
@@ -45,7 +45,7 @@ func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
 	return false
 }
 
-// repeats tells whether repeated will say so.
+// repeats reports whether repeated will say so.
 func (q *queue) repeats(h *message.Head) bool {
 	if h.Flags&message.FlagLetter != 0 {
 		return q.letters.have(&h.Letter)
@@ -70,7 +70,7 @@ func (s *Set) refuse(q *queue, h *message.Head) {
 	p.refused.Limit(refusedMax)
 }
 
-// unsent gives what the session of a message has refused itself.
+// unsent returns what the session of a message has refused itself.
 func (s *Set) unsent(p *publish, h *message.Head) Numbers {
 	if h.Flags&message.FlagProducer == 0 {
 		return Numbers{}

@@ -76,7 +76,7 @@ func (s *Set) publishEach(p *publish) error {
 	return nil
 }
 
-// alike tells whether two neighbours may share a run.
+// alike reports whether two neighbours may share a run.
 func alike(a, b *message.Head) bool {
 	return a.Flags == b.Flags && a.Flags&singular == 0 && a.Priority == b.Priority && a.Size == b.Size &&
 		a.Properties == b.Properties && a.Expiration == b.Expiration
@@ -183,7 +183,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	q.add(r)
 }
 
-// keepsNothingNew tells whether a classic queue with a length limit drops what comes: its time to live is zero, and messages from before that
+// keepsNothingNew reports whether a classic queue with a length limit drops what comes: its time to live is zero, and messages from before that
 // still wait for a consumer. Behind them the new ones would count for the limit, and push them out. From format.V3 on.
 func (s *Set) keepsNothingNew(q *queue) bool {
 	c := q.config
@@ -217,7 +217,7 @@ func (s *Set) deadline(q *queue, h *message.Head) int64 {
 	return max(s.now+min(ttl, ttlMax), 1)
 }
 
-// refuses tells whether some target is of the kind that turns publishes away.
+// refuses reports whether some target is of the kind that turns publishes away.
 func (s *Set) refuses(p *publish) bool {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.refuses() || q.config.Dedup && !q.deleted) {
@@ -227,7 +227,7 @@ func (s *Set) refuses(p *publish) bool {
 	return false
 }
 
-// mayRefuse tells whether some target could turn one of count messages away.
+// mayRefuse reports whether some target could turn one of count messages away.
 func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.full(h, count) || q.deleted && s.reroutes(s.from)) {
@@ -237,12 +237,12 @@ func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	return false
 }
 
-// refuses tells whether the queue turns publishes away when it is full.
+// refuses reports whether the queue turns publishes away when it is full.
 func (q *queue) refuses() bool {
 	return q.config.Overflow != DropHead && !q.deleted && (q.config.MaxLength != None || q.config.MaxLengthBytes != None)
 }
 
-// full tells whether the queue would turn the last of count messages away.
+// full reports whether the queue would turn the last of count messages away.
 func (q *queue) full(h *message.Head, count uint32) bool {
 	if q.repeats(h) {
 		return false
@@ -283,7 +283,7 @@ func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.R
 	return number
 }
 
-// judge tells whether some target refuses a message.
+// judge reports whether some target refuses a message.
 func (s *Set) judge(p *publish, h *message.Head) fate {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.full(h, 1) && !s.passesOn(q, h) || q.deleted && s.reroutes(s.from)) {
@@ -293,7 +293,7 @@ func (s *Set) judge(p *publish, h *message.Head) fate {
 	return taken
 }
 
-// passesOn tells whether a letter has arrived though the queue turns it away: it goes on from here as a dead letter, or the queue has its like.
+// passesOn reports whether a letter has arrived though the queue turns it away: it goes on from here as a dead letter, or the queue has its like.
 // Were it refused, its forwarder would bring it again and again, and each time another copy would go on. From format.V3 on.
 func (s *Set) passesOn(q *queue, h *message.Head) bool {
 	return s.format >= format.V3 && h.Flags&message.FlagLetter != 0 &&

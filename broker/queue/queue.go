@@ -102,7 +102,7 @@ const (
 	classicDefaultPriority = 0
 )
 
-// lane gives the lane for a message's priority.
+// lane returns the lane for a message's priority.
 func (q *queue) lane(h *message.Head) uint8 {
 	priority := h.Priority
 	if priority == message.NoPriority && h.Flags&message.FlagHighest == 0 {

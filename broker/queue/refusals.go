@@ -42,12 +42,12 @@ func (s *Set) remember(channel uint16, number uint64, count uint32) {
 	ses.refusals = append(ses.refusals, refusal{s.seq, channel, number, count})
 }
 
-// remembers tells whether what was refused of a batch is known.
+// remembers reports whether what was refused of a batch is known.
 func (ses *session) remembers(seq uint64) bool {
 	return ses.asksAgain && (len(ses.refusals) == 0 || ses.refusals[0].count > 0 || ses.refusals[0].seq < seq)
 }
 
-// wasRefused tells whether a message of the batch at hand was refused when it came first.
+// wasRefused reports whether a message of the batch at hand was refused when it came first.
 func (ses *session) wasRefused(seq uint64, channel uint16, number uint64) bool {
 	for _, r := range ses.refusals {
 		if r.seq == seq && r.channel == channel && number >= r.first && number-r.first < uint64(r.count) {

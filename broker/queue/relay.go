@@ -95,7 +95,7 @@ type memory struct {
 // forEver is a time that does not come.
 const forEver = 1 << 62
 
-// fresh tells whether a relay has not seen the key, and remembers it for so many milliseconds, 0: as it is configured.
+// fresh reports whether a relay has not seen the key, and remembers it for so many milliseconds, 0: as it is configured.
 func (s *Set) fresh(q *queue, key string, ttl int64) bool {
 	q.ownExtras()
 	q.keyring.forget(s.now)
@@ -137,7 +137,7 @@ func (e *keyring) remember(key string, size int64) {
 	}
 }
 
-// duplicate tells whether the queue holds a message with this key already.
+// duplicate reports whether the queue holds a message with this key already.
 func (q *queue) duplicate(h *message.Head) bool {
 	return q.config.Dedup && q.config.Type != Relay && h.Flags&message.FlagDedup != 0 && q.keyring.keys[string(h.Dedup)].holders > 0
 }

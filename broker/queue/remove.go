@@ -145,7 +145,7 @@ func sortSessions(list []*session) {
 	})
 }
 
-// sortedIDs gives the keys in order, for whatever must not depend on the order of a map.
+// sortedIDs returns the keys in order, for whatever must not depend on the order of a map.
 func sortedIDs[V any](set map[ID]V) []ID {
 	ids := slices.AppendSeq(make([]ID, 0, len(set)), maps.Keys(set))
 	slices.Sort(ids)

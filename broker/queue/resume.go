@@ -15,7 +15,7 @@ func (s *Set) Last(key SessionKey) uint64 {
 	return 0
 }
 
-// Oldest gives the nodes that have sessions here, and the lowest number of a session of each.
+// Oldest returns the nodes that have sessions here, and the lowest number of a session of each.
 func (s *Set) Oldest() map[uint64]uint64 {
 	nodes := map[uint64]uint64{}
 	for key := range s.sessions {

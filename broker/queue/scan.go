@@ -71,7 +71,7 @@ func Publishes(data []byte, visit func(channel uint16, number uint64, count uint
 	})
 }
 
-// Check tells whether a machine could apply a batch, which comes from another node: once it is in the log it is too late.
+// Check reports whether a machine could apply a batch, which comes from another node: once it is in the log it is too late.
 func Check(data []byte) error {
 	var s Set
 	return each(data, func(op Op, command []byte) error {
@@ -89,7 +89,7 @@ func Check(data []byte) error {
 	})
 }
 
-// check tells whether the records of a publish are what it says of them.
+// check reports whether the records of a publish are what it says of them.
 func (p *publish) check() error {
 	var h message.Head
 	if p.stride != 0 {
@@ -177,7 +177,7 @@ func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []b
 	return rest, turned, err
 }
 
-// returning gives the command that puts back what a Settle, a SettleEarly or a Reject would have taken out of its queue.
+// returning returns the command that puts back what a Settle, a SettleEarly or a Reject would have taken out of its queue.
 func returning(c Command) *Return {
 	var a Settle
 	switch c := c.(type) {
@@ -208,7 +208,7 @@ func (t *RejectedParts) publish(command []byte, say func(Effect)) error {
 	return nil
 }
 
-// WithoutDeletion gives a batch without the Delete of a request. data is borrowed.
+// WithoutDeletion returns a batch without the Delete of a request. data is borrowed.
 func WithoutDeletion(data []byte, request uint32) (rest []byte, err error) {
 	var s Set
 	err = each(data, func(op Op, command []byte) error {
@@ -223,7 +223,7 @@ func WithoutDeletion(data []byte, request uint32) (rest []byte, err error) {
 	return rest, err
 }
 
-// RequestOf gives the number of the request that a command is answered under, 0 if nobody waits for an answer.
+// RequestOf returns the number of the request that a command is answered under, 0 if nobody waits for an answer.
 func RequestOf(c Command) uint32 {
 	switch c := c.(type) {
 	case *Declare:

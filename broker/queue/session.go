@@ -56,7 +56,7 @@ type handed struct {
 // DeliveryOverhead is what a delivery counts for in a window beside its record: its frames.
 const DeliveryOverhead = 64
 
-// manual tells whether the client acknowledges.
+// manual reports whether the client acknowledges.
 func (c *consumer) manual() bool { return !c.noAck && !c.automatic }
 
 // room is how many messages like r the consumer may have now.
@@ -72,7 +72,7 @@ func (c *consumer) room(r *runs.Run) uint32 {
 	return uint32(max(n, 0))
 }
 
-// open tells whether the consumer may have anything at all.
+// open reports whether the consumer may have anything at all.
 func (c *consumer) open() bool {
 	if c.gone || c.window <= 0 {
 		return false
@@ -112,7 +112,7 @@ func openRuns(r runs.Run, open uint64, visit func(runs.Run)) {
 	}
 }
 
-// consumer gives a consumer or holder of the session that asks, nil if it has none of that number.
+// consumer returns a consumer or holder of the session that asks, nil if it has none of that number.
 func (s *Set) consumer(number uint32) *consumer {
 	ses := s.known(s.from)
 	if ses == nil {
@@ -121,7 +121,7 @@ func (s *Set) consumer(number uint32) *consumer {
 	return ses.consumers[number]
 }
 
-// known gives the state of a session, nil if it has none.
+// known returns the state of a session, nil if it has none.
 func (s *Set) known(key SessionKey) *session {
 	if s.recent != nil && s.recent.key == key {
 		return s.recent
@@ -133,7 +133,7 @@ func (s *Set) known(key SessionKey) *session {
 	return ses
 }
 
-// session gives the state of a session, new if it was not known.
+// session returns the state of a session, new if it was not known.
 func (s *Set) session(key SessionKey) *session {
 	ses := s.known(key)
 	if ses == nil {

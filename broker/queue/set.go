@@ -169,7 +169,7 @@ func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 
 func (c *Configured) apply(s *Set) { s.configured = c.Revision }
 
-// Configured gives the revision of the metadata that the queues are configured by, 0 if nobody has said it.
+// Configured returns the revision of the metadata that the queues are configured by, 0 if nobody has said it.
 func (s *Set) Configured() int64 { return s.configured }
 
 func (s *Set) emit(e Effect) { s.out = append(s.out, e) }
@@ -235,13 +235,13 @@ func (s *Set) settleAmong(q *queue, readers []*consumer) {
 	s.arm(q)
 }
 
-// ids gives the queues in order.
+// ids returns the queues in order.
 func (s *Set) ids() []ID { return sortedIDs(s.queues) }
 
-// sorted gives a session's consumers in order.
+// sorted returns a session's consumers in order.
 func (ses *session) sorted() []*consumer { return ses.those(func(*consumer) bool { return true }) }
 
-// those gives those of them that are meant.
+// those returns those of them that are meant.
 func (ses *session) those(meant func(*consumer) bool) (list []*consumer) {
 	for _, c := range ses.consumers {
 		if meant(c) {

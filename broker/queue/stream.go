@@ -58,7 +58,7 @@ func (s *Set) feed(q *queue, readers []*consumer) {
 	q.scanning = false
 }
 
-// wants tells whether a reader takes messages with that filter value.
+// wants reports whether a reader takes messages with that filter value.
 func (c *consumer) wants(r *runs.Run) bool {
 	if len(c.filters) == 0 {
 		return true
@@ -104,7 +104,7 @@ func (s *Set) letGo(q *queue, r *runs.Run) {
 	}
 }
 
-// handsKeep tells whether what the consumers of a queue have in their hands keeps its bytes alive.
+// handsKeep reports whether what the consumers of a queue have in their hands keeps its bytes alive.
 func (s *Set) handsKeep(q *queue) bool { return q.config.Type != Stream || s.format >= format.V3 }
 
 // keepHeld lets what the readers of a stream have in their hands keep its bytes alive. What retention has dropped by now is not theirs any

@@ -31,7 +31,7 @@ const (
 	graceMs = 3000
 )
 
-// awaitsMetadata tells whether a queue whose moment was missed gets that grace: other nodes change the metadata too, as Configured shows, and it
+// awaitsMetadata reports whether a queue whose moment was missed gets that grace: other nodes change the metadata too, as Configured shows, and it
 // would end, or may drop messages for good. Not so where expired messages would turn new ones away.
 func (s *Set) awaitsMetadata(q *queue) bool {
 	c := q.config
@@ -47,7 +47,7 @@ func (s *Set) endUnused(q *queue) {
 	s.remove(q, Expired)
 }
 
-// outlived tells whether nobody has used the queue for as long as it may be unused.
+// outlived reports whether nobody has used the queue for as long as it may be unused.
 func (s *Set) outlived(q *queue) bool {
 	at := q.outlives(s.format)
 	return at != 0 && s.now >= at
@@ -57,7 +57,7 @@ func (s *Set) outlived(q *queue) bool {
 func (*Tick) apply(s *Set)  { s.woken = 0 }
 func (*Began) apply(s *Set) { s.woken = 0 }
 
-// begins tells whether an entry is the first that a new leader has written.
+// begins reports whether an entry is the first that a new leader has written.
 func begins(e *oplog.Entry) bool {
 	return len(e.Batches) > 0 && len(e.Batches[0].Data) > 0 && Op(e.Batches[0].Data[0]) == OpBegan
 }

@@ -97,7 +97,7 @@ func (m *meter) turn(now int64) {
 	m.ends, m.open = (now/HourMs+1)*HourMs, map[Account]*Usage{}
 }
 
-// now gives the open hour as it is.
+// now returns the open hour as it is.
 func (m *meter) now() HourUsage {
 	h := HourUsage{Hour: m.ends/HourMs - 1, Accounts: make([]AccountUsage, 0, len(m.open))}
 	for account, usage := range m.open {
@@ -107,7 +107,7 @@ func (m *meter) now() HourUsage {
 	return h
 }
 
-// of gives an account's place in the open hour.
+// of returns an account's place in the open hour.
 func (m *meter) of(account Account) *Usage {
 	usage := m.open[account]
 	if usage == nil {
@@ -140,7 +140,7 @@ func (s *Set) countPublished(p *publish, h *message.Head, r *runs.Run) {
 	}
 }
 
-// knownAlready tells whether a numbered message has been in all its queues before.
+// knownAlready reports whether a numbered message has been in all its queues before.
 func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 	if h.Flags&message.FlagProducer == 0 {
 		return false
@@ -169,7 +169,7 @@ func octets(r *runs.Run) int64 {
 	return int64(r.Count) * (int64(r.Stride) - runs.RecordGap - message.FixedSize)
 }
 
-// Usage gives the hours that are not filed, the open one last, and the revision of the metadata that have those before.
+// Usage returns the hours that are not filed, the open one last, and the revision of the metadata that have those before.
 func (s *Set) Usage() (hours []HourUsage, filed uint64) {
 	hours = slices.Clone(s.meter.closed)
 	if len(s.meter.open) > 0 {
@@ -178,12 +178,12 @@ func (s *Set) Usage() (hours []HourUsage, filed uint64) {
 	return hours, s.meter.filed
 }
 
-// ClosedUsage gives the hours that are to be filed, and tells whether another one would be, had the log reached a time.
+// ClosedUsage returns the hours that are to be filed, and tells whether another one would be, had the log reached a time.
 func (s *Set) ClosedUsage(now int64) (hours []HourUsage, due bool) {
 	return slices.Clone(s.meter.closed), s.meter.on && len(s.meter.open) > 0 && now >= s.meter.ends
 }
 
-// TakeUsage gives all that was counted, and begins anew. It is for a group whose log nobody applies again.
+// TakeUsage returns all that was counted, and begins anew. It is for a group whose log nobody applies again.
 func (s *Set) TakeUsage() (hours []HourUsage) {
 	hours, _ = s.Usage()
 	s.meter.closed, s.meter.open = nil, map[Account]*Usage{}
@@ -198,5 +198,5 @@ func (s *Set) TakeUsage() (hours []HourUsage) {
 // Entry is the newest entry that was applied: of two members that both take themselves for the leader, the one with the higher knows more.
 func (s *Set) Entry() uint64 { return s.index }
 
-// Meters tells whether it counts.
+// Meters reports whether it counts.
 func (s *Set) Meters() bool { return s.meter.on }

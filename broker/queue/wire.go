@@ -52,7 +52,7 @@ var commands = [...]func(*Set) Command{
 	OpSettleEarly: func(s *Set) Command { return (*SettleEarly)(&s.settles) },
 }
 
-// newCommand gives nil for a publish, and for what this version does not know.
+// newCommand returns nil for a publish, and for what this version does not know.
 func (s *Set) newCommand(op Op) Command {
 	if int(op) >= len(commands) || commands[op] == nil {
 		return nil

@@ -115,7 +115,7 @@ func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error)
 	return formerly, errors.Join(errNoList, err)
 }
 
-// isDelta tells whether a list has only what has changed since another (RFC 5280, 5.2.4).
+// isDelta reports whether a list has only what has changed since another (RFC 5280, 5.2.4).
 func isDelta(list *x509.RevocationList) bool {
 	return slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(asn1.ObjectIdentifier{2, 5, 29, 27}) })
 }
@@ -124,7 +124,7 @@ func isCurrent(list *x509.RevocationList) bool {
 	return list.NextUpdate.IsZero() || time.Now().Before(list.NextUpdate)
 }
 
-// find gives the lists that may be about a certificate.
+// find returns the lists that may be about a certificate.
 func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationList, err error) {
 	add := func(k *known) { lists, err = append(lists, k.files.all()...), errors.Join(err, k.err) }
 	for _, dir := range c.Directories {
@@ -138,7 +138,7 @@ func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationL
 	return lists, err
 }
 
-// remembered gives what is known by a name, for so long at most, or has it read: once for all who ask meanwhile, and not under the lock.
+// remembered returns what is known by a name, for so long at most, or has it read: once for all who ask meanwhile, and not under the lock.
 func (c *Checker) remembered(name string, longest time.Duration, read func(name string, before files) (files, error)) *known {
 	c.mu.Lock()
 	k := c.lists[name]

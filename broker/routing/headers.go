@@ -36,7 +36,7 @@ func FilterValue(text []byte) []byte {
 // keyMax is the longest key that is kept as it is.
 const keyMax = 64
 
-// dedupKey gives what a message is recognised by, nil if the value is of no use for that. Values of different types differ, but
+// dedupKey returns what a message is recognised by, nil if the value is of no use for that. Values of different types differ, but
 // integers of all widths are one type.
 func dedupKey(value protocol.RawValue) []byte {
 	var key []byte

@@ -45,7 +45,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	return true
 }
 
-// circles tells whether a message would go round for ever if x held it: it has no key to be dropped by, and x leads back to the exchange that
+// circles reports whether a message would go round for ever if x held it: it has no key to be dropped by, and x leads back to the exchange that
 // has let it go. A walk remembers where it has been; a message that is held does not.
 func (w *walk) circles(x *topology.Exchange) bool {
 	if w.m.Released == "" {
@@ -83,7 +83,7 @@ func (r *Route) Hold(m *message.Message) {
 	m.Hold(HeldFor(headers, r.Delays))
 }
 
-// HeldFor gives for how many milliseconds an exchange that delays holds a message, or another one remembers its key; 0: as the exchange says.
+// HeldFor returns for how many milliseconds an exchange that delays holds a message, or another one remembers its key; 0: as the exchange says.
 func HeldFor(headers protocol.RawTable, delays bool) uint64 {
 	if ms, delayed := Delay(headers); delayed && delays {
 		return ms

@@ -35,7 +35,7 @@ type GroupQueues struct {
 	Queues []queue.ID
 }
 
-// Empty tells whether the message goes nowhere.
+// Empty reports whether the message goes nowhere.
 func (r *Route) Empty() bool { return len(r.Groups) == 0 }
 
 // Message is what routing looks at.
@@ -57,7 +57,7 @@ func NewMessage(key string, props protocol.Properties) *Message {
 	return &Message{Message: matching.Message{Key: key, Properties: props, Headers: headers}}
 }
 
-// Keys gives a routing key, and the further ones in some headers of its message: CC, BCC.
+// Keys returns a routing key, and the further ones in some headers of its message: CC, BCC.
 func Keys(own []byte, props protocol.Properties, names ...string) []string {
 	keys := []string{string(own)}
 	headers, _ := props.Headers()
@@ -73,7 +73,7 @@ func Keys(own []byte, props protocol.Properties, names ...string) []string {
 	return keys
 }
 
-// Find gives the route of a message that was published to exchange x of vhost v.
+// Find returns the route of a message that was published to exchange x of vhost v.
 func Find(v *topology.VHost, x *topology.Exchange, m *Message) *Route {
 	w := walk{v: v, m: m, route: &Route{Kept: len(m.More) == 0, Unroutable: true}}
 	w.visit(x)
@@ -121,7 +121,7 @@ func (w *walk) visit(x *topology.Exchange) {
 	}
 }
 
-// visited tells whether the walk has been at an exchange, and notes that it is now.
+// visited reports whether the walk has been at an exchange, and notes that it is now.
 func (w *walk) visited(x *topology.Exchange) bool {
 	if w.many == nil {
 		if slices.Contains(w.seen, x) {
@@ -195,7 +195,7 @@ func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) {
 	r.Groups = append(r.Groups, GroupQueues{Group: t.Group, Queues: []queue.ID{id}})
 }
 
-// has tells whether a group's part of the route holds a queue already, and notes it if a map is kept.
+// has reports whether a group's part of the route holds a queue already, and notes it if a map is kept.
 func (r *Route) has(g *GroupQueues, id queue.ID, taken *map[uint64]struct{}) bool {
 	if *taken == nil {
 		if len(g.Queues) < searchMax {

@@ -50,7 +50,7 @@ func New(env Env) *Keys {
 	return &Keys{Env: env, vhosts: map[identity]*VHost{}, changed: make(chan struct{}, 1)}
 }
 
-// VHost gives the keys of a vhost, nil if it is not encrypted, or not there. It may have to ask the service.
+// VHost returns the keys of a vhost, nil if it is not encrypted, or not there. It may have to ask the service.
 func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
 	record := k.ifEncrypted(name)
 	if record == nil {

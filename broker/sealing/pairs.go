@@ -27,7 +27,7 @@ const askTime = 2 * time.Second
 // Pairs makes Pairs without any in it.
 func (k *Keys) Pairs() *Pairs { return &Pairs{keys: k, known: map[string]Pair{}} }
 
-// Of gives what reads and seals messages of a vhost. An error means that its keys cannot be had now.
+// Of returns what reads and seals messages of a vhost. An error means that its keys cannot be had now.
 func (p *Pairs) Of(vhost string) (Pair, error) {
 	if p.keys.ifEncrypted(vhost) == nil { // it is asked for each message, and a timer is not for free
 		return Pair{}, nil

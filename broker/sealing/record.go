@@ -68,12 +68,12 @@ var (
 	errOther   = fmt.Errorf("%w for this queue", ErrChanged)
 )
 
-// Damaged tells whether an error of Parse means that nobody can read the record. Otherwise a key is missing, which may still come.
+// Damaged reports whether an error of Parse means that nobody can read the record. Otherwise a key is missing, which may still come.
 func Damaged(err error) bool {
 	return errors.Is(err, ErrChanged) || errors.Is(err, message.ErrTruncated)
 }
 
-// KeyOf gives the number of the key that has sealed a record.
+// KeyOf returns the number of the key that has sealed a record.
 func KeyOf(sealed *message.Head) uint32 { return binary.LittleEndian.Uint32(sealed.Seal) }
 
 // Opener reads records for one who is shown messages. That of a vhost which is not encrypted is nil, and reads what is clear.

@@ -27,7 +27,7 @@ type Service interface {
 	Name() string
 	// Wrap wraps a key of a vhost. by names what it was wrapped with, and like what other keys of the vhost were; "" if it is the first.
 	Wrap(ctx context.Context, vhost, like string, key []byte) (wrapped, by string, err error)
-	// Unwrap gives the key back. The error is ErrLost if the service answers, and does not have what it was wrapped with.
+	// Unwrap returns the key back. The error is ErrLost if the service answers, and does not have what it was wrapped with.
 	Unwrap(ctx context.Context, vhost, wrapped, by string) ([]byte, error)
 	// Newest names what a key would be wrapped with now. What was wrapped with something else is to be wrapped anew.
 	Newest(ctx context.Context, like string) (by string, err error)

@@ -30,7 +30,7 @@ type TransitConfig struct {
 	Prefix string // begins the names of keys
 	// Namespace is where the engine is mounted. Default: there are no namespaces.
 	Namespace string
-	// Token gives what the server knows the broker by. It may change.
+	// Token returns what the server knows the broker by. It may change.
 	Token func() (string, error)
 	// Lasts is how long open vhosts go on when the engine does not answer.
 	Lasts time.Duration

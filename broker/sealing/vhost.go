@@ -100,7 +100,7 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	return failed
 }
 
-// isOpen tells whether the vhost has been opened, and not closed since.
+// isOpen reports whether the vhost has been opened, and not closed since.
 func (v *VHost) isOpen() bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -180,7 +180,7 @@ func (v *VHost) confirm(ctx context.Context, s Service, keys []topology.VHostKey
 	return v.failed
 }
 
-// has tells whether all keys are those that are known.
+// has reports whether all keys are those that are known.
 func (v *VHost) has(keys []topology.VHostKey) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -220,7 +220,7 @@ func (v *VHost) derive(of []byte, name periodName) (cipher.AEAD, error) {
 // newsPause is how often it is looked whether a key has come.
 const newsPause = 10 * time.Millisecond
 
-// key gives a key of the vhost. One that was made on another node a moment ago may still have to come. It is waited for once, and again only when
+// key returns a key of the vhost. One that was made on another node a moment ago may still have to come. It is waited for once, and again only when
 // the vhost's keys have changed: who asks has others to serve, and may have many records of that key.
 func (v *VHost) key(number uint32) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), v.of.Patience)

@@ -21,7 +21,7 @@ type ack struct {
 	requeue  bool
 }
 
-// alike tells whether both do the same to their messages.
+// alike reports whether both do the same to their messages.
 func (a *ack) alike(b *ack) bool { return a.method == b.method && a.requeue == b.requeue }
 
 // settling is acknowledgements of one consumer that lie side by side, gathered into one command.
@@ -166,7 +166,7 @@ func (c *consumer) mayDefer(n int) bool {
 	return !c.gone && (limit == 0 || c.noAck || c.unacked+c.deferred <= limit/2)
 }
 
-// takeBack gives the command for messages that the client does not want.
+// takeBack returns the command for messages that the client does not want.
 func takeBack(id uint32, s *settling) queue.Command {
 	switch {
 	case s.like.method == protocol.BasicRecoverID:

@@ -107,7 +107,7 @@ func (r *reader) returnAllMemory() {
 	r.in.drop()
 }
 
-// stalls tells whether others wait for memory that a body has which comes no further. While the broker does not read, that is not the client's doing.
+// stalls reports whether others wait for memory that a body has which comes no further. While the broker does not read, that is not the client's doing.
 func (r *reader) stalls() bool {
 	return r.bodies.claimed > 0 && r.bodies.idle >= bodyStall && r.env.Budgets.Bodies.Wanted()
 }
@@ -116,7 +116,7 @@ func (r *reader) stalls() bool {
 // the budget counts sizes.
 var spareBody atomic.Pointer[weak.Pointer[[]byte]]
 
-// bodyMemory gives an empty slice for a body of size bytes: with room for all of them if that is spare, else for the first.
+// bodyMemory returns an empty slice for a body of size bytes: with room for all of them if that is spare, else for the first.
 func bodyMemory(first, size int) []byte {
 	if spare := spareBody.Swap(nil); spare != nil {
 		if memory := spare.Value(); memory != nil && cap(*memory) == size {

@@ -49,7 +49,7 @@ type closedChannel struct {
 	bytes    int          // bytes that came after the closing
 }
 
-// isStray tells whether a frame for a channel that is not open was on its way when the client closed it: another thread of the
+// isStray reports whether a frame for a channel that is not open was on its way when the client closed it: another thread of the
 // client may have published there, or acknowledged. It means nothing any more. What wants an answer is never a stray.
 func (r *reader) isStray(f protocol.Frame) bool {
 	c := r.closed[f.Channel]

@@ -181,7 +181,7 @@ func (s *Session) listenFor(d time.Duration) {
 	_ = s.conn.SetReadDeadline(until)
 }
 
-// listensOn tells whether a reading that has failed goes on: its deadline was only moved, by somebody who wanted to wake the
+// listensOn reports whether a reading that has failed goes on: its deadline was only moved, by somebody who wanted to wake the
 // reader before he knew that the connection closes.
 func (s *Session) listensOn(err error) bool {
 	until := time.Unix(0, s.until.Load())

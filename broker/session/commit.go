@@ -70,7 +70,7 @@ func (w *writer) beginCommit(ch *channel, t *transaction) *writerChannel {
 	return o
 }
 
-// settlesOnlyIn tells whether all that the transaction has acknowledged is of one group.
+// settlesOnlyIn reports whether all that the transaction has acknowledged is of one group.
 func (o *writerChannel) settlesOnlyIn(group uint64) bool {
 	next := uint64(0) // an acknowledgement of several begins at 0, and is looked at from where the one before has ended
 	for _, a := range o.tx.inOrder() {
@@ -121,7 +121,7 @@ func (w *writer) awaitCommits(teardown func()) bool {
 	return true
 }
 
-// committing tells whether some acknowledgements wait for messages.
+// committing reports whether some acknowledgements wait for messages.
 func (w *writer) committing() bool {
 	for _, o := range w.channels {
 		if o.tx != nil && o.tx.later && !o.left {
@@ -206,12 +206,12 @@ func (t *txAcks) finish() {
 	}
 }
 
-// inOrder gives the acknowledgements by their first tags.
+// inOrder returns the acknowledgements by their first tags.
 func (t *txAcks) inOrder() []txAck {
 	return slices.SortedFunc(slices.Values(t.acks), func(a, b txAck) int { return cmp.Compare(a.from, b.from) })
 }
 
-// gaps gives the tags that lie outside of what was acknowledged, in order.
+// gaps returns the tags that lie outside of what was acknowledged, in order.
 func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
 	acks := t.inOrder()
 	return func(yield func(from, to uint64) bool) {
@@ -236,7 +236,7 @@ func (t *txAcks) add(from, to uint64, a *ack) {
 	t.acks = append(t.acks, txAck{from: from, to: to, like: *a})
 }
 
-// forget gives what was acknowledged, and begins anew.
+// forget returns what was acknowledged, and begins anew.
 func (t *txAcks) forget() []txAck {
 	acks := t.acks
 	t.acks, t.tags = nil, queue.Numbers{}

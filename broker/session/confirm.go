@@ -68,7 +68,7 @@ func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 // unsettledMost is more messages than can be on their way at once.
 const unsettledMost = 1 << 26
 
-// believable tells whether messages can have been published, and gives the last of them.
+// believable reports whether messages can have been published, and gives the last of them.
 func (c *confirms) believable(first uint64, count uint32) (last uint64, ok bool) {
 	last = first + uint64(count) - 1
 	return last, count > 0 && count < unsettledMost && last < c.lowest+unsettledMost
@@ -150,7 +150,7 @@ func (c *confirms) isSettled(number uint64) bool {
 	return i < uint64(len(c.settled)) && c.settled[i]&(1<<(number%64)) != 0
 }
 
-// anySettled tells whether some of first..last are.
+// anySettled reports whether some of first..last are.
 func (c *confirms) anySettled(first, last uint64) bool {
 	if first < c.lowest {
 		return true

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// readable gives a queue that the user may read from, named by a method of the channel that streams do not have.
+// readable returns a queue that the user may read from, named by a method of the channel that streams do not have.
 func (r *reader) readable(c *channel, given string, id protocol.MethodID) *topology.Queue {
 	q, refusal := r.mayRead(c, given)
 	if refusal == nil && q.Type == "stream" {

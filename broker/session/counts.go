@@ -91,7 +91,7 @@ func (g *Registry) count(kind int, name string, n int) {
 	}
 }
 
-// everywhere gives a number of all nodes together. The lock is held.
+// everywhere returns a number of all nodes together. The lock is held.
 func (g *Registry) everywhere(kind int, name string) int64 {
 	n := g.here[kind][name]
 	for node, there := range g.others {
@@ -102,7 +102,7 @@ func (g *Registry) everywhere(kind int, name string) int64 {
 	return int64(n)
 }
 
-// Counts gives what another node is to be told: all numbers, or those that have changed since they were last asked for; nil if
+// Counts returns what another node is to be told: all numbers, or those that have changed since they were last asked for; nil if
 // none has.
 func (g *Registry) Counts(all bool) []byte {
 	limits := g.Rates.News(all)
@@ -167,7 +167,7 @@ func (g *Registry) Forget(belongs func(node uint64) bool) {
 	}
 }
 
-// silent gives the nodes that have told something and do not live.
+// silent returns the nodes that have told something and do not live.
 func (g *Registry) silent() (list []uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -38,7 +38,7 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 	r.fail(c, asRefusal(err), id)
 }
 
-// unless gives m, or nil if the client wants no answer.
+// unless returns m, or nil if the client wants no answer.
 func unless(noWait bool, m protocol.Method) protocol.Method {
 	if noWait {
 		return nil
@@ -128,7 +128,7 @@ func (r *reader) rebind(c *channel, id protocol.MethodID, answer protocol.Method
 	})
 }
 
-// nameOf gives the queue that a method means: "" is the last one declared on the channel.
+// nameOf returns the queue that a method means: "" is the last one declared on the channel.
 func (c *channel) nameOf(given string) (string, *protocol.Error) {
 	switch {
 	case given != "":
@@ -267,7 +267,7 @@ func (r *reader) own(q *topology.Queue) {
 	}
 }
 
-// find gives a queue that the connection may use, or the refusal: it is not there, or it is another's.
+// find returns a queue that the connection may use, or the refusal: it is not there, or it is another's.
 func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 	q := r.queue(name)
 	if q == nil || !q.Exclusive || q.Owner != r.owner() { // else nobody has deleted or declared it elsewhere
@@ -280,7 +280,7 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 	return q, q.Locked(r.owner())
 }
 
-// queue gives a queue as the Catalog shows it, nil if there is none.
+// queue returns a queue as the Catalog shows it, nil if there is none.
 func (r *reader) queue(name string) *topology.Queue { return r.catalog().VHost(r.vhost).Queue(name) }
 
 func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {

@@ -35,7 +35,7 @@ func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDe
 	}
 }
 
-// conditional tells whether a deletion can be refused. A stream knows no conditions.
+// conditional reports whether a deletion can be refused. A stream knows no conditions.
 func conditional(q *topology.Queue, m *protocol.QueueDelete) bool {
 	return q.Type != "stream" && (m.IfUnused || m.IfEmpty)
 }

@@ -19,7 +19,7 @@ func (r *reader) doubtExclusive(d *topology.QueueDeclaration) {
 	}
 }
 
-// owned gives the exclusive queues of the connection.
+// owned returns the exclusive queues of the connection.
 func (w *writer) owned() []uint64 {
 	if v := w.env.Editor.Catalog().VHost(w.vhost); w.ownsMore && v != nil {
 		for q := range v.Queues {
@@ -41,7 +41,7 @@ func (e *Env) DropOwnerless(change topology.Change) {
 	}
 }
 
-// Ends tells whether a connection of this node is closing, or gone.
+// Ends reports whether a connection of this node is closing, or gone.
 func Ends(inboxes *group.Inboxes, session uint64) bool {
 	w, there := inboxes.Find(queue.SessionKey{Node: inboxes.Node(), Session: session}).(*writer)
 	if !there {

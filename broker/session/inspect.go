@@ -197,7 +197,7 @@ func senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, r
 	return keys, nil
 }
 
-// hasDuplicates tells whether a header comes twice. Headers are few.
+// hasDuplicates reports whether a header comes twice. Headers are few.
 func hasDuplicates(headers protocol.RawTable) bool {
 	var seen [16][]byte
 	n := 0
@@ -228,7 +228,7 @@ func dropDuplicates(headers protocol.RawTable) protocol.RawTable {
 	return kept
 }
 
-// without gives headers without some of them.
+// without returns headers without some of them.
 func without(headers protocol.RawTable, names ...string) protocol.RawTable {
 	kept := protocol.RawTable{}
 	for key, value := range headers.Each {

@@ -151,7 +151,7 @@ func (b *mailbox) postEvents(events []group.Event) {
 	b.signal()
 }
 
-// room tells whether deliveries are welcome; if not, who asks is woken when they are. Where many clients do not read, each has less.
+// room reports whether deliveries are welcome; if not, who asks is woken when they are. Where many clients do not read, each has less.
 func (b *mailbox) room(s sleeper) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -24,7 +24,7 @@ func (r *reader) catchUp() bool {
 	return !r.outdated
 }
 
-// ownQueue tells whether a message goes to an exclusive queue of this node and nowhere else, whatever is declared elsewhere.
+// ownQueue reports whether a message goes to an exclusive queue of this node and nowhere else, whatever is declared elsewhere.
 func (r *reader) ownQueue(c *channel) bool {
 	ct := &c.content
 	if len(ct.Exchange) > 0 || !r.exclusiveHere(r.queue(string(ct.RoutingKey))) {
@@ -36,7 +36,7 @@ func (r *reader) ownQueue(c *channel) bool {
 	return !copied && !hidden
 }
 
-// exclusiveHere tells whether a queue, which may be nil, is an exclusive one of this node.
+// exclusiveHere reports whether a queue, which may be nil, is an exclusive one of this node.
 func (r *reader) exclusiveHere(q *topology.Queue) bool {
 	return q != nil && q.Exclusive && q.Owner.Node == r.env.Node
 }

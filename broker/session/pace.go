@@ -50,7 +50,7 @@ func (p *rates) heed(s *Session, passing []topology.Rate) (changed bool) {
 	return true
 }
 
-// ratesHere gives the limits of the connection, its user and its vhost.
+// ratesHere returns the limits of the connection, its user and its vhost.
 func (s *Session) ratesHere(c *topology.Catalog) *ratesByKind {
 	found := &noRates
 	add := func(what topology.Rate, rate *limits.Rate) {
@@ -125,7 +125,7 @@ func (r *reader) payReply(c *channel) {
 	r.pay(c)
 }
 
-// exceeds tells whether a limit forbids to take anything now.
+// exceeds reports whether a limit forbids to take anything now.
 func (r *reader) exceeds(bounds []*limits.Rate, now time.Time) bool {
 	for _, rate := range bounds {
 		due := rate.Owed()
@@ -145,7 +145,7 @@ func takeFrom(rate *limits.Rate, size int, now time.Time) limits.Debt {
 	return rate.Take(now, 1)
 }
 
-// declares tells whether a method is one of those that the rate of declarations is about: all for exchanges and queues.
+// declares reports whether a method is one of those that the rate of declarations is about: all for exchanges and queues.
 func declares(id protocol.MethodID) bool {
 	return id.Class() == protocol.QueueDeclareID.Class() || id.Class() == protocol.ExchangeDeclareID.Class()
 }
@@ -194,7 +194,7 @@ func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, du
 	return longest, due
 }
 
-// owes tells whether frames are kept because a channel rests, or a removal waits for messages to pass.
+// owes reports whether frames are kept because a channel rests, or a removal waits for messages to pass.
 func (r *reader) owes() bool {
 	for _, c := range r.channels {
 		if len(c.frames) > 0 && len(c.debts) > 0 || c.removal != nil {
@@ -251,7 +251,7 @@ func (s *Session) hold(by limits.Debt, now time.Time, rest time.Duration) {
 	s.held.Store(&held)
 }
 
-// Held tells whether a limit holds the connection back at the moment, nil if none does.
+// Held reports whether a limit holds the connection back at the moment, nil if none does.
 func (s *Session) Held() *Held {
 	if held := s.held.Load(); held != nil && time.Since(held.until) < heldPause {
 		return held

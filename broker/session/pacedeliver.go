@@ -37,7 +37,7 @@ func (w *writer) pace(c *consumer) {
 	}
 }
 
-// paces tells whether some limit applies to a consumer.
+// paces reports whether some limit applies to a consumer.
 func (w *writer) paces(c *consumer) bool { return w.rates.any || c.paced != nil }
 
 // pass sends messages to a consumer, unless it rests: then they wait. Those that its queue had forgotten before it heard of the limit do not.
@@ -179,12 +179,12 @@ func (w *writer) endRest(c *consumer) (back bool) {
 	return false
 }
 
-// endsResting tells whether the session ends while something waits for a consumer that rests.
+// endsResting reports whether the session ends while something waits for a consumer that rests.
 func (w *writer) endsResting(c *consumer) bool {
 	return c.resting && !c.gone && !c.forgotten && len(c.early) > 0
 }
 
-// limits tells whether a consumer counts toward the channel's common limit.
+// limits reports whether a consumer counts toward the channel's common limit.
 func (o *writerChannel) limits(c *consumer) bool { return o.limit > 0 && !c.noAck && c.share(1) > 0 }
 
 // take counts something that is limited, and adds what is owed for it.

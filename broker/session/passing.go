@@ -62,7 +62,7 @@ func (r *reader) endPassing(c *channel) {
 	}
 }
 
-// overtakes tells whether a frame of a parked channel need not be kept: it settles a delivery, and only a removal is before it.
+// overtakes reports whether a frame of a parked channel need not be kept: it settles a delivery, and only a removal is before it.
 func (c *channel) overtakes(f protocol.Frame) bool {
 	if c.removal == nil || len(c.frames) > 0 || f.Type != protocol.FrameMethod {
 		return false

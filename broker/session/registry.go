@@ -75,7 +75,7 @@ func (g *Registry) enter(c *topology.Catalog, s *Session, vhost string) *protoco
 	return refusal
 }
 
-// admit tells whether the connection counts toward a limit.
+// admit reports whether the connection counts toward a limit.
 func (g *Registry) admit(c *topology.Catalog, s *Session, vhost string) (limited bool, refusal *protocol.Error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -170,7 +170,7 @@ func (g *Registry) Volume() Volume {
 	return v
 }
 
-// isClosed tells whether nobody is admitted any more.
+// isClosed reports whether nobody is admitted any more.
 func (g *Registry) isClosed() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -187,7 +187,7 @@ func (g *Registry) openChannel(c *topology.Catalog, s *Session) *protocol.Error 
 	return refusal
 }
 
-// admitChannel tells whether the channel counts toward a limit. The user may be gone.
+// admitChannel reports whether the channel counts toward a limit. The user may be gone.
 func (g *Registry) admitChannel(u *topology.User, s *Session) (limited bool, refusal *protocol.Error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -282,7 +282,7 @@ func (g *Registry) CloseVHost(vhost string, refusal *protocol.Error) {
 	})
 }
 
-// Full tells whether no connection more would be admitted.
+// Full reports whether no connection more would be admitted.
 func (g *Registry) Full() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

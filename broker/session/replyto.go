@@ -21,7 +21,7 @@ type Replies struct {
 	Send func(node uint64, name, props, body []byte) bool
 	// Ask asks the node that a name belongs to whether somebody waits there, and waits for the answer; nil: as Send.
 	Ask func(node uint64, name []byte) bool
-	// Old tells whether there may be nodes that know only names without a vhost; nil: as Send.
+	// Old reports whether there may be nodes that know only names without a vhost; nil: as Send.
 	Old  func() bool
 	node uint64
 
@@ -57,7 +57,7 @@ func vhostMark(vhost string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// replyNode gives the node that a name belongs to. ok is false if it is no name for direct replies, or one of another vhost.
+// replyNode returns the node that a name belongs to. ok is false if it is no name for direct replies, or one of another vhost.
 func replyNode(vhost string, name []byte) (node uint64, ok bool) {
 	if !bytes.HasPrefix(name, []byte(replyPrefix)) {
 		return 0, false
@@ -120,16 +120,16 @@ func (p *Replies) findIn(vhost string, name []byte) (replyChannel, bool) {
 // replyPrefix begins the names of channels that wait for direct replies.
 const replyPrefix = topology.DirectReplyTo + "."
 
-// isReplyName tells whether a queue name is direct reply-to's, made up or bare.
+// isReplyName reports whether a queue name is direct reply-to's, made up or bare.
 func isReplyName(name string) bool { return strings.HasPrefix(name, topology.DirectReplyTo) }
 
-// Waits tells whether a name is of a channel of this node that waits for direct replies.
+// Waits reports whether a name is of a channel of this node that waits for direct replies.
 func (p *Replies) Waits(name []byte) bool {
 	to, live := p.find(name)
 	return live && !to.deaf
 }
 
-// repliesTo tells whether a queue name is that of a channel which waits for direct replies. Of one on another node only that
+// repliesTo reports whether a queue name is that of a channel which waits for direct replies. Of one on another node only that
 // node knows.
 func (r *reader) repliesTo(name string) bool {
 	p := r.env.Replies
@@ -179,7 +179,7 @@ func (r *reader) directReply(c *channel, m *message.Message) bool {
 	return live
 }
 
-// knows tells whether a name is of a channel of this node, or may be of one of another.
+// knows reports whether a name is of a channel of this node, or may be of one of another.
 func (p *Replies) knows(vhost string, name []byte) bool {
 	node, ok := replyNode(vhost, name)
 	if !ok || node != p.node {

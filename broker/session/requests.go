@@ -64,7 +64,7 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	w.attach(o, c, wish, time.Now())
 }
 
-// keeps tells whether a queue is to keep what is on its way to a client that acknowledges nothing: where a leader may change, a key may be
+// keeps reports whether a queue is to keep what is on its way to a client that acknowledges nothing: where a leader may change, a key may be
 // missing, or deliveries are held back, by a limit or behind answers that were promised before.
 func (w *writer) keeps(q *topology.Queue, held bool) bool {
 	return !w.env.old() && (w.keys != nil || held || w.env.Replicated && q.Lasting())
@@ -343,7 +343,7 @@ func (w *writer) teardown(then func()) {
 	w.flush()
 }
 
-// visited gives the groups that may know the session.
+// visited returns the groups that may know the session.
 func (w *writer) visited() []uint64 {
 	list := slices.Concat(w.door.Visited(), w.reader.door.Visited())
 	slices.Sort(list)

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// secured gives the state of TLS, nil without it.
+// secured returns the state of TLS, nil without it.
 func (s *Session) secured() *tls.ConnectionState {
 	secure, is := s.conn.Conn.(interface{ ConnectionState() tls.ConnectionState })
 	if !is {
@@ -95,7 +95,7 @@ func (w *writer) revoke(c *consumer) {
 	w.stopDelivering(c)
 }
 
-// reads tells whether the consumer is there to get messages.
+// reads reports whether the consumer is there to get messages.
 func (c *consumer) reads() bool { return !c.gone && !c.getter && !c.outlet.closed }
 
 // stopDelivering takes a consumer off its queue. What is on its way to it goes back, unless that counts as settled already: such

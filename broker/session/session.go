@@ -45,7 +45,7 @@ type Groups interface {
 	dispatch.Groups
 	// Counts asks a queue's machine; done is called once, from any goroutine. ok is false if the group has no leader to ask.
 	Counts(group uint64, id queue.ID, done func(c queue.Counts, ok bool))
-	// Silent tells whether some node cannot be reached and has not been given up yet, or may have restarted just now.
+	// Silent reports whether some node cannot be reached and has not been given up yet, or may have restarted just now.
 	Silent() bool
 	// AwaitOwners waits while all of the queues that are left may be about to end with a node or a connection. Nil stands for
 	// something that lasts. It gives up after some seconds, or when stop is closed.
@@ -78,7 +78,7 @@ type Env struct {
 	// MayRoute waits until the Catalog is known to be the newest; it gives false if that takes too long, or stop is closed. Nil: it
 	// always is.
 	MayRoute func(stop <-chan struct{}) bool
-	// Abandoned tells whether the client of a connection has left while the node was frozen. Nil: none has.
+	// Abandoned reports whether the client of a connection has left while the node was frozen. Nil: none has.
 	Abandoned func(net.Conn) bool
 	// Unread is how many bytes of a connection have arrived and are not read yet. Nil: that is not known.
 	Unread func(net.Conn) int
@@ -318,7 +318,7 @@ func (s *Session) resume(c *channel) {
 // longAgo is a deadline that has passed.
 var longAgo = time.Unix(1, 0)
 
-// takeResumed gives the channels that may go on.
+// takeResumed returns the channels that may go on.
 func (s *Session) takeResumed() []*channel {
 	s.mu.Lock()
 	defer s.mu.Unlock()

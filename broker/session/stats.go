@@ -44,7 +44,7 @@ func (t *traffic) wrote(bytes int64) {
 	t.writing.Store(false)
 }
 
-// gathers tells whether writeAll takes one system call.
+// gathers reports whether writeAll takes one system call.
 func (t *traffic) gathers() bool {
 	_, plain := t.Conn.(*net.TCPConn)
 	return plain
@@ -293,7 +293,7 @@ type ChannelCounts struct {
 	Counts stats.Counts
 }
 
-// Traffic gives the counters of an open connection. It costs a fraction of Info and Channels.
+// Traffic returns the counters of an open connection. It costs a fraction of Info and Channels.
 func (s *Session) Traffic() Traffic {
 	all := Traffic{ID: s.id, VHost: s.entered, OctetsIn: s.conn.in.Load(), OctetsOut: s.conn.out.Load()}
 	s.mu.Lock()

@@ -81,7 +81,7 @@ func streamFilters(value protocol.RawValue) (hashes []uint32) {
 	return hashes
 }
 
-// streamed gives a message's properties as a stream's reader gets them: with its offset, always with a delivery mode, and
+// streamed returns a message's properties as a stream's reader gets them: with its offset, always with a delivery mode, and
 // without what a stream of RabbitMQ does not keep (tables and arrays but CC and a dead letter's x-death, the cluster id).
 func streamed(props []byte, offset uint64, deadLetter bool) []byte {
 	p := protocol.Properties(props)

@@ -17,7 +17,7 @@ import (
 
 func field(key string, value any) protocol.Field { return protocol.Field{Key: key, Value: value} }
 
-// acting gives the context of what the user of the connection does.
+// acting returns the context of what the user of the connection does.
 func (s *Session) acting() context.Context {
 	return topology.By(context.Background(), s.principal.Name())
 }
@@ -123,7 +123,7 @@ func (s *Session) passing(channel uint16, m *message.Message) *events.Passing {
 	}
 }
 
-// traced tells whether messages of the vhost are to be shown.
+// traced reports whether messages of the vhost are to be shown.
 func (w *writer) traced() bool {
 	if c := w.env.Editor.Catalog(); c.Revision != w.seen {
 		w.seen, w.tracing = c.Revision, w.env.Events.Traced(w.vhost)

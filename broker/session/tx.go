@@ -40,10 +40,10 @@ const (
 	txWholeMost = 16 << 20
 )
 
-// inParts tells whether the transaction is too large for one batch.
+// inParts reports whether the transaction is too large for one batch.
 func (t *transaction) inParts() bool { return t.bytes > txWholeMost && len(t.parts) > 1 }
 
-// partFor gives the part for the next message.
+// partFor returns the part for the next message.
 func (t *transaction) partFor(size int) *txPart {
 	if n := len(t.parts); n == 0 || t.parts[n-1].bytes+size > txPartMost {
 		t.parts = append(t.parts, txPart{batches: map[uint64]*queue.Batch{}})

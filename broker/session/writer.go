@@ -242,7 +242,7 @@ func (w *writer) transmit(write func() error) {
 	w.out = w.out[:0]
 }
 
-// number gives a number for a consumer or a request that no other has. They begin anew some day, as for a client that asks for messages all the time;
+// number returns a number for a consumer or a request that no other has. They begin anew some day, as for a client that asks for messages all the time;
 // then there may be consumers that are older.
 func (w *writer) number() uint32 {
 	for {
@@ -270,7 +270,7 @@ func (w *writer) propose(group uint64, c queue.Command) bool {
 	return true
 }
 
-// backend gives the way to a group, nil if there is none.
+// backend returns the way to a group, nil if there is none.
 func (w *writer) backend(group uint64) *dispatch.Backend {
 	b, err := w.door.Backend(group)
 	if err != nil {

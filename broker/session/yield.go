@@ -35,7 +35,7 @@ func (p *published) add(route *routing.Route, bytes int) {
 // backlog is what a connection has heard last of a durable queue that it publishes to.
 type backlog struct{ asking, there atomic.Bool }
 
-// behind tells whether a queue of messages like these has consumers, and a backlog.
+// behind reports whether a queue of messages like these has consumers, and a backlog.
 func (p *published) behind(c queue.Counts) bool {
 	return c.Consumers > 0 && c.Ready*(p.bytes/p.messages) > yieldBacklog
 }

@@ -27,7 +27,7 @@ func Ciphers() []string { return slices.Sorted(maps.Keys(keySizes)) }
 // Hashes are what an Encryption may name.
 func Hashes() []string { return slices.Sorted(maps.Keys(keyHashes)) }
 
-// over gives a manner with what is said in place of its own.
+// over returns a manner with what is said in place of its own.
 func (e Encryption) over(m Encryption) (Encryption, error) {
 	m = Encryption{cmp.Or(e.Cipher, m.Cipher), cmp.Or(e.Hash, m.Hash), cmp.Or(e.Iterations, m.Iterations)}
 	switch {

@@ -109,7 +109,7 @@ func unquote(value string) (text, problem string) {
 	return strings.TrimSpace(text), ""
 }
 
-// filesOf gives the files that a path names: itself, what a pattern matches, or the *.conf of a directory, sorted. With or
+// filesOf returns the files that a path names: itself, what a pattern matches, or the *.conf of a directory, sorted. With or
 // without .conf at its end, as RabbitMQ takes it.
 func filesOf(path string) ([]string, error) {
 	if isAbsent(path) && !isAbsent(path+".conf") {
@@ -131,7 +131,7 @@ func filesOf(path string) ([]string, error) {
 	return []string{path}, nil
 }
 
-// isAbsent tells whether there is surely nothing by a name. In a directory that is closed, or behind a link that leads nowhere, there may be.
+// isAbsent reports whether there is surely nothing by a name. In a directory that is closed, or behind a link that leads nowhere, there may be.
 func isAbsent(path string) bool {
 	_, err := os.Lstat(path)
 	if parent := filepath.Dir(path); errors.Is(err, os.ErrNotExist) && parent != path {
@@ -165,7 +165,7 @@ func glob(pattern string) (list []string, err error) {
 	return list, nil
 }
 
-// FilesIn gives what a pattern matches in a directory, sorted. The name of the directory is no pattern, and one that cannot be read is an error.
+// FilesIn returns what a pattern matches in a directory, sorted. The name of the directory is no pattern, and one that cannot be read is an error.
 func FilesIn(dir, pattern string) (list []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {

@@ -76,7 +76,7 @@ func (f *filling) named(name string, open []string) (string, error) {
 	return "", fmt.Errorf("has $(%s), and the environment has no variable %s; set it for the broker", name, name)
 }
 
-// contents gives the text of the file that a value "$(<FILE)" names, from the directory of the file that it stands in.
+// contents returns the text of the file that a value "$(<FILE)" names, from the directory of the file that it stands in.
 func (p *placed) contents() (text string, is bool, err error) {
 	name, is := strings.CutPrefix(p.value, "$(<")
 	name, ended := strings.CutSuffix(name, ")")

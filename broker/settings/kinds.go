@@ -53,7 +53,7 @@ var levels = map[string]string{
 	"critical": "error", "alert": "error", "emergency": "error", "none": "disabled", "false": "disabled",
 }
 
-// LevelName gives a level of RabbitMQ's as a log here calls it, "" for what is none.
+// LevelName returns a level of RabbitMQ's as a log here calls it, "" for what is none.
 func LevelName(name string) string { return levels[name] }
 
 // check tells why the setting cannot have a value.

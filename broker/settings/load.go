@@ -46,7 +46,7 @@ var anyway = map[string][]string{
 	"tcp_listen_options.keepalive": {"true"}, "tcp_listen_options.nodelay": {"true"}, "vm_memory_calculation_strategy": {"rss"},
 }
 
-// isKnown tells whether a key is RabbitMQ's, though it does nothing here.
+// isKnown reports whether a key is RabbitMQ's, though it does nothing here.
 func isKnown(key string) bool {
 	words := strings.Split(key, ".")
 	if withoutEffect()[key] || len(words) > 1 && slices.Contains(elsewhere, words[0]) {
@@ -289,7 +289,7 @@ func (l *loading) variables() error {
 	return nil
 }
 
-// isServiceLink tells whether a variable is one of those that Kubernetes gives every pod for each Service of its namespace.
+// isServiceLink reports whether a variable is one of those that Kubernetes gives every pod for each Service of its namespace.
 func (l *loading) isServiceLink(name string) bool {
 	if service, is := strings.CutSuffix(name, "_PORT"); is && l.environ[service+"_SERVICE_HOST"] != "" {
 		return strings.Contains(l.environ[name], "://") // else it was set on purpose
@@ -308,7 +308,7 @@ func didYouMean(nearest string) string {
 	return "; did you mean " + nearest + "?"
 }
 
-// variable gives the value of a variable. A secret may stand in a file that NAME_FILE names.
+// variable returns the value of a variable. A secret may stand in a file that NAME_FILE names.
 func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 	value, ok := l.environ[name]
 	file := l.environ[name+"_FILE"]

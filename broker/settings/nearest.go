@@ -2,7 +2,7 @@ package settings
 
 import "strings"
 
-// Nearest gives the known name that is most like a word, or "" if none is like it.
+// Nearest returns the known name that is most like a word, or "" if none is like it.
 func Nearest(word string, known []string) string {
 	best, least := "", len(word)/3+2
 	for _, name := range known {
@@ -40,7 +40,7 @@ func distance(a, b string, most int) int {
 	return min(last[len(b)], most)
 }
 
-// NearestKey gives the known key that is most like one that is not known. Words that stand for any are taken as said.
+// NearestKey returns the known key that is most like one that is not known. Words that stand for any are taken as said.
 func NearestKey(key string) string {
 	words := strings.Split(key, ".")
 	var names []string

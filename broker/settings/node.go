@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// WithHost gives the name of a node that has no host that of this machine, as RabbitMQ does.
+// WithHost returns the name of a node that has no host that of this machine, as RabbitMQ does.
 func WithHost(name string) string {
 	if strings.Contains(name, "@") {
 		return name

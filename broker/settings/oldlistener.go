@@ -8,7 +8,7 @@ import (
 // oldListener begins the keys that the listener of the HTTP API had in RabbitMQ's first configuration files. They are still taken there.
 const oldListener = "management.listener."
 
-// renameListener gives these keys the names of today: management.ssl. if that listener speaks TLS, else management.tcp. One that has no other name stays.
+// renameListener returns these keys the names of today: management.ssl. if that listener speaks TLS, else management.tcp. One that has no other name stays.
 func renameListener(lines []placed) []placed {
 	kind, secure := "management.tcp.", false
 	for i := range lines {

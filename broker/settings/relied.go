@@ -28,7 +28,7 @@ var reliedOn = []relied{
 	{"prevent_startup_if_node_was_reset", []string{"false"}, "a node whose data directory is empty begins anew"},
 }
 
-// relies gives the reason to refuse a line, "" if there is none. so tells that the line asks for what is so anyway.
+// relies returns the reason to refuse a line, "" if there is none. so tells that the line asks for what is so anyway.
 func relies(key, value string) (why string, so bool) {
 	words := strings.Split(key, ".")
 	for _, r := range reliedOn {

@@ -36,7 +36,7 @@ func (v *Values) byKey() map[string]Value {
 	return m
 }
 
-// Taking gives what is in force in a broker that runs with v and takes later: a setting that needs a start stays as it is.
+// Taking returns what is in force in a broker that runs with v and takes later: a setting that needs a start stays as it is.
 func (v *Values) Taking(later *Values) *Values {
 	taken := *v
 	taken.Files, taken.Warnings, taken.Idle, taken.filled = later.Files, later.Warnings, later.Idle, later.filled

@@ -63,7 +63,7 @@ func (s *Setting) Variables() []string {
 	return append(slices.Clone(s.Also), own)
 }
 
-// Find gives the setting that a key is for, or nil.
+// Find returns the setting that a key is for, or nil.
 func Find(key string) *Setting {
 	known := index()
 	if i, ok := known.exact[key]; ok {
@@ -78,7 +78,7 @@ func Find(key string) *Setting {
 	return nil
 }
 
-// fits tells whether a key's words are those of a name, whose words "$name" stand for any.
+// fits reports whether a key's words are those of a name, whose words "$name" stand for any.
 func fits(name, words []string) bool {
 	return slices.EqualFunc(name, words, func(own, word string) bool { return own == word || strings.HasPrefix(own, "$") && word != "" })
 }

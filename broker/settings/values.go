@@ -40,13 +40,13 @@ func (v Value) Shown() string {
 	return v.Text
 }
 
-// True tells whether a Boolean is.
+// True reports whether a Boolean is.
 func (v Value) True() bool {
 	b, _ := boolean(v.Text) // it was checked
 	return b
 }
 
-// Addresses gives the host:port that the value is.
+// Addresses returns the host:port that the value is.
 func (v Value) Addresses() []string {
 	a, err := address(v.Text)
 	if err != nil {
@@ -72,7 +72,7 @@ type Values struct {
 	defaults map[string]string // in place of the list's
 }
 
-// value gives what a setting is. Asking for one that is not in the list is a bug.
+// value returns what a setting is. Asking for one that is not in the list is a bug.
 func (v *Values) value(key string) Value {
 	if said, ok := v.set[key]; ok {
 		return said
@@ -92,7 +92,7 @@ func (v *Values) fallback(s *Setting) string {
 	return s.Default
 }
 
-// WithDefaults gives the same values with further defaults, by the settings' names.
+// WithDefaults returns the same values with further defaults, by the settings' names.
 func (v *Values) WithDefaults(defaults map[string]string) *Values {
 	with := *v
 	with.defaults = map[string]string{}
@@ -104,27 +104,27 @@ func (v *Values) WithDefaults(defaults map[string]string) *Values {
 // Where tells where a setting was said, such as rabbitmq.conf:12.
 func (v *Values) Where(key string) string { return v.value(key).Where }
 
-// Said tells whether somebody said what the setting is.
+// Said reports whether somebody said what the setting is.
 func (v *Values) Said(key string) bool { _, ok := v.set[key]; return ok }
 
-// Above tells whether the setting was said in a source that wins over where the other one was said.
+// Above reports whether the setting was said in a source that wins over where the other one was said.
 func (v *Values) Above(key, other string) bool {
 	return v.Said(key) && v.value(key).from > v.value(other).from
 }
 
-// Text gives a setting's text.
+// Text returns a setting's text.
 func (v *Values) Text(key string) string { return v.value(key).Text }
 
-// Number gives a Number, 0 where there is none.
+// Number returns a Number, 0 where there is none.
 func (v *Values) Number(key string) int64 {
 	n, _ := strconv.ParseInt(v.Text(key), 10, 64) // it was checked; "" is 0
 	return n
 }
 
-// Int gives a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
+// Int returns a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
 func (v *Values) Int(key string) int { return int(min(v.Number(key), math.MaxInt)) }
 
-// Ratio gives a Ratio, 0 where there is none.
+// Ratio returns a Ratio, 0 where there is none.
 func (v *Values) Ratio(key string) float64 {
 	f, _ := ratio(v.Text(key))
 	return f
@@ -133,16 +133,16 @@ func (v *Values) Ratio(key string) float64 {
 // Boolean gives a Boolean, false where there is none.
 func (v *Values) Boolean(key string) bool { return v.value(key).True() }
 
-// Size gives the bytes of a Size, 0 where there is none.
+// Size returns the bytes of a Size, 0 where there is none.
 func (v *Values) Size(key string) uint64 {
 	n, _ := sizeOf(v.Text(key))
 	return n
 }
 
-// Bytes gives a setting of that kind, 0 where there is none.
+// Bytes returns a setting of that kind, 0 where there is none.
 func (v *Values) Bytes(key string) int64 { return v.value(key).Bytes() }
 
-// Duration gives a Duration, 0 where there is none.
+// Duration returns a Duration, 0 where there is none.
 func (v *Values) Duration(key string) time.Duration {
 	d, _ := time.ParseDuration(v.Text(key))
 	return d
@@ -160,28 +160,28 @@ func (v Value) Bytes() int64 {
 	return int64(n)
 }
 
-// Level gives a Level as the logger calls it, "" where there is none.
+// Level returns a Level as the logger calls it, "" where there is none.
 func (v *Values) Level(key string) string { return levels[v.Text(key)] }
 
-// Address gives host:port, "" where there is none.
+// Address returns host:port, "" where there is none.
 func (v *Values) Address(key string) string {
 	a, _ := address(v.Text(key))
 	return a
 }
 
-// Addresses gives host:port of each.
+// Addresses returns host:port of each.
 func (v *Values) Addresses(key string) []string {
 	list, _ := each(v.Text(key), address) // it was checked
 	return list
 }
 
-// Networks gives the networks of a setting.
+// Networks returns the networks of a setting.
 func (v *Values) Networks(key string) []netip.Prefix {
 	list, _ := each(v.Text(key), network)
 	return list
 }
 
-// Each gives the values of a setting with an open name, such as listeners.tcp.$name, by the words that stand for its
+// Each returns the values of a setting with an open name, such as listeners.tcp.$name, by the words that stand for its
 // first "$name"; in the order of the words.
 func (v *Values) Each(name string) (words []string, values map[string]Value) {
 	values = map[string]Value{}
@@ -200,7 +200,7 @@ func (v *Values) Each(name string) (words []string, values map[string]Value) {
 	return words, values
 }
 
-// All gives every setting that has a value, in the order of the list: its default or what was said.
+// All returns every setting that has a value, in the order of the list: its default or what was said.
 func (v *Values) All() (list []Value) {
 	said := map[string][]Value{}
 	for _, value := range v.set {

@@ -94,10 +94,10 @@ func (n *Node) begin(change func()) {
 	}
 }
 
-// settled tells whether all others are known to be in the same division.
+// settled reports whether all others are known to be in the same division.
 func (n *Node) settled() bool { return n.lives != nil && len(n.silent) == len(n.stamps)-1 }
 
-// unanswered tells whether another node keeps its share and says nothing, though this one needs something.
+// unanswered reports whether another node keeps its share and says nothing, though this one needs something.
 func (n *Node) unanswered() bool {
 	for _, reports := range n.silent {
 		if n.needy && reports > silentMax {
@@ -286,7 +286,7 @@ func (n *Node) spare(w *whole) {
 	}
 }
 
-// divide gives everybody what it needs of 1. If that is too much, those who need least have it first, and the others alike; what is
+// divide returns everybody what it needs of 1. If that is too much, those who need least have it first, and the others alike; what is
 // left is for all alike.
 func divide(needs []float64) []float64 {
 	order := make([]int, len(needs))

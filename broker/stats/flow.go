@@ -16,7 +16,7 @@ const (
 // String is the type's name in declarations.
 func (t QueueType) String() string { return [...]string{"classic", "quorum", "stream"}[t] }
 
-// QueueTypeOf gives the type of a name. What it does not know is classic.
+// QueueTypeOf returns the type of a name. What it does not know is classic.
 func QueueTypeOf(name string) QueueType {
 	for t := range QueueTypes {
 		if t.String() == name {
@@ -88,7 +88,7 @@ func (s *SharedSizes) Take(c *Sizes) {
 	*c = Sizes{}
 }
 
-// Load gives the counts so far.
+// Load returns the counts so far.
 func (s *SharedSizes) Load() (c Sizes) {
 	for i := range c.Buckets {
 		c.Buckets[i] = s.buckets[i].Load()

@@ -29,7 +29,7 @@ func (l *Latencies) Note(took time.Duration) {
 	l.sum.Add(int64(took))
 }
 
-// Load gives how many times are in each bucket, and their sum.
+// Load returns how many times are in each bucket, and their sum.
 func (l *Latencies) Load() (buckets [LatencyBuckets]int64, sum time.Duration) {
 	for i := range buckets {
 		buckets[i] = int64(l.buckets[i].Load())

@@ -129,7 +129,7 @@ type View struct {
 	cut  bool  // there was more before
 }
 
-// View gives the history of a thing: an empty one if there is none.
+// View returns the history of a thing: an empty one if there is none.
 func (t *Table[K]) View(key K) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,7 +154,7 @@ func (t *Table[K]) borrow(key K) View {
 	return View{now: t.nowMs}
 }
 
-// Empty tells whether nothing is known.
+// Empty reports whether nothing is known.
 func (v View) Empty() bool { return len(v.rows) == 0 }
 
 // Last is the time of the newest sample, in milliseconds; 0 if there is none.
@@ -173,7 +173,7 @@ func (v View) IdleSince() int64 {
 	return v.Last()
 }
 
-// At gives number i as it was at a time; ok is false if that is not known.
+// At returns number i as it was at a time; ok is false if that is not known.
 func (v View) At(i int, ms int64) (value int64, ok bool) {
 	at, exact := slices.BinarySearchFunc(v.rows, ms, func(r row, ms int64) int { return cmp.Compare(r.ms, ms) })
 	if !exact {
@@ -213,7 +213,7 @@ type Sample struct {
 // a day by the minute.
 const samplesGiven, samplesMade = 10_000, 1_500
 
-// Samples gives number i every step, newest first, over so long a time: who draws it gets as many as were asked for. Before there was anything
+// Samples returns number i every step, newest first, over so long a time: who draws it gets as many as were asked for. Before there was anything
 // it is 0, as in RabbitMQ; where only the history is shorter, it is the oldest that is known.
 func (v View) Samples(i int, age, step time.Duration) []Sample {
 	list := []Sample{}

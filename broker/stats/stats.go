@@ -58,7 +58,7 @@ func (s *Shared) Add(c *Counts) {
 	}
 }
 
-// Load gives the counts so far.
+// Load returns the counts so far.
 func (s *Shared) Load() (c Counts) {
 	for k := range c {
 		c[k] = s.n[k].Load()
@@ -91,14 +91,14 @@ func NewBoard() *Board {
 	return &Board{vhosts: map[string]*Shared{}, exchanges: map[[2]string]*Shared{}}
 }
 
-// VHost gives the counts of a vhost.
+// VHost returns the counts of a vhost.
 func (b *Board) VHost(name string) *Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return entry(b.vhosts, name)
 }
 
-// Exchange gives the counts of an exchange.
+// Exchange returns the counts of an exchange.
 func (b *Board) Exchange(vhost, name string) *Shared {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -62,12 +62,12 @@ func (list *batches) forgetEnded() {
 	})
 }
 
-// overlap tells whether one of them overlaps a transaction.
+// overlap reports whether one of them overlaps a transaction.
 func (list *batches) overlap(txn meta.Txn) bool {
 	return slices.ContainsFunc(*list, func(b *batch) bool { return b.overlaps(txn) })
 }
 
-// batchable tells whether a plan that was made of c is right whatever else this node does meanwhile with other keys.
+// batchable reports whether a plan that was made of c is right whatever else this node does meanwhile with other keys.
 func (e *Editor) batchable(c *Catalog, txn meta.Txn) bool {
 	if e.Others == nil || !e.finalised() || c.orphans.Len() > 0 || len(txn.Guards)+len(txn.Ops) > batchSize/4 {
 		return false
@@ -130,7 +130,7 @@ func (e *Editor) join(m member) *batch {
 	return b
 }
 
-// overlaps tells whether a transaction writes what the batch uses, or uses what that writes.
+// overlaps reports whether a transaction writes what the batch uses, or uses what that writes.
 func (b *batch) overlaps(txn meta.Txn) bool {
 	return slices.ContainsFunc(txn.Guards, func(g meta.Guard) bool { return b.keys[g.Key] }) ||
 		slices.ContainsFunc(txn.Ops, func(op meta.Op) bool { _, used := b.keys[op.Key]; return used })

@@ -92,7 +92,7 @@ type parsedKV struct {
 	names   []string
 }
 
-// limits tells whether it may say how much somebody may do.
+// limits reports whether it may say how much somebody may do.
 func (kv parsedKV) limits() bool {
 	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
 }
@@ -120,7 +120,7 @@ func parseChanges(changes []meta.KV) []parsedKV {
 	return parsed
 }
 
-// vhost gives this event's copy of a vhost, nil if there is no such vhost.
+// vhost returns this event's copy of a vhost, nil if there is no such vhost.
 func (b *builder) vhost(name string) *VHost {
 	if v, ok := b.vhosts[name]; ok {
 		return v
@@ -172,7 +172,7 @@ func (b *builder) put(kv parsedKV) error {
 	return b.putBinding(v, kv)
 }
 
-// ofNobody tells whether a pair is a permission of a user that is gone.
+// ofNobody reports whether a pair is a permission of a user that is gone.
 func (b *builder) ofNobody(kv parsedKV) bool {
 	return (kv.section == sectionPermission || kv.section == sectionTopic) && b.next.User(kv.names[1]) == nil
 }

@@ -75,7 +75,7 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 	return nil
 }
 
-// target gives where an edge leads, nil if that is gone.
+// target returns where an edge leads, nil if that is gone.
 func (v *VHost) target(e *Edge) *matching.Target {
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {

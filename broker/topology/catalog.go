@@ -78,7 +78,7 @@ type VHostKey struct {
 	By      string `json:"by"` // what it was wrapped with
 }
 
-// Encrypted tells whether the messages of the vhost are sealed.
+// Encrypted reports whether the messages of the vhost are sealed.
 func (r *VHostRecord) Encrypted() bool { return len(r.Keys) > 0 }
 
 // Exchange is an exchange with the bindings it is the source of.
@@ -112,7 +112,7 @@ type ExchangeRecord struct {
 	Kept bool `json:"kept,omitempty"`
 }
 
-// stored tells whether the exchange, and the queue behind it, are on the disk.
+// stored reports whether the exchange, and the queue behind it, are on the disk.
 func (x *ExchangeRecord) stored() bool { return x.Durable || x.Kept }
 
 // MemoryRecord is where the queue behind an exchange is.
@@ -138,13 +138,13 @@ type Queue struct {
 	incoming edges
 }
 
-// EndsByItself tells whether the queue may go though nobody deletes it.
+// EndsByItself reports whether the queue may go though nobody deletes it.
 func (q *Queue) EndsByItself() bool { return q.AutoDelete || q.MayExpire() }
 
 // MayEnd is EndsByItself, or in a cluster that the queue may go with its node while clients of others go on.
 func (q *Queue) MayEnd(inCluster bool) bool { return q.EndsByItself() || inCluster && !q.Lasting() }
 
-// MayExpire tells whether the queue may go, or have gone, for being unused. One that was gone as soon as it was made has no Config.
+// MayExpire reports whether the queue may go, or have gone, for being unused. One that was gone as soon as it was made has no Config.
 func (q *Queue) MayExpire() bool {
 	return q.mortal || q.Config != nil && q.Config.ExpiresMs != queue.None
 }
@@ -244,7 +244,7 @@ func (c *Catalog) User(name string) *User { return find(c.users, name) }
 // Global finds a global parameter.
 func (c *Catalog) Global(name string) *Parameter { return find(c.globals, name) }
 
-// Empty tells whether there is neither a vhost nor a user.
+// Empty reports whether there is neither a vhost nor a user.
 func (c *Catalog) Empty() bool { return c.vhosts.Len() == 0 && c.users.Len() == 0 }
 
 // Machines visits everything that has a queue machine: the queues, and what is behind exchanges with a memory.
@@ -329,7 +329,7 @@ func (v *VHost) Permissions(visit func(*Permission) bool) { each(v.permissions, 
 // TopicPermissions visits the topic permissions in the vhost.
 func (v *VHost) TopicPermissions(visit func(*TopicPermission) bool) { each(v.topics, visit) }
 
-// TopicPermissionsOf gives those of one user.
+// TopicPermissionsOf returns those of one user.
 func (v *VHost) TopicPermissionsOf(user string) (list []*TopicPermission) {
 	it := v.topics.Iterator()
 	for it.Seek(pair(user, "")); !it.Done(); {
@@ -368,13 +368,13 @@ func (x *Exchange) Incoming(visit func(*Edge) bool) { each(x.incoming, visit) }
 // Incoming visits the bindings that lead here.
 func (q *Queue) Incoming(visit func(*Edge) bool) { each(q.incoming, visit) }
 
-// Lasting tells whether the queue survives its node's restart.
+// Lasting reports whether the queue survives its node's restart.
 func (q *Queue) Lasting() bool { return q.Durable && !q.Exclusive }
 
-// Limit gives a limit of the vhost; ok is false if there is none.
+// Limit returns a limit of the vhost; ok is false if there is none.
 func (v *VHost) Limit(name string) (limit int64, ok bool) { return positive(v.Limits, name) }
 
-// Limit gives a limit of the user; ok is false if there is none.
+// Limit returns a limit of the user; ok is false if there is none.
 func (u *User) Limit(name string) (limit int64, ok bool) { return positive(u.Limits, name) }
 
 func positive(limits map[string]int64, name string) (int64, bool) {
@@ -382,7 +382,7 @@ func positive(limits map[string]int64, name string) (int64, bool) {
 	return n, ok && n >= 0
 }
 
-// HasTag tells whether the user has one of the tags.
+// HasTag reports whether the user has one of the tags.
 func (u *User) HasTag(tags ...string) bool {
 	return slices.ContainsFunc(u.Tags, func(tag string) bool { return slices.Contains(tags, tag) })
 }

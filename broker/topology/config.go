@@ -60,7 +60,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	return c
 }
 
-// argumentsLeft gives the arguments that no policy sets too. In a stream, as in RabbitMQ, a policy counts even if it is more generous.
+// argumentsLeft returns the arguments that no policy sets too. In a stream, as in RabbitMQ, a policy counts even if it is more generous.
 func (q *Queue) argumentsLeft() protocol.Table {
 	return slices.DeleteFunc(slices.Clone(q.Table), func(f protocol.Field) bool {
 		name := strings.TrimPrefix(f.Key, "x-")
@@ -72,7 +72,7 @@ func (s *settings) argumentNumber(name string) (int64, bool) {
 	return check.ArgumentInteger(s.arguments, "x-"+name)
 }
 
-// numbers gives what argument, policy and operator policy say.
+// numbers returns what argument, policy and operator policy say.
 func (s *settings) numbers(name string) []int64 {
 	var list []int64
 	for _, source := range []func(string) (int64, bool){s.argumentNumber, s.policy.number, s.operator.number} {

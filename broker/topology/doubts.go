@@ -41,7 +41,7 @@ func (e *Editor) verify(ctx context.Context, c *Catalog, g meta.Guard) error {
 	return err
 }
 
-// first gives the first of some guards whose key is in doubt, nil if there is none.
+// first returns the first of some guards whose key is in doubt, nil if there is none.
 func (d *doubts) first(guards []meta.Guard) *meta.Guard {
 	d.mu.Lock()
 	defer d.mu.Unlock()

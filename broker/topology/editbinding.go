@@ -77,7 +77,7 @@ func (e *Editor) replayed(ctx context.Context, source *Exchange, key string) {
 	}
 }
 
-// nextBinding gives the record of a new binding: behind all others, where their order counts.
+// nextBinding returns the record of a new binding: behind all others, where their order counts.
 func (e *Editor) nextBinding(source *Exchange) (record bindingRecord) {
 	if !source.routing.Ranked || !e.finalised() {
 		return record
@@ -125,7 +125,7 @@ func (e *Editor) allowBinding(c *Catalog, w BindingRequest, by Actor) (*VHost, *
 	return v, nil
 }
 
-// destination gives the guard for the end of a binding, and whether that end survives a restart.
+// destination returns the guard for the end of a binding, and whether that end survives a restart.
 func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, lasting bool, refusal *protocol.Error) {
 	if w.ToExchange {
 		x := v.Exchange(w.Destination)

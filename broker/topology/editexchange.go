@@ -85,7 +85,7 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
 }
 
-// endures tells whether an exchange outlives the node that it is declared on.
+// endures reports whether an exchange outlives the node that it is declared on.
 func (e *Editor) endures(x *ExchangeRecord) bool { return x.stored() || e.Shared && x.Behind == nil }
 
 func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, by Actor) *protocol.Error {

@@ -131,7 +131,7 @@ func Open(ctx context.Context, store meta.Store, o Options) (*Editor, error) {
 	return e, nil
 }
 
-// Catalog gives the newest picture.
+// Catalog returns the newest picture.
 func (e *Editor) Catalog() *Catalog { return e.current.Load() }
 
 // Listen adds a listener. It is called with every change, in order, before the change's author goes on; it must not call
@@ -296,7 +296,7 @@ const (
 	perOp   = time.Millisecond
 )
 
-// withTime gives a change with so many operations the time that it takes.
+// withTime returns a change with so many operations the time that it takes.
 func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc) {
 	if ops <= manyOps {
 		return context.WithCancel(ctx)
@@ -312,7 +312,7 @@ func unavailable(err error) error {
 
 const unavailableText = "the metadata store cannot take changes: "
 
-// Unavailable tells whether a refusal is for want of the metadata store, and so no fault of the request.
+// Unavailable reports whether a refusal is for want of the metadata store, and so no fault of the request.
 func Unavailable(refusal *protocol.Error) bool {
 	return refusal.Code == protocol.CodeResourceLocked && strings.HasPrefix(refusal.Text, unavailableText)
 }
@@ -324,7 +324,7 @@ func Unanswered(vhost, name string) *protocol.Error {
 
 const unansweredText = "failed to perform operation on "
 
-// Passes tells whether a refusal is for want of the metadata store or of a leader: the same request may succeed later.
+// Passes reports whether a refusal is for want of the metadata store or of a leader: the same request may succeed later.
 func Passes(refusal *protocol.Error) bool {
 	return Unavailable(refusal) || refusal.Code == protocol.CodeNotFound && strings.HasPrefix(refusal.Text, unansweredText)
 }

@@ -56,7 +56,7 @@ func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string) error
 	})
 }
 
-// ListsLimits tells whether the vhost has the parameter for limits. RabbitMQ leaves it empty when the last limit is removed.
+// ListsLimits reports whether the vhost has the parameter for limits. RabbitMQ leaves it empty when the last limit is removed.
 func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimits }
 
 // ReplaceVHostLimits sets all limits of a vhost; value is as JSON gave it.

@@ -70,7 +70,7 @@ func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (Pl
 func (p PlannedPolicy) key() string { return key(policySection(p.operator), p.VHost, p.name) }
 func (p PlannedPolicy) op() meta.Op { return put(p.key(), &p.record, false) }
 
-// Places tells whether the policy says where new queues are to lie; see Queue.Copies and Queue.LeaderLocator.
+// Places reports whether the policy says where new queues are to lie; see Queue.Copies and Queue.LeaderLocator.
 func (p PlannedPolicy) Places() bool {
 	definition := record[map[string]any](p.record.Definition)
 	return definition[targetGroupSize] != nil || definition[initialClusterSize] != nil ||

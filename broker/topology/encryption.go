@@ -17,7 +17,7 @@ type Encryption struct {
 	Always bool
 }
 
-// firstKeys gives the keys that a new vhost begins with: none if it is not to be encrypted.
+// firstKeys returns the keys that a new vhost begins with: none if it is not to be encrypted.
 func (e *Editor) firstKeys(ctx context.Context, name string, change func(*VHostRecord)) ([]VHostKey, error) {
 	var wish VHostRecord
 	if change != nil {
@@ -85,7 +85,7 @@ func (e *Editor) ReplaceVHostKeys(ctx context.Context, name string, change func(
 	return e.changeVHost(ctx, name, func(r *VHostRecord) { r.Keys = change(r.Keys) })
 }
 
-// Restored gives the value of a pair as a broker is to have it that is made of a backup.
+// Restored returns the value of a pair as a broker is to have it that is made of a backup.
 func Restored(key string, value []byte) []byte {
 	var r VHostRecord
 	if section, _ := splitKey(key); section != sectionVHost || json.Unmarshal(value, &r) != nil || !r.Encrypted() {

@@ -25,7 +25,7 @@ const ActorField = "user_who_performed_action"
 
 type actorKey struct{}
 
-// By gives a context for changes that user makes.
+// By returns a context for changes that user makes.
 func By(ctx context.Context, user string) context.Context {
 	return context.WithValue(ctx, actorKey{}, user)
 }
@@ -209,12 +209,12 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 	return list
 }
 
-// says tells whether the policy is there, and is as the record has it.
+// says reports whether the policy is there, and is as the record has it.
 func (p *Policy) says(r *PolicyRecord) bool {
 	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.Priority == r.Priority && bytes.Equal(p.Definition, r.Definition)
 }
 
-// follows tells whether the policy, or the operator policy, of that name is in force for the queue.
+// follows reports whether the policy, or the operator policy, of that name is in force for the queue.
 func (q *Queue) follows(operator bool, name string) bool {
 	p := q.Policy
 	if operator {
@@ -291,7 +291,7 @@ func tellBinding(t *transition, names []string, value []byte) []Event {
 	return list
 }
 
-// unbindsItself tells whether a classic queue or a stream was deleted: RabbitMQ removes their bindings in its own name.
+// unbindsItself reports whether a classic queue or a stream was deleted: RabbitMQ removes their bindings in its own name.
 func (t *transition) unbindsItself(vhost, name string) bool {
 	q := t.before.VHost(vhost).Queue(name)
 	return q != nil && q.Type != "quorum" && t.after.QueueByID(q.ID) == nil
@@ -320,7 +320,7 @@ var credentials = regexp.MustCompile(`(://[^/?#@:\s]*):\S*@`)
 // secretNames are in names of values that nobody is told.
 var secretNames = regexp.MustCompile(`(?i)pass|secret|token|private`)
 
-// masked gives a value without its secrets: whoever hears of a change need not know them.
+// masked returns a value without its secrets: whoever hears of a change need not know them.
 func masked(value any) any {
 	switch v := value.(type) {
 	case string:

@@ -125,7 +125,7 @@ func (e *Editor) checkRights(vhost, user string, texts ...string) error {
 	return nil
 }
 
-// has tells whether one of the three patterns is written so. A nil permission has none.
+// has reports whether one of the three patterns is written so. A nil permission has none.
 func (p *Permission) has(text string) bool {
 	return p != nil && (p.Configure.String() == text || p.Write.String() == text || p.Read.String() == text)
 }

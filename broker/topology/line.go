@@ -40,7 +40,7 @@ func (e *Editor) editInLine(ctx context.Context, durable func(error), plan func(
 	return err
 }
 
-// enter gives what tells that the line has stopped, and the function that says so.
+// enter returns what tells that the line has stopped, and the function that says so.
 func (l *line) enter() (moving context.Context, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

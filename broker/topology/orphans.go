@@ -50,7 +50,7 @@ func (b *builder) leaveEmptied() {
 	}
 }
 
-// leaves tells whether an exchange is about to go: as an orphan, or by auto-delete behind those that it is bound to.
+// leaves reports whether an exchange is about to go: as an orphan, or by auto-delete behind those that it is bound to.
 func (c *Catalog) leaves(x *Exchange) bool {
 	return c.orphans.Len() > 0 && c.leavesWith(x, map[string]bool{})
 }
@@ -148,7 +148,7 @@ func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
 	return revision
 }
 
-// decidingFirst gives a transaction with what makes the rest orphans in front.
+// decidingFirst returns a transaction with what makes the rest orphans in front.
 func decidingFirst(txn meta.Txn) meta.Txn {
 	if len(txn.Ops) > 1 {
 		txn.Ops = slices.Clone(txn.Ops)

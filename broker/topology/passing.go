@@ -9,7 +9,7 @@ import (
 // A deduplicating exchange confirms a message once its memory has it, and routes it a moment later. Whoever takes away a binding or an exchange
 // behind it therefore lets the messages pass first that were confirmed until then.
 
-// Passing gives the memories whose messages may still need the binding that is to be removed: none if it is not there.
+// Passing returns the memories whose messages may still need the binding that is to be removed: none if it is not there.
 func (c *Catalog) Passing(w BindingRequest) []*Queue {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
 	v := c.VHost(w.VHost)
@@ -45,7 +45,7 @@ func (e *Editor) LetPass(ctx context.Context, memories []*Queue) error {
 	return nil
 }
 
-// upstream gives the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
+// upstream returns the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
 // stands before it. A nil VHost has none.
 func (v *VHost) upstream(exchange string) (memories []*Queue) {
 	if v == nil || len(v.deduplicating) == 0 {
@@ -62,7 +62,7 @@ func (v *VHost) upstream(exchange string) (memories []*Queue) {
 	return memories
 }
 
-// Downstream gives the names of an exchange and of all to which bindings and alternate exchanges make a way from it.
+// Downstream returns the names of an exchange and of all to which bindings and alternate exchanges make a way from it.
 func (v *VHost) Downstream(exchange string) map[string]bool {
 	reached := map[string]bool{}
 	v.reach(exchange, reached)

@@ -21,7 +21,7 @@ const (
 // String is the word in refusals.
 func (o Operation) String() string { return [...]string{"configure", "write", "read"}[o] }
 
-// Permits tells whether the permission covers a name. The default exchange goes by amq.default.
+// Permits reports whether the permission covers a name. The default exchange goes by amq.default.
 func (p *Permission) Permits(o Operation, name string) bool {
 	if p == nil {
 		return false
@@ -35,7 +35,7 @@ func (p *TopicPermission) filled(text string) string {
 	return cmp.Or(fill.Replace(text), "^$") // an empty pattern permits the empty name alone
 }
 
-// Permits tells whether the permission covers a routing key, for writing or reading.
+// Permits reports whether the permission covers a routing key, for writing or reading.
 func (p *TopicPermission) Permits(o Operation, routingKey string) bool {
 	if o == Write {
 		return p.write.Match(routingKey)

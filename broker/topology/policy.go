@@ -45,7 +45,7 @@ var ApplyTo = []string{applyToAll, applyToExchanges, applyToQueues, applyToClass
 // applyToType is how a policy names the queues of one type.
 var applyToType = map[string]string{"classic": applyToClassic, "quorum": applyToQuorum, "stream": applyToStreams}
 
-// Value gives a setting of the policy, nil if it does not set it. A nil policy sets nothing.
+// Value returns a setting of the policy, nil if it does not set it. A nil policy sets nothing.
 func (p *Policy) Value(name string) any {
 	if p == nil {
 		return nil
@@ -84,13 +84,13 @@ func (p *Policy) number(name string) (int64, bool) {
 	return i, err == nil
 }
 
-// fits tells whether a policy would apply to the queue if no other went before it.
+// fits reports whether a policy would apply to the queue if no other went before it.
 func (q *Queue) fits(p *Policy) bool {
 	meant := p.ApplyTo == applyToAll || p.ApplyTo == applyToQueues || p.ApplyTo == applyToType[q.Type]
 	return meant && p.pattern.Match(q.Name) && p.suits(q.Type)
 }
 
-// suits tells whether a queue type knows every setting of the policy; one it does not know rules the whole policy out.
+// suits reports whether a queue type knows every setting of the policy; one it does not know rules the whole policy out.
 func (p *Policy) suits(queueType string) bool {
 	return !slices.ContainsFunc(unsupported[queueType], func(name string) bool { return p.Value(name) != nil })
 }
@@ -129,7 +129,7 @@ func (b *builder) applyPolicy(q *Queue, v *VHost) {
 	q.Config = b.share(q.config(v.consumerTimeoutMs))
 }
 
-// share gives a queue's configuration, in memory once for all that are made alike one after the other.
+// share returns a queue's configuration, in memory once for all that are made alike one after the other.
 func (b *builder) share(config queue.Config) *queue.Config {
 	if b.next.shared == nil || *b.next.shared != config {
 		b.next.shared = new(config)
@@ -197,7 +197,7 @@ type policyChange struct {
 	before, after *Policy
 }
 
-// reconsider gives the policy that an object has after changes. Only where its own has changed are all of them asked.
+// reconsider returns the policy that an object has after changes. Only where its own has changed are all of them asked.
 func reconsider(has *Policy, list []*Policy, changes []policyChange, operator bool, suits func(*Policy) bool) *Policy {
 	if has != nil && slices.ContainsFunc(changes, func(c policyChange) bool { return c.before == has }) {
 		return first(list, suits)

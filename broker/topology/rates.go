@@ -34,7 +34,7 @@ func (r Rate) Stored() bool { return r == StoredMessages || r == StoredBytes }
 // OwnLimits are the limits of users and vhosts that RabbitMQ does not know.
 func OwnLimits() []string { return slices.Concat(rateNames[:], sizeNames[:]) }
 
-// IsOwnLimit tells whether a limit is one of them.
+// IsOwnLimit reports whether a limit is one of them.
 func IsOwnLimit(name string) bool { return isRate(name) || slices.Contains(sizeNames[:], name) }
 
 func isRate(limit string) bool { return slices.Contains(rateNames[:], limit) }
@@ -54,7 +54,7 @@ const limitAction = "publish-limit-action"
 
 var limitActions = []string{"delay", "block", "reject"}
 
-// IsOwnSetting tells whether a setting of policies is one that RabbitMQ does not know.
+// IsOwnSetting reports whether a setting of policies is one that RabbitMQ does not know.
 func IsOwnSetting(name string) bool {
 	return IsOwnLimit(name) || name == limitAction || name == namePattern || name == argumentPattern
 }
@@ -75,10 +75,10 @@ func (q *Queue) Rate(r Rate) int64 {
 	return limit
 }
 
-// Paced tells whether policies limit rates of the queue or sizes of its messages, or say what happens beyond a limit.
+// Paced reports whether policies limit rates of the queue or sizes of its messages, or say what happens beyond a limit.
 func (q *Queue) Paced() bool { return q.Policy.paces() || q.Operator.paces() }
 
-// Paces tells whether any policy does so.
+// Paces reports whether any policy does so.
 func (v *VHost) Paces() bool { return v.paces }
 
 func (p *Policy) paces() bool {

@@ -27,12 +27,12 @@ func (e *Editor) checkReleased(ops []meta.Op) error {
 	return nil
 }
 
-// hasMasterLocator tells whether a policy is written with that setting. The first release does not know that it confines the policy to classic queues.
+// hasMasterLocator reports whether a policy is written with that setting. The first release does not know that it confines the policy to classic queues.
 func hasMasterLocator(op *meta.Op) bool {
 	return !op.Delete && isPolicy(op.Key) && record[map[string]any](record[PolicyRecord](op.Value).Definition)["queue-master-locator"] != nil
 }
 
-// patternsIn gives the patterns that are compiled when a pair is loaded.
+// patternsIn returns the patterns that are compiled when a pair is loaded.
 func patternsIn(op *meta.Op) []string {
 	if op.Delete {
 		return nil

@@ -87,7 +87,7 @@ func (r *removal) edge(e *Edge) {
 	}
 }
 
-// lasting tells whether a binding survives a restart: both its ends do.
+// lasting reports whether a binding survives a restart: both its ends do.
 func (r *removal) lasting(e *Edge) bool {
 	source := r.v.Exchange(e.Source)
 	if source == nil || !r.of.endures(&source.ExchangeRecord) {

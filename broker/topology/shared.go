@@ -67,7 +67,7 @@ func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 	return nil
 }
 
-// HasQueue tells whether a queue is there, as surely as its declaration would, and whatever it is like.
+// HasQueue reports whether a queue is there, as surely as its declaration would, and whatever it is like.
 func (e *Editor) HasQueue(ctx context.Context, vhost, name string) (bool, error) {
 	return e.has(ctx, func(c *Catalog) meta.Txn {
 		if q := c.VHost(vhost).Queue(name); q != nil {
@@ -87,7 +87,7 @@ func (e *Editor) HasExchange(ctx context.Context, vhost, name string) (bool, err
 	})
 }
 
-// has tells whether find gives the plan for something that is there.
+// has reports whether find gives the plan for something that is there.
 func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found bool, err error) {
 	if len(find(e.Catalog()).Guards) == 0 {
 		return false, nil
@@ -100,7 +100,7 @@ func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found b
 	return found, err
 }
 
-// savesMessages tells whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
+// savesMessages reports whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
 // policy drops. None is for anything else that is removed.
 func savesMessages(ops []meta.Op) bool {
 	if len(ops) == 1 && isPolicy(ops[0].Key) {

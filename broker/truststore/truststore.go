@@ -26,7 +26,7 @@ import (
 
 // Source is where certificates come from.
 type Source interface {
-	// List gives what there is now, with what was there before at hand. Certificates that cannot be read are left out and told.
+	// List returns what there is now, with what was there before at hand. Certificates that cannot be read are left out and told.
 	List(ctx context.Context, before map[string]*x509.Certificate, failed func(error)) (map[string]*x509.Certificate, error)
 	// String names the source for whoever reads the log.
 	String() string
@@ -53,7 +53,7 @@ type Store struct {
 // patience is how long a client waits for a slow source.
 const patience = 2 * time.Second
 
-// Trusts tells whether a certificate is among those that are trusted.
+// Trusts reports whether a certificate is among those that are trusted.
 func (s *Store) Trusts(certificate *x509.Certificate) bool {
 	s.mu.Lock()
 	if s.read.IsZero() || s.Every > 0 && time.Since(s.read) >= s.Every {

@@ -52,7 +52,7 @@ func (q *Query) Group(by string) error {
 	return nil
 }
 
-// hours gives the first hour, and the first that is not in the query any more.
+// hours returns the first hour, and the first that is not in the query any more.
 func (q *Query) hours() (from, to int64) {
 	return q.From.UnixMilli() / queue.HourMs, (q.To.UnixMilli() + queue.HourMs - 1) / queue.HourMs
 }

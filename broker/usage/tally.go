@@ -12,7 +12,7 @@ import (
 // Tally counts what a node alone knows of: connections, requests, and messages that reach no durable queue. It is safe for concurrent
 // use. A nil Tally counts nothing.
 type Tally struct {
-	// Ready tells whether groups can count.
+	// Ready reports whether groups can count.
 	Ready func() bool
 	// SpanMax is the most time that a connection counts for between two calls; 0: there is no bound.
 	SpanMax time.Duration
@@ -28,7 +28,7 @@ type tallied struct {
 	since       time.Time // connections are counted up to here
 }
 
-// Counts tells whether anything is counted at the moment.
+// Counts reports whether anything is counted at the moment.
 func (t *Tally) Counts() bool { return t != nil && t.Ready() }
 
 // Connect notes connections that an account has more, or fewer.
@@ -74,7 +74,7 @@ func (of *tallied) advance(now time.Time, spanMax time.Duration) {
 	of.since = now
 }
 
-// Take gives what was counted since the last time, by vhost and user.
+// Take returns what was counted since the last time, by vhost and user.
 func (t *Tally) Take(now time.Time) (list []queue.AccountUsage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

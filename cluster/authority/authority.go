@@ -218,7 +218,7 @@ func (n *Names) add(host string, ip net.IP) {
 // first is the name that a certificate is made out to, "" if there is none.
 func (n *Names) first() string { return cmp.Or(n.all()...) }
 
-// covered tells whether a certificate has all the names.
+// covered reports whether a certificate has all the names.
 func (n *Names) covered(c *x509.Certificate) bool {
 	for _, name := range n.DNS {
 		if !slices.Contains(c.DNSNames, name) {

@@ -78,13 +78,13 @@ func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signe
 	return t, signer, err
 }
 
-// Name gives that of the node at an address, which has to have the same cookie.
+// Name returns that of the node at an address, which has to have the same cookie.
 func (c Cookie) Name(ctx context.Context, address string) (string, error) {
 	r, err := c.ask(ctx, address, question{})
 	return r.Node, err
 }
 
-// findSigner gives the answer of a node that signs, and its address.
+// findSigner returns the answer of a node that signs, and its address.
 func (c Cookie) findSigner(ctx context.Context, address, name string, q question) (r reply, signer string, err error) {
 	if r, err = c.ask(ctx, address, q); err != nil {
 		return r, "", err
@@ -116,7 +116,7 @@ func (c Cookie) ask(ctx context.Context, address string, q question) (reply, err
 	return r, err
 }
 
-// prove gives a connection on which both ends have proved the cookie. Who dials does so first, so that a node tells strangers nothing by
+// prove returns a connection on which both ends have proved the cookie. Who dials does so first, so that a node tells strangers nothing by
 // which they could guess.
 func (c Cookie) prove(ctx context.Context, address, protocol string, q question) (net.Conn, reply, error) {
 	if err := c.Check(); err != nil {
@@ -190,7 +190,7 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 	return r, names, err
 }
 
-// checkProof gives this node's proof to who has shown the right one.
+// checkProof returns this node's proof to who has shown the right one.
 func (s *Server) checkProof(conn *tls.Conn, shown []byte) ([]byte, error) {
 	now := s.Now()
 	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // what is none counts as one address

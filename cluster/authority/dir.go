@@ -68,7 +68,7 @@ func (d Dir) Learn(j Joined) error {
 	return WriteFile(d.joinedFile(), append(data, '\n'))
 }
 
-// Holds tells whether the node has a certificate of an authority, for these names, that does not have to be renewed yet.
+// Holds reports whether the node has a certificate of an authority, for these names, that does not have to be renewed yet.
 func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool {
 	p, err := readPair(d.NodeFile())
 	if err != nil || len(p.Certificate) != 2 || sha256.Sum256(p.Certificate[1]) != authority {
@@ -78,13 +78,13 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 	return err == nil && !Due(p.Leaf, now) && names.covered(p.Leaf)
 }
 
-// Foreign tells whether the node has a certificate of another authority than that of a token.
+// Foreign reports whether the node has a certificate of another authority than that of a token.
 func (d Dir) Foreign(t Token) bool {
 	own, known := d.trusted()
 	return known && own != t.fingerprint
 }
 
-// trusted gives the fingerprint of the authority that the node's certificate is of, by either file that has it.
+// trusted returns the fingerprint of the authority that the node's certificate is of, by either file that has it.
 func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
 	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
 		return sha256.Sum256(p.Certificate[1]), true

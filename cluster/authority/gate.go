@@ -49,7 +49,7 @@ func newGate(cookie Cookie, protocol string, logger zerolog.Logger) (*Gate, erro
 // TLS is how connections of OperatorProtocol are secured.
 func (g *Gate) TLS() *tls.Config { return g.config }
 
-// Admits tells whether who has dialed has proved the cookie, and was given this node's proof.
+// Admits reports whether who has dialed has proved the cookie, and was given this node's proof.
 func (g *Gate) Admits(conn *tls.Conn) bool { return g.tell(conn, "an operator", reply{}) }
 
 // tell gives an answer to who proves the cookie.
@@ -70,7 +70,7 @@ func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
 	return say(conn, r) == nil && err == nil
 }
 
-// Dial gives a connection that the Gate at an address has admitted, and has proved the cookie on.
+// Dial returns a connection that the Gate at an address has admitted, and has proved the cookie on.
 func (c Cookie) Dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, _, err := c.prove(ctx, address, OperatorProtocol, question{})
 	return conn, err

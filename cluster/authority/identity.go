@@ -17,7 +17,7 @@ func RenewAt(c *x509.Certificate) time.Time {
 	return begins.Add(c.NotAfter.Sub(begins) * 2 / 3)
 }
 
-// Due tells whether a certificate is to be renewed now. So is one that does not hold yet: it was signed by a clock that was ahead.
+// Due reports whether a certificate is to be renewed now. So is one that does not hold yet: it was signed by a clock that was ahead.
 func Due(c *x509.Certificate, now time.Time) bool {
 	return now.Before(c.NotBefore) || !now.Before(RenewAt(c))
 }

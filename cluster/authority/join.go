@@ -128,7 +128,7 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] })
 }
 
-// SignedAt tells whether the node at an address renews certificates. What it signs for the trial is thrown away.
+// SignedAt reports whether the node at an address renews certificates. What it signs for the trial is thrown away.
 func (i *Identity) SignedAt(ctx context.Context, address string) bool {
 	config, leaf := i.TLS(), i.Certificate().Leaf
 	config.NextProtos = []string{RenewProtocol}
@@ -151,7 +151,7 @@ func request(ctx context.Context, address string, config *tls.Config, names Name
 	return key, r, err
 }
 
-// as gives a question that is the same on any connection.
+// as returns a question that is the same on any connection.
 func (q *question) as(*tls.Conn) (*question, error) { return q, nil }
 
 // ask gets a key and its certificate, and keeps both.
@@ -169,7 +169,7 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	return d.Learn(r.Joined)
 }
 
-// fitting tells whether an answer is the certificate that was asked for.
+// fitting reports whether an answer is the certificate that was asked for.
 func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	c, err := x509.ParseCertificate(signed)
 	if err != nil {

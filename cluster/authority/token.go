@@ -63,7 +63,7 @@ type stored struct {
 // ErrToken is returned for a token that lets nobody in. Whether it is unknown or its secret is wrong is not said.
 var ErrToken = errors.New("the token is not known here, or has ended: warren cluster token gives another")
 
-// NewToken gives out a token, and forgets those that have ended.
+// NewToken returns out a token, and forgets those that have ended.
 func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token, err error) {
 	if err := d.forget(now); err != nil {
 		return t, err
@@ -99,7 +99,7 @@ func (d Dir) forget(now time.Time) error {
 // writeTime is more than it takes to write a token.
 const writeTime = time.Minute
 
-// isSpent tells whether a file may go. One that is new, and does not have its name yet, is being written, perhaps by another process.
+// isSpent reports whether a file may go. One that is new, and does not have its name yet, is being written, perhaps by another process.
 func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 	if strings.HasPrefix(file.Name(), unfinished) {
 		info, err := file.Info()
@@ -120,7 +120,7 @@ func (d Dir) stored(number string) (s stored, err error) {
 	return s, json.Unmarshal(data, &s)
 }
 
-// admits tells whether a token that somebody shows is one that was given out.
+// admits reports whether a token that somebody shows is one that was given out.
 func (d Dir) admits(number [8]byte, secret []byte, now time.Time) error {
 	s, err := d.stored(hex.EncodeToString(number[:]))
 	if err != nil && !errors.Is(err, ErrNone) {

@@ -54,7 +54,7 @@ func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Nam
 	return WriteFile(d.authorityFile(), r.Authority)
 }
 
-// Belongs tells whether the node has begun a cluster or joined one. What a crash leaves of either is neither; what cannot be read counts.
+// Belongs reports whether the node has begun a cluster or joined one. What a crash leaves of either is neither; what cannot be read counts.
 func (d Dir) Belongs() bool {
 	has := func(file string) bool {
 		_, err := readFile(file)

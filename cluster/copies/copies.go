@@ -20,7 +20,7 @@ type Groups interface {
 	Open(id uint64, members []uint64) error
 	// Close ends that. What is stored stays.
 	Close(id uint64) error
-	// Served gives the groups that are served, each with what of it is damaged, nil if nothing is.
+	// Served returns the groups that are served, each with what of it is damaged, nil if nothing is.
 	Served() map[uint64]error
 	// Renewed tells the sessions that a group has begun anew.
 	Renewed(id uint64)
@@ -31,17 +31,17 @@ type Groups interface {
 
 // Member is this node as a member of its cluster. Its methods do not wait.
 type Member interface {
-	// Has tells whether a copy of a group is stored here, or may be: what cannot be read counts.
+	// Has reports whether a copy of a group is stored here, or may be: what cannot be read counts.
 	Has(id uint64) bool
-	// Left tells whether a group's own log says that this node is no longer a member, or said so when it was closed.
+	// Left reports whether a group's own log says that this node is no longer a member, or said so when it was closed.
 	Left(id uint64) bool
-	// Era gives which era of a group is open here, and Advance makes what is stored of one that is closed part of an era: see
+	// Era returns which era of a group is open here, and Advance makes what is stored of one that is closed part of an era: see
 	// raftlog.Host.Advance.
 	Era(id uint64) uint64
 	Advance(id, era uint64, keep bool, first []uint64) (advanced bool, err error)
 	// Drop removes what is stored of a group that is closed.
 	Drop(id uint64) error
-	// Term gives the newest term that is known here of a group.
+	// Term returns the newest term that is known here of a group.
 	Term(id uint64) (uint64, error)
 	// Search reads all that is stored of groups, then calls done; what is damaged then refuses.
 	Search(ids []uint64, done func())
@@ -232,7 +232,7 @@ func (c *Copies) Refuses(id uint64) error {
 	return c.damaged[id]
 }
 
-// Damage gives the groups whose copies here are damaged, and why.
+// Damage returns the groups whose copies here are damaged, and why.
 func (c *Copies) Damage() map[uint64]error {
 	c.mu.Lock()
 	list := maps.Clone(c.damaged)
@@ -278,10 +278,10 @@ func newLayout(places map[uint64]Place) *Layout {
 	return &Layout{IDs: slices.Sorted(maps.Keys(places)), places: maps.Clone(places)}
 }
 
-// Of gives where a group is.
+// Of returns where a group is.
 func (l *Layout) Of(id uint64) Place { return l.places[id] }
 
-// Holds tells whether a node is to have a copy of a group.
+// Holds reports whether a node is to have a copy of a group.
 func (l *Layout) Holds(id, node uint64) bool { return slices.Contains(l.places[id].Members, node) }
 
 // begins is whom a group is opened with on a node: those it began with, or nobody if the node joins it.
@@ -301,7 +301,7 @@ func (l *Layout) owes(id, node uint64) []uint64 {
 	return l.begins(id, node)
 }
 
-// OfSize gives the groups of a size. Those that do not say theirs have the usual one.
+// OfSize returns the groups of a size. Those that do not say theirs have the usual one.
 func (l *Layout) OfSize(size, usual int) []uint64 {
 	return slices.DeleteFunc(slices.Clone(l.IDs), func(id uint64) bool {
 		is := l.places[id].Size

@@ -17,7 +17,7 @@ type round struct {
 	refused bool     // one has said no: what those before it have said may not hold any more
 }
 
-// agreed tells whether all groups have just said that they would go on without this node. While one says no, only that one is asked: each yes
+// agreed reports whether all groups have just said that they would go on without this node. While one says no, only that one is asked: each yes
 // keeps the other members from leaving for some seconds, and two damaged nodes must not wait for each other.
 func (c *Copies) agreed() bool {
 	served := c.Groups.Served()
@@ -52,7 +52,7 @@ func (c *Copies) Stuck() error {
 	return nil
 }
 
-// mayGiveUp tells whether the time has come to give up all groups, and works towards it.
+// mayGiveUp reports whether the time has come to give up all groups, and works towards it.
 func (c *Copies) mayGiveUp(l *Layout) bool {
 	if why := c.stays; c.stuck.Load() == nil {
 		c.stuck.Store(&why)
@@ -95,7 +95,7 @@ func (c *Copies) giveUp(l *Layout) {
 	}
 }
 
-// needed tells whether the groups that are here have too few other members to do without this node. Those that are whole and
+// needed reports whether the groups that are here have too few other members to do without this node. Those that are whole and
 // that nobody else has go to other nodes first, if that is all that is in the way.
 func (c *Copies) needed(l *Layout) (needed bool) {
 	damage, moving := c.Damage(), false

@@ -85,7 +85,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 // missedTime is how long a group may take to do without a copy that was closed: longer than an ordinary change of leader.
 const missedTime = 3 * time.Second
 
-// missed tells whether a group does not do without a copy that was closed so that it can be dropped. The group would have gone on, but another member has gone
+// missed reports whether a group does not do without a copy that was closed so that it can be dropped. The group would have gone on, but another member has gone
 // too, and those that are left need this one. While its leader is being asked about the copy nothing changes: it takes the copy for closed.
 func (c *Copies) missed(id uint64) bool {
 	since, closed := c.closed[id]
@@ -134,7 +134,7 @@ func (c *Copies) cannotReplace(id uint64, why error) {
 	c.stays, c.spoilt[id] = cmp.Or(c.stays, why), true
 }
 
-// released tells whether a group does without the copy here. Unless it does, its leader is asked until the next time.
+// released reports whether a group does without the copy here. Unless it does, its leader is asked until the next time.
 func (c *Copies) released(id uint64, closed bool) answer {
 	c.mu.Lock()
 	last := pending

@@ -33,7 +33,7 @@ type Ways struct {
 
 // Helpers are the other nodes.
 type Helpers interface {
-	// Reachable gives those that there is a way to.
+	// Reachable returns those that there is a way to.
 	Reachable() []uint64
 	// Through connects to an address of etcd through one of them.
 	Through(ctx context.Context, node uint64, address string) (net.Conn, error)
@@ -76,7 +76,7 @@ func (w *Ways) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, errors.Join(failed...)
 }
 
-// order gives the ways to an address, those first that are not avoided; of these the direct one.
+// order returns the ways to an address, those first that are not avoided; of these the direct one.
 func (w *Ways) order(address string) []route {
 	w.mu.Lock()
 	helpers := w.helpers

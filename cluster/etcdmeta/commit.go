@@ -154,7 +154,7 @@ func found(guards []meta.Guard, responses []*etcdserverpb.ResponseOp) map[string
 	return list
 }
 
-// changed tells whether a transaction has written anything.
+// changed reports whether a transaction has written anything.
 func changed(responses []*etcdserverpb.ResponseOp) bool {
 	for _, r := range responses {
 		if r.GetResponsePut() != nil || r.GetResponseDeleteRange().GetDeleted() > 0 || changed(r.GetResponseTxn().GetResponses()) {

@@ -47,9 +47,9 @@ type Options struct {
 	// SetBack is told, once, that etcd was restored from a snapshot: the Store is of no use any more. It must not wait. Nil: nobody
 	// wants to know.
 	SetBack func(error)
-	// Witness gives a pair, with its key in full, that is never removed and keeps its value: see CheckWitness. It may be nil, or give nil.
+	// Witness returns a pair, with its key in full, that is never removed and keeps its value: see CheckWitness. It may be nil, or give nil.
 	Witness func() *meta.KV
-	// Members gives how the members of etcd are reached, each by one of the endpoints: see confirm.go. Nil: one member is believed.
+	// Members returns how the members of etcd are reached, each by one of the endpoints: see confirm.go. Nil: one member is believed.
 	Members func(context.Context) clientv3.Config
 	Logger  zerolog.Logger
 }
@@ -232,7 +232,7 @@ func value(data []byte) []byte {
 	return data
 }
 
-// Away tells whether an error says that etcd does not answer, and so may later. One that refuses this node answers.
+// Away reports whether an error says that etcd does not answer, and so may later. One that refuses this node answers.
 func Away(err error) bool {
 	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)) && !refused(err)
 }

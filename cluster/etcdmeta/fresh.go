@@ -12,7 +12,7 @@ import (
 // A first start that ends too soon leaves a directory without a log, or a log without entries. etcd takes the first for a member that is to begin
 // a cluster, also if it was about to join one. With the second it knows of no member, not even itself, and waits for ever.
 
-// Fresh tells whether the member has no data yet.
+// Fresh reports whether the member has no data yet.
 func (o *EmbedOptions) Fresh() bool {
 	_, err := os.Stat(o.logDir())
 	return errors.Is(err, os.ErrNotExist) || o.blank()
@@ -41,7 +41,7 @@ func (o *EmbedOptions) logDir() string { return filepath.Join(o.Dir, "member", "
 // headRecords are those that etcd makes a log with, at once: a checksum, whose log it is, and an empty snapshot.
 const headRecords = 3
 
-// blank tells whether the member's log has nothing but its head: no vote was given, and no entry taken.
+// blank reports whether the member's log has nothing but its head: no vote was given, and no entry taken.
 func (o *EmbedOptions) blank() bool {
 	f, err := os.Open(filepath.Join(o.logDir(), "0000000000000000-0000000000000000.wal"))
 	if err != nil {

@@ -84,7 +84,7 @@ func (a absentees) remove(ctx context.Context, client *clientv3.Client, members 
 	return nil
 }
 
-// listens tells whether somebody does at a URL.
+// listens reports whether somebody does at a URL.
 func listens(at string) bool {
 	_, address, _ := strings.Cut(at, "://")
 	conn, err := net.DialTimeout("tcp", address, growPause)

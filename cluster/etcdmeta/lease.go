@@ -35,7 +35,7 @@ func (l *lease) id() clientv3.LeaseID {
 	return l.now
 }
 
-// wait gives the lease as soon as there is one.
+// wait returns the lease as soon as there is one.
 func (l *lease) wait(ctx context.Context) (clientv3.LeaseID, error) {
 	l.mu.Lock()
 	id, have := l.now, l.have
@@ -87,7 +87,7 @@ func (s *Store) keepAlive() {
 	}
 }
 
-// lives tells whether the lease still holds, once etcd can be asked: to this node it seems lost when etcd is away for as long as
+// lives reports whether the lease still holds, once etcd can be asked: to this node it seems lost when etcd is away for as long as
 // it lasts, but etcd begins its time anew when it is back.
 func (s *Store) lives() bool {
 	for pause := pauseLeast; s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {

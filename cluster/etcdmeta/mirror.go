@@ -29,7 +29,7 @@ type waiting struct {
 
 func (m *mirror) init() { m.pairs, m.told = map[string]meta.KV{}, make(chan struct{}) }
 
-// load gives all pairs and follows from there.
+// load returns all pairs and follows from there.
 func (m *mirror) load(watch func(meta.Event)) ([]meta.KV, int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,7 +72,7 @@ func (m *mirror) advance(e meta.Event) {
 	m.tell(e)
 }
 
-// loses tells whether the mirror has a key that some pairs lack.
+// loses reports whether the mirror has a key that some pairs lack.
 func (m *mirror) loses(pairs map[string]meta.KV) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

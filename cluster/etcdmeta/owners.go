@@ -14,7 +14,7 @@ type owners map[string]meta.KV
 // errMoved is returned for a transaction that did not happen because an owner is not what it was taken for.
 var errMoved = errors.New("what a pair was to go with has changed")
 
-// ownersOf gives the owners that the mirror knows of; ok is false if one is missing. What is written by the same transaction is
+// ownersOf returns the owners that the mirror knows of; ok is false if one is missing. What is written by the same transaction is
 // this node's own.
 func (m *mirror) ownersOf(ops []meta.Op) (list owners, ok bool) {
 	list, ok = owners{}, true
@@ -66,7 +66,7 @@ func (o owners) guard(guards []meta.Guard) []meta.Guard {
 	return guards
 }
 
-// moved tells whether one of them has another revision now.
+// moved reports whether one of them has another revision now.
 func (o owners) moved(now map[string]int64) bool {
 	for key, kv := range o {
 		if now[key] != kv.Revision {

@@ -83,7 +83,7 @@ func octetsOf(guards []meta.Guard) (octets int) {
 	return octets
 }
 
-// since gives the ops of a part. What a later one removes is what was there when the first was done, at a revision: what was
+// since returns the ops of a part. What a later one removes is what was there when the first was done, at a revision: what was
 // made anew since then is somebody else's.
 func (p *part) since(began int64) []clientv3.Op {
 	if began == 0 {

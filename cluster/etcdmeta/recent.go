@@ -66,7 +66,7 @@ func (s *Store) Position() []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(m.revision)), m.digest)
 }
 
-// Since gives the events behind another node's Position, for its Learn; nil if this node has none that lead on from there.
+// Since returns the events behind another node's Position, for its Learn; nil if this node has none that lead on from there.
 func (s *Store) Since(position []byte) ([]byte, error) {
 	if len(position) != positionBytes {
 		return nil, fmt.Errorf("a position in the metadata has %d bytes, not %d", len(position), positionBytes)
@@ -113,7 +113,7 @@ func (s *Store) Learn(events []byte) error {
 	return nil
 }
 
-// since gives the steps from a position on. The last has no changes: it says how far the mirror has come.
+// since returns the steps from a position on. The last has no changes: it says how far the mirror has come.
 func (m *mirror) since(revision int64, digest uint64) []step {
 	m.mu.Lock()
 	defer m.mu.Unlock()

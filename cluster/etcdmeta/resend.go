@@ -21,7 +21,7 @@ const termEvery = 200 * time.Millisecond
 
 var errAgain = errors.New("etcd has another leader, or the connection to it broke")
 
-// send gives the answer to a transaction, under whichever leader.
+// send returns the answer to a transaction, under whichever leader.
 func (s *Store) send(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
 	for {
 		response, err := s.sendFenced(ctx, guards, then, otherwise)

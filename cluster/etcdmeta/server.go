@@ -122,14 +122,14 @@ func (e *Embedded) hurry(ctx context.Context) {
 	}
 }
 
-// replayed tells whether raft knows that the whole log is applied. Until then it would read the log before it campaigns, and panic
+// replayed reports whether raft knows that the whole log is applied. Until then it would read the log before it campaigns, and panic
 // if the member has compacted it meanwhile. etcd shows the status of raft only as a variable, for the member that started last.
 func (e *Embedded) replayed() bool {
 	status, _ := expvar.Get("raft.status").(expvar.Func)().(raft.Status)
 	return status.ID == uint64(e.server.Server.MemberID()) && status.Applied >= status.GetCommit()
 }
 
-// decides tells whether nobody but this member has a vote.
+// decides reports whether nobody but this member has a vote.
 func (e *Embedded) decides() bool {
 	voters := slices.DeleteFunc(e.server.Server.Cluster().Members(), func(m *membership.Member) bool { return m.IsLearner })
 	return len(voters) == 1 && voters[0].ID == e.server.Server.MemberID()
@@ -195,7 +195,7 @@ func urls(list string) ([]url.URL, error) {
 	return all, nil
 }
 
-// Learner tells whether the member has no vote yet, and its number.
+// Learner reports whether the member has no vote yet, and its number.
 func (e *Embedded) Learner() (bool, uint64) {
 	return e.server.Server.IsLearner(), uint64(e.server.Server.MemberID())
 }
@@ -205,7 +205,7 @@ func (e *Embedded) Follows(ctx context.Context) error {
 	return e.server.Server.LinearizableReadNotify(ctx)
 }
 
-// Others gives the URLs at which the other members with a vote serve clients.
+// Others returns the URLs at which the other members with a vote serve clients.
 func (e *Embedded) Others() (list []string) {
 	for _, m := range e.server.Server.Cluster().Members() {
 		if !m.IsLearner && m.ID != e.server.Server.MemberID() {

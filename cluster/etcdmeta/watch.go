@@ -74,7 +74,7 @@ func (s *Store) watch(from int64) error {
 // errEmptied ends a watch before it tells of that: reading anew asks the witness whether it was a node, or somebody who has emptied etcd.
 var errEmptied = errors.New("all keys were deleted at once")
 
-// emptiedBy tells whether some events delete all pairs that there are.
+// emptiedBy reports whether some events delete all pairs that there are.
 func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -68,7 +68,7 @@ func (b *book) try(ctx context.Context, network, address string, left int) (net.
 	return b.dial(ctx, network, address)
 }
 
-// resolve gives the addresses of a host, or why there are none.
+// resolve returns the addresses of a host, or why there are none.
 func (b *book) resolve(ctx context.Context, host string) ([]string, error) {
 	e, over, late := b.look(ctx, host)
 	select {

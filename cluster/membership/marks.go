@@ -22,7 +22,7 @@ var ErrOldCopy = errors.New("the data directory is an old copy: this node has go
 // ErrTwice is returned for a node whose identity another process has taken.
 var ErrTwice = errors.New("another process has started with a copy of this node's data directory")
 
-// CheckCopy tells whether the data directory with an identity, whose newest number is given, has everything that its node has
+// CheckCopy reports whether the data directory with an identity, whose newest number is given, has everything that its node has
 // promised. The error is ErrOldCopy if not.
 func (v *View) CheckCopy(uuid string, number uint64) error {
 	id := v.Number(uuid)
@@ -32,7 +32,7 @@ func (v *View) CheckCopy(uuid string, number uint64) error {
 	return nil
 }
 
-// Held gives the groups that a node is to have, and those of them that nobody else has.
+// Held returns the groups that a node is to have, and those of them that nobody else has.
 func (v *View) Held(node uint64) (groups, alone []uint64) {
 	for id, g := range v.Groups {
 		if slices.Contains(g.Members, node) || g.From == node {
@@ -43,7 +43,7 @@ func (v *View) Held(node uint64) (groups, alone []uint64) {
 	return groups, v.Alone(node)
 }
 
-// Identify gives the node that has an identity; 0: none has.
+// Identify returns the node that has an identity; 0: none has.
 func (v *View) Identify(uuid string) uint64 {
 	for id, n := range v.Nodes {
 		if n.UUID == uuid {
@@ -75,7 +75,7 @@ func (r *Registry) Mark(ctx context.Context, n Node, number uint64) error {
 	return r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID)}, markOp(n.ID, number), meta.Op{Key: nameKey(n.ID), Value: []byte(n.UUID)})
 }
 
-// Witness gives a key that a node writes when it joins and with each mark, and that is never removed, and its revision. The key is ""
+// Witness returns a key that a node writes when it joins and with each mark, and that is never removed, and its revision. The key is ""
 // if the cluster has never had a node with that identity.
 func (v *View) Witness(uuid string) (key string, revision int64) {
 	key = v.named[uuid]

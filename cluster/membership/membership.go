@@ -279,7 +279,7 @@ func (r *Registry) View() *View {
 	return r.view
 }
 
-// next gives the cluster as of now, and what tells that it has changed.
+// next returns the cluster as of now, and what tells that it has changed.
 func (r *Registry) next() (v *View, changed chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -338,7 +338,7 @@ func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 	}
 }
 
-// namesake gives another node with the same name.
+// namesake returns another node with the same name.
 func (v *View) namesake(n Node) (Node, bool) {
 	for _, other := range v.Nodes {
 		if n.Name != "" && other.Name == n.Name && other.UUID != n.UUID {
@@ -348,7 +348,7 @@ func (v *View) namesake(n Node) (Node, bool) {
 	return Node{}, false
 }
 
-// Alone gives the groups, in order, that nobody but a node holds, or nobody else in full yet.
+// Alone returns the groups, in order, that nobody but a node holds, or nobody else in full yet.
 func (v *View) Alone(node uint64) (groups []uint64) {
 	for id, g := range v.Groups {
 		if g.From == node || slices.Equal(g.Members, []uint64{node}) {
@@ -361,7 +361,7 @@ func (v *View) Alone(node uint64) (groups []uint64) {
 
 func nameKey(id uint64) string { return numbered(namePrefix, id) }
 
-// numberFor gives the number of an identity, the next free one if it has none.
+// numberFor returns the number of an identity, the next free one if it has none.
 func (v *View) numberFor(uuid string) uint64 {
 	highest := uint64(0)
 	for key := range v.revisions {

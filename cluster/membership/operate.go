@@ -170,7 +170,7 @@ func (r *Registry) Await(ctx context.Context, is func(*View) bool) (*View, error
 	}
 }
 
-// Changed tells whether a group was written since another View.
+// Changed reports whether a group was written since another View.
 func (v *View) Changed(since *View, group uint64) bool {
 	key := numbered(groupPrefix, group)
 	return v.revisions[key] != since.revisions[key]
@@ -186,5 +186,5 @@ func (v *View) Living(nodes []uint64) (count int) {
 	return count
 }
 
-// Spared tells whether a node is to lead nothing.
+// Spared reports whether a node is to lead nothing.
 func (v *View) Spared(node uint64) bool { return v.Drained[node] || v.Leaving[node] }

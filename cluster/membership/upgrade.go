@@ -25,7 +25,7 @@ func formatOp(to format.Version) meta.Op {
 	return meta.Op{Key: formatKey, Value: strconv.AppendUint(nil, uint64(to), 10)}
 }
 
-// Behind gives the nodes, by name, whose programs do not know a format, whether they live or not.
+// Behind returns the nodes, by name, whose programs do not know a format, whether they live or not.
 func (v *View) Behind(to format.Version) (names []string) {
 	for _, n := range v.Nodes {
 		if max(n.Knows, format.V2) < to {

@@ -102,7 +102,7 @@ func (c *Controller) Step(ctx context.Context) {
 	}
 }
 
-// arrivals gives groups that one node alone had, and are complete where they were to go, as their leader on this node knows.
+// arrivals returns groups that one node alone had, and are complete where they were to go, as their leader on this node knows.
 // One that was on its way to a node which does not live stays where it is.
 func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64]membership.Group {
 	done := map[uint64]membership.Group{}
@@ -124,7 +124,7 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 	return done
 }
 
-// alike tells whether two lists have the same nodes.
+// alike reports whether two lists have the same nodes.
 func alike(a, b []uint64) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
@@ -150,7 +150,7 @@ func (c *Controller) decide(ctx context.Context, v *membership.View) error {
 	return c.Registry.Place(ctx, v, changed)
 }
 
-// settled tells whether the groups of this node are where they should be: one move is carried out before the next.
+// settled reports whether the groups of this node are where they should be: one move is carried out before the next.
 func (c *Controller) settled(v *membership.View) bool {
 	for _, s := range c.Host.Status() {
 		if g, ok := v.Groups[s.Group]; ok && (len(s.Learners) > 0 || !alike(g.Members, s.Voters)) {
@@ -180,7 +180,7 @@ func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 // restartTime is how long a member may be away and still be expected back.
 const restartTime = 10 * time.Minute
 
-// NeedsItsLeader tells whether a member is being sent the state of the group, or lacks entries that only the leader has: another leader would
+// NeedsItsLeader reports whether a member is being sent the state of the group, or lacks entries that only the leader has: another leader would
 // send it everything anew. For one that is away, only balance waits, and not what an operator has asked for.
 func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
 	prefer := v.Groups[s.Group].Prefer

@@ -14,7 +14,7 @@ var (
 	ErrLast   = errors.New("last_node")
 )
 
-// AddMember gives a group with a member on a node, which stays there beyond the group's size.
+// AddMember returns a group with a member on a node, which stays there beyond the group's size.
 func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 	g := v.Groups[id]
 	switch {
@@ -32,7 +32,7 @@ func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 	return g, nil
 }
 
-// DeleteMember gives a group without its member on a node, and that gets none there again. Other queues share the group, so it keeps
+// DeleteMember returns a group without its member on a node, and that gets none there again. Other queues share the group, so it keeps
 // as many members as a confirm takes at its size, and a majority that lives.
 func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Group, error) {
 	g := v.Groups[id]
@@ -56,7 +56,7 @@ func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Gro
 	return g, nil
 }
 
-// with gives nodes and one more; except gives them without one. Neither changes what it is given.
+// with returns nodes and one more; except gives them without one. Neither changes what it is given.
 func with(nodes []uint64, node uint64) []uint64 { return append(except(nodes, node), node) }
 
 func except(nodes []uint64, node uint64) []uint64 {

@@ -18,7 +18,7 @@ const (
 	perNode = 2
 )
 
-// Round gives the size of the groups for queues that are to lie on so many nodes: an even number counts as the next odd one,
+// Round returns the size of the groups for queues that are to lie on so many nodes: an even number counts as the next odd one,
 // because an even member votes, and saves nobody.
 func Round(size int) int { return min(max(size, 1)|1, MaxSize) }
 
@@ -39,7 +39,7 @@ type Wishes struct {
 	Targets map[uint64]int
 }
 
-// Assign gives the groups that are to change, and how. A member that belongs to the cluster stays, whether it lives or not:
+// Assign returns the groups that are to change, and how. A member that belongs to the cluster stays, whether it lives or not:
 // one that was forgotten is replaced, one that is vacated if another node can take its place, and one that is drained if nobody else has what it has.
 // Zones are spread over before nodes, and nodes evenly, by the groups of each size and by all.
 func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
@@ -61,7 +61,7 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	return a.changed
 }
 
-// Anew gives the nodes on which a group can begin anew of which nothing is left: as many of those that live as it is to have
+// Anew returns the nodes on which a group can begin anew of which nothing is left: as many of those that live as it is to have
 // members, an odd number.
 func Anew(v *membership.View, w Wishes, group uint64) []uint64 {
 	a := newAssignment(v, w)
@@ -180,7 +180,7 @@ func (a *assignment) mend(id uint64) {
 	a.put(id, size, a.vacate(&g, members, size, want), members[sized:]...)
 }
 
-// among gives those of some nodes that are members.
+// among returns those of some nodes that are members.
 func among(nodes, members []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node uint64) bool { return !slices.Contains(members, node) })
 }
@@ -205,7 +205,7 @@ func (a *assignment) vacate(g *membership.Group, members []uint64, size, want in
 	return append(others, next)
 }
 
-// abandons tells whether a node that is drained is the only one that has a group, and can still give it away.
+// abandons reports whether a node that is drained is the only one that has a group, and can still give it away.
 func (a *assignment) abandons(g *membership.Group, members []uint64) bool {
 	return len(members) == 1 && g.From == 0 && a.view.Drained[members[0]] && a.view.Alive[members[0]]
 }
@@ -251,7 +251,7 @@ func (a *assignment) fill(members, barred []uint64, size, count int) []uint64 {
 	return members
 }
 
-// best gives the node that is to be a group's next member, 0 if there is none.
+// best returns the node that is to be a group's next member, 0 if there is none.
 func (a *assignment) best(members, barred []uint64, size int) (best uint64) {
 	for _, id := range a.nodes {
 		if slices.Contains(members, id) || slices.Contains(barred, id) || !a.view.Alive[id] || a.view.Drained[id] {
@@ -264,7 +264,7 @@ func (a *assignment) best(members, barred []uint64, size int) (best uint64) {
 	return best
 }
 
-// before tells whether x is the better addition.
+// before reports whether x is the better addition.
 func (a *assignment) before(members []uint64, size int, x, y uint64) bool {
 	if a.view.Vacated[x] != a.view.Vacated[y] {
 		return a.view.Vacated[y]

@@ -61,7 +61,7 @@ func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
 	c.add(cacheKey{index: s.Index}, b)
 }
 
-// read gives a span if it is here.
+// read returns a span if it is here.
 func (c *cache) read(s oplog.Span) ([]byte, bool) {
 	if data, ok := c.readIn(0, s); ok {
 		return data, true
@@ -98,7 +98,7 @@ func (c *cache) forgetDead(needs func(index uint64) bool) {
 	}
 }
 
-// read gives a span of an entry, from the disk if need be.
+// read returns a span of an entry, from the disk if need be.
 func (a *applier) read(s oplog.Span) ([]byte, error) {
 	if data, ok := a.cache.read(s); ok {
 		return data, nil

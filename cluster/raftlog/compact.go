@@ -60,7 +60,7 @@ type compaction struct {
 	reported *atomic.Int64
 }
 
-// snapshotDue tells whether a snapshot is worth its writing: because there is much to be replayed, or to be freed.
+// snapshotDue reports whether a snapshot is worth its writing: because there is much to be replayed, or to be freed.
 func (a *applier) snapshotDue() bool {
 	if a.writing || a.packing || a.installing {
 		return false
@@ -263,7 +263,7 @@ func (a *applier) report() {
 	a.member.host.held.Add(a.segments.Bytes - a.reported.Swap(a.segments.Bytes))
 }
 
-// heldBy gives a group's part of held.
+// heldBy returns a group's part of held.
 func (h *Host) heldBy(group uint64) *atomic.Int64 {
 	part, _ := h.parts.LoadOrStore(group, new(atomic.Int64))
 	return part.(*atomic.Int64)

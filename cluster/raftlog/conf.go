@@ -49,7 +49,7 @@ func (a *applier) reconfigure(e *raftpb.Entry) {
 	a.changes = append(a.changes, confChange{a.index, cc})
 }
 
-// changed gives a configuration after a change.
+// changed returns a configuration after a change.
 func changed(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*raftpb.ConfState, error) {
 	c := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: index}
 	var err error
@@ -90,7 +90,7 @@ func (m *member) change(list []confChange) {
 	}
 }
 
-// removed tells whether the log is proof that the group does without this member. A later change in it may have added the member again. And a removal
+// removed reports whether the log is proof that the group does without this member. A later change in it may have added the member again. And a removal
 // that it has not heard from a leader may be known to nobody else: it has committed that itself, perhaps before a restart. In both cases it
 // has to ask (askIfMember).
 func (m *member) removed() bool {
@@ -212,7 +212,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	return 0, 0, false
 }
 
-// removableFirst gives a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
+// removableFirst returns a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
 // group would need that learner, which has just been sent everything and may be the next to fail.
 func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64, is bool) {
 	voters := m.log.conf.Voters
@@ -228,7 +228,7 @@ func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64,
 // progress is what the leader knows of the members.
 func (m *member) progress() map[uint64]tracker.Progress { return m.raft.Status().Progress }
 
-// canDoWithout tells whether a majority of the other voters was heard of late.
+// canDoWithout reports whether a majority of the other voters was heard of late.
 func (m *member) canDoWithout(node uint64, known map[uint64]tracker.Progress) bool {
 	active, others := 0, 0
 	for _, id := range m.log.conf.Voters {

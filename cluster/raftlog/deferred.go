@@ -27,7 +27,7 @@ func (d *deferred) add(m *member) {
 	}
 }
 
-// take gives the members that wait.
+// take returns the members that wait.
 func (d *deferred) take() []*member {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -47,7 +47,7 @@ func (d *deferred) setTimer() {
 	})
 }
 
-// overdue gives the members if the first of them has waited since the timer was set. Otherwise they get another period.
+// overdue returns the members if the first of them has waited since the timer was set. Otherwise they get another period.
 func (d *deferred) overdue() (members []*member) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

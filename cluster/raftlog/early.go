@@ -25,7 +25,7 @@ func (m *member) noteEarly(batches []oplog.Batch) {
 	}
 }
 
-// takeEarly tells whether all entries that raft wants written are early ones.
+// takeEarly reports whether all entries that raft wants written are early ones.
 func (m *member) takeEarly(message *raftpb.Message) bool {
 	proposed := m.early.proposed
 	m.early.proposed = 0

@@ -108,7 +108,7 @@ func (h *Host) keep(s *entries.Store, b *pebble.Batch) error {
 	return nil
 }
 
-// newestConf gives the members as of the newest entry, whether that is committed or not.
+// newestConf returns the members as of the newest entry, whether that is committed or not.
 func (l *raftLog) newestConf() (*raftpb.ConfState, error) {
 	conf := l.conf
 	var failed error
@@ -125,7 +125,7 @@ func (l *raftLog) newestConf() (*raftpb.ConfState, error) {
 	return conf, errors.Join(err, failed)
 }
 
-// toBeAlone gives the changes, one member at a time, that leave a node as the only one.
+// toBeAlone returns the changes, one member at a time, that leave a node as the only one.
 func toBeAlone(conf *raftpb.ConfState, node uint64) (list []*raftpb.ConfChange) {
 	if !slices.Contains(conf.Voters, node) {
 		list = append(list, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &node})

@@ -39,7 +39,7 @@ type Options struct {
 	Logger zerolog.Logger
 	// Network reaches the other members of groups; nil: every group has this node alone.
 	Network Network
-	// Serving tells whether this node takes sessions of other nodes. Default: always.
+	// Serving reports whether this node takes sessions of other nodes. Default: always.
 	Serving func() bool
 	// Workers is how many goroutines run the groups. Default 1.
 	Workers int
@@ -150,7 +150,7 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 	return m, nil
 }
 
-// Has tells whether the disk has a member of a group that knows the others: not one that was dropped, or that was never sent anything.
+// Has reports whether the disk has a member of a group that knows the others: not one that was dropped, or that was never sent anything.
 // What cannot be read counts.
 func (h *Host) Has(group uint64) bool {
 	s := entries.New(h.Store, group)

@@ -17,7 +17,7 @@ const msgNoMember = raftpb.MsgUnreachable
 // either, and refuses it in versions that do not know the question.
 const msgStillMember = raftpb.MsgSnapStatus
 
-// listens tells whether a message from another node is for raft. owner: worker
+// listens reports whether a message from another node is for raft. owner: worker
 func (m *member) listens(r *round, message *raftpb.Message) bool {
 	from := message.GetFrom()
 	if raft.IsLocalMsgTarget(from) {
@@ -82,7 +82,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	return true
 }
 
-// mayFill tells whether raft is to hear that a member has nothing, and so sends it a snapshot. Not while a change of members is not applied here:
+// mayFill reports whether raft is to hear that a member has nothing, and so sends it a snapshot. Not while a change of members is not applied here:
 // the member may have dropped its copy for that (see outdated). Nor if it is a learner that has dropped what it had acknowledged, before it knew
 // that it was added again: raft would never send it that again, so it is removed, and joins anew.
 func (m *member) mayFill(node uint64) bool {

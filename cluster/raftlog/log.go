@@ -134,15 +134,15 @@ func (l *raftLog) check() error {
 	return err
 }
 
-// blank tells whether nothing has come yet to a member that joins.
+// blank reports whether nothing has come yet to a member that joins.
 func (l *raftLog) blank() bool { return len(l.conf.Voters) == 0 }
 
-// decides tells whether node is the only voter.
+// decides reports whether node is the only voter.
 func (l *raftLog) decides(node uint64) bool {
 	return len(l.conf.Voters) == 1 && l.conf.Voters[0] == node
 }
 
-// alone tells whether node is the only member.
+// alone reports whether node is the only member.
 func (l *raftLog) alone(node uint64) bool { return l.decides(node) && len(l.conf.Learners) == 0 }
 
 // append adds entries, in place of those they contradict.
@@ -303,11 +303,11 @@ func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	return snapshot, nil
 }
 
-// outdated tells whether a member was removed since a snapshot was taken. Then it must not be sent: that member may have dropped its
+// outdated reports whether a member was removed since a snapshot was taken. Then it must not be sent: that member may have dropped its
 // copy, and would take up its old place without the entries that it has acknowledged in it. From any goroutine.
 func (l *raftLog) outdated(head *entries.Head) bool { return head.Index < l.removal.Load() }
 
-// describe gives a snapshot's head in raft's words.
+// describe returns a snapshot's head in raft's words.
 func describe(head *entries.Head) (*raftpb.Snapshot, *raftpb.ConfState, error) {
 	conf, err := parseConf(head.Conf)
 	if err != nil {

@@ -210,7 +210,7 @@ func (m *member) Damage() error {
 	return m.flaw
 }
 
-// unfit tells whether the member must not lead because of damage.
+// unfit reports whether the member must not lead because of damage.
 func (m *member) unfit() bool {
 	damage := m.Damage()
 	return damage != nil && !errors.Is(damage, oplog.ErrPartly)

@@ -80,7 +80,7 @@ func giveBack(batches []oplog.Batch) {
 	clear(batches)
 }
 
-// takeWaiting gives the batches for a round; more tells that some are left for the next.
+// takeWaiting returns the batches for a round; more tells that some are left for the next.
 func (m *member) takeWaiting() (taken []oplog.Batch, more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

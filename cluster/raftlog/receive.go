@@ -128,7 +128,7 @@ func (h *Host) endReceiving(group uint64) {
 	h.running.Done()
 }
 
-// proceed tells whether it is still worth the while to write what comes, and whether there is room for it.
+// proceed reports whether it is still worth the while to write what comes, and whether there is room for it.
 func (m *member) proceed() error {
 	select {
 	case <-m.host.closed:
@@ -154,7 +154,7 @@ func (m *member) await(said chan error) error {
 	return oplog.ErrClosed
 }
 
-// spaceFor gives where a state may be written. One that is not needed raft answers at once.
+// spaceFor returns where a state may be written. One that is not needed raft answers at once.
 func (m *member) spaceFor(message *raftpb.Message) (into *entries.Store, err error) {
 	said := make(chan error, 1)
 	m.worker.call(func() {

@@ -63,7 +63,7 @@ func (m *member) release(node uint64, closed bool) bool {
 	return false
 }
 
-// goesOnWithout tells whether the other voters that count are a majority of all: it takes one to remove a member that is closed. Where there are two,
+// goesOnWithout reports whether the other voters that count are a majority of all: it takes one to remove a member that is closed. Where there are two,
 // because another one is gone, the second has to stay until a third is there.
 func (m *member) goesOnWithout(node uint64, known map[uint64]tracker.Progress) bool {
 	active := 0
@@ -83,12 +83,12 @@ const excusedTicks = uint64(3 * time.Second / tickEvery)
 // such a one, which would hand over at once, and no leader would last until it may answer.
 const leavesTicks = uint64(5 * time.Second / tickEvery)
 
-// counts tells whether a member is active, and will be. owner: worker
+// counts reports whether a member is active, and will be. owner: worker
 func (m *member) counts(pr tracker.Progress, id uint64) bool {
 	return pr.RecentActive && m.excused[id] <= m.worker.ticks
 }
 
-// Term gives the newest term that this node knows of a group, open or not.
+// Term returns the newest term that this node knows of a group, open or not.
 func (h *Host) Term(group uint64) (uint64, error) {
 	hard, _, err := entries.New(h.Store, group).HardState()
 	if err != nil {

@@ -57,7 +57,7 @@ func (a *applier) markIfDue() {
 	}
 }
 
-// behind gives the oldest index with a mark behind which no more than so many bytes lie.
+// behind returns the oldest index with a mark behind which no more than so many bytes lie.
 func (a *applier) behind(bytes int64) uint64 {
 	if at := sort.Search(len(a.marks), func(i int) bool { return a.total-a.marks[i].total <= bytes }); at < len(a.marks) {
 		return a.marks[at].index
@@ -65,7 +65,7 @@ func (a *applier) behind(bytes int64) uint64 {
 	return a.index
 }
 
-// lacking gives up to where a snapshot at index lets go of the log: members that are a little behind get entries, not a
+// lacking returns up to where a snapshot at index lets go of the log: members that are a little behind get entries, not a
 // whole snapshot.
 func (m *member) lacking(index uint64, held hold) uint64 {
 	switch {
@@ -98,10 +98,10 @@ func reached(pr *tracker.Progress) uint64 {
 	return pr.Match
 }
 
-// keepsFor tells whether the log still reaches back to a member. If not, it needs a snapshot whatever is kept.
+// keepsFor reports whether the log still reaches back to a member. If not, it needs a snapshot whatever is kept.
 func (m *member) keepsFor(pr *tracker.Progress) bool { return reached(pr) >= m.log.compacted.index }
 
-// needsKept tells whether a member lacks what only the leader keeps. One that is not being sent entries soon does, once a snapshot has passed it.
+// needsKept reports whether a member lacks what only the leader keeps. One that is not being sent entries soon does, once a snapshot has passed it.
 func (m *member) needsKept(pr *tracker.Progress) bool {
 	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
 	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
@@ -111,7 +111,7 @@ func (m *member) needsKept(pr *tracker.Progress) bool {
 // before a round ends, not even heartbeats.
 const readMax = 2 << 20
 
-// asksForOld tells whether raft would answer a message with entries from the disk.
+// asksForOld reports whether raft would answer a message with entries from the disk.
 func (m *member) asksForOld(message *raftpb.Message) bool {
 	accepts := message.GetType() == raftpb.MsgAppResp && !message.GetReject()
 	return accepts && message.GetFrom() != m.host.Node && message.GetIndex()+1 < m.log.recentFirst()

@@ -39,7 +39,7 @@ func (m *member) lacksRoom() {
 	}
 }
 
-// hasRoomFor tells whether entries are taken. Those that a commit may wait for always are. owner: worker
+// hasRoomFor reports whether entries are taken. Those that a commit may wait for always are. owner: worker
 func (m *member) hasRoomFor(message *raftpb.Message) bool {
 	list := message.GetEntries()
 	if message.GetIndex()+uint64(len(list)) > message.GetCommit() {
@@ -65,7 +65,7 @@ func (m *member) hasRoomFor(message *raftpb.Message) bool {
 // intake is the bytes of entries that members which catch up have taken lately: the disk does not show them yet. owner: worker
 type intake struct{ until, bytes uint64 }
 
-// admit tells whether there is room for more, once in the store's log and once in its files. What is left out is sent again.
+// admit reports whether there is room for more, once in the store's log and once in its files. What is left out is sent again.
 func (i *intake) admit(now, size, spare uint64) bool {
 	if now >= i.until {
 		*i = intake{until: now + intakeTicks}

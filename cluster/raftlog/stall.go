@@ -54,7 +54,7 @@ type write struct {
 // lagAt is a lag, and when it was learned.
 type lagAt struct{ lag, at uint64 }
 
-// within gives the lag if it is no older than so many ticks, else 0.
+// within returns the lag if it is no older than so many ticks, else 0.
 func (l lagAt) within(ticks, now uint64) uint64 {
 	if now > l.at+ticks {
 		return 0
@@ -146,10 +146,10 @@ func (d *diskWatch) tick(passed uint64) {
 	d.slow = d.strikes == slowTicks || d.slow && d.strikes > 0
 }
 
-// unfit tells whether members with much quicker disks should lead.
+// unfit reports whether members with much quicker disks should lead.
 func (d *diskWatch) unfit() bool { return d.stalls() || d.slow }
 
-// slowPeer tells whether it is a bad time to give another node a lead. Where writes stall, a change takes many seconds, also if they do everywhere.
+// slowPeer reports whether it is a bad time to give another node a lead. Where writes stall, a change takes many seconds, also if they do everywhere.
 func (d *diskWatch) slowPeer(node uint64) bool {
 	return d.peers[node].worst >= stallTicks || muchSlower(d.peers[node].worst, d.report().worst)
 }

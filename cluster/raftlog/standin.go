@@ -68,7 +68,7 @@ func (m *member) noticeSuccessor(message *raftpb.Message) {
 	}
 }
 
-// ignoresStandIn tells whether a message stands in for a leader that is held up for much longer than a write takes here. That counts as silence,
+// ignoresStandIn reports whether a message stands in for a leader that is held up for much longer than a write takes here. That counts as silence,
 // so a majority with quicker disks elects another.
 func (m *member) ignoresStandIn(message *raftpb.Message) bool {
 	return message.GetType() == raftpb.MsgHeartbeat && message.GetReject() && muchSlower(message.GetLogTerm(), m.worker.disk.report().recent)

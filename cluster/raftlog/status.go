@@ -53,7 +53,7 @@ func (h *Host) Status() []Status {
 	return list
 }
 
-// Left tells whether a group has this node no more, by its log or by what others say. Of a closed one it tells how that was at its end.
+// Left reports whether a group has this node no more, by its log or by what others say. Of a closed one it tells how that was at its end.
 func (h *Host) Left(group uint64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,7 +102,7 @@ func (m *member) silent(node uint64) time.Duration {
 	return time.Duration(m.worker.ticks-heard) * tickEvery
 }
 
-// starting tells whether sessions would wait if a member of this worker led: the node does not serve yet, or the members still apply what
+// starting reports whether sessions would wait if a member of this worker led: the node does not serve yet, or the members still apply what
 // they had when it started.
 func (w *worker) starting() bool {
 	if w.started {

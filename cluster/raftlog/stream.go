@@ -105,7 +105,7 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 	})
 }
 
-// leads tells whether the member leads, and will for a while. From any goroutine.
+// leads reports whether the member leads, and will for a while. From any goroutine.
 func (m *member) leads() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

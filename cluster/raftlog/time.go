@@ -21,7 +21,7 @@ func (t *logTime) begin(last int64) {
 	t.skew.Store(max(last-t.clock(), 0))
 }
 
-// stamp gives the time of a new entry.
+// stamp returns the time of a new entry.
 func (t *logTime) stamp() int64 {
 	now := t.now()
 	if now < t.last {

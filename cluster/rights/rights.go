@@ -29,9 +29,9 @@ type Env struct {
 	Node uint64
 	// Now is a clock that never goes back, and runs while the machine is suspended.
 	Now func() time.Duration
-	// Nodes gives the other nodes of the cluster, alive or not, and Voters those that hold groups, this one too if it does.
+	// Nodes returns the other nodes of the cluster, alive or not, and Voters those that hold groups, this one too if it does.
 	Nodes, Voters func() []uint64
-	// Asks tells whether another node may have asked etcd for the right within Lasts, as far as this one has heard. Look calls do once
+	// Asks reports whether another node may have asked etcd for the right within Lasts, as far as this one has heard. Look calls do once
 	// it has heard of all that have said so up to a revision, if that happens.
 	Asks func(node uint64) bool
 	Look func(revision int64, do func())
@@ -138,7 +138,7 @@ func (r *Rights) Ask() {
 	}
 }
 
-// beginCheck tells whether etcd is to be asked about a revision that has not come. It may never: after a restore of etcd, a node that has not
+// beginCheck reports whether etcd is to be asked about a revision that has not come. It may never: after a restore of etcd, a node that has not
 // noticed it yet tells of revisions from before, and this one would say no to every picture.
 func (r *Rights) beginCheck() bool {
 	r.mu.Lock()
@@ -194,10 +194,10 @@ func (r *Rights) extend(asked time.Duration) {
 	}
 }
 
-// Holds tells whether the node may route by its picture, as it is from now on.
+// Holds reports whether the node may route by its picture, as it is from now on.
 func (r *Rights) Holds() bool { return int64(r.Now()) < r.until.Load() }
 
-// HoldsFor tells whether the node may route for a while yet.
+// HoldsFor reports whether the node may route for a while yet.
 func (r *Rights) HoldsFor(d time.Duration) bool { return int64(r.Now()+d) < r.until.Load() }
 
 // wake notes that the node was frozen, if it has not asked for long: others have not refused it meanwhile.
@@ -210,7 +210,7 @@ func (r *Rights) wake(now time.Duration) {
 	}
 }
 
-// Thawed tells whether the node was frozen for about as long as a right lasts, or longer, and has gone on within some time.
+// Thawed reports whether the node was frozen for about as long as a right lasts, or longer, and has gone on within some time.
 func (r *Rights) Thawed(within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -82,10 +82,10 @@ func (t *Transport) allPeers() []*peer {
 	return slices.Collect(maps.Values(t.peers))
 }
 
-// direct tells whether the peer is heard, and not through another.
+// direct reports whether the peer is heard, and not through another.
 func (p *peer) direct() bool { return p.lanes[Raft].isOpen() && p.bypass.Load() == nil }
 
-// Bypassed gives the peers that are reached through another node, and that node.
+// Bypassed returns the peers that are reached through another node, and that node.
 func (t *Transport) Bypassed() map[uint64]uint64 {
 	list := map[uint64]uint64{}
 	for _, p := range t.allPeers() {

@@ -83,7 +83,7 @@ func (l *laneOut) passMarks() {
 	}
 }
 
-// take gives the oldest of what waits, as soon as something does; nil when the lane is closed or was given up.
+// take returns the oldest of what waits, as soon as something does; nil when the lane is closed or was given up.
 func (l *laneOut) take() [][][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -149,7 +149,7 @@ type complaint struct {
 // complainEvery is how often the same is said.
 const complainEvery = time.Minute
 
-// news tells whether an error is worth a line. What it ends with is what it is about: before that are ports of the moment.
+// news reports whether an error is worth a line. What it ends with is what it is about: before that are ports of the moment.
 func (c *complaint) news(err error, now time.Time) bool {
 	text := status.Convert(err).Message()
 	why := strings.TrimRight(text[strings.LastIndex(text, ": ")+1:], `"`)

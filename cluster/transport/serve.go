@@ -103,7 +103,7 @@ func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) error
 	}
 }
 
-// receiveSome gives bytes that came on a lane, until they are freed.
+// receiveSome returns bytes that came on a lane, until they are freed.
 func receiveSome(lane Lane, stream grpc.ServerStream) (data []byte, free func(), err error) {
 	if lane != Raft {
 		err = stream.RecvMsg(&data)

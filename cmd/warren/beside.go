@@ -14,7 +14,7 @@ import (
 // RabbitMQ's nodes on one machine differ in name and port, and share a base directory. Here the first has that directory itself, and says so in
 // a file. One that differs from it in both gets a directory below. One that differs in either is the same node, renamed or moved.
 
-// claimOf gives that file, and what it says if this node is the first; "" if the node shares its directory with nobody.
+// claimOf returns that file, and what it says if this node is the first; "" if the node shares its directory with nobody.
 func claimOf(v *settings.Values) (file, claim string) {
 	if v.DirBeside() == "" || v.Boolean("ephemeral") {
 		return "", ""

@@ -171,7 +171,7 @@ func (c *clusterCall) init() error {
 	return nil
 }
 
-// create gives the node's authority, or makes that of a new cluster. A node that has a certificate would be cut off by another.
+// create returns the node's authority, or makes that of a new cluster. A node that has a certificate would be cut off by another.
 func (c *clusterCall) create() (*authority.Authority, error) {
 	if a, err := c.dir.Signer(); !errors.Is(err, authority.ErrNone) {
 		return a, err

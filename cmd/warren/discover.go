@@ -33,13 +33,13 @@ func loadSettings(from settings.Sources) (*settings.Values, error) {
 	return v, nil
 }
 
-// discovers tells whether the nodes find each other by peer discovery.
+// discovers reports whether the nodes find each other by peer discovery.
 func discovers(v *settings.Values) bool {
 	plan := discovery.Read(v)
 	return plan != nil && plan.Obstacle == nil
 }
 
-// inCluster tells whether the data directory is that of a node of a cluster.
+// inCluster reports whether the data directory is that of a node of a cluster.
 func inCluster(v *settings.Values) bool {
 	return clustered.Known(v.Text("data_dir")) || clusterDir(v).Belongs()
 }
@@ -76,7 +76,7 @@ type search struct {
 	logged time.Time
 }
 
-// openSearch gives nil if the node knows its cluster, or is to be alone.
+// openSearch returns nil if the node knows its cluster, or is to be alone.
 func (p *program) openSearch() (*search, error) {
 	v := p.values
 	plan := discovery.Read(v)

@@ -19,12 +19,12 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// clusterBySettings tells whether the settings say which cluster the node is of: it is in that one whenever it starts.
+// clusterBySettings reports whether the settings say which cluster the node is of: it is in that one whenever it starts.
 func clusterBySettings(v *settings.Values) bool {
 	return v.Text("etcd_members") != "" || v.Text("etcd_endpoints") != "" && !v.Boolean("etcd_embed")
 }
 
-// cookieOf gives the cookie of the settings, or of the file that they name; "" if there is none.
+// cookieOf returns the cookie of the settings, or of the file that they name; "" if there is none.
 func cookieOf(v *settings.Values) (authority.Cookie, error) {
 	text, file := v.Text("distributed_cookie"), v.Text("distributed_cookie_file")
 	if text != "" || file == "" {
@@ -62,7 +62,7 @@ func (s *server) found(cookie authority.Cookie) error {
 // begunFile marks the certificates of a first node whose cluster exists. Without it they are those of one that has yet to begin it.
 func begunFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "begun") }
 
-// begins tells whether the node would begin a cluster if its member of etcd had no data.
+// begins reports whether the node would begin a cluster if its member of etcd had no data.
 func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0 }
 
 // checkBegun refuses a first node of which only the certificates are left. The others would take its new etcd for their member.
@@ -152,7 +152,7 @@ func (p *program) takesNodes(name string) error {
 
 var errItself = errors.New("a node cannot join itself, or another of the same name")
 
-// joiningCookie gives the cookie of an order, else that of the settings.
+// joiningCookie returns the cookie of an order, else that of the settings.
 func (p *program) joiningCookie(o order) (authority.Cookie, error) {
 	if o.Cookie != "" {
 		return authority.Cookie(o.Cookie), nil
@@ -209,7 +209,7 @@ func (p *program) admission(ctx context.Context, cookie authority.Cookie, addres
 	}, nil
 }
 
-// locate gives the name of a node that is to be joined, "" if that is not known, where it listens, and whether that may be another machine.
+// locate returns the name of a node that is to be joined, "" if that is not known, where it listens, and whether that may be another machine.
 func (p *program) locate(node string) (name, address string, far bool, err error) {
 	near, err := nodes.OwnList().Find(node, "")
 	switch {
@@ -236,7 +236,7 @@ func reachedAt(v *settings.Values, listener string) string {
 	return cmp.Or(v.Text(listener+"_address"), v.Address(listener+"_listen"))
 }
 
-// clusteredWith tells whether a node of that name is in this one's cluster. One that is stopped may have been forgotten meanwhile.
+// clusteredWith reports whether a node of that name is in this one's cluster. One that is stopped may have been forgotten meanwhile.
 func (p *program) clusteredWith(ctx context.Context, name string) bool {
 	if p.running != nil {
 		return p.running.cluster != nil && slices.Contains(p.running.cluster.Last().Others, name)

@@ -53,7 +53,7 @@ func (s *server) override(ctx context.Context, wishes map[string]string) error {
 	})
 }
 
-// shareOfMemory gives so many times the memory there is, in bytes. 0 is one byte: a limit that is always reached, and not
+// shareOfMemory returns so many times the memory there is, in bytes. 0 is one byte: a limit that is always reached, and not
 // none.
 func shareOfMemory(v *settings.Values, key, ratio string) (uint64, error) {
 	r, err := strconv.ParseFloat(ratio, 64)

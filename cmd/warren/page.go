@@ -30,7 +30,7 @@ func (s *server) addPage(config *broker.Config) {
 	})
 }
 
-// issuersOf gives the origins that a page gets tokens from, by what it is told.
+// issuersOf returns the origins that a page gets tokens from, by what it is told.
 func issuersOf(login map[string]any) (origins []string) {
 	servers, _ := login["oauth_resource_servers"].(map[string]any)
 	for _, server := range servers {

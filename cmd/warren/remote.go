@@ -146,7 +146,7 @@ func (r *remote) end() error {
 	return r.Close()
 }
 
-// guardRemote gives those who come over the network no more than operators of other nodes have.
+// guardRemote returns those who come over the network no more than operators of other nodes have.
 func guardRemote(next http.Handler) http.Handler {
 	limited := atHome(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

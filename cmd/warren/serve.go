@@ -61,7 +61,7 @@ type server struct {
 	values *settings.Values
 }
 
-// settings gives the settings in force.
+// settings returns the settings in force.
 func (s *server) settings() *settings.Values {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,7 @@ func noteChosen(v *settings.Values) error {
 	return authority.WriteFile(chosenFile(v), []byte(ip))
 }
 
-// asMember gives the settings that a node has in a cluster, and what keeps it from being in one.
+// asMember returns the settings that a node has in a cluster, and what keeps it from being in one.
 func asMember(v *settings.Values) (*settings.Values, error) {
 	if v.Said("cluster_listen") {
 		return v, nil
@@ -71,7 +71,7 @@ func (p *program) listenAlone() (address string, err error) {
 	return chosen["cluster_address"], nil
 }
 
-// readyForCluster gives the settings by which this node can be in a cluster, having tried the addresses that are new in them. far: with nodes
+// readyForCluster returns the settings by which this node can be in a cluster, having tried the addresses that are new in them. far: with nodes
 // on other machines.
 func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 	v, err := asMember(p.values)
@@ -98,7 +98,7 @@ func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 
 var errNoEtcd = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
 
-// try tells whether this process could listen, and reach itself at an address.
+// try reports whether this process could listen, and reach itself at an address.
 func try(listen, address string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {

@@ -226,7 +226,7 @@ func (c *controlSocket) set(a *attached) {
 	c.broker = a
 }
 
-// enter gives the broker that has to serve a request, nil if it is stopped.
+// enter returns the broker that has to serve a request, nil if it is stopped.
 func (c *controlSocket) enter() *attached {
 	c.mu.Lock()
 	defer c.mu.Unlock()

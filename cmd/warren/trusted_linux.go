@@ -9,7 +9,7 @@ import (
 // knowsPeers says that trusted needs no help from the mode of the socket's file.
 const knowsPeers = true
 
-// trusted tells whether the other end of a unix socket is root or the user of this process.
+// trusted reports whether the other end of a unix socket is root or the user of this process.
 func trusted(conn net.Conn) bool {
 	unix, ok := conn.(*net.UnixConn)
 	if !ok {

@@ -37,7 +37,7 @@ func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 
 func (x *Extent) add(lower, upper []byte) { x.Bounds = append(x.Bounds, [2][]byte{lower, upper}) }
 
-// Groups gives the groups of which something is stored. With ErrDamaged they are those that can be found.
+// Groups returns the groups of which something is stored. With ErrDamaged they are those that can be found.
 func Groups(r pebble.Reader) (ids []uint64, damage error) {
 	from, to := keys.Groups()
 	scan := store.NewScan(r, from, to)

@@ -64,12 +64,12 @@ type Store struct {
 	store      *store.Store
 }
 
-// New gives the entries of a group, in its first generation.
+// New returns the entries of a group, in its first generation.
 func New(s *store.Store, group uint64) *Store {
 	return &Store{group: group, generation: keys.Generation{Group: group}, store: s}
 }
 
-// InGeneration gives the entries of the same group in another generation. That of the newest snapshot counts: Head.Generation.
+// InGeneration returns the entries of the same group in another generation. That of the newest snapshot counts: Head.Generation.
 func (s *Store) InGeneration(space uint64) *Store {
 	other := *s
 	other.generation.Number = space
@@ -133,7 +133,7 @@ func (s *Store) HardState() (h HardState, ok bool, err error) {
 	}, true, nil
 }
 
-// Last gives index and term of the newest entry; ok is false if there is none.
+// Last returns index and term of the newest entry; ok is false if there is none.
 func (s *Store) Last() (index, term uint64, ok bool, err error) { return s.lastIn(s.store.DB, 0) }
 
 // lastIn is Last of the entries from an index on, in what r shows.
@@ -159,7 +159,7 @@ func (s *Store) iterate(r pebble.Reader, from, to uint64, use func(*pebble.Itera
 	return errors.Join(use(it), it.Error(), it.Close())
 }
 
-// entryAt gives the entry that an iterator stands on, and what is stored of it. Both are borrowed until it moves.
+// entryAt returns the entry that an iterator stands on, and what is stored of it. Both are borrowed until it moves.
 func entryAt(it *pebble.Iterator) (e Entry, value []byte, err error) {
 	if value, err = it.ValueAndErr(); err != nil {
 		return e, nil, store.Explain(err)

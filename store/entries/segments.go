@@ -81,7 +81,7 @@ func (s *Segments) find(index uint64) *Segment {
 	return &s.list[n]
 }
 
-// Needs tells whether something may live of an entry.
+// Needs reports whether something may live of an entry.
 func (s *Segments) Needs(index uint64) bool {
 	g := s.find(index)
 	return g != nil && g.live > 0
@@ -93,7 +93,7 @@ func (s *Segments) Len() int { return len(s.list) }
 // Dead is how many bytes nobody needs.
 func (s *Segments) Dead() int64 { return max(s.Bytes-s.Live, 0) }
 
-// Snapshot gives a copy for a snapshot.
+// Snapshot returns a copy for a snapshot.
 func (s *Segments) Snapshot() []Segment { return slices.Clone(s.list) }
 
 // Free takes the segments out that hold nothing live and end at or before upTo, joined where they touch.
@@ -114,7 +114,7 @@ func (s *Segments) Free(upTo uint64) []Segment {
 	return dead
 }
 
-// Sparse gives segments that end at or before upTo and are worth packing, in order: those with the smallest live share, so
+// Sparse returns segments that end at or before upTo and are worth packing, in order: those with the smallest live share, so
 // many that no more than slack bytes would be dead afterwards. What is packed of them is told by Packed.
 func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	excess := s.Dead() - slack

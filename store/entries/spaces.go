@@ -66,7 +66,7 @@ func (s *Store) Era() (uint64, error) {
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// Current gives the entries in the space that counts: the one the newest snapshot names, or, where that cannot be read, the
+// Current returns the entries in the space that counts: the one the newest snapshot names, or, where that cannot be read, the
 // oldest that has something.
 func (s *Store) Current() *Store {
 	if head, _, err := s.SnapshotHead(); err == nil {

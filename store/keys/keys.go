@@ -108,7 +108,7 @@ func (s Generation) SnapshotPart(index uint64, part uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(s.prefix(nil, snapshotParts), index), part)
 }
 
-// Snapshot gives the bounds of all parts of a snapshot.
+// Snapshot returns the bounds of all parts of a snapshot.
 func (s Generation) Snapshot(index uint64) (from, to []byte) {
 	return binary.BigEndian.AppendUint64(s.prefix(nil, snapshotParts), index),
 		binary.BigEndian.AppendUint64(s.prefix(nil, snapshotParts), index+1)
@@ -119,7 +119,7 @@ func (s Generation) Entry(dst []byte, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(s.prefix(dst, entry), index)
 }
 
-// Entries gives the bounds of the entries from <= index < to.
+// Entries returns the bounds of the entries from <= index < to.
 func (s Generation) Entries(from, to uint64) (lower, upper []byte) {
 	return s.Entry(nil, from), s.Entry(nil, to)
 }
@@ -140,7 +140,7 @@ func Spaces(id, from uint64) []byte {
 // SpacesEnd is behind all spaces of a group.
 func SpacesEnd(id uint64) []byte { return group(nil, id, space+1) }
 
-// SpaceNumber gives the space, other than the first, that a key lies in.
+// SpaceNumber returns the space, other than the first, that a key lies in.
 func SpaceNumber(key []byte) (number uint64, err error) {
 	if len(key) < groupSize+spaceSize || key[0] != groupPrefix || key[groupSize-1] != space {
 		return 0, ErrKey
@@ -162,7 +162,7 @@ func EntryIndex(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(key[at+1:]), nil
 }
 
-// NextGroup gives the group that a key belongs to, and where to look for the next; ok is false if it belongs to none.
+// NextGroup returns the group that a key belongs to, and where to look for the next; ok is false if it belongs to none.
 func NextGroup(key []byte) (id uint64, next []byte, ok bool) {
 	if len(key) < groupSize || key[0] != groupPrefix {
 		return 0, nil, false
@@ -174,8 +174,8 @@ func NextGroup(key []byte) (id uint64, next []byte, ok bool) {
 	return id, binary.BigEndian.AppendUint64([]byte{groupPrefix}, id+1), true
 }
 
-// Groups gives the bounds of everything of all groups.
+// Groups returns the bounds of everything of all groups.
 func Groups() (from, to []byte) { return []byte{groupPrefix}, []byte{groupPrefix + 1} }
 
-// Group gives the bounds of everything of a group.
+// Group returns the bounds of everything of a group.
 func Group(id uint64) (from, to []byte) { return group(nil, id, 0), group(nil, id, 0xff) }

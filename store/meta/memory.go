@@ -29,7 +29,7 @@ func NewMemory(pairs []KV, revision int64) *Memory {
 	return m
 }
 
-// Load gives all pairs and follows from there.
+// Load returns all pairs and follows from there.
 func (m *Memory) Load(_ context.Context, watch func(Event)) ([]KV, int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,7 +108,7 @@ func (m *Memory) holds(g Guard) bool {
 	return m.pairs[g.Key].Revision == g.Revision
 }
 
-// both gives what has to be called twice before done is, with the error of either.
+// both returns what has to be called twice before done is, with the error of either.
 func both(done func(error)) func(error) {
 	var mu sync.Mutex
 	var failed error

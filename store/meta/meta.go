@@ -65,7 +65,7 @@ type Event struct {
 
 // Store keeps metadata. It is safe for concurrent use.
 type Store interface {
-	// Load gives all pairs, ordered by key, and the revision they are of; from then on watch is called for every later
+	// Load returns all pairs, ordered by key, and the revision they are of; from then on watch is called for every later
 	// event, in order, one call at a time. watch must not call the store.
 	Load(ctx context.Context, watch func(Event)) (pairs []KV, revision int64, err error)
 	// Commit applies t. When it returns, this node's watch has seen the event; durable is called, perhaps later and from

@@ -29,7 +29,7 @@ func Packed(data []byte, stretches []Stretch) Bytes { return Bytes{data, stretch
 // Size is how many bytes are held.
 func (b *Bytes) Size() int { return len(b.data) + stretchSize*len(b.stretches) }
 
-// Read gives the bytes of a span, borrowed for ever. What was not live when the entry was packed is gone.
+// Read returns the bytes of a span, borrowed for ever. What was not live when the entry was packed is gone.
 func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
 	from, end := uint64(offset), uint64(len(b.data))
 	if b.stretches != nil {
@@ -51,7 +51,7 @@ func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
 	return b.data[from : from+uint64(length) : from+uint64(length)], nil
 }
 
-// Excerpt gives a copy of what there is of a span, readable at the same addresses.
+// Excerpt returns a copy of what there is of a span, readable at the same addresses.
 func (b *Bytes) Excerpt(offset, length uint32) Bytes {
 	stretches := b.stretches
 	if stretches == nil {
@@ -72,7 +72,7 @@ func (b *Bytes) Excerpt(offset, length uint32) Bytes {
 	return part
 }
 
-// Stretches gives the stretches of a packed entry.
+// Stretches returns the stretches of a packed entry.
 func (b *Bytes) Stretches() (list [][]byte) {
 	for i, s := range b.stretches {
 		end := len(b.data)

@@ -31,7 +31,7 @@ type Direct struct {
 
 // DirectHost opens Direct logs.
 type DirectHost struct {
-	// Clock gives milliseconds since the epoch.
+	// Clock returns milliseconds since the epoch.
 	Clock func() int64
 }
 
@@ -86,10 +86,10 @@ func (d *Direct) Do(f func()) error {
 	return nil
 }
 
-// Read gives the bytes of a live span. Only from the machine's goroutine.
+// Read returns the bytes of a live span. Only from the machine's goroutine.
 func (d *Direct) Read(s Span) ([]byte, error) { return d.kept.read(s) }
 
-// Near gives the bytes of a live span: all are in memory. Only from the machine's goroutine.
+// Near returns the bytes of a live span: all are in memory. Only from the machine's goroutine.
 func (d *Direct) Near(s Span) ([]byte, bool) {
 	data, err := d.kept.read(s)
 	return data, err == nil

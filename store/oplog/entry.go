@@ -50,7 +50,7 @@ func AppendEntry(dst []byte, timeMs int64, batches []Batch) []byte {
 	return dst
 }
 
-// EntryTime gives the log time of an encoded entry, in milliseconds; ok is false for bytes that are none.
+// EntryTime returns the log time of an encoded entry, in milliseconds; ok is false for bytes that are none.
 func EntryTime(data []byte) (ms int64, ok bool) {
 	if len(data) < entryHeadSize || data[0] != entryVersion {
 		return 0, false
@@ -58,7 +58,7 @@ func EntryTime(data []byte) (ms int64, ok bool) {
 	return int64(binary.LittleEndian.Uint64(data[1:])), true
 }
 
-// TimeOf gives the log time of an encoded entry of which only some may be left; 0 if its head is not.
+// TimeOf returns the log time of an encoded entry of which only some may be left; 0 if its head is not.
 func TimeOf(read func(offset, length uint32) ([]byte, error)) int64 {
 	head, err := read(0, entryHeadSize)
 	if err != nil {

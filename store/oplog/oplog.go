@@ -91,12 +91,12 @@ type Log interface {
 	// Propose gives a batch away. A nil error means "on its way"; that it took effect is learned from Apply. Where there are other
 	// members, it takes nothing before Lead has told the machine that it leads, so that the machine can be the first to propose.
 	Propose(b Batch) error
-	// Read gives the bytes of a live span, or of several that touch. What dies while entries are applied can be read until
+	// Read returns the bytes of a live span, or of several that touch. What dies while entries are applied can be read until
 	// that Apply returns. The bytes are borrowed for ever: nobody writes to them. Only from the machine's goroutine.
 	Read(s Span) ([]byte, error)
 	// Near is Read for what is in memory; ok tells whether it was. Only from the machine's goroutine.
 	Near(s Span) (data []byte, ok bool)
-	// Reader gives a way to what is on the disk, for another goroutine. Nil: all is in memory. Only from the machine's goroutine.
+	// Reader returns a way to what is on the disk, for another goroutine. Nil: all is in memory. Only from the machine's goroutine.
 	Reader() Reader
 	// Now is the log's time, in milliseconds since the epoch: about what the next entry's will be.
 	Now() int64

@@ -65,7 +65,7 @@ func (r *retained) add(data []byte) uint64 {
 	return index
 }
 
-// find gives an entry that is not dropped, and its segment.
+// find returns an entry that is not dropped, and its segment.
 func (r *retained) find(index uint64) (*segment, *kept) {
 	s := r.recent
 	if number := index / segmentEntries; s == nil || s.number != number {
@@ -97,7 +97,7 @@ func (s *segment) at(place uint8) *kept {
 // size is the memory of a segment beside its entries' bytes.
 func (s *segment) size() int64 { return keptSize * int64(cap(s.kept)) }
 
-// gone tells whether nothing is held of an entry.
+// gone reports whether nothing is held of an entry.
 func (k *kept) gone() bool { return k.data == nil }
 
 func (k *kept) size() int64 { return int64(k.Size()) }

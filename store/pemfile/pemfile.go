@@ -18,7 +18,7 @@ import (
 
 const begin, byteOrderMark = "-----BEGIN", "\uFEFF"
 
-// Read gives the text of a file, as Clean does.
+// Read returns the text of a file, as Clean does.
 func Read(file string) ([]byte, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -59,7 +59,7 @@ func Unmarked(file string) error {
 	return err
 }
 
-// whole tells whether a text that begins a block has all of it. Nil begins none.
+// whole reports whether a text that begins a block has all of it. Nil begins none.
 func whole(text []byte) bool {
 	block, _ := pem.Decode(text)
 	return text == nil || block != nil

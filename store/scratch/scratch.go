@@ -25,10 +25,10 @@ var (
 
 func capacity(class int) int { return (least + least/slack) << class }
 
-// classOf gives the smallest class that holds size bytes; classes or more if none does.
+// classOf returns the smallest class that holds size bytes; classes or more if none does.
 func classOf(size int) int { return bits.Len(uint(max(size-1, 0) / capacity(0))) }
 
-// Get gives an empty slice with room for size bytes at least. What lies beyond its length is somebody else's old bytes.
+// Get returns an empty slice with room for size bytes at least. What lies beyond its length is somebody else's old bytes.
 func Get(size int) []byte {
 	class := classOf(size)
 	if class >= classes {
@@ -58,7 +58,7 @@ func Put(memory []byte) {
 	pools[class].Put(box)
 }
 
-// Grow gives data with room for n bytes more. If it has to move them, it takes the old memory back.
+// Grow returns data with room for n bytes more. If it has to move them, it takes the old memory back.
 func Grow(data []byte, n int) []byte {
 	if n <= cap(data)-len(data) {
 		return data

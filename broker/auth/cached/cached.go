@@ -78,7 +78,7 @@ func (b *Backend) Login(ctx context.Context, c *auth.Credentials) (*auth.Account
 	})
 }
 
-// wrap gives an account whose answers are remembered.
+// wrap returns an account whose answers are remembered.
 func (b *Backend) wrap(q question, account *auth.Account) *auth.Account {
 	if account.AtOnce {
 		return account

@@ -275,7 +275,7 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 	return false, nil
 }
 
-// search gives the entries that a filter fits; none if there is nothing below the base.
+// search returns the entries that a filter fits; none if there is nothing below the base.
 func (e *evaluation) search(base string, scope int, filter string, attributes ...string) ([]*ldap.Entry, error) {
 	found, err := e.conn.Search(ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {

@@ -112,7 +112,7 @@ func (p parameters) encode() string {
 	return strings.Join(words, "&")
 }
 
-// ask gives the tags behind allow. No error shows what was asked: that may be a password.
+// ask returns the tags behind allow. No error shows what was asked: that may be a password.
 func (s *Service) ask(ctx context.Context, path string, form parameters) (tags []string, err error) {
 	method, address, body := http.MethodGet, path+"?"+form.encode(), io.Reader(nil)
 	if s.Post {

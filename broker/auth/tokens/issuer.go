@@ -108,7 +108,7 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	return i, nil
 }
 
-// HasKeys tells whether there are keys that nobody has to be asked for.
+// HasKeys reports whether there are keys that nobody has to be asked for.
 func (i *Issuer) HasKeys() bool { return i.files > 0 }
 
 func readKey(file, id string) (key jwkset.JWK, err error) {
@@ -133,7 +133,7 @@ func readKey(file, id string) (key jwkset.JWK, err error) {
 	return jwkset.NewJWKFromKey(raw, jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: id}, Marshal: jwkset.JWKMarshalOptions{Private: true}})
 }
 
-// verify gives the claims of a token whose signature is right. Whether it still holds is not looked at.
+// verify returns the claims of a token whose signature is right. Whether it still holds is not looked at.
 func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error) {
 	claims, err := i.parse(ctx, token, i.given)
 	if err == nil || i.Keys == "" && i.URL == "" {
@@ -203,7 +203,7 @@ func (i *Issuer) renew(ctx context.Context, have *keys) *keys {
 	return fresh
 }
 
-// fetch gives keys that are newer than since. However many ask for keys that are not known, the issuer is asked once a second.
+// fetch returns keys that are newer than since. However many ask for keys that are not known, the issuer is asked once a second.
 func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	select {
 	case i.turn <- struct{}{}:
@@ -284,7 +284,7 @@ func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	return i.found, nil
 }
 
-// introspect gives what an opaque token stands for (RFC 7662).
+// introspect returns what an opaque token stands for (RFC 7662).
 func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, error) {
 	at := i.Introspection
 	if at == "" {

@@ -71,7 +71,7 @@ func (s *Server) grants(claims jwt.MapClaims) (*grants, error) {
 	return g, nil
 }
 
-// scopesAt gives the scopes that a path leads to, through objects and lists of them.
+// scopesAt returns the scopes that a path leads to, through objects and lists of them.
 func (s *Server) scopesAt(value any, path []string) (scopes []string) {
 	if len(path) > 0 {
 		switch v := value.(type) {
@@ -119,7 +119,7 @@ func (s *Server) detailed(value any) (scopes []string) {
 	return scopes
 }
 
-// listOf gives a text, or the texts of a list, as they are.
+// listOf returns a text, or the texts of a list, as they are.
 func listOf(value any) []string {
 	if text, isText := value.(string); isText {
 		return []string{text}
@@ -143,7 +143,7 @@ func (s *Server) locate(location string) (where string, ours bool) {
 	return cmp.Or(parts["vhost"], "*") + "/" + cmp.Or(queue, exchange, "*") + "/" + cmp.Or(parts["routing-key"], "*"), true
 }
 
-// allow tells whether a scope covers what somebody wants to do.
+// allow reports whether a scope covers what somebody wants to do.
 func (g *grants) allow(q auth.Question) bool {
 	return slices.ContainsFunc(g.scopes, func(s scope) bool {
 		switch {

@@ -52,7 +52,7 @@ func (t *Tokens) Login(ctx context.Context, c *auth.Credentials) (*auth.Account,
 	return t.account(ctx, c.Password)
 }
 
-// account gives whom a token stands for.
+// account returns whom a token stands for.
 func (t *Tokens) account(ctx context.Context, token auth.Secret) (*auth.Account, error) {
 	claims := jwt.MapClaims{}
 	_, _, err := jwt.NewParser().ParseUnverified(string(token), claims)
@@ -121,7 +121,7 @@ func (t *Tokens) serverOf(claims jwt.MapClaims) (*Server, error) {
 // timeMax is the last second that a token may name: the end of the year 9999.
 const timeMax = 253402300799
 
-// expiry gives when a token expires, and refuses one that has, or does not hold yet. Clocks may differ by a minute for the latter.
+// expiry returns when a token expires, and refuses one that has, or does not hold yet. Clocks may differ by a minute for the latter.
 func (s *Server) expiry(claims jwt.MapClaims) (time.Time, error) {
 	seconds, given, err := numberOf(claims, "exp")
 	switch {
@@ -148,7 +148,7 @@ func (s *Server) expiry(claims jwt.MapClaims) (time.Time, error) {
 	return end, nil
 }
 
-// numberOf gives a time, which may have a fraction.
+// numberOf returns a time, which may have a fraction.
 func numberOf(claims jwt.MapClaims, name string) (seconds int64, given bool, err error) {
 	value, given := claims[name]
 	if !given {
@@ -161,7 +161,7 @@ func numberOf(claims jwt.MapClaims, name string) (seconds int64, given bool, err
 	return int64(f), true, nil
 }
 
-// userOf gives the user's name.
+// userOf returns the user's name.
 func (s *Server) userOf(claims jwt.MapClaims) string {
 	for _, name := range append(slices.Clone(s.NameClaims), "sub", "client_id") {
 		if text, isText := claims[name].(string); isText && text != "" {
@@ -195,7 +195,7 @@ func (t *Tokens) introspect(ctx context.Context, token string) (*Server, jwt.Map
 	return nil, nil, refusal
 }
 
-// textsOf gives the words of a text, or the texts of a list.
+// textsOf returns the words of a text, or the texts of a list.
 func textsOf(value any) (texts []string) {
 	switch v := value.(type) {
 	case string:

@@ -115,7 +115,7 @@ func (q *Request) authoriseTag(n Need) *Failure {
 // ErrObject is for who may do such things, but not with this one.
 var ErrObject = Unauthorised("User not authorised to access object")
 
-// vhost gives a vhost that the user may see, as the need says.
+// vhost returns a vhost that the user may see, as the need says.
 func (q *Request) vhost(name string, n Need) (*topology.VHost, *Failure) {
 	v := q.Catalog.VHost(name)
 	switch {
@@ -127,21 +127,21 @@ func (q *Request) vhost(name string, n Need) (*topology.VHost, *Failure) {
 	return v, nil
 }
 
-// sees tells whether the user may see a vhost: an administrator all of them, others those that they may use. Who monitors sees the
+// sees reports whether the user may see a vhost: an administrator all of them, others those that they may use. Who monitors sees the
 // rest only where the need says so: that there are vhosts, and what they cost, and not what is in them.
 func (q *Request) sees(vhost string, n Need) bool {
 	return q.Administrates() || n == VHostMonitor && q.Monitors() || q.Principal.MayEnter(q.Catalog, vhost)
 }
 
-// Administrates tells whether the user is an administrator.
+// Administrates reports whether the user is an administrator.
 func (q *Request) Administrates() bool { return q.Principal.HasTag(q.Catalog, TagAdministrator) }
 
-// Monitors tells whether the user sees what others have, too.
+// Monitors reports whether the user sees what others have, too.
 func (q *Request) Monitors() bool {
 	return q.Principal.HasTag(q.Catalog, TagAdministrator, TagMonitoring)
 }
 
-// VHosts gives the vhosts that the request is about and its user may see, as the need says: that of the path or of the header
+// VHosts returns the vhosts that the request is about and its user may see, as the need says: that of the path or of the header
 // x-vhost, or all.
 func (q *Request) VHosts(n Need) ([]*topology.VHost, error) {
 	name, one := q.Values["vhost"]
@@ -158,7 +158,7 @@ func (q *Request) VHosts(n Need) ([]*topology.VHost, error) {
 	return []*topology.VHost{v}, nil
 }
 
-// Visible gives the vhosts that the user may see, by name.
+// Visible returns the vhosts that the user may see, by name.
 func (q *Request) Visible(n Need) (list []*topology.VHost) {
 	for v := range q.Catalog.VHosts {
 		if q.sees(v.Name, n) {

@@ -69,7 +69,7 @@ func Removed(existed bool, err error) (*Answer, error) {
 	return Done(err)
 }
 
-// Found gives what was looked for, or ErrNotFound if it is nil.
+// Found returns what was looked for, or ErrNotFound if it is nil.
 func Found[T any](one *T) (*T, error) {
 	if one == nil {
 		return nil, ErrNotFound
@@ -316,7 +316,7 @@ func (t Table) text() []byte {
 	return b.Bytes()
 }
 
-// Inert gives a text that a spreadsheet does not compute: whoever may declare a queue chooses its name, and somebody else opens the
+// Inert returns a text that a spreadsheet does not compute: whoever may declare a queue chooses its name, and somebody else opens the
 // list of them. An apostrophe stands before what would be a formula.
 func Inert(field string) string {
 	if field == "" || strings.IndexByte("=+-@\t\r", field[0]) < 0 {

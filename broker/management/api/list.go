@@ -36,12 +36,12 @@ func NewList[T any](all []T, name func(T) string, show func(part []T) []Object) 
 	return &List{Names: Each(all, name), Show: func(indexes []int) []Object { return show(Pick(all, indexes)) }}
 }
 
-// Pick gives those that stand at some places.
+// Pick returns those that stand at some places.
 func Pick[T any](all []T, indexes []int) []T {
 	return Each(indexes, func(at int) T { return all[at] })
 }
 
-// Each gives what f makes of every element of a list. It is never nil, which JSON would show as null.
+// Each returns what f makes of every element of a list. It is never nil, which JSON would show as null.
 func Each[T, U any](all []T, f func(T) U) []U {
 	out := make([]U, len(all))
 	for i, one := range all {
@@ -143,7 +143,7 @@ func (v *view) lets(name string) bool {
 	return true
 }
 
-// choose gives which objects are let through.
+// choose returns which objects are let through.
 func (l *List) choose(v *view) ([]int, error) {
 	indexes := make([]int, 0, len(l.Names))
 	for i, name := range l.Names {
@@ -157,7 +157,7 @@ func (l *List) choose(v *view) ([]int, error) {
 	return indexes, nil
 }
 
-// arrange gives those objects that stand from one place up to another, once all are in the order that is wanted.
+// arrange returns those objects that stand from one place up to another, once all are in the order that is wanted.
 func (l *List) arrange(indexes []int, v *view, from, to int) []int {
 	if v.reverse {
 		from, to = len(indexes)-to, len(indexes)-from
@@ -175,7 +175,7 @@ func (l *List) arrange(indexes []int, v *view, from, to int) []int {
 // wholeFields are not trimmed, as in RabbitMQ. They are no Whole, for lists are sorted by what is in them, and other nodes send them.
 var wholeFields = []string{"arguments", "client_properties", "metadata"}
 
-// trim gives of an object what is wanted. An object of which nothing is left is an empty list, as RabbitMQ has it.
+// trim returns of an object what is wanted. An object of which nothing is left is an empty list, as RabbitMQ has it.
 func trim(o Object, columns [][]string) any {
 	if columns == nil {
 		return o
@@ -201,7 +201,7 @@ func trim(o Object, columns [][]string) any {
 	return out
 }
 
-// trimField gives of a value what is wanted; lists are trimmed element by element.
+// trimField returns of a value what is wanted; lists are trimmed element by element.
 func trimField(value any, paths [][]string) any {
 	if slices.ContainsFunc(paths, func(path []string) bool { return len(path) == 0 }) {
 		return value

@@ -48,7 +48,7 @@ func (l *List) order(indexes []int, field []string, from, to int) {
 	copy(indexes, places)
 }
 
-// column gives a field of each, by a short way if there is one. Names are known.
+// column returns a field of each, by a short way if there is one. Names are known.
 func (l *List) column(indexes []int, field []string) Column {
 	if len(field) == 1 && field[0] == "name" {
 		return ColumnOf(indexes, func(at int) any { return l.Names[at] })
@@ -90,7 +90,7 @@ func split(list []int, first int, compare func(a, b int) int) {
 	}
 }
 
-// Dig gives a field of a field.
+// Dig returns a field of a field.
 func Dig(value any, field []string) any {
 	for _, name := range field {
 		inner, ok := value.(Object)
@@ -133,7 +133,7 @@ func (k *SortKey) compare(with *SortKey) int {
 	return cmp.Or(cmp.Compare(k.kind, with.kind), cmp.Compare(k.number, with.number), strings.Compare(k.text, with.text))
 }
 
-// Number gives a number of any kind. What is missing is 0.
+// Number returns a number of any kind. What is missing is 0.
 func Number(value any) (float64, bool) {
 	if text, isJSON := value.(json.Number); isJSON {
 		f, err := text.Float64()

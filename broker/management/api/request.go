@@ -90,7 +90,7 @@ func Decode(data []byte) (value any, err error) {
 	return value, nil
 }
 
-// hasHalfPair tells whether well-formed JSON escapes half of a surrogate pair without the other, of which the decoder makes U+FFFD.
+// hasHalfPair reports whether well-formed JSON escapes half of a surrogate pair without the other, of which the decoder makes U+FFFD.
 func hasHalfPair(data []byte) bool {
 	for at := bytes.IndexByte(data, '\\'); at >= 0; at = bytes.IndexByte(data, '\\') {
 		first, rest := escaped(data[at:])
@@ -105,7 +105,7 @@ func hasHalfPair(data []byte) bool {
 	return false
 }
 
-// escaped gives the number of an escape \uXXXX that a text begins with, and what follows. Anything else is 0, and two octets long.
+// escaped returns the number of an escape \uXXXX that a text begins with, and what follows. Anything else is 0, and two octets long.
 func escaped(data []byte) (code rune, rest []byte) {
 	digits, is := bytes.CutPrefix(data, []byte(`\u`))
 	if !is {
@@ -192,7 +192,7 @@ func Escaped(query string) string {
 	})
 }
 
-// Asked tells whether a question in the query is answered with true.
+// Asked reports whether a question in the query is answered with true.
 func (q *Request) Asked(name string) bool { return q.HTTP.URL.Query().Get(name) == "true" }
 
 // Integer reads a JSON number without a fraction.

@@ -114,7 +114,7 @@ func NewRouter(routes []Route) *Router {
 	return t
 }
 
-// Find gives the place of an escaped path, with what its variables stand for; nil if there is none.
+// Find returns the place of an escaped path, with what its variables stand for; nil if there is none.
 func (t *Router) Find(escaped string) (*Place, map[string]string) {
 	segments := strings.Split(strings.TrimSuffix(escaped, "/"), "/")[1:]
 	names := make([]string, len(segments))
@@ -161,7 +161,7 @@ func (p *Place) Allowed() string {
 	return strings.Join(list, ", ")
 }
 
-// Route gives what a method does here, nil if it is not allowed. HEAD is a GET without the body.
+// Route returns what a method does here, nil if it is not allowed. HEAD is a GET without the body.
 func (p *Place) Route(method string) *Route {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -169,7 +169,7 @@ func (p *Place) Route(method string) *Route {
 	return p.methods[method]
 }
 
-// Describe gives what OpenAPI says of the paths: it is made of the routes, so it cannot say anything else than they do.
+// Describe returns what OpenAPI says of the paths: it is made of the routes, so it cannot say anything else than they do.
 func (t *Router) Describe(prefix string) Object {
 	paths := Object{}
 	for i := range t.Routes {

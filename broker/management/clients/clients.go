@@ -75,7 +75,7 @@ type closeAsked struct {
 	Reason string        `json:"reason"`
 }
 
-// matching gives the connections of this node that are asked for.
+// matching returns the connections of this node that are asked for.
 func (s *API) matching(asked *sessionsAsked) (list []*session.Session) {
 	s.Registry.Each(func(c *session.Session) {
 		i := c.Info()
@@ -87,7 +87,7 @@ func (s *API) matching(asked *sessionsAsked) (list []*session.Session) {
 	return list
 }
 
-// placesHere gives the connections of this node, or their channels.
+// placesHere returns the connections of this node, or their channels.
 func (s *API) placesHere(_ context.Context, asked sessionsAsked) ([]objectRef, error) {
 	list := []objectRef{}
 	for _, c := range s.matching(&asked) {
@@ -151,7 +151,7 @@ func (q *request) conditions() sessionsAsked {
 	return asked
 }
 
-// gather gives what is asked for on all nodes, by name.
+// gather returns what is asked for on all nodes, by name.
 func (q *request) gather(asked sessionsAsked) (all []objectRef) {
 	for node, list := range q.askPlaces.All(q.Context(), asked) {
 		for _, p := range list {

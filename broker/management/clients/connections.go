@@ -46,7 +46,7 @@ func (q *request) connection() (objectRef, error) {
 	return found[0], nil
 }
 
-// owns tells whether a connection is the user's own.
+// owns reports whether a connection is the user's own.
 func (q *request) owns(name string) bool {
 	own := q.Principal.Name()
 	return len(q.gather(sessionsAsked{Name: name, User: &own})) > 0

@@ -16,25 +16,25 @@ import (
 // Cluster is the nodes, as the API needs them. It carries bytes and knows nothing of what they say.
 type Cluster struct {
 	Self uint64
-	// Nodes gives the nodes that belong to the cluster, this one too, by name.
+	// Nodes returns the nodes that belong to the cluster, this one too, by name.
 	Nodes func() []Node
 	// Ask asks another node, whose Server.Answer answers.
 	Ask func(ctx context.Context, node uint64, question []byte) ([]byte, error)
-	// Leader gives the node that most likely leads a group, 0 if nobody knows; Members those that hold it.
+	// Leader returns the node that most likely leads a group, 0 if nobody knows; Members those that hold it.
 	Leader  func(group uint64) uint64
 	Members func(group uint64) []uint64
-	// Groups gives how the groups stand that have a member here; Wanted what each group is to be.
+	// Groups returns how the groups stand that have a member here; Wanted what each group is to be.
 	Groups func() []GroupMember
 	Wanted func() map[uint64]GroupWish
-	// Refused gives the groups for which this node refuses what is new: they have had no leader for too long.
+	// Refused returns the groups for which this node refuses what is new: they have had no leader for too long.
 	Refused func() []uint64
 	// Reach gives the error with which the cluster's metadata cannot be reached, nil if it can.
 	Reach func(context.Context) error
 	// Crowded tells that the store of the metadata is full, or soon will be; "" if it is not.
 	Crowded func(context.Context) string
-	// Bypassed gives the nodes that this one reaches only through another, and that other.
+	// Bypassed returns the nodes that this one reaches only through another, and that other.
 	Bypassed func() map[uint64]uint64
-	// Standby gives the member of etcd that is used in place of this node's own; "" if none is.
+	// Standby returns the member of etcd that is used in place of this node's own; "" if none is.
 	Standby func() string
 	// Unreadable names the records of nodes and groups that cannot be read.
 	Unreadable func() []string
@@ -44,7 +44,7 @@ type Cluster struct {
 	Forget func(ctx context.Context, node uint64) error
 	// ForgetRest removes what is left of a node that is not among Nodes, and tells whether there was anything. It may be nil.
 	ForgetRest func(ctx context.Context, name string) (found bool, err error)
-	// Thawed tells whether this node was frozen, and has gone on within some time. Nil: nobody goes on without it.
+	// Thawed reports whether this node was frozen, and has gone on within some time. Nil: nobody goes on without it.
 	Thawed func(within time.Duration) bool
 	// Drain notes that this node is to be spared, or no longer, and carries it out.
 	Drain func(ctx context.Context, on bool) error
@@ -56,7 +56,7 @@ type Cluster struct {
 	Transfer func(ctx context.Context, group, to uint64) error
 	// Renew lets a group begin anew without those that are lost: with what the survivor has, or, if that is 0, with nothing.
 	Renew func(ctx context.Context, group, survivor uint64, lost []uint64) error
-	// Rebalance gives the groups that are led here to those that should lead them, and tells how many.
+	// Rebalance returns the groups that are led here to those that should lead them, and tells how many.
 	Rebalance func() int
 	// RebalanceGroups does so for some groups only.
 	RebalanceGroups func(groups []uint64) int
@@ -135,12 +135,12 @@ type GroupWish struct {
 	Era, Kept uint64   // how often it has begun anew, and with what which node had the last time; 0: with nothing
 }
 
-// Short tells whether so many members are fewer than there are to be.
+// Short reports whether so many members are fewer than there are to be.
 func (w *GroupWish) Short(members int) bool { return members < w.Reachable }
 
 // thawTime is how long a node that was frozen takes to read what other nodes have sent meanwhile.
 const thawTime = time.Second
 
-// TakesOrders tells whether this node does what operators want of it through other nodes. What has waited through a freeze would be done all at
+// TakesOrders reports whether this node does what operators want of it through other nodes. What has waited through a freeze would be done all at
 // once, in any order, and also if it was given up.
 func (c *Cluster) TakesOrders() bool { return c.Thawed == nil || !c.Thawed(thawTime) }

@@ -36,7 +36,7 @@ func (s *Self) unanswered(leader uint64) error {
 	return api.ErrSilent
 }
 
-// Group gives a group that is led here, nil if it is not.
+// Group returns a group that is led here, nil if it is not.
 func (s *Self) Group(id uint64) *group.Group {
 	for _, g := range s.Groups() {
 		if g.ID == id {
@@ -48,7 +48,7 @@ func (s *Self) Group(id uint64) *group.Group {
 
 // Search is a question that reads many messages.
 type Search[A any] interface {
-	// Knowing gives the same question for a follower, which has to know an entry.
+	// Knowing returns the same question for a follower, which has to know an entry.
 	Knowing(entry uint64) A
 }
 
@@ -80,7 +80,7 @@ func AtFollower[A Search[A], R any](ctx context.Context, ask *Question[A, R], id
 	return AtLeader(ctx, ask, id, args)
 }
 
-// followerOf gives a node that holds a group and does not lead it: this one, if it does. 0: there is none.
+// followerOf returns a node that holds a group and does not lead it: this one, if it does. 0: there is none.
 func (s *Self) followerOf(id uint64) (node uint64) {
 	alive := s.Others()
 	for _, member := range s.Nodes.Members(id) {
@@ -107,7 +107,7 @@ const SearchTime = 2 * time.Second
 // followerTime is how long a follower has for a search, before the leader is asked.
 const followerTime = SearchTime + followerPatience + time.Second
 
-// Follower gives the copy of a group that is here, as soon as it has applied an entry.
+// Follower returns the copy of a group that is here, as soon as it has applied an entry.
 func (s *Self) Follower(ctx context.Context, id, entry uint64) (*group.Group, error) {
 	g := s.Copy(id)
 	if g == nil || g.Damage() != nil {

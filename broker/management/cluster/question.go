@@ -202,7 +202,7 @@ func (q *Question[A, R]) Everywhere(ctx context.Context, args A) ([]R, error) {
 // Private is a question whose answer has messages of a queue. That of an encrypted vhost is sealed on its way between nodes.
 type Private interface{ OfQueue() uint64 }
 
-// keysFor gives what seals the answer to a question, nil if it may be read on its way.
+// keysFor returns what seals the answer to a question, nil if it may be read on its way.
 func (s *Self) keysFor(ctx context.Context, args any) (*sealing.VHost, error) {
 	p, is := args.(Private)
 	if !is {

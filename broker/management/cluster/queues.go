@@ -48,7 +48,7 @@ func AskParts[T any](ctx context.Context, s *Self, queues []*topology.Queue, loo
 	return whole
 }
 
-// QueuesIn gives the queues of vhosts, in order.
+// QueuesIn returns the queues of vhosts, in order.
 func QueuesIn(vhosts []*topology.VHost) (all []*topology.Queue) {
 	for _, v := range vhosts {
 		all = slices.AppendSeq(all, v.Queues)
@@ -56,7 +56,7 @@ func QueuesIn(vhosts []*topology.VHost) (all []*topology.Queue) {
 	return all
 }
 
-// QueuesByID gives the queues that there are of some numbers.
+// QueuesByID returns the queues that there are of some numbers.
 func (s *Self) QueuesByID(ids []uint64) (queues []*topology.Queue) {
 	c := s.Editor.Catalog()
 	for _, id := range ids {
@@ -76,7 +76,7 @@ type queueLists struct {
 	used   bool // since the sampler's last round
 }
 
-// QueueList gives the queues of vhosts and their names, in order. They are shared: nobody changes them.
+// QueueList returns the queues of vhosts and their names, in order. They are shared: nobody changes them.
 func (s *Self) QueueList(vhosts []*topology.VHost) (queues []*topology.Queue, names []string) {
 	l := &s.lists
 	l.mu.Lock()
@@ -106,7 +106,7 @@ func (s *Self) ForgetLists() {
 	l.used = false
 }
 
-// AllQueues gives the queues of all vhosts.
+// AllQueues returns the queues of all vhosts.
 func (s *Self) AllQueues() []*topology.Queue {
 	queues, _ := s.QueueList(slices.Collect(s.Editor.Catalog().VHosts))
 	return queues

@@ -35,11 +35,11 @@ type Broker struct {
 	Nodes *Cluster
 	// Upgrade says which format is in force. Nil: the newest.
 	Upgrade format.Upgrade
-	// Groups gives the groups that are led on this node.
+	// Groups returns the groups that are led on this node.
 	Groups func() []*group.Group
-	// Copy gives a group of which a copy is on this node, whoever leads it; nil if there is none.
+	// Copy returns a group of which a copy is on this node, whoever leads it; nil if there is none.
 	Copy func(group uint64) *group.Group
-	// Damage gives the groups of which what is stored is damaged, and where: see group.Serves. Nil: there are none.
+	// Damage returns the groups of which what is stored is damaged, and where: see group.Serves. Nil: there are none.
 	Damage func() map[uint64]error
 	// Stuck tells of damage that stays for as long as the data directory does. Nil: there is none.
 	Stuck func() error
@@ -51,13 +51,13 @@ type Broker struct {
 	Deposit func(context.Context, []jsonline.Message) (refused []int, err error)
 	// Revisit tells a queue that it is declared again. If it had ended by itself, it has left the metadata by the answer. Nil: none ends so.
 	Revisit func(context.Context, *topology.Queue) (ended bool, err error)
-	// Refused gives a letter of a queue's outbox that its targets refuse, 0 if there is none. Nil: none ever does.
+	// Refused returns a letter of a queue's outbox that its targets refuse, 0 if there is none. Nil: none ever does.
 	Refused func(group uint64, id queue.ID) (letter uint64)
 	// MessageMax is how many bytes the largest body may have.
 	MessageMax uint64
-	// Listeners gives the addresses the node listens on.
+	// Listeners returns the addresses the node listens on.
 	Listeners func() []Listener
-	// Limits gives from how much memory on, and below how much free disk, publishers are blocked, in bytes. 0: no limit.
+	// Limits returns from how much memory on, and below how much free disk, publishers are blocked, in bytes. 0: no limit.
 	Limits func() (memory, diskFree uint64)
 	Identity
 	// Keys are of encrypted vhosts. Nil: there are none.
@@ -135,7 +135,7 @@ func NewSelf(b Broker) *Self {
 	return s
 }
 
-// Others gives the other nodes that live.
+// Others returns the other nodes that live.
 func (s *Self) Others() (list []uint64) {
 	if s.Nodes.Single() {
 		return nil
@@ -148,7 +148,7 @@ func (s *Self) Others() (list []uint64) {
 	return list
 }
 
-// Names gives the names of nodes by their numbers.
+// Names returns the names of nodes by their numbers.
 func (s *Self) Names() func(node uint64) string {
 	names := map[uint64]string{}
 	for _, n := range s.Nodes.Nodes() {
@@ -162,7 +162,7 @@ func (s *Self) Names() func(node uint64) string {
 	}
 }
 
-// Named gives the node of a name, if it belongs to the cluster. A node with the default name also answers to the first release's default,
+// Named returns the node of a name, if it belongs to the cluster. A node with the default name also answers to the first release's default,
 // which scripts have in them, unless another node has that.
 func (s *Self) Named(name string) (n Node, is bool) {
 	nodes := s.Nodes.Nodes()
@@ -185,7 +185,7 @@ func (s *Self) NodeOf(q *api.Request) (Node, error) {
 	return n, nil
 }
 
-// Damaged gives the groups that are damaged, and how.
+// Damaged returns the groups that are damaged, and how.
 func (s *Self) Damaged() map[uint64]error {
 	if s.Damage == nil {
 		return nil

@@ -418,7 +418,7 @@ func (g *groupView) wayToLeader(names func(uint64) string) string {
 	return "start the nodes that hold it: " + strings.Join(named(names, away), ", ")
 }
 
-// named gives the names of nodes, in order.
+// named returns the names of nodes, in order.
 func named(names func(uint64) string, nodes []uint64) []string {
 	list := api.Each(nodes, names)
 	slices.Sort(list)

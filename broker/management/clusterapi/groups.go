@@ -164,12 +164,12 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 	}
 }
 
-// serves tells whether a member takes part: it votes, and has about everything.
+// serves reports whether a member takes part: it votes, and has about everything.
 func (m *memberView) serves() bool {
 	return m.voter && (m.state == "leader" || m.state == "follower") && !m.lags()
 }
 
-// lags tells whether a member lacks many entries, or large ones.
+// lags reports whether a member lacks many entries, or large ones.
 func (m *memberView) lags() bool { return m.lag > lagMax || m.behind && m.lag > 0 }
 
 // status is what is to be said of a group: ok, no leader, below strength, lagging.
@@ -193,7 +193,7 @@ func (g *groupView) status() string {
 	return "ok"
 }
 
-// moving tells whether the group's voters are not yet the nodes that are to hold it.
+// moving reports whether the group's voters are not yet the nodes that are to hold it.
 func (g *groupView) moving() bool {
 	for node, m := range g.members {
 		if m.voter != slices.Contains(g.wanted.Members, node) {
@@ -203,7 +203,7 @@ func (g *groupView) moving() bool {
 	return false
 }
 
-// critical tells whether the group could not go on without a node: it needs the vote of one that lags, too. Other nodes that are
+// critical reports whether the group could not go on without a node: it needs the vote of one that lags, too. Other nodes that are
 // drained are not counted on.
 func (g *groupView) critical(node uint64) bool {
 	if m := g.members[node]; m == nil || !m.voter || !m.answers {
@@ -221,7 +221,7 @@ func (g *groupView) critical(node uint64) bool {
 	return 2*staying <= voters
 }
 
-// sorted gives the numbers of a group's members by their names.
+// sorted returns the numbers of a group's members by their names.
 func (g *groupView) sorted(names func(uint64) string) []uint64 {
 	return slices.SortedFunc(maps.Keys(g.members), func(a, b uint64) int { return strings.Compare(names(a), names(b)) })
 }
@@ -288,7 +288,7 @@ func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 // queuesNamed is how many queues a health check names.
 const queuesNamed = 100
 
-// affected gives queues of groups, as health checks name them.
+// affected returns queues of groups, as health checks name them.
 func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool) []api.Object {
 	list := []api.Object{}
 	for _, q := range s.AllQueues() {

@@ -92,7 +92,7 @@ func (q *request) forgetNode() (*api.Answer, error) {
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
 }
 
-// lastCopyOn gives a group that only a node which is down may have, 0 if there is none. The metadata do not tell: they name the nodes that
+// lastCopyOn returns a group that only a node which is down may have, 0 if there is none. The metadata do not tell: they name the nodes that
 // took the places of forgotten ones, which get nothing while the group has no majority. What they do tell, Cluster.Forget refuses.
 func (q *request) lastCopyOn(n cluster.Node) uint64 {
 	if n.Alive {

@@ -7,7 +7,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// rebalance gives groups to those that should lead them, which nodes also do by themselves, one after another.
+// rebalance returns groups to those that should lead them, which nodes also do by themselves, one after another.
 func (q *request) rebalance() (*api.Answer, error) {
 	wish := api.Object{}
 	for _, key := range []string{"type", "vhost_pattern", "queue_pattern"} {

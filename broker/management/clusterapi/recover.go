@@ -53,7 +53,7 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 	return l, nil
 }
 
-// holds tells whether a member has something of the group.
+// holds reports whether a member has something of the group.
 func (m *memberView) holds() bool { return m.answers && len(m.Voters) > 0 }
 
 // hopeless says of a group that has no leader what helps if those that are down never come back. lost is false if it may have one.

@@ -14,7 +14,7 @@ import (
 
 // A queue's replicas are the members of its group: what is asked for one queue is done for all that share the group.
 
-// setReplica gives a queue of a type a replica on the node of the body, or takes it away. A replica can be taken from a node that is down.
+// setReplica returns a queue of a type a replica on the node of the body, or takes it away. A replica can be taken from a node that is down.
 func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
 	return api.WithBody(func(q *request, body api.Object) (*api.Answer, error) {
 		one, err := queueOf(kind)(q)
@@ -49,7 +49,7 @@ func (q *request) holders() func(group uint64) []uint64 {
 	return func(group uint64) []uint64 { return wanted[group].Members }
 }
 
-// growReplicas gives the quorum queues that match a replica on a node, and lets one that was shrunk take its share again.
+// growReplicas returns the quorum queues that match a replica on a node, and lets one that was shrunk take its share again.
 func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return api.OK([]any{})
@@ -68,7 +68,7 @@ func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 	return api.OK([]any{})
 }
 
-// growing gives the groups of the quorum queues that a request to grow is about.
+// growing returns the groups of the quorum queues that a request to grow is about.
 func (q *request) growing(body api.Object) ([]uint64, error) {
 	strategy, err := api.Text(body, "strategy", "all")
 	if err != nil {
@@ -80,7 +80,7 @@ func (q *request) growing(body api.Object) ([]uint64, error) {
 	})
 }
 
-// groupsHolding gives the groups with a queue that is wanted, and matches the patterns of a request.
+// groupsHolding returns the groups with a queue that is wanted, and matches the patterns of a request.
 func (q *request) groupsHolding(patterns api.Object, wanted func(*topology.Queue) bool) ([]uint64, error) {
 	vhosts, badVHosts := patternOf(patterns, "vhost_pattern")
 	queues, badQueues := patternOf(patterns, "queue_pattern")

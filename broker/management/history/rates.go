@@ -126,7 +126,7 @@ func messageStatsAt(c stats.Counts, v stats.View, base int, a Ages, groups ...[]
 // Waits is how long publishers have waited for confirms, by when: how many waits of each length there were until then, from the step before.
 type Waits map[int64]*[stats.LatencyBuckets]int64
 
-// waitsOf gives what was sampled on this node.
+// waitsOf returns what was sampled on this node.
 func waitsOf(v stats.View, s span) Waits {
 	w := Waits{}
 	for bucket := range stats.LatencyBuckets {

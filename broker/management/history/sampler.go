@@ -141,7 +141,7 @@ func (s *Sampler) Sample(ctx context.Context) {
 	s.sampleNode(now)
 }
 
-// traffic gives the counters of the open connections.
+// traffic returns the counters of the open connections.
 func (s *Sampler) traffic() (all []session.Traffic) {
 	s.self.Registry.Each(func(open *session.Session) { all = append(all, open.Traffic()) })
 	return all
@@ -199,7 +199,7 @@ func (s *Sampler) queueNumbers(ctx context.Context) (parts [][]queueNumber, whol
 	return parts, whole
 }
 
-// numbersIn gives the numbers of queues of a machine.
+// numbersIn returns the numbers of queues of a machine.
 func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
 	for i, q := range queues {
 		c, st, ok := set.Stats(queue.ID(q.ID))

@@ -70,7 +70,7 @@ func (s *Sampler) churnRates(a Ages) api.Object {
 	return o
 }
 
-// RateFields gives where the numbers stand in a sample whose rates a field is the sum of; nil if it is no rate.
+// RateFields returns where the numbers stand in a sample whose rates a field is the sum of; nil if it is no rate.
 func RateFields(field []string) (numbers []int) {
 	last := len(field) - 1
 	if last < 1 || field[last] != "rate" {
@@ -91,7 +91,7 @@ func RateFields(field []string) (numbers []int) {
 	return numbers
 }
 
-// KindsOf gives what a field of a queue's message_stats adds up.
+// KindsOf returns what a field of a queue's message_stats adds up.
 func KindsOf(name string) []stats.Kind {
 	if name == deliverGetField {
 		return handed

@@ -103,13 +103,13 @@ func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 	return api.Object{"connections": connections, "channels": channels, "consumers": consumers}
 }
 
-// vhostsHere gives the numbers of vhosts.
+// vhostsHere returns the numbers of vhosts.
 func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	octets, ages := octetsByVHost(s.traffic()), AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
 }
 
-// exchangesHere gives the numbers of exchanges.
+// exchangesHere returns the numbers of exchanges.
 func (s *Sampler) exchangesHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	ages := AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return s.exchange(name, ages) }), nil
@@ -139,7 +139,7 @@ func (s *Sampler) AddExchanges(q *api.Request, objects []api.Object, list []*top
 	addUp(q, s.askExchanges, objects, api.Each(list, func(x *topology.Exchange) [2]string { return [2]string{x.VHost, x.Name} }))
 }
 
-// vhost gives what this node has counted of a vhost.
+// vhost returns what this node has counted of a vhost.
 func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) api.Object {
 	o := api.Object{}
 	if lengths := s.vhostLengths.View(name); !lengths.Empty() {
@@ -158,7 +158,7 @@ func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) 
 	return o
 }
 
-// exchange gives what this node has counted of an exchange.
+// exchange returns what this node has counted of an exchange.
 func (s *Sampler) exchange(name [2]string, a Ages) api.Object {
 	c := s.self.Registry.Board.Exchange(name[0], name[1]).Load()
 	if c == (stats.Counts{}) {

@@ -91,7 +91,7 @@ type found struct {
 	body  []byte // as much as is shown
 }
 
-// truncated gives a body, or a copy of its first bytes; below 0 there is no bound.
+// truncated returns a body, or a copy of its first bytes; below 0 there is no bound.
 func truncated(body []byte, most int64) []byte {
 	if most < 0 || int64(len(body)) <= most {
 		return body

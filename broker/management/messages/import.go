@@ -248,7 +248,7 @@ type lineReader struct {
 
 var errLongLine = errors.New("the line is longer than that of the largest message that the broker takes")
 
-// next gives the next line until it is called again; io.EOF means that there are no more.
+// next returns the next line until it is called again; io.EOF means that there are no more.
 func (r *lineReader) next() ([]byte, error) {
 	r.line, r.count = r.line[:0], r.count+1
 	long := false

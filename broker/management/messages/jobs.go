@@ -249,7 +249,7 @@ func (s *API) jobsOf(g *group.Group, set *queue.Set, id queue.ID) (list []jobVie
 	return list
 }
 
-// done tells whether a job shows that the order was carried out.
+// done reports whether a job shows that the order was carried out.
 func (o *jobOrder) done(j queue.Job) bool {
 	if o.Number == 0 {
 		return bytes.Equal(j.Task, o.Task)
@@ -260,7 +260,7 @@ func (o *jobOrder) done(j queue.Job) bool {
 // jobStates are the states that can be asked for.
 var jobStates = map[string]queue.JobState{"running": queue.JobRunning, "paused": queue.JobPaused, "cancelled": queue.JobCancelled}
 
-// jobsHere gives the jobs of the queues that are led here.
+// jobsHere returns the jobs of the queues that are led here.
 func (s *API) jobsHere(ctx context.Context, _ struct{}) (list []jobView, err error) {
 	for _, g := range s.Groups() {
 		part, err := group.Asked(ctx, g, func(set *queue.Set) (part []jobView) {

@@ -33,7 +33,7 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 	return nil
 }
 
-// limitedBehind gives the queues with limits that a message will go to when its exchange lets it go.
+// limitedBehind returns the queues with limits that a message will go to when its exchange lets it go.
 func limitedBehind(v *topology.VHost, m *jsonline.Message) []*topology.Queue {
 	if !v.Paces() {
 		return nil

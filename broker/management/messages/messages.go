@@ -93,12 +93,12 @@ func (q *request) mayTake(one *topology.Queue) error {
 	return unauthorised(q.shutOut(one.VHost))
 }
 
-// administers tells whether the user is the operator or an administrator.
+// administers reports whether the user is the operator or an administrator.
 func (q *request) administers() bool {
 	return q.Principal.IsOperator() || q.Principal.HasTag(q.Catalog, api.TagAdministrator)
 }
 
-// locked tells whether the vhost or the user is allowed no connections, which is meant to keep them from all messages.
+// locked reports whether the vhost or the user is allowed no connections, which is meant to keep them from all messages.
 func (q *request) locked(vhost string) bool {
 	none := func(limit int64, limited bool) bool { return limited && limit == 0 }
 	v, u := q.Catalog.VHost(vhost), q.Catalog.User(q.Principal.Name())

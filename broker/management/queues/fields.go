@@ -69,7 +69,7 @@ const DelayedField = "messages_delayed"
 
 func delayedMessages(_ *topology.Queue, i *queue.Info) any { return i.Delayed }
 
-// Delayed gives how many messages queues hold back. What is not known is 0.
+// Delayed returns how many messages queues hold back. What is not known is 0.
 func (s *API) Delayed(ctx context.Context, queues []*topology.Queue) map[uint64]float64 {
 	if len(queues) == 0 {
 		return nil
@@ -102,7 +102,7 @@ func ifDurable(of counter) counter {
 	}
 }
 
-// queueKeys gives a field of each queue without making an object of it; ok is false if that cannot be done. The queues must
+// queueKeys returns a field of each queue without making an object of it; ok is false if that cannot be done. The queues must
 // be shown with their statistics.
 func (s *API) queueKeys(ctx context.Context, queues []*topology.Queue, field []string) (c api.Column, ok bool) {
 	for _, plain := range plainFields {
@@ -136,7 +136,7 @@ func (s *API) queueKeys(ctx context.Context, queues []*topology.Queue, field []s
 	return api.Column{}, false
 }
 
-// counterOf gives the counter that a field is, nil if it is none.
+// counterOf returns the counter that a field is, nil if it is none.
 func counterOf(field []string) counter {
 	if len(field) == 2 && field[0] == "message_stats" {
 		kinds := history.KindsOf(field[1])

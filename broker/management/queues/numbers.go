@@ -131,7 +131,7 @@ func (s *API) ratesHere(_ context.Context, rates []int) (map[uint64]float64, err
 	return numbers, nil
 }
 
-// countHere gives a counter of the queues that are led here; what is 0 is left out.
+// countHere returns a counter of the queues that are led here; what is 0 is left out.
 func (s *API) countHere(ctx context.Context, asked countAsked) (map[uint64]float64, error) {
 	queues := s.AllQueues()
 	if !asked.All {
@@ -173,7 +173,7 @@ type groupLocation struct {
 	online  []string // of those, the ones that live
 }
 
-// places gives where groups are, each looked at once.
+// places returns where groups are, each looked at once.
 func (s *API) places() func(group uint64) *groupLocation {
 	kept := map[uint64]*groupLocation{}
 	nodes := map[uint64]cluster.Node{}

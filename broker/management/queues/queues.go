@@ -77,7 +77,7 @@ func (q *request) listQueues(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(q.List(q.Request, queues, names))
 }
 
-// some gives those of the queues that are wanted, and their names.
+// some returns those of the queues that are wanted, and their names.
 func some(queues []*topology.Queue, wanted func(*topology.Queue) bool) (list []*topology.Queue, names []string) {
 	for _, one := range queues {
 		if wanted(one) {
@@ -178,7 +178,7 @@ func (s *API) askQueueNumbers(ctx context.Context, queues []*topology.Queue, det
 	return all
 }
 
-// withHeads gives the queues whose first message is of interest: classic ones that have one.
+// withHeads returns the queues whose first message is of interest: classic ones that have one.
 func withHeads(queues []*topology.Queue, infos map[uint64]queue.Info) (ids []queue.ID) {
 	for _, q := range queues {
 		if i := infos[q.ID]; q.Type == classicType && i.Ready+i.Unacked > 0 {
@@ -272,7 +272,7 @@ func addQuorumStats(o api.Object, node string, i *queue.Info) {
 	o["messages_by_priority"], o["messages_active_priorities"] = byPriority, active
 }
 
-// owners gives the open connections by their number, if one of the queues belongs to one.
+// owners returns the open connections by their number, if one of the queues belongs to one.
 func (s *API) owners(queues []*topology.Queue) map[uint64]session.Info {
 	if !slices.ContainsFunc(queues, func(q *topology.Queue) bool { return q.Exclusive }) {
 		return nil

@@ -33,7 +33,7 @@ type tally struct {
 	used    bool                               // since the sampler's last round
 }
 
-// find gives a counter by its name; ours tells that it is new, and for the caller to fill.
+// find returns a counter by its name; ours tells that it is new, and for the caller to fill.
 func (c *tallies) find(name string, count counter) (t *tally, ours bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +60,7 @@ func (c *tallies) fill(name string, t *tally, numbers map[uint64]float64, whole 
 	close(t.ready)
 }
 
-// wanted gives what has been used since the last round, and forgets the rest.
+// wanted returns what has been used since the last round, and forgets the rest.
 func (c *tallies) wanted() (list []*tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *tallies) wanted() (list []*tally) {
 	return list
 }
 
-// counterColumn gives a counter of queues. A queue that nothing is known of counts nothing.
+// counterColumn returns a counter of queues. A queue that nothing is known of counts nothing.
 func (s *API) counterColumn(ctx context.Context, queues []*topology.Queue, name string, count counter) api.Column {
 	c := api.Column{Numbers: make([]float64, len(queues))}
 	var numbers map[uint64]float64
@@ -92,7 +92,7 @@ func (s *API) counterColumn(ctx context.Context, queues []*topology.Queue, name 
 	return c
 }
 
-// countOnce gives a counter of all queues: what is kept, or else what the groups say. Who asks for it meanwhile waits.
+// countOnce returns a counter of all queues: what is kept, or else what the groups say. Who asks for it meanwhile waits.
 func (s *API) countOnce(ctx context.Context, name string, count counter) map[uint64]float64 {
 	t, ours := s.tallies.find(name, count)
 	if ours {
@@ -124,7 +124,7 @@ func (s *API) countLocal(ctx context.Context, queues []*topology.Queue, count co
 	return numbers, whole
 }
 
-// countIn gives a counter of the queues of a machine, but for what is 0.
+// countIn returns a counter of the queues of a machine, but for what is 0.
 func countIn(set *queue.Set, queues []*topology.Queue, count counter) map[uint64]float64 {
 	numbers := map[uint64]float64{}
 	for _, q := range queues {

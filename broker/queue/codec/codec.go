@@ -165,7 +165,7 @@ func Optional[T any](c *Codec, p **T, fields func(*T)) {
 	}
 }
 
-// Made gives a pointer, which is first given something to point to if it is nil, as it is before it is read.
+// Made returns a pointer, which is first given something to point to if it is nil, as it is before it is read.
 func Made[T any](p **T) *T {
 	if *p == nil {
 		*p = new(T)

@@ -96,7 +96,7 @@ func inserted(runs []Run, r Run) (all []Run, in bool) {
 	return slices.Insert(runs, i, r), true
 }
 
-// without gives runs without some of their messages, which are taken. If there are none, these are the same runs.
+// without returns runs without some of their messages, which are taken. If there are none, these are the same runs.
 func without(runs []Run, parts []Part, take func(Run, uint32)) []Run {
 	first, last := parts[0].Index, parts[len(parts)-1].Index
 	inside := func(r Run) bool { return r.Index >= first && r.Index <= last }

@@ -105,7 +105,7 @@ func (l *Lane) take(n uint32) Run {
 	return front
 }
 
-// emptied gives an empty list, with the memory of the old one unless that is large: many queues have had a backlog once.
+// emptied returns an empty list, with the memory of the old one unless that is large: many queues have had a backlog once.
 func emptied(runs []Run) []Run {
 	if cap(runs) > runsKept {
 		return nil

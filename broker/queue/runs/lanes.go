@@ -11,7 +11,7 @@ type Lanes struct {
 // NewLanes makes empty lanes for so many priorities.
 func NewLanes(priorities int) Lanes { return Lanes{List: make([]*Lane, priorities)} }
 
-// Lane gives the lane of a priority.
+// Lane returns the lane of a priority.
 func (l *Lanes) Lane(priority int) *Lane {
 	if l.List[priority] == nil {
 		l.List[priority] = &Lane{}
@@ -36,7 +36,7 @@ func (l *Lanes) Take(priority int, n uint32) Run {
 	return r
 }
 
-// Below gives the highest priority under the given one that has messages, -1 if there is none.
+// Below returns the highest priority under the given one that has messages, -1 if there is none.
 func (l *Lanes) Below(priority int) int {
 	word := (priority - 1) >> 6
 	mask := ^uint64(0) >> (63 - uint(priority-1)&63)
@@ -49,7 +49,7 @@ func (l *Lanes) Below(priority int) int {
 	return -1
 }
 
-// Top gives the highest priority that has messages, -1 if none has.
+// Top returns the highest priority that has messages, -1 if none has.
 func (l *Lanes) Top() int { return l.Below(len(l.List)) }
 
 // Within visits the runs in the entries from <= index < to.

@@ -14,7 +14,7 @@ func (p Place) Compare(o Place) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Offset, o.Offset))
 }
 
-// After tells whether p lies behind another place in the log.
+// After reports whether p lies behind another place in the log.
 func (p Place) After(o Place) bool { return p.Compare(o) > 0 }
 
 // Place is where the first message of a run lies.

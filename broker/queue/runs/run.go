@@ -39,7 +39,7 @@ func (r *Run) Before(o *Run) bool {
 	return r.Index < o.Index || r.Index == o.Index && r.Offset < o.Offset
 }
 
-// alike tells whether both are the same but for their place and count.
+// alike reports whether both are the same but for their place and count.
 func (r *Run) alike(o *Run) bool {
 	return r.Stride == o.Stride && r.Size == o.Size && r.Expires == o.Expires && r.Due == o.Due && r.Deliveries == o.Deliveries &&
 		r.Acquired == o.Acquired && r.Priority == o.Priority && r.Flags == o.Flags

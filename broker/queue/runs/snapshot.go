@@ -119,7 +119,7 @@ func (t *Stream) Code(w *codec.Codec) {
 	})
 }
 
-// addTo gives a visitor that adds up messages and their bytes.
+// addTo returns a visitor that adds up messages and their bytes.
 func addTo(count, bytes *int64) func(*Run) {
 	return func(r *Run) {
 		*count += int64(r.Count)

@@ -90,7 +90,7 @@ func (t *Stream) First() uint64 {
 // Count is how many messages there are.
 func (t *Stream) Count() int64 { return int64(t.Next - t.First()) }
 
-// At gives the run that holds an offset, cut so that it begins there; ok is false behind the end.
+// At returns the run that holds an offset, cut so that it begins there; ok is false behind the end.
 func (t *Stream) At(offset uint64) (r Run, ok bool) {
 	if offset < t.First() || offset >= t.Next {
 		return Run{}, false
@@ -108,7 +108,7 @@ func (t *Stream) At(offset uint64) (r Run, ok bool) {
 	return Run{}, false
 }
 
-// runs gives the runs of the block that holds an offset, and the offset of the first.
+// runs returns the runs of the block that holds an offset, and the offset of the first.
 func (t *Stream) runs(g *segment, offset uint64) (runs []Run, begin uint64) {
 	if offset >= g.tailAt {
 		return g.tail, g.tailAt
@@ -124,7 +124,7 @@ func (t *Stream) runs(g *segment, offset uint64) (runs []Run, begin uint64) {
 	return t.decoded.runs, g.blocks[i].offset
 }
 
-// Since gives the offset of the first message that came at or after a time.
+// Since returns the offset of the first message that came at or after a time.
 func (t *Stream) Since(time int64) uint64 {
 	i := sort.Search(len(t.segments), func(i int) bool { return t.segments[i].newest >= time })
 	if i == len(t.segments) {
@@ -144,7 +144,7 @@ func (t *Stream) Since(time int64) uint64 {
 	}
 }
 
-// LastEntry gives the offset of the first message that came together with the last one.
+// LastEntry returns the offset of the first message that came together with the last one.
 func (t *Stream) LastEntry() uint64 {
 	last, ok := t.At(t.Next - 1)
 	if t.Count() == 0 || !ok {

@@ -66,7 +66,7 @@ func (w *slots) slot(level int, slot int64) *Lane {
 	return l
 }
 
-// empty tells whether there is neither a run nor a slot.
+// empty reports whether there is neither a run nor a slot.
 func (w *slots) empty() bool {
 	return len(w.near) == 0 && !slices.ContainsFunc(w.levels[:], func(level map[int64]*Lane) bool { return len(level) > 0 })
 }

@@ -113,13 +113,13 @@ func checkStream(queueType string, table protocol.Table) *protocol.Error {
 	return nil
 }
 
-// ArgumentInteger gives an argument, if it is there and an integer.
+// ArgumentInteger returns an argument, if it is there and an integer.
 func ArgumentInteger(table protocol.Table, name string) (int64, bool) {
 	value, _ := table.Get(name)
 	return Integer(value)
 }
 
-// Integer gives the value of any integer type.
+// Integer returns the value of any integer type.
 func Integer(value any) (int64, bool) {
 	switch value.(type) {
 	case int8, int16, int32, int64:

@@ -15,7 +15,7 @@ var deprecatedByDefault = map[string]bool{
 	"queue_master_locator":     false,
 }
 
-// Forbidden gives the deprecated features that are not permitted, from those that a configuration names.
+// Forbidden returns the deprecated features that are not permitted, from those that a configuration names.
 func Forbidden(permit map[string]bool) map[string]bool {
 	forbidden := map[string]bool{}
 	for name, permitted := range deprecatedByDefault {
@@ -30,7 +30,7 @@ func Forbidden(permit map[string]bool) map[string]bool {
 // deprecation begins the refusal of a feature that is not permitted.
 const deprecation = "Feature `"
 
-// IsDeprecated tells whether something was refused because a feature is no longer permitted.
+// IsDeprecated reports whether something was refused because a feature is no longer permitted.
 func IsDeprecated(err error) bool {
 	refusal, is := errors.AsType[*protocol.Error](err)
 	return is && strings.HasPrefix(refusal.Text, deprecation)

@@ -55,7 +55,7 @@ func describe(name string, value any) string {
 	return fmt.Sprintf("value '%s' of type '%s'", Show(canonical(name, value)), protocol.TypeName(value))
 }
 
-// canonical gives the form in which an argument is compared: an age in milliseconds.
+// canonical returns the form in which an argument is compared: an age in milliseconds.
 func canonical(name string, value any) any {
 	if text, ok := value.(string); ok && name == "x-max-age" {
 		if ms, ok := ParseAge(text); ok {
@@ -85,7 +85,7 @@ func sameArgument(a, b any) bool {
 	return protocol.ErlangTerm(a) == protocol.ErlangTerm(b)
 }
 
-// widened gives a number as an int64 or a float64; nil if it is none.
+// widened returns a number as an int64 or a float64; nil if it is none.
 func widened(value any) any {
 	switch v := value.(type) {
 	case protocol.Timestamp:

@@ -57,7 +57,7 @@ func wrongUpstream(name string, value map[string]any) string {
 	return unknownTerms(name, value, func(key string) bool { return slices.Contains(upstreamKeys, key) })
 }
 
-// isURI tells whether a value is one or several addresses.
+// isURI reports whether a value is one or several addresses.
 func isURI(value any) bool {
 	list, isList := value.([]any)
 	if !isList {

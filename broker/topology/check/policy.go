@@ -116,7 +116,7 @@ func mustBeBetween(what string, least, most int64) func(any) string {
 	})
 }
 
-// IsInteger tells whether a JSON value is an integer, of any size.
+// IsInteger reports whether a JSON value is an integer, of any size.
 func IsInteger(value any) bool {
 	n, ok := value.(json.Number)
 	return ok && !strings.ContainsAny(n.String(), ".eE")

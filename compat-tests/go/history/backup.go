@@ -44,7 +44,7 @@ func (w *world) backup(r *rand.Rand) error {
 	return nil
 }
 
-// owed gives the messages that are confirmed and not acknowledged.
+// owed returns the messages that are confirmed and not acknowledged.
 func (w *world) owed() map[stored]bool {
 	all := map[stored]bool{}
 	for _, c := range w.courses {

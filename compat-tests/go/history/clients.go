@@ -149,7 +149,7 @@ func (c *course) produce(conn *amqp.Connection, over <-chan struct{}) error {
 	return p.run(over)
 }
 
-// unanswered gives the messages, in order, of which the publisher does not know that they arrived.
+// unanswered returns the messages, in order, of which the publisher does not know that they arrived.
 func (c *course) unanswered() (list []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -83,7 +83,7 @@ func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
 // keyFile has the master key of encrypted vhosts.
 func (c *cluster) keyFile() string { return filepath.Join(c.dir, "master.key") }
 
-// port gives one that nobody has, below those that the system gives to connections.
+// port returns one that nobody has, below those that the system gives to connections.
 func port() (string, error) {
 	for range 1000 {
 		addr := fmt.Sprint("127.0.0.1:", 12000+rand.IntN(18000))
@@ -204,7 +204,7 @@ func (n *node) kill() {
 	_ = n.cmd.Process.Kill() // it may have ended
 }
 
-// runs tells whether the process does.
+// runs reports whether the process does.
 func (n *node) runs() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -265,7 +265,7 @@ func (c *cluster) strong() error {
 	return fmt.Errorf("the groups are not at their strength after %v: %.500s", readyTime, said)
 }
 
-// anywhere gives the address of one node or another.
+// anywhere returns the address of one node or another.
 func (c *cluster) anywhere(seed uint64) func() string {
 	random := rand.New(rand.NewPCG(seed, 2))
 	var mu sync.Mutex
@@ -276,7 +276,7 @@ func (c *cluster) anywhere(seed uint64) func() string {
 	}
 }
 
-// nameOf gives the name of the node that has an address for clients.
+// nameOf returns the name of the node that has an address for clients.
 func (c *cluster) nameOf(addr string) string {
 	for _, n := range c.nodes {
 		if n.amqp == addr {

@@ -66,7 +66,7 @@ func (c *course) live(node string) {
 	c.lives = append(c.lives, uint64(len(c.sent)))
 }
 
-// send gives the number of the next message.
+// send returns the number of the next message.
 func (c *course) send() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -190,7 +190,7 @@ func (c *course) forget(a arrival) {
 // behindMost is how many messages the consumers may have left when more are published: they have to come to an end.
 const behindMost = 20_000
 
-// behind tells whether the consumers have to catch up first. Nobody waits for a confirm meanwhile.
+// behind reports whether the consumers have to catch up first. Nobody waits for a confirm meanwhile.
 func (c *course) behind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// oneDisk gives the node whose data the fault at hand harms: the one that still has a flipped bit, or any. A cluster of three promises to survive one
+// oneDisk returns the node whose data the fault at hand harms: the one that still has a flipped bit, or any. A cluster of three promises to survive one
 // bad disk, and bits that nobody has read yet would add up to three.
 func (c *cluster) oneDisk(r *rand.Rand) *node {
 	n := c.one(r)
@@ -107,7 +107,7 @@ func (c *cluster) readLogs(hit []string) {
 	}
 }
 
-// newInLog gives the whole lines that the node has logged since the last call. What cannot be read now is read then.
+// newInLog returns the whole lines that the node has logged since the last call. What cannot be read now is read then.
 func (n *node) newInLog() []byte {
 	log, err := os.Open(n.log)
 	if err != nil {

@@ -49,7 +49,7 @@ func (p *diskProbe) soFar() time.Duration {
 	return max(p.longest, time.Since(p.began))
 }
 
-// take gives the longest sync since it was called last.
+// take returns the longest sync since it was called last.
 func (p *diskProbe) take() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

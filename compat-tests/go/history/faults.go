@@ -47,7 +47,7 @@ var faults = []fault{
 	{name: "blackout", cluster: true, drives: true, make: blackout},
 }
 
-// one gives the node that the fault at hand is for.
+// one returns the node that the fault at hand is for.
 func (c *cluster) one(r *rand.Rand) *node {
 	n := c.nodes[r.IntN(len(c.nodes))]
 	c.hits(n)

@@ -63,7 +63,7 @@ func exitCode(o *options) (int, error) {
 	return min(broken, 1), err
 }
 
-// run gives how often a rule was broken.
+// run returns how often a rule was broken.
 func run(o *options) (broken int, err error) {
 	dir := o.keep
 	if dir == "" {

@@ -115,7 +115,7 @@ func (p *proxy) wait(in net.Conn) {
 	}
 }
 
-// owns tells whether the node's process has the other end of a connection on this machine.
+// owns reports whether the node's process has the other end of a connection on this machine.
 func (n *node) owns(conn net.Conn) bool {
 	n.mu.Lock()
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.cmd.Process.Pid)) // the pattern is right

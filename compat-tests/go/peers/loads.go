@@ -105,7 +105,7 @@ func (l *load) is(part string) bool  { return strings.HasPrefix(l.name, part) }
 func (l *load) has(flag string) bool { return slices.Contains(strings.Fields(l.flags), flag) }
 func (l *load) durable() bool        { return l.has("persistent") }
 
-// value gives the number behind a flag, or 1.
+// value returns the number behind a flag, or 1.
 func (l *load) value(flag string) int {
 	fields := strings.Fields(l.flags)
 	if i := slices.Index(fields, flag); i >= 0 {

@@ -59,7 +59,7 @@ func parsePeer(text string) (p peer, err error) {
 	return p, nil
 }
 
-// takes tells whether a load is for this address.
+// takes reports whether a load is for this address.
 func (p *peer) takes(l *load) bool {
 	return len(p.pids) > 1 == l.is(threeNodes) && strings.HasPrefix(p.uri, "amqps:") == l.is(overTLS) && !l.is(atRest+"start")
 }

@@ -50,7 +50,7 @@ func watch(broker []int, client int) (stop func() samples) {
 	}
 }
 
-// cost gives what each of count messages took that came in some seconds. Connections are made before those, and closed after them.
+// cost returns what each of count messages took that came in some seconds. Connections are made before those, and closed after them.
 func (list samples) cost(from time.Time, seconds, count float64) figures {
 	until := from.Add(time.Duration(seconds * float64(time.Second)))
 	each := func(of func(s *sample) float64) float64 { return (list.at(until, of) - list.at(from, of)) / count }
@@ -67,7 +67,7 @@ func (list samples) cost(from time.Time, seconds, count float64) figures {
 	return f
 }
 
-// at gives a counter's value at a moment.
+// at returns a counter's value at a moment.
 func (list samples) at(moment time.Time, of func(s *sample) float64) float64 {
 	i := slices.IndexFunc(list, func(s sample) bool { return s.at.After(moment) })
 	switch i {
@@ -118,7 +118,7 @@ func number(text string) float64 {
 	return n
 }
 
-// field gives the number behind a name.
+// field returns the number behind a name.
 func field(text, name string) float64 {
 	_, rest, _ := strings.Cut(text, name)
 	if fields := strings.Fields(rest); len(fields) > 0 {

@@ -129,7 +129,7 @@ func (all results) details() string {
 		figs.text("## Figures") + strings.TrimSuffix(flags.text("## Loads"), "\n")
 }
 
-// each gives one figure of all brokers.
+// each returns one figure of all brokers.
 func (r *row) each(write func(float64) string, figure func(*figures) float64) string {
 	return r.beside(write, func(broker string) float64 { return r.of(broker, figure) })
 }

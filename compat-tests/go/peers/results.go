@@ -66,7 +66,7 @@ func readResults(path string) (all results, err error) {
 	return all, nil
 }
 
-// brokers gives their names, Warren first.
+// brokers returns their names, Warren first.
 func (all results) brokers() []string {
 	names := []string{warren}
 	for _, r := range all {
@@ -84,7 +84,7 @@ type row struct {
 	turns   map[string]results // by broker
 }
 
-// rows gives the loads that have results.
+// rows returns the loads that have results.
 func (all results) rows() (list []row) {
 	for i := range loads {
 		r := row{&loads[i], all.brokers(), map[string]results{}}
@@ -100,7 +100,7 @@ func (all results) rows() (list []row) {
 	return list
 }
 
-// sorted gives a figure of a broker's turns that did not fail, or a single 0.
+// sorted returns a figure of a broker's turns that did not fail, or a single 0.
 func (r *row) sorted(broker string, figure func(*figures) float64) []float64 {
 	var values []float64
 	for _, t := range r.turns[broker] {
@@ -115,20 +115,20 @@ func (r *row) sorted(broker string, figure func(*figures) float64) []float64 {
 	return values
 }
 
-// of gives the median of a figure.
+// of returns the median of a figure.
 func (r *row) of(broker string, figure func(*figures) float64) float64 {
 	values := r.sorted(broker, figure)
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// memory gives the lowest of a broker's peaks. One that keeps running holds on to what the heaviest load of the round before took.
+// memory returns the lowest of a broker's peaks. One that keeps running holds on to what the heaviest load of the round before took.
 func (r *row) memory(broker string) float64 {
 	return r.sorted(broker, func(f *figures) float64 { return f.Memory })[0]
 }
 
 func (r *row) own(figure func(*figures) float64) float64 { return r.of(warren, figure) }
 
-// fastest gives the highest rate of the other brokers, or of those that sync where the load asks for it.
+// fastest returns the highest rate of the other brokers, or of those that sync where the load asks for it.
 func (r *row) fastest(syncing bool) (best float64) {
 	for _, b := range r.brokers[1:] {
 		if len(r.turns[b]) > 0 && (!syncing || !r.turns[b][0].Unsynced) {
@@ -138,7 +138,7 @@ func (r *row) fastest(syncing bool) (best float64) {
 	return best
 }
 
-// above tells whether another broker has less of a figure than Warren.
+// above reports whether another broker has less of a figure than Warren.
 func (r *row) above(figure func(*figures) float64) bool {
 	return slices.ContainsFunc(r.brokers[1:], func(b string) bool { return r.of(b, figure) > 0 && r.of(b, figure) < r.own(figure) })
 }

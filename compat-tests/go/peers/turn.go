@@ -90,7 +90,7 @@ type link struct {
 
 func (l link) end() { _ = l.conn.CloseDeadline(time.Now().Add(time.Second)) } // nothing depends on the answer
 
-// open gives a link that is cut off after a while.
+// open returns a link that is cut off after a while.
 func (t *turn) open(limit time.Duration) (l link, err error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(read(t.cert)))

@@ -140,7 +140,7 @@ func (r *Result) readQueues(log *entries.Store, id uint64, set *queue.Set, names
 	return nil
 }
 
-// placed gives a message that only says which queue it is in, if the machine or the metadata know that.
+// placed returns a message that only says which queue it is in, if the machine or the metadata know that.
 func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Message {
 	origin, ok := set.Origin(id)
 	known := names.QueueByID(uint64(id))
@@ -150,7 +150,7 @@ func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Messa
 	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
 }
 
-// arrived gives the places of a queue's messages in the order in which they came, whoever had them in his hands.
+// arrived returns the places of a queue's messages in the order in which they came, whoever had them in his hands.
 func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
 	set.Messages(id, func(span oplog.Span) { list = append(list, span) })
 	slices.SortFunc(list, func(a, b oplog.Span) int {

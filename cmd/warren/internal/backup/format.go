@@ -114,7 +114,7 @@ type reader struct {
 	data   []byte
 }
 
-// next gives a block, which is borrowed until the next call. The error is io.EOF behind the last one. If it is ErrDamaged, and the group is
+// next returns a block, which is borrowed until the next call. The error is io.EOF behind the last one. If it is ErrDamaged, and the group is
 // given, the next block can be read.
 func (r *reader) next() (b block, err error) {
 	var head [blockHead]byte

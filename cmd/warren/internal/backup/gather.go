@@ -154,7 +154,7 @@ func hold(nodes []Node, most time.Duration) (failed []error) {
 	return failed
 }
 
-// known gives all groups that a node knows of. One may have heard of a new group before another.
+// known returns all groups that a node knows of. One may have heard of a new group before another.
 func known(shown []Shown) (groups []uint64) {
 	for i := range shown {
 		groups = append(groups, shown[i].Known...)
@@ -163,7 +163,7 @@ func known(shown []Shown) (groups []uint64) {
 	return slices.Compact(groups)
 }
 
-// choose gives the node from which each group is copied: the one with the newest log. Most of its members have to be there: then it has all that was
+// choose returns the node from which each group is copied: the one with the newest log. Most of its members have to be there: then it has all that was
 // committed, as the winner of an election has.
 func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 	from = map[uint64]int{}

@@ -89,7 +89,7 @@ func readHead(in *reader) (h Head, err error) {
 // lostAndFound is in the top directory of a file system, also of a new one. It is left alone.
 const lostAndFound = "lost+found"
 
-// contents gives what is in a directory, but for lostAndFound.
+// contents returns what is in a directory, but for lostAndFound.
 func contents(dir string) ([]os.DirEntry, error) {
 	names, err := os.ReadDir(dir)
 	return slices.DeleteFunc(names, func(n os.DirEntry) bool { return n.Name() == lostAndFound && n.IsDir() }), err

@@ -22,7 +22,7 @@ type Source struct {
 	Node   uint64
 	Store  *store.Store
 	Status func() []raftlog.Status
-	// Cluster gives the groups that the cluster has, and its metadata: at least what was answered before the call. Nil: the node is alone.
+	// Cluster returns the groups that the cluster has, and its metadata: at least what was answered before the call. Nil: the node is alone.
 	Cluster func() (groups []uint64, metadata []meta.KV, err error)
 
 	mu     sync.Mutex // guards what follows
@@ -213,7 +213,7 @@ const (
 	pieceBytes = 4 << 20
 )
 
-// Read gives the next blocks of a group, or of the metadata if group is 0; none: that was all.
+// Read returns the next blocks of a group, or of the metadata if group is 0; none: that was all.
 func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
 	err = s.use(name, func(t *taking) error {
 		if t.at == nil {
@@ -263,7 +263,7 @@ func (r *reading) close() {
 	}
 }
 
-// next gives blocks of some megabytes.
+// next returns blocks of some megabytes.
 func (r *reading) next() (blocks []byte, err error) {
 	kind := byte(kindGroup)
 	if r.group == 0 {
@@ -294,7 +294,7 @@ func (r *reading) next() (blocks []byte, err error) {
 	return blocks, nil
 }
 
-// pair gives the next pair, borrowed until the next call; no key: there is none. If it is damaged, one can go on behind it.
+// pair returns the next pair, borrowed until the next call; no key: there is none. If it is damaged, one can go on behind it.
 func (r *reading) pair() (key, value []byte, err error) {
 	if len(r.pairs) > 0 {
 		kv := r.pairs[0]

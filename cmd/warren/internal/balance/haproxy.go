@@ -79,7 +79,7 @@ type service struct {
 	follows bool // whether a node serves is what the service amqp finds, where the node has that
 }
 
-// Config gives the configuration.
+// Config returns the configuration.
 func (h *HAProxy) Config() (string, error) {
 	if len(h.Nodes) == 0 {
 		return "", errors.New("the cluster has no running node that clients could be sent to")

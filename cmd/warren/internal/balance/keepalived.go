@@ -34,7 +34,7 @@ type Keepalived struct {
 	Peers     []string // the other balancers; empty: they find each other by multicast
 }
 
-// Config gives the configuration.
+// Config returns the configuration.
 func (k *Keepalived) Config() (string, error) {
 	if len(k.Addresses) == 0 {
 		return "", errors.New("which addresses shall move? Such as --address 192.168.1.100/24")

@@ -35,7 +35,7 @@ const (
 	memTablesMost = 5
 )
 
-// Memory gives the bytes of memory that the settings allow; 0 is no limit.
+// Memory returns the bytes of memory that the settings allow; 0 is no limit.
 func Memory(v *settings.Values) (uint64, error) {
 	const absolute, relative = "vm_memory_high_watermark.absolute", "vm_memory_high_watermark.relative"
 	if v.Said(absolute) || v.Said(relative) {
@@ -77,7 +77,7 @@ func LimitHeap(budget uint64) {
 	}
 }
 
-// share gives a part of the budget, least and most at the ends.
+// share returns a part of the budget, least and most at the ends.
 func share(budget uint64, part, least, most int64) int64 {
 	if budget == 0 || budget > math.MaxInt64 {
 		return most

@@ -120,7 +120,7 @@ func (n *Node) copy(ctx context.Context, pairs []meta.KV) error {
 	return nil
 }
 
-// lacking gives the pairs that are not there yet. ours is false if something else is there: what is, a copy that ended too
+// lacking returns the pairs that are not there yet. ours is false if something else is there: what is, a copy that ended too
 // soon must have brought.
 func lacking(there, pairs []meta.KV) (missing []meta.KV, ours bool) {
 	values := map[string][]byte{}

@@ -354,7 +354,7 @@ func first(v *membership.View) string {
 	return v.Nodes[slices.Min(slices.Collect(maps.Keys(v.Nodes)))].Name
 }
 
-// size gives the size of the groups for queues that are to lie on so many nodes; 0: as many as the settings say.
+// size returns the size of the groups for queues that are to lie on so many nodes; 0: as many as the settings say.
 func (n *Node) size(copies int64) int {
 	return placement.Round(int(min(cmp.Or(copies, int64(n.Size), placement.DefaultSize), placement.MaxSize)))
 }

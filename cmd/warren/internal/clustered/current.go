@@ -58,7 +58,7 @@ func newCurrent(n *Node) *current {
 	return c
 }
 
-// others gives the other nodes that belong to the cluster.
+// others returns the other nodes that belong to the cluster.
 func (c *current) others() (list []uint64) {
 	for id := range c.node.registry.View().Nodes {
 		if id != c.node.Self.ID {
@@ -68,7 +68,7 @@ func (c *current) others() (list []uint64) {
 	return list
 }
 
-// voters gives the nodes that hold groups.
+// voters returns the nodes that hold groups.
 func (c *current) voters() (list []uint64) {
 	for id, n := range c.node.registry.View().Nodes {
 		if n.Backend {
@@ -99,7 +99,7 @@ func (c *current) look(revision int64, do func()) {
 	}()
 }
 
-// asked tells whether a node may have taken the right from etcd within the time that a right lasts.
+// asked reports whether a node may have taken the right from etcd within the time that a right lasts.
 func (c *current) asked(node uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -238,15 +238,15 @@ func (c *current) probeEtcd(ctx context.Context) {
 	}
 }
 
-// nextAllowed gives a probe twice the time that the last has taken, and takes time back slowly: no other way helps with an etcd that is overloaded.
+// nextAllowed returns a probe twice the time that the last has taken, and takes time back slowly: no other way helps with an etcd that is overloaded.
 func nextAllowed(allowed, took time.Duration) time.Duration {
 	return min(max(2*took, allowed*7/8, answerTime), answerTimeMost)
 }
 
-// on tells whether all nodes can answer.
+// on reports whether all nodes can answer.
 func (c *current) on() bool { return c.node.upgrade.Format() >= format.V3 }
 
-// Holds tells whether this node may route by its picture of the metadata.
+// Holds reports whether this node may route by its picture of the metadata.
 func (c *current) Holds() bool { return !c.on() || c.rights.Holds() }
 
 // Wait waits until it may. It gives false once that took as long as patience, or when stop is closed.
@@ -261,7 +261,7 @@ func (c *current) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	return false
 }
 
-// silent gives the names of the nodes that hold groups and cannot be reached.
+// silent returns the names of the nodes that hold groups and cannot be reached.
 func (c *current) silent() (names []string) {
 	v := c.node.registry.View()
 	for id, n := range v.Nodes {

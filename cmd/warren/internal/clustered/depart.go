@@ -21,7 +21,7 @@ type Last struct {
 	voters map[uint64][]uint64 // of the groups here
 }
 
-// Last gives what a node that is about to stop needs to leave its cluster later.
+// Last returns what a node that is about to stop needs to leave its cluster later.
 func (n *Node) Last() Last {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
@@ -37,7 +37,7 @@ func (n *Node) Last() Last {
 	return last
 }
 
-// OwnsEtcd tells whether the node's member of etcd has begun the cluster or joined it, and so goes when the node does. Otherwise the
+// OwnsEtcd reports whether the node's member of etcd has begun the cluster or joined it, and so goes when the node does. Otherwise the
 // settings say which cluster the node is of.
 func (o *Options) OwnsEtcd() bool { return o.Embed != nil && o.Embed.Members == "" }
 
@@ -76,7 +76,7 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 	return n.removeOwnMember(ctx)
 }
 
-// Removed tells whether the others have taken the member of etcd of a node that does not run out of their cluster.
+// Removed reports whether the others have taken the member of etcd of a node that does not run out of their cluster.
 func Removed(ctx context.Context, o Options, last Last) bool {
 	return o.OwnsEtcd() && newNode(o).removed(ctx, slices.Concat(last.etcd, o.Grow))
 }
@@ -94,7 +94,7 @@ func (n *Node) awaitDispensable(ctx context.Context, node uint64, voters map[uin
 	return err
 }
 
-// dispensable tells whether every group goes on without a node: as it is to be, and as the node has last seen it.
+// dispensable reports whether every group goes on without a node: as it is to be, and as the node has last seen it.
 func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) error {
 	for _, id := range slices.Sorted(maps.Keys(v.Groups)) {
 		if g := v.Groups[id]; g.From == node || needs(v, g.Members, node) || needs(v, voters[id], node) {
@@ -105,7 +105,7 @@ func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) er
 	return nil
 }
 
-// needs tells whether a node is one of some members, of which no majority lives without it.
+// needs reports whether a node is one of some members, of which no majority lives without it.
 func needs(v *membership.View, members []uint64, node uint64) bool {
 	others := slices.DeleteFunc(slices.Clone(members), func(id uint64) bool { return id == node })
 	return len(others) < len(members) && 2*v.Living(others) <= len(members)
@@ -114,7 +114,7 @@ func needs(v *membership.View, members []uint64, node uint64) bool {
 // askTime is how long the other members of etcd have to say who belongs to it.
 const askTime = 2 * time.Second
 
-// removed tells whether the others say that this node's member is none of theirs any more: then it would not start.
+// removed reports whether the others say that this node's member is none of theirs any more: then it would not start.
 func (n *Node) removed(ctx context.Context, urls []string) bool {
 	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return slices.Contains(n.Endpoints, url) })
 	if len(urls) == 0 {

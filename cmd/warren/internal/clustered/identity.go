@@ -23,7 +23,7 @@ const IdentityFile = "node-id"
 // OwnFiles lie beside the store, and say that it is a cluster's. They go where it goes.
 func OwnFiles() []string { return []string{witnessFile, IdentityFile} }
 
-// Known tells whether the data directory has been a node's of a cluster.
+// Known reports whether the data directory has been a node's of a cluster.
 func Known(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, IdentityFile))
 	return err == nil

@@ -45,7 +45,7 @@ func (l *living) reached(node uint64, answers bool) {
 	})
 }
 
-// reachable tells whether there is a way to a node.
+// reachable reports whether there is a way to a node.
 func (l *living) reachable(node uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -61,7 +61,7 @@ func (n *Node) forgot(old error) {
 	n.Anew(old)
 }
 
-// answers tells whether somebody listens at an address.
+// answers reports whether somebody listens at an address.
 func answers(address string) bool {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {

@@ -35,7 +35,7 @@ func (n *Node) shown() cluster.Cluster {
 	}
 }
 
-// reach tells whether the cluster's metadata can be reached.
+// reach reports whether the cluster's metadata can be reached.
 func (n *Node) reach(ctx context.Context) error {
 	_, err := n.client.Get(ctx, n.Prefix+"reach")
 	return err
@@ -47,7 +47,7 @@ const (
 	crowdedAt  = 0.8     // the part of it from which on something should be done
 )
 
-// crowded tells whether a member of etcd has no room for changes, or soon will have none.
+// crowded reports whether a member of etcd has no room for changes, or soon will have none.
 func (n *Node) crowded(ctx context.Context) string {
 	for _, endpoint := range n.client.Endpoints() {
 		status, err := n.client.Status(ctx, endpoint)
@@ -197,7 +197,7 @@ func (n *Node) giveAway(ctx context.Context) error {
 	}
 }
 
-// helped tells whether another node can take what is here.
+// helped reports whether another node can take what is here.
 func (n *Node) helped(v *membership.View) bool {
 	for id, other := range v.Nodes {
 		if id != n.Self.ID && other.Backend && v.Alive[id] && !v.Spared(id) {
@@ -331,14 +331,14 @@ func (n *Node) leave() {
 	n.mark(ctx) // a copy that was made before is older than what was stopped
 }
 
-// follows tells whether a member votes, gets what the leader writes, and has started.
+// follows reports whether a member votes, gets what the leader writes, and has started.
 func follows(s *raftlog.Status, node uint64) bool {
 	return slices.Contains(s.Voters, node) && slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
 		return p.Node == node && p.State == "StateReplicate" && !p.Starting
 	})
 }
 
-// nodes gives the nodes there are, by name.
+// nodes returns the nodes there are, by name.
 func (n *Node) nodes() []cluster.Node {
 	v := n.registry.View()
 	list := make([]cluster.Node, 0, len(v.Nodes))
@@ -353,7 +353,7 @@ func (n *Node) nodes() []cluster.Node {
 	return list
 }
 
-// members gives how the groups stand that have a member here.
+// members returns how the groups stand that have a member here.
 func (n *Node) members() (list []cluster.GroupMember) {
 	progress := map[uint64]raftlog.Progress{}
 	for _, p := range n.host.Progress() {
@@ -374,7 +374,7 @@ func (n *Node) members() (list []cluster.GroupMember) {
 	return list
 }
 
-// wanted gives what each group is to be.
+// wanted returns what each group is to be.
 func (n *Node) wanted() map[uint64]cluster.GroupWish {
 	v, holders := n.registry.View(), 0
 	for _, of := range v.Nodes {

@@ -162,7 +162,7 @@ func (s *spread) everywhere(ctx context.Context, revision int64) {
 	}
 }
 
-// missing gives those that are waited for.
+// missing returns those that are waited for.
 func (s *spread) missing(asked []uint64, revision int64) (missing []uint64, rises chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -51,7 +51,7 @@ func inTime(ctx context.Context, ask func(context.Context) error) bool {
 	return ask(ctx) == nil
 }
 
-// findMember gives the URL of a member that answers while the own does not, or "". After an election all answer again.
+// findMember returns the URL of a member that answers while the own does not, or "". After an election all answer again.
 func (n *Node) findMember(ctx context.Context) string {
 	for _, url := range n.etcd.Others() {
 		if inTime(ctx, func(ctx context.Context) error { return n.reachAt(ctx, url) }) {
@@ -77,7 +77,7 @@ func (n *Node) reachAt(ctx context.Context, url string) error {
 	return err
 }
 
-// standby gives the URL of the member that is used in place of the own, or "".
+// standby returns the URL of the member that is used in place of the own, or "".
 func (n *Node) standby() string {
 	if now := n.client.Endpoints(); len(now) == 1 && !slices.Equal(now, n.Endpoints) {
 		return now[0]

@@ -21,7 +21,7 @@ func (n *Node) Holders() (names []string) {
 	return names
 }
 
-// Stored gives the groups that the cluster has, and its metadata but for what goes with a node: all that somebody was told is done, and perhaps more.
+// Stored returns the groups that the cluster has, and its metadata but for what goes with a node: all that somebody was told is done, and perhaps more.
 func (n *Node) Stored() (groups []uint64, metadata []meta.KV, err error) {
 	if !n.current.Holds() && !n.current.rights.Wait(nil, rights.Lasts) {
 		return nil, nil, errors.New("it cannot know whether its metadata are the newest: warren doctor says which nodes do not answer")

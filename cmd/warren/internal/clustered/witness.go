@@ -24,7 +24,7 @@ const witnessFile = "etcd-revision"
 // anewHint ends a refusal: it is for an operator who has lost etcd for good.
 const anewHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
 
-// clusterGroups gives the groups that are stored here, unless they are those of a broker that was alone, and has yet to begin a cluster.
+// clusterGroups returns the groups that are stored here, unless they are those of a broker that was alone, and has yet to begin a cluster.
 func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	if !Known(n.Dir) {
 		return nil, nil

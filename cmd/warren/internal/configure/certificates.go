@@ -61,7 +61,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	return loaded, nil
 }
 
-// revocations gives who says whether a client's certificate was revoked, nil if nobody is to. The sources are those of the first prefix that has any.
+// revocations returns who says whether a client's certificate was revoked, nil if nobody is to. The sources are those of the first prefix that has any.
 func revocations(v *settings.Values, check string, failed func(error), prefixes ...string) (func([]*x509.Certificate) error, error) {
 	if check == "false" {
 		return nil, nil

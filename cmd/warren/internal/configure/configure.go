@@ -276,7 +276,7 @@ func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list [
 	return list, err
 }
 
-// webAddresses gives those of a setting of ours, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for
+// webAddresses returns those of a setting of ours, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for
 // AMQP takes one for the rest too, if nobody says otherwise: several of them run side by side.
 func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	switch {
@@ -303,10 +303,10 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	return list
 }
 
-// saidAny tells whether somebody says where a listener of RabbitMQ's is.
+// saidAny reports whether somebody says where a listener of RabbitMQ's is.
 func saidAny(v *settings.Values, kind string) bool { return v.Said(kind+".port") || v.Said(kind+".ip") }
 
-// addresses gives those of a setting of ours, or of RabbitMQ's listeners.KIND.$name. A node_port is what RABBITMQ_NODE_PORT
+// addresses returns those of a setting of ours, or of RabbitMQ's listeners.KIND.$name. A node_port is what RABBITMQ_NODE_PORT
 // makes of the port of listeners.tcp.
 func addresses(v *settings.Values, ours, theirs string, plain bool) (list []string) {
 	names, values := v.Each(theirs + ".$name")

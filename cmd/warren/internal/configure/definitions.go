@@ -30,12 +30,12 @@ const (
 	definitionMax  = 256 << 20        // bytes of them
 )
 
-// HasDefinitions tells whether a start imports definitions.
+// HasDefinitions reports whether a start imports definitions.
 func HasDefinitions(v *settings.Values) bool {
 	return fromWeb(v) || slices.ContainsFunc(definitionPaths, func(key string) bool { return v.Text(key) != "" })
 }
 
-// fromWeb tells whether they come over HTTP.
+// fromWeb reports whether they come over HTTP.
 func fromWeb(v *settings.Values) bool {
 	return strings.HasPrefix(v.Text("definitions.import_backend"), "http") && v.Text(definitionURL) != ""
 }

@@ -22,7 +22,7 @@ import (
 // commandTime is how long a command has to say the master key.
 const commandTime = 30 * time.Second
 
-// OpenMaster gives what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
+// OpenMaster returns what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
 func OpenMaster(ctx context.Context, v *settings.Values) (sealing.Service, error) {
 	file, command, transit := v.Text("encryption.key_file"), v.Text("encryption.key_command"), v.Text("encryption.transit.url")
 	said := slices.DeleteFunc([]string{file, command, transit}, func(where string) bool { return where == "" })

@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// byID gives the settings below a key that ends in a word for each of several things, by that word and then by what follows it.
+// byID returns the settings below a key that ends in a word for each of several things, by that word and then by what follows it.
 func byID(v *settings.Values, key string) (ids []string, said map[string]map[string]settings.Value) {
 	said = map[string]map[string]settings.Value{}
 	for i := range settings.List {

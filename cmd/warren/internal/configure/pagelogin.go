@@ -57,7 +57,7 @@ func pageLogin(v *settings.Values, failed func(error)) (map[string]any, *tokenPr
 	return told, proxy, nil
 }
 
-// resourceServers gives the prefix of the settings of each resource server's issuer, by its id.
+// resourceServers returns the prefix of the settings of each resource server's issuer, by its id.
 func resourceServers(v *settings.Values) map[string]string {
 	provider := func(id string) string {
 		if id = cmp.Or(id, v.Text(oauth+".default_oauth_provider")); id == "" {

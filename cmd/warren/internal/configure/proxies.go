@@ -25,7 +25,7 @@ func IgnoreProxies() {
 	}
 }
 
-// ByProxy gives the proxy that the variables name for a request. It is for services whose own clients follow them.
+// ByProxy returns the proxy that the variables name for a request. It is for services whose own clients follow them.
 func ByProxy(r *http.Request) (*url.URL, error) {
 	return httpproxy.FromEnvironment().ProxyFunc()(r.URL)
 }

@@ -79,7 +79,7 @@ func writeAnswer(w http.ResponseWriter, status int, value any) {
 	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
 }
 
-// describe gives what the issuer says of itself.
+// describe returns what the issuer says of itself.
 func (s tokenSource) describe(ctx context.Context) (about map[string]any, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.metadata, nil)
 	if err != nil {

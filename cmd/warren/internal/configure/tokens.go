@@ -67,7 +67,7 @@ func (l *logins) tokens() (auth.Backend, error) {
 	return t, nil
 }
 
-// namesBelow gives the words that stand behind a prefix in the keys that were said.
+// namesBelow returns the words that stand behind a prefix in the keys that were said.
 func namesBelow(v *settings.Values, prefix string) (names []string) {
 	for rest := range below(v, prefix) {
 		name, _, _ := strings.Cut(rest, ".")
@@ -77,7 +77,7 @@ func namesBelow(v *settings.Values, prefix string) (names []string) {
 	return slices.Compact(names)
 }
 
-// below gives what was said below a prefix, by the rest of the key.
+// below returns what was said below a prefix, by the rest of the key.
 func below(v *settings.Values, prefix string) map[string]string {
 	found := map[string]string{}
 	for _, value := range v.All() {
@@ -88,7 +88,7 @@ func below(v *settings.Values, prefix string) map[string]string {
 	return found
 }
 
-// ordered gives values in the order of their numbers.
+// ordered returns values in the order of their numbers.
 func ordered(v *settings.Values, prefix string) (list []string) {
 	values := below(v, prefix)
 	names := namesBelow(v, prefix)

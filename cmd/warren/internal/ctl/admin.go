@@ -247,7 +247,7 @@ func (a *admin) done(err error, format string, args ...any) error {
 	return err
 }
 
-// want gives values that must be there.
+// want returns values that must be there.
 func (a *admin) want(keys ...string) ([]string, error) {
 	list := make([]string, len(keys))
 	for i, key := range keys {
@@ -270,7 +270,7 @@ func (a *admin) only(keys ...string) error {
 	return nil
 }
 
-// takes gives the values that must be there, and refuses all others but those that may. Keys stand between blanks.
+// takes returns the values that must be there, and refuses all others but those that may. Keys stand between blanks.
 func (a *admin) takes(must, may string) ([]string, error) {
 	if err := a.only(strings.Fields(must + " " + may)...); err != nil {
 		return nil, err
@@ -385,7 +385,7 @@ func (a *admin) where() string {
 	return strings.TrimPrefix(strings.TrimPrefix(a.client.base, "http://"), "https://")
 }
 
-// read gives the content of a file, or of the standard input.
+// read returns the content of a file, or of the standard input.
 func (i *Invocation) read(name string) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(i.Stdin)

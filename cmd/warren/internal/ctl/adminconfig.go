@@ -51,7 +51,7 @@ func (a *admin) configure(flags map[string]string) error {
 	return nil
 }
 
-// configSection gives the keys of a section. The first version's file is INI, the second's is TOML, whose texts stand in quotes.
+// configSection returns the keys of a section. The first version's file is INI, the second's is TOML, whose texts stand in quotes.
 func configSection(text, name string) (keys map[string]string, found bool) {
 	keys = map[string]string{}
 	within := false
@@ -68,7 +68,7 @@ func configSection(text, name string) (keys map[string]string, found bool) {
 	return keys, found
 }
 
-// unquoted gives a value without its quotes, and without a comment behind it.
+// unquoted returns a value without its quotes, and without a comment behind it.
 func unquoted(value string) string {
 	value = strings.TrimSpace(value)
 	if rest, literal := strings.CutPrefix(value, "'"); literal {

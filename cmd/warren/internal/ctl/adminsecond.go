@@ -32,7 +32,7 @@ var asOwn = map[string]string{
 // secondNames are the second version's words for what is done with an object, where the first has another.
 var secondNames = map[string]string{"definitions export_from_vhost": "export", "definitions import_into_vhost": "import"}
 
-// asCommand gives a command line of the other tools that does what one of the second version says, nil if there is none.
+// asCommand returns a command line of the other tools that does what one of the second version says, nil if there is none.
 func asCommand(args []string) []string {
 	if len(args) < 2 || asOwn[args[0]+" "+args[1]] == "" {
 		return nil
@@ -71,7 +71,7 @@ var secondDefaults = map[string][]string{
 	"publish": {"routing_key=", "payload=test"}, "get": {"ackmode=ack_requeue_false"}, "declare user": {"tags="}, "declare stream": {"queue_type=stream"},
 }
 
-// asFirst gives a command line of the second version as the first has it. One of the first stays as it is.
+// asFirst returns a command line of the second version as the first has it. One of the first stays as it is.
 func asFirst(args []string) []string {
 	at := adminCommand(args)
 	if len(args) < at+2 {
@@ -121,7 +121,7 @@ func adminCommand(args []string) int {
 	return at
 }
 
-// ofSecond tells whether the first version has no such option.
+// ofSecond reports whether the first version has no such option.
 func ofSecond(text string) bool {
 	name, _, _ := strings.Cut(text, "=")
 	return strings.HasPrefix(text, "--") && adminFlags[name] == "" && adminSwitches[name] == ""

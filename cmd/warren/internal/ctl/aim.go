@@ -48,7 +48,7 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 	return home
 }
 
-// name gives that of the node that answers, also of one that is stopped.
+// name returns that of the node that answers, also of one that is stopped.
 func (cl *client) name() (string, error) {
 	var o struct{ Node string }
 	err := cl.get(api("overview"), &o)
@@ -58,7 +58,7 @@ func (cl *client) name() (string, error) {
 	return o.Node, err
 }
 
-// member gives the node of a name in the cluster; the zero value if there is none, or nobody answers.
+// member returns the node of a name in the cluster; the zero value if there is none, or nobody answers.
 func (cl *client) member(wanted string) nodeOf {
 	var all []nodeOf
 	_ = cl.get(api("nodes"), &all)
@@ -70,14 +70,14 @@ func (cl *client) member(wanted string) nodeOf {
 	return nodeOf{}
 }
 
-// resolve gives the name of the node that the API takes a name to mean, "" if there is none.
+// resolve returns the name of the node that the API takes a name to mean, "" if there is none.
 func (cl *client) resolve(wanted string) string {
 	var n nodeOf
 	_ = cl.get(api("nodes", wanted), &n)
 	return n.Name
 }
 
-// called tells whether a node anywhere is meant by a name: its own, or the part before the @.
+// called reports whether a node anywhere is meant by a name: its own, or the part before the @.
 func called(node, wanted string) bool { return node == wanted || strings.HasPrefix(node, wanted+"@") }
 
 // byCookie reaches the wanted node where it listens for other nodes: where its cluster says, or else its name.

@@ -38,7 +38,7 @@ func (s *stopped) Error() string {
 // Unwrap gives RabbitMQ's exit code for it.
 func (s *stopped) Unwrap() error { return failPlain(exitUsage, "%s", s.Error()) }
 
-// asStopped gives the answer that an error is, or nil.
+// asStopped returns the answer that an error is, or nil.
 func asStopped(err error) *stopped {
 	s, _ := errors.AsType[*stopped](err)
 	return s

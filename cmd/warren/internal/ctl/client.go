@@ -108,7 +108,7 @@ func (r *refusal) Error() string {
 	return r.reason
 }
 
-// status gives the status of a refusal, 0 of anything else.
+// status returns the status of a refusal, 0 of anything else.
 func status(err error) int {
 	if r, is := errors.AsType[*refusal](err); is {
 		return r.status
@@ -304,7 +304,7 @@ func answering(c *call) error {
 	return err
 }
 
-// node gives the name of the node that answers, and checks that it is the one that is meant.
+// node returns the name of the node that answers, and checks that it is the one that is meant.
 func (c *call) node() (string, error) {
 	if c.client.nodeName == "" {
 		var o struct{ Node string }

@@ -50,7 +50,7 @@ func init() {
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }
 
-// find gives a tool's command.
+// find returns a tool's command.
 func find(tool, name string) *command {
 	for _, cmd := range commands {
 		if cmd.name == name && cmd.in(tool) {
@@ -60,7 +60,7 @@ func find(tool, name string) *command {
 	return nil
 }
 
-// in tells whether a tool has the command.
+// in reports whether a tool has the command.
 func (cmd *command) in(tool string) bool {
 	own, only := strings.CutPrefix(cmd.tools, "!")
 	if slices.Contains(strings.Fields(own), tool) || tool == ownTool {
@@ -92,7 +92,7 @@ func (cmd *command) check(c *call) string {
 // it was told: purge_queue --match would drop every message.
 var narrowing = strings.Fields("match count limit offset since if-empty if-unused pattern queue-pattern vhost-pattern user exchange routing-key to-vhost encrypted")
 
-// foreign gives those of them that were said, and that the usage does not have.
+// foreign returns those of them that were said, and that the usage does not have.
 func (cmd *command) foreign(c *call) (list []string) {
 	if cmd.idle || cmd.offline {
 		return nil
@@ -180,12 +180,12 @@ func overview(i Invocation, w io.Writer) {
 	fmt.Fprintf(w, "\nUse '%s help <command>' to learn more about a specific command\n", i.Tool)
 }
 
-// commandsOf gives the commands that a tool has.
+// commandsOf returns the commands that a tool has.
 func commandsOf(tool string) []*command {
 	return slices.DeleteFunc(slices.Clone(commands), func(cmd *command) bool { return !cmd.in(tool) })
 }
 
-// namesOf gives their names.
+// namesOf returns their names.
 func namesOf(tool string) []string {
 	return each(commandsOf(tool), func(cmd *command) string { return cmd.name })
 }

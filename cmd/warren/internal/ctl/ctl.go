@@ -40,13 +40,13 @@ type Invocation struct {
 	// Stdin holds passwords that are not arguments.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
-	// Getenv gives a variable of the environment.
+	// Getenv returns a variable of the environment.
 	Getenv func(string) string
 	// Socket is where the local broker may be reached; "" is nowhere.
 	Socket string
 	// Nearby has the other nodes on this machine.
 	Nearby nodes.List
-	// Cookie gives the one by which nodes on other machines are reached; nil gives none. They listen at the port of ClusterAddress.
+	// Cookie returns the one by which nodes on other machines are reached; nil gives none. They listen at the port of ClusterAddress.
 	Cookie         func() (authority.Cookie, error)
 	ClusterAddress string
 	// PluginsFile is the file of enabled plugins.

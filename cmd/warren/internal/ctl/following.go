@@ -31,7 +31,7 @@ type told struct {
 	Properties any    `json:"properties"`
 }
 
-// headersOf gives the headers among the properties of a message. Where there are no properties the API has an empty list.
+// headersOf returns the headers among the properties of a message. Where there are no properties the API has an empty list.
 func headersOf(properties any) object {
 	all, _ := properties.(object)
 	headers, _ := all["headers"].(object)

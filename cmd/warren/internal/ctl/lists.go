@@ -122,7 +122,7 @@ var listings = []listing{
 		more: "provided_by desc doc_url"},
 }
 
-// queuesListed gives the queues of the vhost: those that are served, with --online, or those that are not, with --offline.
+// queuesListed returns the queues of the vhost: those that are served, with --online, or those that are not, with --offline.
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
 	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
@@ -151,7 +151,7 @@ func addSoleConsumers(c *call, rows []object) error {
 
 func queuesAway(c *call) ([]object, error) { return queuesThat(c, away) }
 
-// queuesThat gives some queues of the vhost; with --local, of those that the node leads.
+// queuesThat returns some queues of the vhost; with --local, of those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	if !c.has("local") {
 		return only(c, api("queues", c.host()), wanted)
@@ -211,14 +211,14 @@ func columnsOf(text string) (list []column) {
 	return list
 }
 
-// all gives every column there is. Of two with one name the first counts.
+// all returns every column there is. Of two with one name the first counts.
 func (l *listing) all() []column { return columnsOf(l.base + " " + l.more) }
 
 func (l *listing) names() []string {
 	return slices.Compact(slices.Sorted(slices.Values(each(l.all(), column.title))))
 }
 
-// wanted gives the names of columns in arguments, between blanks or commas.
+// wanted returns the names of columns in arguments, between blanks or commas.
 func wanted(args []string) []string {
 	return strings.FieldsFunc(strings.Join(args, " "), func(r rune) bool { return r == ' ' || r == ',' })
 }
@@ -263,7 +263,7 @@ func (l *listing) objects(c *call) (rows []object, err error) {
 	return rows, err
 }
 
-// only gives the objects of a path that one wants.
+// only returns the objects of a path that one wants.
 func only(c *call, path string, wanted func(object) bool) (rows []object, err error) {
 	if err := c.client.get(path, &rows); err != nil {
 		return nil, err

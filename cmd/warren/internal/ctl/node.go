@@ -349,7 +349,7 @@ func report(c *call) (output, error) {
 	return output{text: b.String()}, nil
 }
 
-// reach tells whether a port answers, as seen from here.
+// reach reports whether a port answers, as seen from here.
 func reach(l listener, timeout time.Duration) error {
 	host := l.IP
 	if l.iface() == "[::]" {

@@ -126,10 +126,10 @@ func (o *options) machine() bool {
 	return o.formatter == "json" || o.formatter == "csv" || o.formatter == "json_stream"
 }
 
-// has tells whether a switch was given.
+// has reports whether a switch was given.
 func (o *options) has(name string) bool { return o.more[name] == "true" }
 
-// number gives an option that counts something, 0 if it was not given.
+// number returns an option that counts something, 0 if it was not given.
 func (o *options) number(name string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(o.more[name], "0"), 10, 31)
 	if err != nil {

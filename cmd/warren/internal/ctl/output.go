@@ -38,7 +38,7 @@ func tabulate(objects []object, fields ...string) output {
 	return show(objects, each(fields, func(name string) column { return column{name, name} }))
 }
 
-// each gives what f makes of every element of a list; nil if there is none.
+// each returns what f makes of every element of a list; nil if there is none.
 func each[T, U any](list []T, f func(T) U) (made []U) {
 	for _, one := range list {
 		made = append(made, f(one))
@@ -130,7 +130,7 @@ func csvField(field string) string {
 	return `"` + strings.ReplaceAll(httpapi.Inert(field), `"`, `""`) + `"`
 }
 
-// texts gives the rows as people read them.
+// texts returns the rows as people read them.
 func (o output) texts() [][]string {
 	return each(o.rows, func(row []any) []string { return each(row, text) })
 }
@@ -185,7 +185,7 @@ func term(value any) string {
 	return fmt.Sprint(value)
 }
 
-// asJSON gives tables of arguments the form [["key","longstr","value"]].
+// asJSON returns tables of arguments the form [["key","longstr","value"]].
 func asJSON(value any) any {
 	switch v := value.(type) {
 	case nil:

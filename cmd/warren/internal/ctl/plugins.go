@@ -28,10 +28,10 @@ var (
 		"rabbitmq_web_mqtt_examples rabbitmq_web_stomp rabbitmq_web_stomp_examples")
 )
 
-// MissingPlugins gives the plugins that a file of enabled plugins names and whose work Warren does not do.
+// MissingPlugins returns the plugins that a file of enabled plugins names and whose work Warren does not do.
 func MissingPlugins(file string) []string { return missing(readPlugins(file)) }
 
-// PluginEnabled tells whether a file of enabled plugins names one.
+// PluginEnabled reports whether a file of enabled plugins names one.
 func PluginEnabled(file, name string) bool { return slices.Contains(readPlugins(file), name) }
 
 func missing(names []string) []string {

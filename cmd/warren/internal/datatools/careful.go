@@ -64,7 +64,7 @@ func (c *careful) goOn(bytes int) error {
 	return nil
 }
 
-// existing gives the directory, or the nearest above it that is there.
+// existing returns the directory, or the nearest above it that is there.
 func existing(dir string) string {
 	for {
 		if _, err := os.Stat(dir); err == nil || filepath.Dir(dir) == dir {
@@ -104,7 +104,7 @@ func roomToRestore(size int64, dir string) error {
 	return nil
 }
 
-// untilInterrupted gives a context that ends with Ctrl-C, or when the process is told to end. The second time ends the process at once.
+// untilInterrupted returns a context that ends with Ctrl-C, or when the process is told to end. The second time ends the process at once.
 func untilInterrupted() (ctx context.Context, stop context.CancelFunc) {
 	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored) // as with nohup
 	ctx, stop = signal.NotifyContext(context.Background(), append(signals, syscall.SIGTERM)...)

@@ -70,7 +70,7 @@ func newExportReader(from io.Reader) *exportReader {
 	return &exportReader{from: r, json: json.NewDecoder(r)}
 }
 
-// next gives as many messages as are handed in together, a line each; none: that was all.
+// next returns as many messages as are handed in together, a line each; none: that was all.
 func (x *exportReader) next() (lines []byte, count int, err error) {
 	if err := x.begin(); err != nil {
 		return nil, 0, err
@@ -125,7 +125,7 @@ func (x *exportReader) begin() error {
 	}
 }
 
-// end tells whether there is nothing behind the last message.
+// end reports whether there is nothing behind the last message.
 func (x *exportReader) end() error {
 	if x.list {
 		if _, err := x.json.Token(); err != nil {

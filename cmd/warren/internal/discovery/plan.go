@@ -47,10 +47,10 @@ const usualSize = 3
 // sizeMax bounds the pods that are asked.
 const sizeMax = 64
 
-// Solitary tells whether the settings name no node but this one. Others may list it.
+// Solitary reports whether the settings name no node but this one. Others may list it.
 func (p *Plan) Solitary() bool { return len(p.Peers) == 0 && p.Seed == p.Self }
 
-// Read gives nil if the settings ask for no peer discovery.
+// Read returns nil if the settings ask for no peer discovery.
 func Read(v *settings.Values) *Plan {
 	p := &Plan{Where: v.Where(backendKey), Self: ownName(v), Size: usualSize}
 	if v.Said(sizeKey) {

@@ -27,7 +27,7 @@ type Options struct {
 	Listen  string     // the node's cluster port; its peers have the same, unless Nearby or their names say otherwise
 	Address string     // where they reach it
 	Nearby  nodes.List // the nodes on this machine
-	// Resolve gives the addresses of Plan.Hostname, as net.Resolver.LookupNetIP does.
+	// Resolve returns the addresses of Plan.Hostname, as net.Resolver.LookupNetIP does.
 	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	Logger  zerolog.Logger
 }
@@ -165,7 +165,7 @@ func (a *answer) failure() string {
 	return a.err.Error()
 }
 
-// seed gives the node that is to begin the cluster.
+// seed returns the node that is to begin the cluster.
 func (p *Plan) seed(answers []answer) string {
 	least := p.Self
 	for _, a := range answers {
@@ -207,7 +207,7 @@ func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	return Verdict{Wait: strings.Join(append([]string{state}, reasons...), "; ")}
 }
 
-// absent tells whether nobody was there. Whoever is there and gives no answer may be in a cluster.
+// absent reports whether nobody was there. Whoever is there and gives no answer may be in a cluster.
 func absent(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"

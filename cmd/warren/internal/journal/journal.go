@@ -63,7 +63,7 @@ func Open(v *settings.Values) (*Journal, error) {
 	return j, j.Reload(v)
 }
 
-// outlet gives the way to an output. That it fails is said on standard error, and what it has missed in the log.
+// outlet returns the way to an output. That it fails is said on standard error, and what it has missed in the log.
 func (j *Journal) outlet(to io.Writer, name string) *outlet {
 	o := &outlet{to: to}
 	o.failed = func(err error) { fmt.Fprintln(os.Stderr, "warren: lines of the log are lost:", err) }

@@ -16,14 +16,14 @@ func Host(node string) string {
 	return host
 }
 
-// Called tells whether a node on this machine is meant by a name, NAME[@HOST]. As in RabbitMQ, a name without a host is one of this machine.
+// Called reports whether a node on this machine is meant by a name, NAME[@HOST]. As in RabbitMQ, a name without a host is one of this machine.
 func Called(node, wanted string) bool {
 	name, host, _ := strings.Cut(node, "@")
 	wantedName, wantedHost, _ := strings.Cut(wanted, "@")
 	return name == wantedName && (wantedHost == "" || wantedHost == host || isHere(host) && isHere(wantedHost))
 }
 
-// OnThisMachine tells whether HOST:PORT is plainly an address of this machine.
+// OnThisMachine reports whether HOST:PORT is plainly an address of this machine.
 func OnThisMachine(address string) bool {
 	host, _, _ := net.SplitHostPort(address) // what is none has no host
 	return isHere(host) || net.ParseIP(host).IsLoopback()

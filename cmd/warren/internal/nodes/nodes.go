@@ -57,7 +57,7 @@ func (l List) Enter(n Node) (leave func(), err error) {
 	return func() { l.drop(n) }, os.WriteFile(l.file(n), text, 0o600)
 }
 
-// Find gives the node that is meant by a name and runs; nil if there is none. If address is not "", the node has to have that.
+// Find returns the node that is meant by a name and runs; nil if there is none. If address is not "", the node has to have that.
 func (l List) Find(wanted, address string) (found *Node, err error) {
 	for _, n := range l.all() {
 		if !Called(n.Name, wanted) || address != "" && n.Address != address || !listens(n.Socket) {
@@ -80,7 +80,7 @@ func (l List) drop(n Node) {
 	_ = os.Remove(l.file(n)) // what stays is not found, as nobody listens
 }
 
-// all gives what can be read: nodes come and go meanwhile.
+// all returns what can be read: nodes come and go meanwhile.
 func (l List) all() (list []Node) {
 	files, _ := os.ReadDir(string(l))
 	for _, f := range files {

@@ -21,7 +21,7 @@ import (
 
 // Options are what the page needs.
 type Options struct {
-	// Key gives the key that sessions are sealed with.
+	// Key returns the key that sessions are sealed with.
 	Key func() [KeySize]byte
 	// Agree has the nodes of a cluster agree on the key, if they can, before somebody logs in.
 	Agree func(context.Context)
@@ -33,7 +33,7 @@ type Options struct {
 	Issuers []string
 	// Prefix stands before all paths, as the browser sees them.
 	Prefix string
-	// Clock gives the time. Nil: the machine's.
+	// Clock returns the time. Nil: the machine's.
 	Clock func() time.Time
 }
 
@@ -57,7 +57,7 @@ const (
 // Asked is the header with which the page marks its requests. A browser lets no other site send it.
 const Asked = "X-Warren-Page"
 
-// New gives what makes a handler that answers browsers of one that answers the API.
+// New returns what makes a handler that answers browsers of one that answers the API.
 func New(o Options) func(next http.Handler) http.Handler {
 	if o.Clock == nil {
 		o.Clock = time.Now

@@ -54,7 +54,7 @@ func (p *Page) seal(c *credentials) string {
 	return base64.RawURLEncoding.EncodeToString(p.sealer().Seal(nil, nil, text, nil)) //nolint:gosec // it makes a nonce
 }
 
-// open gives what a session holds; ok is false if it is none of this cluster, or has ended.
+// open returns what a session holds; ok is false if it is none of this cluster, or has ended.
 func (p *Page) open(sealed string) (c credentials, ok bool) {
 	data, err := base64.RawURLEncoding.DecodeString(sealed)
 	if err != nil {
@@ -82,7 +82,7 @@ func cookie(r *http.Request, part int) string {
 	return "warren-" + port + "-" + strconv.Itoa(part)
 }
 
-// overTLS tells whether the browser has asked over TLS, which a proxy may have ended.
+// overTLS reports whether the browser has asked over TLS, which a proxy may have ended.
 func overTLS(r *http.Request) bool {
 	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 }

@@ -32,7 +32,7 @@ func newMeters(connections int) (list []*meter) {
 	return list
 }
 
-// meterOf gives that of connection number i. Consumers come first.
+// meterOf returns that of connection number i. Consumers come first.
 func (t *test) meterOf(i int) *meter { return t.meters[i%len(t.meters)] }
 
 // record adds how long something took, in nanoseconds, to a histogram. The lock is held.
@@ -60,7 +60,7 @@ func (t *test) counted() (c counts) {
 	return c
 }
 
-// since gives what was counted after an earlier moment.
+// since returns what was counted after an earlier moment.
 func (c counts) since(before counts) counts {
 	return counts{c.Sent - before.Sent, c.Returned - before.Returned, c.Confirmed - before.Confirmed, c.Nacked - before.Nacked, c.Received - before.Received}
 }

@@ -126,7 +126,7 @@ func parse(args []string) (*options, error) {
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
-// spelled gives the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes a long flag that nobody knows: it
+// spelled returns the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes a long flag that nobody knows: it
 // is not -p and -i.
 func spelled(args []string) []string {
 	list := make([]string, 0, len(args))
@@ -221,7 +221,7 @@ func newCycle(flag string, list []string) (c cycle, err error) {
 	return c, nil
 }
 
-// at gives the value at a moment of the run, or what holds without a cycle.
+// at returns the value at a moment of the run, or what holds without a cycle.
 func (c *cycle) at(moment time.Duration, or float64) float64 {
 	if len(c.steps) == 0 {
 		return or

@@ -71,7 +71,7 @@ func (t *test) connect() (err error) {
 // connectMost is how many connections are being opened at a time.
 const connectMost = 16
 
-// connectAll gives those that have connected before the first failure, and that failure.
+// connectAll returns those that have connected before the first failure, and that failure.
 func connectAll[T any](role string, count int, connect func(i int) (T, error)) (list []T, err error) {
 	var mu sync.Mutex // guards list and err
 	for from := 0; from < count && err == nil; from += connectMost {
@@ -138,7 +138,7 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 // errOver ends a run that went as it should.
 var errOver = errors.New("the time is over")
 
-// enough tells whether consumers have nothing to wait for once the producers are done.
+// enough reports whether consumers have nothing to wait for once the producers are done.
 func (t *test) enough() bool { return len(t.producers) > 0 && t.cmessages == 0 }
 
 // drainPause is how long consumers go on that are given nothing any more.

@@ -17,7 +17,7 @@ type plan struct {
 	mine   bool // they go when the load is over
 }
 
-// queueOf gives that of producer or consumer number i.
+// queueOf returns that of producer or consumer number i.
 func (p *plan) queueOf(i int) string { return p.queues[i%len(p.queues)] }
 
 func (o *options) plan() (plan, error) {
@@ -114,7 +114,7 @@ func (t *test) administer(do func(ch *amqp.Channel) error) error {
 	return errors.Join(err, conn.Close())
 }
 
-// table gives arguments as brokers expect them: what is a number is one.
+// table returns arguments as brokers expect them: what is a number is one.
 func table(list map[string]string) amqp.Table {
 	t := amqp.Table{}
 	for key, text := range list {

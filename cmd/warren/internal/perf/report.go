@@ -126,7 +126,7 @@ func (t *test) line(i *interval) string {
 	return strings.Join(parts, ", ")
 }
 
-// String gives what lines show.
+// String returns what lines show.
 func (l *latency) String() string {
 	return fmt.Sprintf("%d/%d/%d/%d/%d µs", l.Min, l.P50, l.P75, l.P95, l.P99)
 }

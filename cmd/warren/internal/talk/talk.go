@@ -104,5 +104,5 @@ func (s *session) lost(err error) error {
 	return err
 }
 
-// isTerminal tells whether there are people at a file.
+// isTerminal reports whether there are people at a file.
 func isTerminal(f *os.File) bool { return isatty.IsTerminal(f.Fd()) }
