@@ -15,10 +15,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 )
 
-// Pebble writes a blob anew, without the values that nobody needs any more. If it meets damage while it reads the old one, it panics, at
-// once or when the store is closed. It does not if the new file cannot be made: so that fails unless the old one is whole.
+// Pebble rewrites a blob file to drop the values that are no longer referenced. If it meets damage while reading the old file, it panics,
+// either immediately or when the store is closed. It does not panic if the new file cannot be created, so creation fails unless the old
+// file is intact.
 
-// anew is the files that are being written anew.
+// blobRewrites tracks the blob files that are being rewritten.
 type anew struct {
 	mu    sync.Mutex
 	files map[int]string // by job
@@ -39,7 +40,7 @@ func (a *anew) end(job int) {
 	delete(a.files, job)
 }
 
-// listen hears which files are written anew, and has it end with the first that cannot be: Pebble would try again at once, and for ever.
+// listen tracks blob file rewrites, and disables them after the first failure: Pebble would retry immediately, and for ever.
 func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...any)) {
 	l.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) {
 		d.anew.begin(info.JobID, d.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobEnding))
@@ -52,7 +53,8 @@ func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...a
 	}
 }
 
-// mayCreate gives an error for a new blob if the file that it is to stand for is damaged. Which of them that is nobody says: they are few.
+// mayCreate returns an error for a new blob file if the file that it replaces is damaged. Pebble does not reveal which file that is, so all
+// files being rewritten are checked: they are few.
 func (d *disk) mayCreate(name string) error {
 	if !strings.HasSuffix(name, blobEnding) || !writesAnew() {
 		return nil
@@ -71,7 +73,7 @@ func (d *disk) mayCreate(name string) error {
 	return nil
 }
 
-// writesAnew reports whether it is called where Pebble writes a blob anew, and not a new one.
+// inBlobRewrite reports whether the call stack is that of a blob file rewrite, as opposed to the writing of a new blob file.
 func writesAnew() bool {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
@@ -102,8 +104,8 @@ func (d *disk) readBlob(name string) error {
 	return errors.Join(err, f.Close())
 }
 
-// startsOf returns where each block of a blob begins, and where the last one ends. The index is a block of columns, of which the second
-// says that.
+// blockOffsets returns the offset of each block of a blob file, and the end of the last block. The file's index is a columnar block whose
+// second column holds these offsets.
 func startsOf(f sstable.ReadableFile) (list []int64, err error) {
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {

@@ -15,27 +15,27 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// ownName matches the files that a broker writes its data to. An operator may keep others beside them: settings, keys, the cookie, logs.
+// ownName matches the broker's data files. An operator may keep other files in the same directory: settings, keys, the cookie, logs.
 var ownName = regexp.MustCompile(`^(\d{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-\d+|marker\..+|.+\.dbtmp|sealed-anew\.json)$`)
 
-// Used reports whether a broker has written data to a directory, whole or not.
+// Used reports whether a broker has written data to a directory, intact or not.
 func Used(dir string) bool {
-	files, _ := os.ReadDir(dir) // Open says why it cannot be read
+	files, _ := os.ReadDir(dir) // Open reports an unreadable directory
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return ownName.MatchString(f.Name()) || f.Name() == keys.SyncedFile })
 }
 
-// movingFile is in a data directory while files are set aside. It holds a moving, as JSON.
+// movingFile exists in a data directory while files are being set aside. It holds an asidePlan as JSON.
 const movingFile = "setting-aside.json"
 
-// moving is what is set aside, in order, and the directory that it goes to: names in the data directory.
+// asidePlan lists the files to set aside, in order, and their target directory. All names are relative to the data directory.
 type moving struct {
 	To    string   `json:"to"`
 	Names []string `json:"names"`
 }
 
-// SetAside moves a broker's data, and what has one of the further names, into a new directory in the data directory, and gives its path. Its
-// name begins with why. All else stays. Should the moving end too soon, FinishAside does the rest. The mark of how far all was synced goes
-// last: until then it says that something is missing, and nobody takes the rest for a whole or for nothing.
+// SetAside moves a broker's data, and the files named in further, into a new subdirectory of the data directory, and returns its path. The
+// subdirectory's name begins with why. Other files stay. If the move is interrupted, FinishAside completes it. The synced mark moves last:
+// until then it shows that data is missing, so the remainder is not mistaken for a complete or an empty directory.
 func SetAside(dir, why string, further ...string) (to string, err error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -54,8 +54,8 @@ func SetAside(dir, why string, further ...string) (to string, err error) {
 	return m.carryOut(dir)
 }
 
-// KeepCopy makes a copy of the data in a new directory in the data directory, and gives its path. Its name begins with why. The copy shares
-// the files that never change, so it takes room only as the store lets go of them. No Checkpoint may be made meanwhile.
+// KeepCopy copies the data into a new subdirectory of the data directory, and returns its path. The subdirectory's name begins with why.
+// The copy hard-links immutable files, so it takes space only as the store deletes them. It must not run concurrently with Checkpoint.
 func (s *Store) KeepCopy(why string) (to string, err error) {
 	s.disk.shares.Store(true)
 	defer s.disk.shares.Store(false)
@@ -67,7 +67,7 @@ func asideName(why string) string {
 	return why + "-" + time.Now().UTC().Format("20060102T150405.000000000")
 }
 
-// FinishAside ends a SetAside that was cut short, and gives where the data are; "" if there was none. Nobody may have the directory open.
+// FinishAside completes an interrupted SetAside and returns where the data went; "" if there was none. The directory must not be open.
 func FinishAside(dir string) (to string, err error) {
 	file := filepath.Join(dir, movingFile)
 	if _, err := os.Stat(file); err != nil {
@@ -83,13 +83,13 @@ func FinishAside(dir string) (to string, err error) {
 		return "", err
 	}
 	var m moving
-	if json.Unmarshal(text, &m) != nil { // it was being written, and nothing has moved
+	if json.Unmarshal(text, &m) != nil { // the plan was being written, so nothing has moved
 		return "", os.Remove(file)
 	}
 	return m.carryOut(dir)
 }
 
-// note returns when what is to be done is on the disk.
+// persist writes the plan and returns when it is on the disk.
 func (m *moving) note(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, movingFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -98,7 +98,7 @@ func (m *moving) note(dir string) error {
 	return errors.Join(json.NewEncoder(f).Encode(m), f.Sync(), f.Close(), SyncDir(dir))
 }
 
-// carryOut moves what has not moved yet, and removes the note.
+// carryOut moves the files that have not moved yet, and removes the plan.
 func (m *moving) carryOut(dir string) (to string, err error) {
 	to = filepath.Join(dir, m.To)
 	if err := os.MkdirAll(to, 0o700); err != nil {

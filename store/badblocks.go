@@ -9,17 +9,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// badBlocks are the blocks of tables whose checksums were wrong. Each time that Pebble reads one it searches for the flipped bit, which takes
-// seconds in a large block. So from the second time on the read fails at once, with the same error.
+// badBlocks remembers table blocks with wrong checksums. Each time Pebble reads one it searches for a flipped bit, which takes seconds in a
+// large block. So repeated reads fail immediately, with the same error.
 type badBlocks struct{ errors sync.Map }
 
-// blockPlace is where a block lies, without its trailer.
+// blockPlace is the location of a block, without its trailer.
 type blockPlace struct {
 	file           string
 	offset, length int64
 }
 
-// note remembers the block that an error about a file names, if it is about a checksum.
+// note records the block that an error names, if it is a checksum error.
 func (b *badBlocks) note(file string, damage error) {
 	text, at := damage.Error(), blockPlace{file: file}
 	if _, err := fmt.Sscanf(text[max(strings.LastIndex(text, "block "), 0):], "block %d/%d: crc32c checksum", &at.offset, &at.length); err == nil {
@@ -27,7 +27,7 @@ func (b *badBlocks) note(file string, damage error) {
 	}
 }
 
-// tableFile is a table of which no bad block is read twice.
+// tableFile is a table file that never reads a bad block twice.
 type tableFile struct {
 	vfs.File
 	name string

@@ -19,20 +19,20 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// blobs are the files with values that lie apart from their keys, as Pebble sees them.
+// blobs is Pebble's view of the blob files, which hold values separated from their keys.
 //
-// Pebble panics when it reports that such a file is missing or damaged: it only knows how to report tables. So it never finds out. What
-// is missing is in the list of files nevertheless, and opening it is an error like any other; what is read is checked here first.
-// Either error is ErrDamaged, and stands for the values in the file, or in the block.
+// Pebble panics when it reports a missing or damaged blob file, because it can only report tables. So both are hidden from it. A missing
+// file still appears in the directory listing, and opening it fails with an ordinary error. Blocks are checked here before Pebble sees
+// them. Either error is ErrDamaged, and applies to all values in the file or the block.
 type blobs struct {
-	missing []string    // that the manifest names
-	damaged atomic.Bool // something is: Pebble is not to write these files anew, it would try for ever
-	told    func(error) // hears of damage
+	missing []string    // named by the manifest
+	damaged atomic.Bool // disables rewrites, which Pebble would retry for ever
+	told    func(error) // is called for damage
 }
 
 const blobEnding = ".blob"
 
-// lookFor notes which blobs are missing.
+// findMissing records which blob files are missing.
 func (b *blobs) lookFor(fs vfs.FS, dir string, known live) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return b, nil
 }
 
-// blobFile is a file of which blocks are read, each as a whole, and its end.
+// blobFile is a blob file open for reading. Each read covers one whole block, or the footer.
 type blobFile struct {
 	vfs.File
 	name  string
@@ -95,18 +95,18 @@ type blobFile struct {
 	blobs *blobs
 }
 
-// readEnd reads the end of the file, without which nothing else of it can be read.
+// readEnd reads the file's footer, without which nothing else in it can be read.
 func (f *blobFile) readEnd() error {
 	readable, err := sstable.NewSimpleReadable(f.File)
 	if err != nil {
 		return err
 	}
 	f.size = readable.Size()
-	_, err = blob.NewFileReader(context.Background(), readable, blob.FileReaderOptions{}) // it has nothing to be closed but f
+	_, err = blob.NewFileReader(context.Background(), readable, blob.FileReaderOptions{}) // the reader holds nothing to close but f
 	return err
 }
 
-// blobFooter is the size of the end of a file, which is no block.
+// blobFooter is the size of a blob file's footer, which is not a block.
 const blobFooter = 38
 
 // ReadAt implements io.ReaderAt.
@@ -127,8 +127,8 @@ func (f *blobFile) ReadAt(p []byte, at int64) (int, error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksums returns the checksum that stands at the end of a block, and the one it has. Pebble's own check, which would come next, looks for a bit that was
-// flipped: in a large block that takes a processor for minutes.
+// checksums returns the checksum stored at the end of a block, and the one computed from its content. Pebble's own check, which would come
+// next, searches for a flipped bit: in a large block that takes minutes of CPU time.
 func checksums(whole []byte) (want, is uint32) {
 	end := len(whole) - crc32.Size
 	sum := crc32.Checksum(whole[:end], castagnoli)

@@ -16,20 +16,20 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// beforeOpen looks at a directory that nothing has been changed in yet: does the write-ahead log begin where the manifest ends, go on
-// without a gap, and reach as far as it was synced? It gives what was promised.
+// beforeOpen checks a directory before anything in it is changed. The write-ahead log must begin where the manifest ends, have no gap, and
+// reach as far as it was synced. It returns the sync point of the synced mark.
 func beforeOpen(fs vfs.FS, dir string, known live) (promised promise, err error) {
 	if promised, err = readSynced(fs, dir); err != nil || known.next == 0 {
 		return promised, err
 	}
-	files, err := readWALsFrom(fs, dir, known.log) // older ones are in tables, and wait to be used again
+	files, err := readWALsFrom(fs, dir, known.log) // older ones are flushed, and await reuse
 	if err != nil {
 		return promised, err
 	}
 	return promised, cmp.Or(checkBegin(fs, dir, known, files), checkMiddle(files), checkEnd(fs, dir, known, promised, files))
 }
 
-// checkTables refuses a directory without one of its tables: Pebble does not open it either, and does not say that it is damaged.
+// checkTables rejects a directory that lacks one of its tables. Pebble would not open it either, but would not report it as damaged.
 func checkTables(fs vfs.FS, dir string, known live) error {
 	wrong, err := wrongSizes(fs, dir, known.tables)
 	if err != nil || len(wrong) == 0 {
@@ -39,8 +39,8 @@ func checkTables(fs vfs.FS, dir string, known live) error {
 	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), wayOut)
 }
 
-// checkBegin refuses a directory whose log begins behind what the manifest knows of. The end of the manifest is missing then, and Pebble
-// would remove the tables that it no longer names.
+// checkBegin rejects a directory whose log begins after the last write known to the manifest. The manifest is then truncated, and Pebble
+// would remove the tables that it does not name.
 func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
 	for i := range files {
 		f := &files[i]
@@ -57,7 +57,7 @@ func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
 	return nil
 }
 
-// checkMiddle refuses a log with a gap. Pebble goes on behind a file that is missing or empty as if nothing had been in it.
+// checkMiddle rejects a log with a gap. Pebble would silently skip a missing or empty file.
 func checkMiddle(files []WALFile) error {
 	var before *WALFile // the last with records
 	for i := range files {
@@ -79,7 +79,7 @@ func checkMiddle(files []WALFile) error {
 	return nil
 }
 
-// checkEnd refuses a directory without the last write that was synced: it is in the log, or in a table by now.
+// checkEnd rejects a directory that lacks the last synced write, which must be in the log or in a table.
 func checkEnd(fs vfs.FS, dir string, known live, promised promise, files []WALFile) error {
 	end := WALFile{Path: dir, End: known.next}
 	if promised.end > 0 && promised.file >= known.log {
@@ -106,7 +106,7 @@ func missing(path string, offset int64) error {
 		"put the file back as it was, or remove the file %s beside it to go on without them", ErrDamaged, path, offset, keys.SyncedFile)
 }
 
-// afterOpen checks the format version, and holds the opened database against what was promised.
+// afterOpen checks the format version, and that the opened database reaches the sync point.
 func (s *Store) afterOpen(dir string, begins format.Version, promised promise) error {
 	if err := s.checkVersion(dir, begins); err != nil {
 		return err
@@ -125,7 +125,7 @@ func (s *Store) afterOpen(dir string, begins format.Version, promised promise) e
 	return nil
 }
 
-// checkEmpty refuses a database that somebody else has written.
+// checkEmpty rejects a database that another program has written.
 func (s *Store) checkEmpty(dir string) (err error) {
 	it, err := s.DB.NewIter(nil)
 	if err != nil {

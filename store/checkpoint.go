@@ -10,13 +10,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// errClosing is why a copy is given up.
+// errClosing aborts a copy when the store closes.
 var errClosing = errors.New("the data directory is being closed")
 
-// Checkpoint makes a consistent copy of the directory in dir, which must not exist: all that was committed before is in
-// it, and it shares no files with the original. Files with one of the further names are copied too, if they are there. Close ends it.
+// Checkpoint makes a consistent copy of the directory in dir, which must not exist. The copy holds everything committed before the call,
+// and shares no files with the original. The files named in further are copied too, if they exist. Close aborts it.
 //
-// Half a copy may open as if it were whole, for the log comes last. So it is made in dir.NUMBER.partial, and gets its name at the end.
+// A partial copy may open as if it were complete, because the log is copied last. So the copy is made in dir.NUMBER.partial, and renamed at the end.
 func (s *Store) Checkpoint(dir string, further ...string) error {
 	err := errClosing
 	if s.beginCopy() {
@@ -39,7 +39,7 @@ func (s *Store) beginCopy() bool {
 }
 
 func (s *Store) checkpoint(dir string, further []string) error {
-	fs := s.disk.FS // what fails here fails alone
+	fs := s.disk.FS // errors here do not end the process
 	if _, err := fs.Stat(dir); err == nil {
 		return os.ErrExist
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// ErrDamaged is returned, wrapped, for stored bytes that are not what was written. The text names the file and the place.
+// ErrDamaged is returned, wrapped, for stored bytes that differ from what was written. The text names the file and the position.
 var ErrDamaged = errors.New("the stored bytes are damaged")
 
-// Explain wraps an error of Pebble's: damage becomes ErrDamaged and says in which file and where. So does what the disk cannot read, which says EIO:
-// nobody knows what was written there. Writes that fail so have ended the process before.
+// Explain wraps an error of Pebble's: corruption becomes ErrDamaged, with the file and the position. So does EIO, since the bytes that the
+// disk cannot read are lost. A write that fails with EIO has already ended the process.
 func Explain(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
@@ -31,13 +31,13 @@ func Explain(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, oneLine(err))
 }
 
-// oneLine is an error without the lines that its parts bring with them. Pebble names blocks by offset/length.
+// oneLine returns the first line of an error's text. Pebble names blocks by offset/length.
 func oneLine(err error) string {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	return text
 }
 
-// reports passes each text on once: what is damaged is met again and again.
+// dedupLog logs each text once, because the same damage is met repeatedly.
 type reports struct {
 	log func(format string, args ...any)
 
@@ -45,7 +45,7 @@ type reports struct {
 	seen map[string]bool
 }
 
-// reportsMax bounds the texts that are remembered; then they are forgotten, and said again.
+// reportsMax bounds the number of remembered texts. When it is reached they are forgotten, and may be logged again.
 const reportsMax = 1000
 
 func (r *reports) say(format string, args ...any) {

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// MakeDir makes a directory and those above it, and returns when their names are on the disk.
+// MakeDir creates a directory and its parents, and returns when their directory entries are on the disk.
 func MakeDir(dir string, mode os.FileMode) error { return makeDirIn(vfs.Default, dir, mode) }
 
 func makeDirIn(fs vfs.FS, dir string, mode os.FileMode) error {
@@ -22,14 +22,14 @@ func makeDirIn(fs vfs.FS, dir string, mode os.FileMode) error {
 		return err
 	}
 	for _, parent := range changed {
-		if err := syncDirIn(fs, parent); err != nil && !errors.Is(err, os.ErrPermission) { // one may write where one may not read
+		if err := syncDirIn(fs, parent); err != nil && !errors.Is(err, os.ErrPermission) { // a parent may be writable but not readable
 			return err
 		}
 	}
 	return nil
 }
 
-// SyncDir returns when the names in a directory are on the disk.
+// SyncDir returns when the entries of a directory are on the disk.
 func SyncDir(dir string) error { return syncDirIn(vfs.Default, dir) }
 
 func syncDirIn(fs vfs.FS, dir string) error {

@@ -5,7 +5,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setDirect turns direct I/O on or off for an open file, and tells whether the file system has agreed.
+// setDirect turns direct I/O on or off for an open file, and reports whether the file system accepted that.
 func setDirect(fd uintptr, on bool) bool {
 	if fd == vfs.InvalidFd {
 		return false

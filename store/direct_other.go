@@ -2,5 +2,5 @@
 
 package store
 
-// setDirect tells that there is no direct I/O here.
+// setDirect returns false: direct I/O is not used on this system.
 func setDirect(uintptr, bool) bool { return false }

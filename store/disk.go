@@ -11,18 +11,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is the file system as Pebble sees it. What it adds is in blobs.go, anew.go, badblocks.go, retry.go, logfile.go and place.go, and here:
+// disk is the file system as Pebble sees it. It adds the behaviour in blobs.go, blobrewrite.go, badblocks.go, retry.go, logfile.go and
+// place.go, and the following.
 //
-// A write or sync that fails ends the process at once, with the error that names the file. What Pebble does behind such an
-// error need not be relied on: a failed sync may have thrown written pages away, and asking again would succeed. Not so where a backup
-// is written: that fails alone.
+// A failed write or sync ends the process immediately, with an error that names the file. So nothing depends on how Pebble handles such an
+// error: a failed sync may have discarded dirty pages, and a retry would succeed. Writing a backup is the exception: only the backup fails.
 //
-// A backup shares no file with the directory: a sector that rots would be lost to the backup too.
+// A backup shares no file with the directory, because a bad sector would damage both.
 //
-// A marker is made last. Pebble names its newest manifest by a marker file, and syncs the directory once both are there.
-// File systems that write directory entries in the order in which they were made are content with that; others may keep
-// the marker through a power failure and lose the manifest, and the directory could not be opened any more. So the
-// directory is synced before a marker is made: at a start, and when a manifest has grown large.
+// A marker is created last. Pebble names its newest manifest by a marker file, and syncs the directory once both exist. That suffices on
+// file systems that persist directory entries in order of creation. Others may keep the marker through a power failure and lose the
+// manifest, and the directory could not be opened again. So the directory is synced before a marker is created, which happens at a start
+// and when a manifest has grown large.
 type disk struct {
 	vfs.FS
 	dir     string
@@ -36,13 +36,13 @@ type disk struct {
 	retries retries
 	log     atomic.Pointer[logFile] // the newest
 	shares  atomic.Bool             // files may be linked: see Store.KeepCopy
-	closing atomic.Bool             // copies get no further files: see Store.Checkpoint
+	closing atomic.Bool             // aborts copies in progress: see Store.Checkpoint
 }
 
 // written counts what went to the disk.
 type written struct{ syncs, bytes atomic.Int64 }
 
-// Written tells how often files and directories were synced since the start, and how many bytes were written to files.
+// Written returns the number of file and directory syncs since the start, and the bytes written to files.
 func (s *Store) Written() (syncs, bytes int64) {
 	return s.disk.written.syncs.Load(), s.disk.written.bytes.Load()
 }
@@ -50,10 +50,10 @@ func (s *Store) Written() (syncs, bytes int64) {
 // markerPrefix is what Pebble's marker files begin with.
 const markerPrefix = "marker."
 
-// own reports whether a file lies in the data directory itself.
+// own reports whether a file is directly in the data directory.
 func (d *disk) own(name string) bool { return d.PathDir(name) == d.PathDir(d.PathJoin(d.dir, "x")) }
 
-// errShared is why a file is copied.
+// errShared makes Pebble copy a file instead of linking it.
 var errShared = errors.New("a backup shares no files with the data directory")
 
 // Link implements vfs.FS. Pebble copies what cannot be linked.
@@ -98,14 +98,14 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	return d.forWriting(name, category, f, err)
 }
 
-// forWriting returns a file that is written from its beginning.
+// forWriting wraps a file that is written from its beginning.
 func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.File, err error) (vfs.File, error) {
 	if err != nil || category != logCategory {
 		return d.watch(f, err)
 	}
 	log := newLogFile(f, name, d.now())
 	if d.lock.path != "" {
-		log.place, _ = placeOf(name) // what is not there has left its place
+		log.place, _ = placeOf(name) // a missing file is later detected as lost
 	}
 	d.log.Store(log)
 	return d.watch(log, nil)
@@ -130,7 +130,7 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 		return nil, d.judge(err)
 	}
 	f, err := d.FS.ReuseForWrite(from, to, category)
-	if errors.Is(err, os.ErrNotExist) { // somebody has cleared the spare log away
+	if errors.Is(err, os.ErrNotExist) { // the spare log was removed from outside
 		return d.Create(to, category)
 	}
 	return d.forWriting(to, category, f, err)
@@ -139,7 +139,7 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 // Rename implements vfs.FS.
 func (d *disk) Rename(from, to string) error { return d.judge(d.FS.Rename(from, to)) }
 
-// GetDiskUsage implements vfs.FS. Pebble goes on with its last figure after this error, and reports any other like a failed compaction.
+// GetDiskUsage implements vfs.FS. After ErrUnsupported Pebble keeps its last figure. It would report any other error like a failed compaction.
 func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := d.FS.GetDiskUsage(path)
 	if err != nil {
@@ -158,7 +158,7 @@ func (d *disk) watch(f vfs.File, err error) (vfs.File, error) {
 	return &diskFile{File: f, disk: d}, nil
 }
 
-// diskFile is a file of which no write may fail.
+// diskFile is a file on which a failed write ends the process.
 type diskFile struct {
 	vfs.File
 	disk *disk
@@ -171,8 +171,8 @@ func (f *diskFile) judge(what string, err error) error {
 	return err
 }
 
-// The methods of vfs.File that change the file or make changes last. Preallocate is none of them: where a file system cannot do that, as
-// NFS, files grow as they are written.
+// The methods of vfs.File that change the file or make changes durable. Preallocate is not among them: where a file system does not support
+// it, such as NFS, files grow as they are written.
 
 func (f *diskFile) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
@@ -201,7 +201,7 @@ func (f *diskFile) SyncTo(length int64) (full bool, err error) {
 	return full, f.judge("syncing", err)
 }
 
-// Close may be the first to tell that a write has failed.
+// Close may be the first call to report a failed write.
 func (f *diskFile) Close() error {
 	err := f.File.Close()
 	if errors.Is(err, os.ErrClosed) {
@@ -210,7 +210,7 @@ func (f *diskFile) Close() error {
 	return f.judge("closing a file of", err)
 }
 
-// Stat is asked of a log that is used again, and Pebble panics if it fails.
+// Stat is called on a reused log file, and Pebble panics if it fails.
 func (f *diskFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.File.Stat()
 	return info, f.judge("looking at a file of", err)

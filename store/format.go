@@ -9,15 +9,15 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// migrations lead from a format that only versions before the first release wrote to the next; a directory passes through all it
-// lacks. To later formats a directory goes when its upgrade is finalised: see Raise.
+// migrations upgrade a pre-release format to the next one; a directory passes through all that it lacks. It moves to later formats only
+// when its upgrade is finalised: see Raise.
 var migrations = map[format.Version]func(*Store) error{
-	// 2 knows packed entries, and has the mark of what is synced. What version 1 wrote is as it was.
+	// Format 2 adds packed entries and the synced mark. Data written in format 1 needs no change.
 	1: func(*Store) error { return nil },
 }
 
-// checkVersion refuses a directory in a format that this program does not know, and finds out in which it is. One that is empty
-// begins with the one that is given, or the newest.
+// checkVersion reads the directory's format, and rejects one that this program does not know. An empty directory gets the format begins, by
+// default the newest.
 func (s *Store) checkVersion(dir string, begins format.Version) error {
 	value, ok, err := s.Get(keys.FormatVersion)
 	if err != nil {
@@ -52,11 +52,11 @@ func (s *Store) checkVersion(dir string, begins format.Version) error {
 	return nil
 }
 
-// Format is the format that the directory is in. What is written has to be readable for all versions that know it.
+// Format returns the directory's format. Everything written must be readable by all versions that know this format.
 func (s *Store) Format() format.Version { return format.Version(s.format.Load()) }
 
-// Raise brings the directory to a format. That is on the disk when Raise returns: versions that do not know the format refuse the
-// directory from then on.
+// Raise upgrades the directory to a format. The change is on the disk when Raise returns, and versions that do not know the format reject
+// the directory from then on.
 func (s *Store) Raise(to format.Version) error {
 	if to <= s.Format() {
 		return nil

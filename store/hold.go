@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Hold keeps everybody from committing, until it is ended or for so long at most: whoever commits waits, as for a slow disk. What was committed
-// before can be read. End tells whether nobody has committed since.
+// Hold blocks all commits until end is called, or for the duration most. Committers wait as they would for a slow disk. Earlier commits can
+// be read. end reports whether the hold lasted until then, so that nothing was committed meanwhile.
 func (s *Store) Hold(most time.Duration) (end func() (held bool)) {
 	s.mu.Lock()
 	var once sync.Once

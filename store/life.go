@@ -10,15 +10,15 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// lives are this life of the directory's owner, and the one before; 0: there was none. mark is the newest number that is on the disk:
-// that of a life, or one behind it. A copy of the directory keeps the number that it was made with.
+// lives holds the numbers of the current life of the directory's owner and of the previous one (0: there was none). mark is the newest
+// number on the disk: that of a life, or a higher one (see RaiseMark). A copy of the directory keeps the number that it was made with.
 type lives struct {
 	before, now, mark uint64
-	commits           uint64 // how many there were when the mark was raised
+	commits           uint64 // Store.commits when the mark was last raised
 }
 
-// BeginLife returns a number for this life of the directory's owner: at least the one that is asked for, and at least so far
-// apart from that of the life before. It is on the disk when BeginLife returns.
+// BeginLife returns a number for this life of the directory's owner. It is no smaller than least, and exceeds that of the previous life by
+// at least apart. It is on the disk when BeginLife returns.
 func (s *Store) BeginLife(least, apart uint64) (uint64, error) {
 	if _, err := s.NextLife(least, apart); err != nil {
 		return 0, err
@@ -26,7 +26,7 @@ func (s *Store) BeginLife(least, apart uint64) (uint64, error) {
 	return s.lives.now, s.KeepLife()
 }
 
-// NextLife is BeginLife for an owner that looks first whether the directory is what it should be: nothing is written before KeepLife.
+// NextLife is BeginLife for an owner that validates the directory first: nothing is written before KeepLife.
 func (s *Store) NextLife(least, apart uint64) (uint64, error) {
 	value, ok, err := s.Get(keys.Life)
 	if err != nil {
@@ -40,13 +40,13 @@ func (s *Store) NextLife(least, apart uint64) (uint64, error) {
 	return least, nil
 }
 
-// KeepLife puts the number of this life on the disk.
+// KeepLife persists the number of this life.
 func (s *Store) KeepLife() error { return s.putMark(s.lives.now) }
 
-// Mark is the newest number on the disk, before KeepLife that of the life before.
+// Mark returns the newest number on the disk. Before KeepLife it is that of the previous life.
 func (s *Store) Mark() uint64 { return s.lives.mark }
 
-// MarkIn is the newest number that r shows.
+// MarkIn returns the mark that is stored in r.
 func MarkIn(r pebble.Reader) (uint64, error) {
 	value, ok, err := GetIn(r, keys.Life)
 	if err != nil || !ok {
@@ -58,7 +58,7 @@ func MarkIn(r pebble.Reader) (uint64, error) {
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// RaiseMark raises the number on the disk, if anything was synced since the last time. Calls come one after another.
+// RaiseMark increments the number on the disk if anything was committed since it was last written. Calls must not be concurrent.
 func (s *Store) RaiseMark() (raised bool, err error) {
 	if s.commits.Load() == s.lives.commits {
 		return false, nil
@@ -67,7 +67,7 @@ func (s *Store) RaiseMark() (raised bool, err error) {
 }
 
 func (s *Store) putMark(number uint64) error {
-	commits := s.commits.Load() + 1 // with this one
+	commits := s.commits.Load() + 1 // including this one
 	if err := s.put(keys.Life, binary.LittleEndian.AppendUint64(nil, number)); err != nil {
 		return err
 	}
@@ -75,13 +75,13 @@ func (s *Store) putMark(number uint64) error {
 	return nil
 }
 
-// Served notes that the owner serves in this life, and what its program knows.
+// Served records that the owner has served in this life, and the newest format that its program knows.
 func (s *Store) Served() error {
 	value := binary.LittleEndian.AppendUint64(nil, s.lives.now)
 	return s.put(keys.Tried, binary.LittleEndian.AppendUint32(value, uint32(format.Newest)))
 }
 
-// Tried reports whether the owner has served in the life before this one, with a program that knew the newest format too.
+// Tried reports whether the owner served in the previous life, with a program that also knew the newest format.
 func (s *Store) Tried() (bool, error) {
 	value, ok, err := s.Get(keys.Tried)
 	if err != nil || !ok || len(value) != 12 {

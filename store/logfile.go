@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	// logCategory is what Pebble says of the files of its write-ahead log.
+	// logCategory is Pebble's write category for the files of its write-ahead log.
 	logCategory vfs.DiskWriteCategory = "pebble-wal"
-	// logBlock is what direct I/O wants offsets, lengths and addresses to be multiples of.
+	// logBlock is the alignment of offsets, lengths and addresses that direct I/O requires.
 	logBlock = 4 << 10
-	// logBuffer is how much is written at once, at most.
+	// logBuffer is the maximum size of one write.
 	logBuffer = 2 << 20
 )
 
-// logFile is the file of the write-ahead log that is being written. It gathers what comes between two syncs, and writes it with direct
-// I/O: the log is read only after a crash, so the page cache would cost a copy and a write-back, and gain nothing.
+// logFile is the current file of the write-ahead log. It buffers the writes between two syncs, and writes them with direct I/O: the log is
+// read only after a crash, so the page cache would cost a copy and a write-back, and gain nothing.
 //
-// Direct I/O writes whole blocks. The last one is filled up with zeros, which Pebble reads as the end of the log, and is written again
-// with what follows. Where the file system has no direct I/O, the same bytes go through the page cache.
+// Direct I/O writes whole blocks. The last one is padded with zeros, which Pebble reads as the end of the log, and is rewritten by the next
+// flush. If the file system has no direct I/O, the same bytes go through the page cache.
 //
-// owner: Pebble's writer of the log, but for name, place, began, end and lost
+// owner: Pebble's log writer, except for name, place, began, end and lost
 type logFile struct {
 	vfs.File
 	name   string
 	place  place
 	began  time.Time
 	end    atomic.Int64 // the file has all bytes of the log up to here
-	lost   atomic.Bool  // somebody has taken the file away, or emptied it
-	memory []byte       // of buffer, borrowed
+	lost   atomic.Bool  // the file was removed or truncated from outside
+	memory []byte       // backs buffer; borrowed
 	buffer []byte       // the log from offset on
 	offset int64
 	direct bool
@@ -47,7 +47,7 @@ func newLogFile(f vfs.File, name string, began time.Time) *logFile {
 	return &logFile{File: f, name: name, began: began, memory: memory, buffer: aligned(memory, logBuffer), direct: setDirect(f.Fd(), true)}
 }
 
-// aligned returns an empty part of memory with room for size bytes, at an address that is a multiple of logBlock.
+// aligned returns an empty slice of memory with capacity size, at an address that is a multiple of logBlock.
 func aligned(memory []byte, size int) []byte {
 	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(memory))) % logBlock) //nolint:gosec // the address is only looked at
 	return memory[skip : skip : skip+size]
@@ -68,7 +68,7 @@ func (f *logFile) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flush writes what the file lacks, and keeps the block that is not full.
+// flush writes the buffered bytes, and keeps the last, partial block in the buffer.
 func (f *logFile) flush() error {
 	length := len(f.buffer)
 	end := f.offset + int64(length)
@@ -88,7 +88,7 @@ func (f *logFile) flush() error {
 	return nil
 }
 
-// writeBlocks gives up direct I/O if the disk refuses it, as one with larger sectors does.
+// writeBlocks falls back to buffered I/O if the disk rejects direct I/O, as one with larger sectors does.
 func (f *logFile) writeBlocks(blocks []byte) error {
 	_, err := f.WriteAt(blocks, f.offset)
 	if f.direct && errors.Is(err, syscall.EINVAL) && setDirect(f.Fd(), false) {
@@ -122,8 +122,8 @@ func (f *logFile) flushThen(sync func() error) error {
 	return sync()
 }
 
-// soFar is for a copy of the log that is made while it grows: it ends where the log ends now. Beyond are zeros or old bytes, and behind
-// those may be newer records by the time they are read, which would look like damage.
+// soFar limits a reader that copies the growing log to the log's current end. Beyond it are zeros or stale bytes, possibly followed by
+// newer records by the time they are read, which would look like damage.
 func (f *logFile) soFar(opened vfs.File) vfs.File {
 	return &cutFile{File: opened, rest: io.LimitReader(opened, f.end.Load())}
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
-// live is what the manifest of a directory says.
+// manifestState is the state that a directory's manifest describes.
 type live struct {
-	tables, blobs map[string]uint64 // the files that there are, with their sizes
+	tables, blobs map[string]uint64 // the live files, with their sizes
 	log           uint64            // the oldest file of the write-ahead log that is needed
-	next          uint64            // sequence number behind the last write that was known of
+	next          uint64            // sequence number after the last known write
 }
 
-// readManifest reads the manifest that the marker names. Pebble has no way to ask which files it needs before it opens, and after
-// that it is too late (see blobs.go). The format is Pebble's: changes of a version, each a list of fields, of which the first number says
-// what it is. Of a manifest with fields that are not known here nothing is told.
+// readManifest reads the manifest that the marker names. Pebble offers no way to list the files it needs before it opens, and afterwards it
+// is too late (see blobs.go). The format is Pebble's: a sequence of version edits, each a list of fields that begin with a tag. For a
+// manifest with an unknown tag the result is empty.
 func readManifest(fs vfs.FS, dir string) (l live, err error) {
 	name, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
 	if err != nil || name == "" {
@@ -50,19 +50,19 @@ func readManifest(fs vfs.FS, dir string) (l live, err error) {
 	}
 }
 
-// manifest is what the changes up to now come to: files by number, with their sizes.
+// manifest accumulates the version edits read so far: files by number, with their sizes.
 type manifest struct {
 	tables  map[placed]uint64
-	backing map[uint64]uint64 // tables that others are parts of
+	backing map[uint64]uint64 // tables that back virtual tables
 	blobs   map[uint64]uint64
 	log     uint64
 	last    uint64
 
-	data []byte // what is left of a change
+	data []byte // unread rest of the current edit
 	bad  bool
 }
 
-// placed is a table in a level.
+// levelTable identifies a table in a level.
 type placed struct{ level, number uint64 }
 
 // firstWrite is the sequence number that Pebble begins with.
@@ -98,7 +98,7 @@ func (m *manifest) numbers(count int) {
 	}
 }
 
-// text skips bytes behind their number.
+// text skips count length-prefixed strings.
 func (m *manifest) text(count int) {
 	for range count {
 		if n := m.number(); n <= uint64(len(m.data)) {
@@ -109,7 +109,7 @@ func (m *manifest) text(count int) {
 	}
 }
 
-// apply takes a change in. It gives false for one that is not understood.
+// apply applies one version edit. It returns false if it cannot parse the edit.
 func (m *manifest) apply() bool {
 	for len(m.data) > 0 && !m.bad {
 		switch field := m.number(); field {
@@ -117,11 +117,11 @@ func (m *manifest) apply() bool {
 			m.text(1)
 		case 2:
 			m.log = m.number()
-		case 3, 9: // the next file, a log of old
+		case 3, 9: // next file number; obsolete previous log number
 			m.number()
 		case 4:
 			m.last = m.number()
-		case 5: // where compactions are
+		case 5: // compaction pointer
 			m.number()
 			m.text(1)
 		case 6:
@@ -134,7 +134,7 @@ func (m *manifest) apply() bool {
 		case 106:
 			delete(m.backing, m.number())
 		case 107:
-			m.number() // what tables call it
+			m.number() // the ID that tables refer to it by
 			number := m.number()
 			m.blobs[number] = m.number()
 			m.numbers(2) // size of its values, time
@@ -148,7 +148,7 @@ func (m *manifest) apply() bool {
 	return !m.bad
 }
 
-// table takes in a new table, which may have ranges of keys of their own.
+// table parses a new table. If ranges is set, the table has separate bounds for range keys.
 func (m *manifest) table(ranges bool) {
 	at := placed{m.number(), m.number()}
 	size := m.number()
@@ -161,7 +161,7 @@ func (m *manifest) table(ranges bool) {
 		}
 		m.text(2)
 	}
-	m.numbers(2) // its first and last write
+	m.numbers(2) // its first and last sequence number
 	part := false
 	for !m.bad {
 		switch field := m.number(); {
@@ -172,7 +172,7 @@ func (m *manifest) table(ranges bool) {
 			return
 		case field == 66:
 			part = true
-			m.number() // of the table that it is a part of
+			m.number() // number of its backing table
 		case field == 69:
 			m.number()
 			m.numbers(2 * int(min(m.number(), uint64(len(m.data))))) // the blobs that it refers to

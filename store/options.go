@@ -16,20 +16,20 @@ const (
 	defaultMemTable = 32 << 20
 	// separateFrom is the size from which values go to blob files, so that compactions move keys, not messages.
 	separateFrom = 256
-	// blobDepth is how many blob files may overlap in what a table refers to; beyond, values are copied to be neighbours
-	// again. Entries are read one at a time, so that would be for nothing.
+	// blobDepth is how many overlapping blob files a table may refer to before Pebble copies the values to restore locality. Entries are
+	// read one at a time, so the copying would gain nothing.
 	blobDepth = 10000
-	// compactions is how many may run at a time.
+	// compactions is the maximum number of concurrent compactions.
 	compactions = 2
-	// formatVersion is Pebble's own format, which newer versions of Pebble go on writing. A higher one is for good: no older Warren
-	// opens the directory any more.
+	// formatVersion is Pebble's own format, which newer versions of Pebble keep writing. Raising it is irreversible: no older Warren could
+	// open the directory.
 	formatVersion = pebble.FormatValueSeparation
-	// fileBytes is the size of a file that a memtable is written to. The more there are, the longer their removal takes.
+	// fileBytes is the size of the files that a memtable is flushed to. The more files there are, the longer their removal takes.
 	fileBytes = 16 << 20
 )
 
-// compression packs what gets smaller. What does not, because it is encrypted or packed already, is found out by samples: nearly
-// nothing is spent on it. It keeps Pebble's name "Fastest": a database whose file of options has another one cannot be opened.
+// compression compresses blocks that shrink. Sampling detects those that do not, such as encrypted or already compressed data, so they cost
+// almost nothing. The profile keeps Pebble's name "Fastest": a database whose options file has another name cannot be opened.
 var compression = func() pebble.DBCompressionSettings {
 	p := *block.FastestCompression
 	p.OtherBlocks = block.NoCompression.OtherBlocks
@@ -69,7 +69,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		garbage := 0.1
 		if d.blobs.damaged.Load() {
-			garbage = 1 // nothing is written anew
+			garbage = 1 // disables blob file rewrites
 		}
 		return pebble.ValueSeparationPolicy{
 			Enabled: true, MinimumSize: separateFrom, MaxBlobReferenceDepth: blobDepth, RewriteMinimumAge: time.Second,
@@ -79,7 +79,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 	return p
 }
 
-// hears returns what is told of damage.
+// damageReporter returns the function that logs damage and passes it to stuck.
 func hears(r *reports, stuck func(error)) func(error) {
 	return func(err error) {
 		r.say("%v", err)
@@ -89,8 +89,7 @@ func hears(r *reports, stuck func(error)) func(error) {
 	}
 }
 
-// listener hears what Pebble does in the background. What cannot be read because it is damaged does not end the process:
-// what is whole goes on being served. Everything else does.
+// listener handles Pebble's background errors. Damage does not end the process, so intact data is still served. Every other error does.
 func listener(damaged func(error), f *failure, bad *badBlocks) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
@@ -110,7 +109,7 @@ func listener(damaged func(error), f *failure, bad *badBlocks) *pebble.EventList
 	}
 }
 
-// chat is Pebble's logger: errors are passed on, talk is dropped, and what is fatal to Pebble is fatal.
+// pebbleLogger is Pebble's logger: errors are passed on, info messages are dropped, and fatal errors end the process.
 type chat struct {
 	reports *reports
 	failure *failure

@@ -8,29 +8,29 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Pebble stops writes while too many flushed tables wait for their compaction. If a damaged table makes that fail, it would stop them for
-// ever. So Pebble's limit is out of reach, and the store keeps its own for as long as compactions work.
+// Pebble stalls writes while too many flushed tables await compaction. If a damaged table made compactions fail, it would stall them for
+// ever. So Pebble's limit is set out of reach, and the store enforces its own for as long as compactions work.
 const (
 	// depthMax is how many tables of level 0 may overlap before commits wait.
 	depthMax = 12
-	// depthPause is how often they look whether they may go on.
+	// depthPause is the polling interval while commits wait.
 	depthPause = 5 * time.Millisecond
 )
 
-// pacer knows when commits may have to wait for compactions.
+// pacer signals when commits may have to wait for compactions.
 type pacer struct {
-	flushed chan struct{}         // one place
+	flushed chan struct{}         // capacity 1
 	stuck   atomic.Pointer[error] // the damage that a compaction has met
 }
 
 func newPacer() *pacer { return &pacer{flushed: make(chan struct{}, 1)} }
 
-// listen hears of flushes and compactions.
+// listen subscribes to the ends of flushes and compactions.
 func (p *pacer) listen(l *pebble.EventListener) {
 	l.FlushEnd = func(pebble.FlushInfo) {
 		select {
 		case p.flushed <- struct{}{}:
-		default: // it is about to look
+		default: // a signal is already pending
 		}
 	}
 	l.CompactionEnd = func(info pebble.CompactionInfo) {
@@ -40,7 +40,7 @@ func (p *pacer) listen(l *pebble.EventListener) {
 	}
 }
 
-// Stuck gives the damage that compactions have met since the directory was opened, nil if they have met none. What is removed around it stays on the disk.
+// Stuck returns the damage that compactions have met since the directory was opened, or nil. Data deleted near the damage stays on the disk.
 func (s *Store) Stuck() error {
 	if err := s.pacer.stuck.Load(); err != nil {
 		return *err
@@ -48,7 +48,7 @@ func (s *Store) Stuck() error {
 	return nil
 }
 
-// pace holds commits back while compactions are behind, until the store is closed.
+// pace blocks commits while compactions lag. It runs until the store is closed.
 func (s *Store) pace() {
 	for {
 		select {

@@ -7,20 +7,21 @@ import (
 	"syscall"
 )
 
-// place is where a file was when it was opened. An open file can be written and synced when its name is gone, and no start would find it. The zero
-// value is for a file system that is not the machine's.
+// openedPath is a path and the file that it named when it was opened. An open file can still be written and synced after it is unlinked,
+// but the next start would not find it. The zero value is for a virtual file system.
 type place struct {
 	path string
 	file fileID
 }
 
-// placeOf notes what a name leads to.
+// identifyPath records which file a path names.
 func placeOf(path string) (place, error) {
 	file, _, err := identify(path)
 	return place{path, file}, err
 }
 
-// left reports whether the name no longer leads to the file, with at least so many bytes. If the file system does not say, the next write shows what is wrong.
+// lost reports whether the path has stopped naming the file, or the file is shorter than size. On any other error it returns false, and the
+// next write reveals the problem.
 func (p place) left(size int64) bool {
 	if p.path == "" {
 		return false
@@ -29,7 +30,7 @@ func (p place) left(size int64) bool {
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && (!now.is(p.file) || has < size)
 }
 
-// checkPlace knows the data directory by its lock file. New files would go into whatever has its name now.
+// checkPlace verifies, by the lock file, that the data directory was not removed or replaced. New files would go into whatever directory has its name.
 func (d *disk) checkPlace() error {
 	if d.lock.left(0) {
 		return fmt.Errorf("%s, or its file %s, was removed, moved or replaced while it is in use", d.dir, lockFile)
@@ -37,15 +38,15 @@ func (d *disk) checkPlace() error {
 	return nil
 }
 
-// look notes whether somebody has taken the log away, or emptied it. A write would hide the latter.
+// detectLoss records whether the log file was removed or truncated. A write would hide a truncation.
 func (f *logFile) look() {
 	if f.place.left(f.end.Load()) {
 		f.lost.Store(true)
 	}
 }
 
-// keepWritten sees to it that a start finds all that was written. The write-ahead log has the ending of files that operators and their programs clear
-// away; what it held is still in memory then, and is written to tables.
+// flushIfLogLost ensures that the next start finds everything written. The write-ahead log's files end in .log, so operators and clean-up
+// jobs may delete them. Their content is then still in memory, and is flushed to tables.
 func (s *Store) keepWritten() error {
 	if err := s.disk.checkPlace(); err != nil {
 		return err
@@ -62,7 +63,7 @@ func (s *Store) keepWritten() error {
 	return nil
 }
 
-// keepAtRest is keepWritten where no write has just looked at the log.
+// checkIdleLog is flushIfLogLost for when no write has just checked the log file.
 func (s *Store) keepAtRest() error {
 	if s.readOnly {
 		return nil

@@ -14,49 +14,48 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// reclaimer gives the space of removed entries back to the file system.
+// reclaimer returns the space of removed entries to the file system.
 //
-// Pebble compacts by the size of its tables. With messages beside them in blob files, tables are tiny, and what removes an
-// entry may rest above the entry for long: measured, four times what is alive lay on the disk. So when too much does, the
-// keys in question are compacted at once. That moves keys, not messages; blob files that are garbage in part are then
-// rewritten by Pebble itself.
+// Pebble schedules compactions by table size. With messages in blob files, tables are tiny, and a tombstone may stay above its entry for a
+// long time: disk usage was measured at four times the live data. So when there is too much garbage, the keys of groups are compacted
+// immediately. That moves keys, not messages; Pebble itself then rewrites blob files that are partly garbage.
 type reclaimer struct {
-	wishes chan struct{} // one place
-	flush  chan struct{} // one place: see flushIfDue
-	needed atomic.Int64  // bytes, as was told last
+	wishes chan struct{} // capacity 1
+	flush  chan struct{} // capacity 1: see flushIfDue
+	needed atomic.Int64  // bytes, as last passed to Reclaim
 	tidy   atomic.Bool   // nothing was removed since FreeSpace
-	urgent atomic.Bool   // the wish is that of FreeSpace
-	room   uint64        // bytes that copies leave free on the disk
-	asked  *logFile      // the last that a flush was asked for; owner: Store.sync
-	tried  time.Time     // when it last compacted in spite of damage; owner: Store.reclaim
+	urgent atomic.Bool   // the request comes from FreeSpace
+	room   uint64        // bytes that copying must leave free on the disk
+	asked  *logFile      // the last log for which a flush was requested; owner: Store.sync
+	tried  time.Time     // last compaction despite damage; owner: Store.reclaim
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 }
 
 const (
-	// reclaimShare and reclaimLeast are how much more than is needed may lie on the disk, beside the write-ahead log.
+	// reclaimShare and reclaimLeast bound the garbage on the disk, apart from the write-ahead log: needed/reclaimShare + reclaimLeast bytes.
 	reclaimShare = 16
 	reclaimLeast = 32 << 20
-	// stuckPause is how long it rests after damage has been in the way: most likely it still is.
+	// stuckPause is the pause between compactions once one has met damage, which is most likely still there.
 	stuckPause = time.Minute
 )
 
-// newReclaimer leaves room for a new log, a flushed memtable, and a blob file that is written anew.
+// newReclaimer reserves space for a new log, a flushed memtable, and a rewritten blob file.
 func newReclaimer(memTableBytes uint64) *reclaimer {
 	r := &reclaimer{wishes: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
-// Reclaim tells that entries were removed, and the bytes that those of the whole directory still take. It does not wait.
+// Reclaim notifies the store that entries were removed. needed is the size of the remaining entries of the whole directory. It does not block.
 func (s *Store) Reclaim(needed int64) {
 	s.reclaimer.needed.Store(needed)
 	s.reclaimer.tidy.Store(false)
 	s.reclaimer.wish()
 }
 
-// FreeSpace has the space of all that was removed given back, however little, also of what an earlier process has left. It does not wait.
+// FreeSpace requests that the space of all removed data be reclaimed, however little, including what an earlier process left. It does not block.
 func (s *Store) FreeSpace() {
 	if r := s.reclaimer; s.mayCompact(s.free()) && !r.tidy.Swap(true) {
 		r.urgent.Store(true)
@@ -67,12 +66,12 @@ func (s *Store) FreeSpace() {
 func (r *reclaimer) wish() {
 	select {
 	case r.wishes <- struct{}{}:
-	default: // it is at work; there will be another wish
+	default: // a request is already pending
 	}
 }
 
-// MakeRoom reports whether the disk has room for a copy of some megabytes, whose original is freed only by a compaction. Where room gets short, it
-// compacts first, and waits for that.
+// MakeRoom reports whether the disk has space for a copy of a few megabytes whose original only a compaction will free. If space is short,
+// it first compacts, and waits for that.
 func (s *Store) MakeRoom() bool {
 	if free := s.free(); free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free) {
 		s.maintained(s.compact())
@@ -80,10 +79,10 @@ func (s *Store) MakeRoom() bool {
 	return s.free() >= s.reclaimer.room
 }
 
-// Spare is how many bytes the disk has left beyond what the store needs to go on. It does not wait.
+// Spare returns the free bytes of the disk beyond the store's own reserve. It does not block.
 func (s *Store) Spare() uint64 { return max(s.free(), s.reclaimer.room) - s.reclaimer.room }
 
-// free is how many bytes the disk has left; very many if it does not tell.
+// free returns the free bytes of the disk; the maximum value if they are unknown.
 func (s *Store) free() uint64 {
 	usage, err := s.disk.GetDiskUsage(s.dir)
 	if err != nil {
@@ -92,22 +91,23 @@ func (s *Store) free() uint64 {
 	return usage.AvailBytes
 }
 
-// mayCompact reports whether a compaction fits into so many bytes: it flushes the memtable, begins a log, and may write all tables anew.
+// mayCompact reports whether a compaction fits into free bytes. It flushes the memtable, starts a new log, and may rewrite all tables.
 func (s *Store) mayCompact(free uint64) bool {
 	m := s.DB.Metrics()
 	return free > m.Table.Local.LiveSize+m.WAL.Size+s.reclaimer.room/2
 }
 
-// Pebble doubles each memtable that gets full, so that at any rate two of the largest are in memory after a while. One that is flushed
-// earlier keeps its size. It is flushed once it has flushLeast bytes and those of flushTime, so it grows with the rate; and a part of
-// what is stored, so that a backlog does not lie in very many files.
+// Pebble doubles the memtable size whenever one fills up, so at any write rate two of the largest size end up in memory. A memtable that is
+// flushed earlier keeps its size. One is flushed once it holds flushLeast bytes and is flushTime old, so its size grows with the rate. It
+// must also hold 1/flushShare of the stored data, so that a backlog is not spread over very many files.
 const (
 	flushLeast = 3 << 20
 	flushTime  = 150 * time.Millisecond
 	flushShare = 64
 )
 
-// flushIfDue has the memtable flushed if it holds enough. Its log is as large, and as old. Tables that cannot be compacted are to be few.
+// flushIfDue requests a flush if the memtable holds enough, judged by the size and age of its log file. It does nothing while compactions
+// are stuck, to keep the number of tables low.
 func (s *Store) flushIfDue() {
 	r, log := s.reclaimer, s.disk.log.Load()
 	if log == r.asked || s.Stuck() != nil || log.end.Load() < max(flushLeast, r.needed.Load()/flushShare) || s.disk.now().Sub(log.began) < flushTime {
@@ -116,11 +116,11 @@ func (s *Store) flushIfDue() {
 	r.asked = log
 	select {
 	case r.flush <- struct{}{}:
-	default: // it is about to
+	default: // a flush is already pending
 	}
 }
 
-// reclaim carries out wishes until the store is closed.
+// reclaim serves flush and compaction requests until the store is closed.
 func (s *Store) reclaim() {
 	for {
 		var err error
@@ -136,10 +136,10 @@ func (s *Store) reclaim() {
 	}
 }
 
-// maintained ends the process if a flush or a compaction could not write.
+// checkMaintenance ends the process if a flush or a compaction failed to write.
 func (s *Store) maintained(err error) {
 	switch {
-	case err == nil, errors.Is(Explain(err), ErrDamaged): // what is damaged was named where it was met
+	case err == nil, errors.Is(Explain(err), ErrDamaged): // damage was reported where it was met
 	case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):
 	default:
 		s.failure.happened(fmt.Errorf("maintaining the data directory failed: %w", err))
@@ -153,8 +153,8 @@ func (s *Store) compactIfDue() error {
 		}
 		s.reclaimer.tried = now
 	}
-	// A compaction begins with a flush, which writes what was about to be removed. So only what it can free counts: not logs that are kept
-	// for reuse, nor files that are on their way out.
+	// A compaction begins with a flush, which writes data that was about to be removed. So only the space that it can free counts, not logs
+	// kept for reuse or files awaiting deletion.
 	m, needed := s.DB.Metrics(), s.reclaimer.needed.Load()
 	if !s.reclaimer.urgent.Swap(false) && int64(m.Table.Local.LiveSize+m.BlobFiles.LiveSize) < needed+needed/reclaimShare+reclaimLeast {
 		return nil

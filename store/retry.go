@@ -14,11 +14,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// retries repeat the reads of tables and blobs that the system refuses. Readers drop the messages that they cannot read, and such an error
-// often passes: a network disk comes back, other processes close their files. So the reader waits, as for a slow disk.
+// retries repeats reads of tables and blob files that fail with a system error. Readers drop the messages that they cannot read, and such
+// errors are often transient: a network disk comes back, other processes close their files. So the reader waits, as for a slow disk.
 //
-// EIO may also be a bad sector, which never passes. It counts as damage once it has lasted for Options.Patience, and from then on at once
-// for that file. No other error is a sign of damage, so it is retried until the store is to stop.
+// EIO may also be a bad sector, which is permanent. It counts as damage once it has lasted for Options.Patience, and from then on
+// immediately for that file. No other error indicates damage, so others are retried until the store is told to stop.
 type retries struct {
 	patience time.Duration // 0: nothing is retried
 	stop     <-chan struct{}
@@ -27,19 +27,19 @@ type retries struct {
 	givenUp  sync.Map // names of files
 }
 
-// The pauses between tries.
+// The bounds of the backoff between attempts.
 const (
 	firstPause   = 10 * time.Millisecond
 	longestPause = time.Second
 )
 
-// mayPass reports whether an error is the system's, and says something else than that the file is gone.
+// maybeTransient reports whether an error is a system error other than "file does not exist".
 func mayPass(err error) bool {
 	errno, is := errors.AsType[syscall.Errno](err)
 	return is && !errno.Is(fs.ErrNotExist)
 }
 
-// repeat takes the error of a first try, and gives that of the last.
+// repeat takes the error of the first attempt, retries, and returns the error of the last.
 func (r *retries) repeat(name string, err error, try func() error) error {
 	began := time.Now()
 	for pause := firstPause; r.patience > 0 && mayPass(err); pause = min(2*pause, longestPause) {
@@ -47,7 +47,7 @@ func (r *retries) repeat(name string, err error, try func() error) error {
 			r.givenUp.Store(name, true)
 			break
 		}
-		if pause == longestPause && r.stopping() { // an error would cost messages; this costs what a crash does
+		if pause == longestPause && r.stopping() { // an error would lose messages; this is only a crash
 			r.failure.happened(fmt.Errorf("the data directory cannot be read: %w", err))
 			break
 		}
@@ -67,7 +67,7 @@ func (r *retries) stopping() bool {
 	}
 }
 
-// open opens a file. If it is a table or a blob, that and its reads are retried.
+// open opens a file. For a table or a blob file, the open and all reads are retried.
 func (r *retries) open(fsys vfs.FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fsys.Open(name, opts...)
 	if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, blobEnding) {
@@ -79,7 +79,7 @@ func (r *retries) open(fsys vfs.FS, name string, opts ...vfs.OpenOption) (vfs.Fi
 	return &retriedFile{File: f, name: name, retries: r}, nil
 }
 
-// retriedFile is a table or a blob.
+// retriedFile is a table or a blob file whose reads are retried.
 type retriedFile struct {
 	vfs.File
 	name    string
@@ -104,7 +104,7 @@ func (f *retriedFile) Stat() (vfs.FileInfo, error) {
 	return info, err
 }
 
-// checkAccess refuses a directory with tables or blobs that this user may not read: waiting would not help.
+// checkAccess rejects a directory with tables or blob files that this user may not read: retrying would not help.
 func checkAccess(fsys vfs.FS, dir string, known live) error {
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(known.tables)), maps.Keys(known.blobs)) {
 		f, err := fsys.Open(fsys.PathJoin(dir, name))

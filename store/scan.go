@@ -8,21 +8,21 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Scan reads a stretch of keys, also behind what is damaged. An iterator of Pebble's ends at the first key or value that it cannot read, and may
-// take that for the end also when it is told to seek: so it is replaced then.
+// Scan reads a range of keys, and continues past damage. A Pebble iterator stops at the first key or value that it cannot read, and may
+// stay there even after a seek, so Scan replaces the iterator.
 type Scan struct {
 	r      pebble.Reader
-	at, to []byte // the last key that was found, or where to begin; the end
+	at, to []byte // the last key found, or the start; the end
 	it     *pebble.Iterator
 }
 
-// NewScan reads the keys from <= key < to that r shows. It must be closed.
+// NewScan reads the keys from <= key < to of r. The Scan must be closed.
 func NewScan(r pebble.Reader, from, to []byte) *Scan {
 	return &Scan{r: r, at: bytes.Clone(from), to: to}
 }
 
-// Next returns a pair, borrowed until the next call; neither key nor error: that was all. One can go on behind ErrDamaged, which has a key if it is about one
-// value, and otherwise stands for any number of keys.
+// Next returns a key and its value, borrowed until the next call. A nil key with a nil error marks the end. The caller may continue after
+// ErrDamaged. With a key, that error concerns one value; without, any number of keys.
 func (s *Scan) Next() (key, value []byte, err error) {
 	if key, err = s.NextKey(); key != nil {
 		value, err = s.it.ValueAndErr()
@@ -47,21 +47,21 @@ func (s *Scan) NextKey() (key []byte, err error) {
 	return s.at, nil
 }
 
-// SkipTo leaves out the keys before one, which is given away.
+// SkipTo skips the keys before key, which is handed over.
 func (s *Scan) SkipTo(key []byte) {
 	s.Close()
 	s.at = key
 }
 
-// Close lets go of the iterator.
+// Close releases the iterator.
 func (s *Scan) Close() {
 	if s.it != nil {
-		_ = s.it.Close() // what it has met was told
+		_ = s.it.Close() // its error was already returned
 		s.it = nil
 	}
 }
 
-// begin returns an iterator that has looked for the first key from one on; none if that is behind the end.
+// begin returns an iterator positioned at the first key >= from; nil if from is at or past the end.
 func (s *Scan) begin(from []byte) (*pebble.Iterator, error) {
 	if bytes.Compare(from, s.to) >= 0 {
 		return nil, nil
@@ -73,11 +73,11 @@ func (s *Scan) begin(from []byte) (*pebble.Iterator, error) {
 	return it, err
 }
 
-// probeBytes is by how many bytes the keys that behindDamage tries are longer than the last one that was found.
+// probeBytes is how much longer the keys that afterDamage probes are than the last key found.
 const probeBytes = 16
 
-// behindDamage finds the first place behind the last key from which one can go on. Nobody says where a damaged block ends: so keys are taken for
-// numbers, and tried in steps that double until one is far enough, and are then halved.
+// afterDamage finds the first position after the last key from which reading can continue. Pebble does not report where a damaged block
+// ends. So keys are treated as numbers, and searched with steps that double until one passes the damage, and then halve.
 func (s *Scan) behindDamage() []byte {
 	size := len(s.at) + probeBytes
 	at, step := new(big.Int).SetBytes(s.at), big.NewInt(1)
@@ -100,6 +100,6 @@ func (s *Scan) behindDamage() []byte {
 }
 
 func (s *Scan) damagedAt(key []byte) bool {
-	it, _ := s.begin(key) // whoever goes on from there hears of it
+	it, _ := s.begin(key) // the begin that resumes there reports the error
 	return it != nil && errors.Is(Explain(it.Close()), ErrDamaged)
 }

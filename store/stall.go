@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// stallWatch knows since when the disk owes a sync.
+// stallWatch tracks how long a sync has been outstanding.
 type stallWatch struct {
 	waiting atomic.Int64 // commits
-	since   atomic.Int64 // the first of them began to wait, or the last one ended: nanoseconds after opened
+	since   atomic.Int64 // when the first began to wait, or the last ended: nanoseconds after opened
 	opened  time.Time
 	now     func() time.Time
 }
 
 func (w *stallWatch) elapsed() int64 { return int64(w.now().Sub(w.opened)) }
 
-// begin notes a commit. One is noted at a time.
+// begin records a commit. Calls are not concurrent.
 func (w *stallWatch) begin() {
 	if w.waiting.Load() == 0 {
 		w.since.Store(w.elapsed())
@@ -28,7 +28,7 @@ func (w *stallWatch) end() {
 	w.waiting.Add(-1)
 }
 
-// Stalled tells for how long commits have waited without any of them getting to the disk, 0 if none waits. It waits for nobody.
+// Stalled returns how long commits have waited without any of them reaching the disk; 0 if none waits. It does not block.
 func (s *Store) Stalled() time.Duration {
 	if s.stall.waiting.Load() == 0 {
 		return 0

@@ -11,8 +11,8 @@ type Syncer interface {
 	Sync() error
 }
 
-// Steady writes a large file, and syncs it as it grows. Else the system would write gigabytes of it at once, and a broker on the same disk would wait
-// for its own syncs meanwhile. The end of the file is the caller's to sync.
+// Steady returns a writer for a large file that syncs it as it grows. Otherwise the system would write back gigabytes at once, and delay
+// the syncs of a broker on the same disk. The caller must do the final sync.
 func Steady(file Syncer) io.Writer { return &steady{file: file} }
 
 type steady struct {

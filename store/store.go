@@ -1,11 +1,10 @@
 // Package store owns a data directory: Pebble, its options, and the committer.
 //
-//  1. Open opens the directory, checks that all that was synced is there and in a format it knows, and holds the directory
-//     against other processes.
-//  2. Commit applies a batch at once and calls back when it is on the disk. All batches that wait at the same moment share
-//     one sync, and the next sync begins as soon as the last has ended: there is no timer.
-//  3. A write or sync that fails ends the process, through Options.Fatal: what was confirmed must be true. So does a directory that is taken away.
-//  4. What is damaged is named by file and place: ErrDamaged. Nothing is cut off in silence.
+//  1. Open opens the directory, checks that everything synced is present and in a known format, and locks the directory against other processes.
+//  2. Commit applies a batch immediately and calls back when it is on the disk. All batches that wait at the same moment share one sync,
+//     and the next sync begins as soon as the last has ended: there is no timer.
+//  3. A failed write or sync ends the process, through Options.Fatal, because what was confirmed must be durable. So does the removal of the directory.
+//  4. Damage is reported with file and position: ErrDamaged. Nothing is truncated silently.
 package store
 
 import (
@@ -23,9 +22,9 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Options are how a directory is opened.
+// Options configure Open.
 type Options struct {
-	// FS is the file system. Default: the machine's.
+	// FS is the file system. Default: the operating system's.
 	FS vfs.FS
 	// CacheBytes is the size of the block cache. Default 16 MiB.
 	CacheBytes int64
@@ -35,20 +34,19 @@ type Options struct {
 	Files int
 	// Fatal is called, once, when a write failed. Default: panic. It should not return.
 	Fatal func(error)
-	// Log takes what an operator has to know: damage, and Pebble's own errors. Default: dropped.
+	// Log receives messages for the operator: damage, and Pebble's own errors. Default: dropped.
 	Log func(format string, args ...any)
 	// Begins is the format that an empty directory begins with. Default: the newest.
 	Begins format.Version
-	// ReadOnly opens a directory for looking alone; nothing in it is changed. It has to exist.
+	// ReadOnly opens an existing directory without changing anything in it.
 	ReadOnly bool
-	// Stuck is told, perhaps again and again, that a file is damaged: it stands in the way of putting the directory in order, and
-	// what is deleted around the damage stays on the disk.
+	// Stuck is called, possibly repeatedly, when a file is damaged. The damage blocks compactions, so data deleted near it stays on the disk.
 	Stuck func(error)
-	// Patience is how long a read is tried again that fails with EIO, before that counts as damage. Reads with other errors of the system are
-	// tried until Stop is closed; then Fatal is called. Default: nothing is tried again.
+	// Patience is how long a read that fails with EIO is retried before it counts as damage. Reads that fail with other system errors are
+	// retried until Stop is closed; then Fatal is called. Default: no retries.
 	Patience time.Duration
 	Stop     <-chan struct{}
-	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows what stands before the damage.
+	// Salvage, with ReadOnly, opens a directory whose write-ahead log is damaged, and shows the data that precedes the damage.
 	Salvage bool
 
 	now func() time.Time // for tests; default: time.Now
@@ -67,7 +65,7 @@ type Store struct {
 	newest    atomic.Uint64 // file of the write-ahead log
 	format    atomic.Uint32 // see Format
 	lives     lives
-	commits   atomic.Uint64 // that somebody waits for
+	commits   atomic.Uint64 // number of synced commits
 	stall     stallWatch
 	reclaimer *reclaimer
 	pacer     *pacer
@@ -86,13 +84,13 @@ type commit struct {
 	done    func()
 }
 
-// pendingMax bounds the batches that wait for their sync; then Commit waits.
+// pendingMax bounds the batches that wait for their sync; beyond it Commit blocks.
 const pendingMax = 256
 
 // ErrInUse is returned for a directory that another process holds.
 var ErrInUse = errors.New("the data directory is in use by another process")
 
-// Open opens a data directory, which is made if it is not there.
+// Open opens a data directory, and creates it if necessary.
 func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -149,9 +147,9 @@ func makeDir(dir string, o *Options) error {
 	return nil
 }
 
-// hold locks a directory that may be used. What is refused is left as it is: it gets no file for a lock if it has none.
+// checkAndLock checks and locks a directory. A rejected directory is left unchanged: it does not even get a lock file.
 func hold(dir string, fs vfs.FS) (*pebble.Lock, error) {
-	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // nobody uses it
+	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // not in use
 		if err := checkFiles(fs, dir); err != nil {
 			return nil, err
 		}
@@ -173,7 +171,7 @@ func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(dir, fsys)
 	var path *fs.PathError
 	switch {
-	case errors.As(err, &path): // the lock's file could not even be made
+	case errors.As(err, &path): // the lock file could not be created
 		return nil, fmt.Errorf("locking the data directory %s: %w", dir, err)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
@@ -228,10 +226,10 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	return s, nil
 }
 
-// Get reads a value, which is the caller's. ok is false if there is no such key.
+// Get reads a value, which the caller owns. ok is false if there is no such key.
 func (s *Store) Get(key []byte) (value []byte, ok bool, err error) { return GetIn(s.DB, key) }
 
-// GetIn is Get in what r shows.
+// GetIn is Get on r.
 func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
 	borrowed, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -241,19 +239,19 @@ func GetIn(r pebble.Reader, key []byte) (value []byte, ok bool, err error) {
 		return nil, false, Explain(err)
 	}
 	value = append([]byte(nil), borrowed...)
-	if err := closer.Close(); err != nil { // a value that lies apart is read only now
+	if err := closer.Close(); err != nil { // a value in a blob file is read only here
 		return nil, false, Explain(err)
 	}
 	return value, true, nil
 }
 
-// Commit applies a batch, which is given away. done, unless it is nil, is called when the batch is on the disk, from
-// another goroutine, in the order of the commits.
+// Commit applies a batch, which is handed over. done, unless it is nil, is called when the batch is on the disk, from another goroutine, in
+// the order of the commits.
 func (s *Store) Commit(b *pebble.Batch, done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return // the process ends: nobody is told that it lasts
+		return // the process is ending: done is never called
 	}
 	s.commits.Add(1)
 	s.stall.begin()
@@ -272,7 +270,7 @@ func (s *Store) CommitAndWait(b *pebble.Batch) {
 	<-done
 }
 
-// AfterCommits calls done as Commit does, when all batches that were committed before are on the disk. It asks for no sync of its own.
+// AfterCommits calls done as Commit does, when all batches committed before are on the disk. It causes no sync of its own.
 func (s *Store) AfterCommits(done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -281,7 +279,7 @@ func (s *Store) AfterCommits(done func()) {
 	}
 }
 
-// CommitLazily applies a batch that rides to the disk with the next that is synced.
+// CommitLazily applies a batch without a sync. It reaches the disk with the next synced batch.
 func (s *Store) CommitLazily(b *pebble.Batch) {
 	if err := s.DB.Apply(b, pebble.NoSync); err != nil {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
@@ -289,10 +287,10 @@ func (s *Store) CommitLazily(b *pebble.Batch) {
 	_ = b.Close()
 }
 
-// sync waits for the syncs in order, notes how far they reach, and calls back.
+// sync waits for the syncs in order, updates the synced mark, and runs the callbacks.
 func (s *Store) sync() {
 	failed := false
-	for c := range s.pending { // to the end: whoever commits must not be stuck
+	for c := range s.pending { // drains even after a failure, so Commit does not block
 		if failed {
 			continue
 		}
@@ -345,10 +343,10 @@ func (s *Store) Close() error {
 	return errors.Join(err, s.lock.Close())
 }
 
-// replayMax is how much of the write-ahead log an orderly stop leaves to the next start.
+// replayMax is how much of the write-ahead log a clean shutdown leaves for the next start to replay.
 const replayMax = 4 << 20
 
-// shortenLog writes a long write-ahead log into tables. The next start would do the same, after reading it twice, while clients wait.
+// shortenLog flushes a long write-ahead log into tables. The next start would do the same, after reading it twice, while clients wait.
 func (s *Store) shortenLog() error {
 	switch {
 	case s.readOnly || s.failure.failed.Load():
@@ -359,7 +357,7 @@ func (s *Store) shortenLog() error {
 	return s.DB.Flush()
 }
 
-// failure ends the process, once, with one error: what fails behind it has the same cause.
+// failure ends the process, once, with the first error: later ones have the same cause.
 type failure struct {
 	fatal  func(error)
 	once   sync.Once

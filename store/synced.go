@@ -15,15 +15,14 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// syncedMark remembers, outside the write-ahead log, up to which write the log was synced.
+// syncedMark records, outside the write-ahead log, up to which write the log was synced.
 //
-// A log that ends in the middle of a record is what a crash leaves behind: that record was never confirmed, and it is
-// right to go on without it. A log whose last records have rotted looks the same. The mark tells them apart. It is
-// written after each sync and before anybody is told, without a sync of its own: it outlives the process, and after a
-// power failure it may be older than the log, never newer.
+// A crash leaves a log that ends in the middle of a record. That record was never confirmed, and it is right to continue without it. A log
+// whose last records are corrupted looks the same. The mark distinguishes the two. It is written after each sync and before the callbacks,
+// without a sync of its own: it survives the process, and after a power failure it may be older than the log, never newer.
 //
-// On disk: sequence number behind the last synced write, 8 bytes; number of the log's file that was the newest just before
-// that write was added, 8 bytes; checksum of these, 4 bytes.
+// On disk: the sequence number after the last synced write, 8 bytes; the number of the newest log file just before that write was added, 8
+// bytes; the checksum of these, 4 bytes.
 type syncedMark struct {
 	file vfs.File
 	data [syncedSize]byte
@@ -34,7 +33,8 @@ const (
 	syncedSum  = 16 // where the checksum begins
 )
 
-// promise is what the mark says: the sequence number behind a write, and the file of the log it is in, or one before. end is 0 if it says nothing.
+// syncPoint is the content of the mark: the sequence number after a write, and the log file that holds the write, or an earlier one. end is
+// 0 if the mark is empty.
 type promise struct{ end, file uint64 }
 
 var syncedSums = crc32.MakeTable(crc32.Castagnoli)
@@ -48,7 +48,7 @@ func openSynced(fs vfs.FS, dir string) (*syncedMark, error) {
 	return &syncedMark{file: f}, nil
 }
 
-// readSynced returns what was promised, if anything was.
+// readSynced returns the recorded sync point; zero if there is none.
 func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 	path := fs.PathJoin(dir, keys.SyncedFile)
 	f, err := fs.Open(path)
@@ -63,7 +63,7 @@ func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 		return p, err
 	}
 	if len(data) == 0 || bytes.Equal(data, make([]byte, syncedSize)) {
-		return p, nil // made, and the process ended; or the power went when its size was on the disk and its content was not
+		return p, nil // never written, or a power failure kept its size but not its content
 	}
 	if len(data) < syncedSize || binary.LittleEndian.Uint32(data[syncedSum:]) != crc32.Checksum(data[:syncedSum], syncedSums) {
 		return p, fmt.Errorf("%w: file %s, offset 0: the mark of what is synced is not whole; if nothing else is wrong, remove it",
@@ -72,7 +72,7 @@ func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 	return promise{end: binary.LittleEndian.Uint64(data), file: binary.LittleEndian.Uint64(data[8:])}, nil
 }
 
-// note writes what is synced.
+// note writes a sync point to the mark.
 func (m *syncedMark) note(p promise) error {
 	binary.LittleEndian.PutUint64(m.data[:], p.end)
 	binary.LittleEndian.PutUint64(m.data[8:], p.file)
@@ -81,8 +81,8 @@ func (m *syncedMark) note(p promise) error {
 	return err
 }
 
-// endOf returns the sequence number behind a batch that was applied. It is asked with what was written: a batch that takes half a memtable
-// or more is Pebble's from then on, and has nothing to tell.
+// endOf returns the sequence number after an applied batch. It takes the batch's bytes, because Pebble takes over a batch of half a
+// memtable or more, which then reports nothing.
 func endOf(written []byte) uint64 {
 	head, _ := batchrepr.ReadHeader(written)
 	return uint64(head.SeqNum) + uint64(head.Count)

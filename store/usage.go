@@ -5,22 +5,22 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Usage is what the store's work adds up to since it was opened. Bytes.
+// Usage holds the store's totals since it was opened. Sizes are in bytes.
 type Usage struct {
 	Syncs       uint64  // of the write-ahead log
-	SyncSeconds float64 // that they took together
+	SyncSeconds float64 // total duration of these syncs
 	LogBytes    uint64  // written to the write-ahead log
-	Written     uint64  // written at all: log, flushes and compactions
-	DiskBytes   uint64  // that the directory takes now
+	Written     uint64  // in total: log, flushes and compactions
+	DiskBytes   uint64  // current size of the directory
 }
 
-// Usage tells what the store has done so far. It costs some microseconds.
+// Usage returns the store's totals. It takes a few microseconds.
 func (s *Store) Usage() Usage {
 	m := s.DB.Metrics()
 	total := m.Total()
 	u := Usage{
 		LogBytes: m.WAL.BytesWritten, DiskBytes: diskBytes(m),
-		Written: total.TableBytesFlushed + total.TableBytesCompacted + total.BlobBytesFlushed + total.BlobBytesCompacted, // the log is in it
+		Written: total.TableBytesFlushed + total.TableBytesCompacted + total.BlobBytesFlushed + total.BlobBytesCompacted, // includes the log
 	}
 	var latency dto.Metric
 	if h := m.LogWriter.FsyncLatency; h != nil && h.Write(&latency) == nil {
@@ -29,7 +29,7 @@ func (s *Store) Usage() Usage {
 	return u
 }
 
-// diskBytes corrects Pebble's sum, whose part BlobFiles.Local leaves out the files that were there at the start, and falls below zero when they go.
+// diskBytes corrects Pebble's sum. Its part BlobFiles.Local omits the files that existed at the start, and underflows when they are deleted.
 func diskBytes(m *pebble.Metrics) uint64 {
 	return m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize
 }

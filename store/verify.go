@@ -15,15 +15,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Findings is what Verify saw.
+// Findings is the result of Verify.
 type Findings struct {
-	Logs, Records int // files of the write-ahead log, and what is in them
+	Logs, Records int // files of the write-ahead log, and their records
 	Tables        int
 	Damage        []error
 }
 
-// Verify reads the write-ahead log and the tables of a directory that nobody uses, block by block. Values that lie apart
-// from their tables are read by who reads them: see entries.
+// Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files are checked when
+// they are read: see package entries.
 func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	lock, err := hold(dir, fs)
 	if errors.Is(err, ErrDamaged) {
@@ -46,7 +46,7 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 		}
 	}
 	known, err := readManifest(fs, dir)
-	if err != nil && !errors.Is(err, os.ErrNotExist) { // which is known
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // a missing manifest is already in f.Damage
 		return f, err
 	}
 	if _, err := beforeOpen(fs, dir, known); err != nil && len(f.Damage) == 0 {
@@ -79,7 +79,7 @@ func Verify(fs vfs.FS, dir string) (f Findings, err error) {
 	return f, nil
 }
 
-// wrongSizes holds files that there should be against those that there are: by name, what is wrong with one.
+// wrongSizes compares the expected files with those on the disk. It returns, by name, an error for each that is missing or has the wrong size.
 func wrongSizes(fs vfs.FS, dir string, files map[string]uint64) (wrong map[string]error, err error) {
 	wrong = map[string]error{}
 	for name, size := range files {
@@ -116,13 +116,13 @@ func verifyTable(fs vfs.FS, path string) (err error) {
 	return errors.Join(r.ValidateBlockChecksums(), r.Close())
 }
 
-// cutFS shows the damaged files of a write-ahead log up to where they are whole.
+// cutFS truncates the damaged files of a write-ahead log to their intact prefix.
 type cutFS struct {
 	vfs.FS
 	whole map[string]int64
 }
 
-// cut looks for damage in the write-ahead log of a directory, and gives a file system in which it is not there.
+// cut finds the damage in a directory's write-ahead log, and returns a file system that hides it.
 func cut(fs vfs.FS, dir string) (vfs.FS, error) {
 	files, err := readWALs(fs, dir)
 	if err != nil {
@@ -150,7 +150,7 @@ func (c cutFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 // Unwrap implements vfs.FS.
 func (c cutFS) Unwrap() vfs.FS { return c.FS }
 
-// cutFile is read up to where it is whole.
+// cutFile is a file that can be read only up to a limit.
 type cutFile struct {
 	vfs.File
 	rest io.Reader

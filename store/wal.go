@@ -17,18 +17,18 @@ type WALFile struct {
 	Number  uint64
 	Records int
 	Begin   uint64 // sequence number of its first record
-	End     uint64 // sequence number behind its last whole record; 0: it has none
-	Whole   int64  // offset behind that record
-	// Damage is why the file cannot be read to its end: a record in its middle is not what was written. nil: there is none.
+	End     uint64 // sequence number after its last intact record; 0: it has none
+	Whole   int64  // offset after that record
+	// Damage is set if the file cannot be read to its end because a record in the middle is corrupted. nil: no damage.
 	Damage error
-	// Torn tells that the file ends in the middle of a record, as after a crash.
+	// Torn is set if the file ends in the middle of a record, as after a crash.
 	Torn bool
 }
 
 // readWALs reads the write-ahead log of a directory, oldest file first.
 func readWALs(fs vfs.FS, dir string) ([]WALFile, error) { return readWALsFrom(fs, dir, 0) }
 
-// readWALsFrom leaves out the files before the one with that number.
+// readWALsFrom is readWALs without the files numbered below first.
 func readWALsFrom(fs vfs.FS, dir string, first uint64) ([]WALFile, error) {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
@@ -86,8 +86,8 @@ func readWAL(l wal.LogicalLog) (f WALFile, err error) {
 	}
 }
 
-// dropSpareLogs frees the space of log files that hold nothing any more. Pebble keeps them for reuse, but only within one process: the
-// next start would remove them, and on a journalling file system its syncs would wait some 20 ms behind each.
+// dropSpareLogs frees the space of obsolete log files. Pebble keeps them for reuse, but only within one process. The next start would
+// remove them, and on a journalling file system each removal would delay its syncs by some 20 ms.
 func dropSpareLogs(fs vfs.FS, dir string) error {
 	known, err := readManifest(fs, dir)
 	if err != nil {

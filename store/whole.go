@@ -21,15 +21,15 @@ var ErrForeign = errors.New("this is not Warren's data")
 
 const optionsPrefix = "OPTIONS-"
 
-// Names of Pebble's markers. A marker is an empty file whose name ends in what it says: marker.manifest.000002.MANIFEST-000014.
+// Names of Pebble's markers. A marker is an empty file whose name ends in its value: marker.manifest.000002.MANIFEST-000014.
 const (
 	manifestMarker = "manifest"
 	formatMarker   = "format-version"
 )
 
-// checkFiles looks at the files of a directory before anything in it is made, changed or removed. Pebble makes a new database where it
-// finds no marker of a manifest, and removes the tables and logs that this one does not know. So a directory that has those and no
-// marker is refused, and so is one with the data of RabbitMQ.
+// checkFiles checks the files of a directory before anything in it is created, changed or removed. If Pebble finds no manifest marker, it
+// creates a new database and removes the existing tables and logs. So a directory with such files and no marker is rejected, as is one with
+// RabbitMQ's data.
 func checkFiles(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -62,7 +62,7 @@ func checkFiles(fs vfs.FS, dir string) error {
 	return checkFormat(fs, dir, names)
 }
 
-// checkOptions reads the newest file in which Pebble has noted how it was set: it does not open a directory where that is not whole.
+// checkOptions parses Pebble's newest options file. Pebble does not open a directory in which that file is damaged.
 func checkOptions(fs vfs.FS, dir string, names []string) error {
 	newest := ""
 	for _, name := range names { // in order
@@ -88,7 +88,7 @@ func checkOptions(fs vfs.FS, dir string, names []string) error {
 	return nil
 }
 
-// checkFormat refuses a directory in a format of Pebble's that this program does not write, or in one that nothing tells.
+// checkFormat rejects a directory whose Pebble format is newer than this program writes, or cannot be determined.
 func checkFormat(fs vfs.FS, dir string, names []string) error {
 	value, err := atomicfs.ReadMarker(fs, dir, formatMarker)
 	if err != nil {
@@ -112,8 +112,8 @@ func checkFormat(fs vfs.FS, dir string, names []string) error {
 	return nil
 }
 
-// markFormat says in which format a database is that is about to be made. Without a marker Pebble begins with its oldest format and
-// passes through all others, with two syncs for each.
+// markFormat writes the format marker of a database that is about to be created. Without a marker Pebble begins with its oldest format and
+// upgrades through all others, with two syncs for each.
 func markFormat(fs vfs.FS, dir string) error {
 	manifest, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
 	if err != nil || manifest != "" {
@@ -129,12 +129,12 @@ func markFormat(fs vfs.FS, dir string) error {
 	return errors.Join(err, marker.Close())
 }
 
-// wayOut is what can be done about a directory that has lost what cannot be made again.
+// recoveryAdvice is the advice for a directory that has lost an irreplaceable file.
 const wayOut = "put it back, or start with a backup; to begin with nothing, move everything out of the directory"
 
 func markerName(marker, value string) string { return markerPrefix + marker + ".000001." + value }
 
-// kept names a file that holds data, "" if there is none.
+// firstDataFile returns the name of a table or blob file; "" if there is none.
 func kept(names []string) string {
 	for _, name := range names {
 		for _, ending := range []string{".sst", ".blob"} {
@@ -146,7 +146,7 @@ func kept(names []string) string {
 	return ""
 }
 
-// unmarked judges a directory without a marker of a manifest: new, or not to be touched.
+// unmarked checks a directory without a manifest marker. It returns nil for a new one, and an error for one that must not be touched.
 func unmarked(fs vfs.FS, dir string, names []string) error {
 	if found := rabbitMQ(fs, dir, 2); found != "" {
 		return fmt.Errorf("%w: %s holds the data of RabbitMQ, as %s shows, and is left as it is; give data_dir another directory, and take over definitions "+
@@ -164,7 +164,7 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 			found = name
 		}
 	}
-	if found == "" { // a manifest alone is what a crash leaves of a directory that was about to be made
+	if found == "" { // a crash during creation leaves only a manifest
 		return nil
 	}
 	if newest == "" {
@@ -174,17 +174,17 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 		ErrDamaged, dir, found, manifestMarker, markerName(manifestMarker, newest))
 }
 
-// rabbitFiles are what a node of RabbitMQ has in its directory.
+// rabbitFiles are files found in the directory of a RabbitMQ node.
 var rabbitFiles = []string{
 	"msg_stores", "quorum", "coordination", "schema.DAT", "DECISION_TAB.LOG", "cluster_nodes.config", "nodes_running_at_shutdown", "node-type.txt", "rabbit_serial",
 }
 
-// rabbitMQ returns a file that only RabbitMQ makes, "" if there is none. Its nodes have directories of their own, such as rabbit@host,
-// in one called mnesia or in the one that they were told.
+// rabbitMQ returns a file that only RabbitMQ creates; "" if there is none. Its nodes have their own directories, such as rabbit@host,
+// inside one called mnesia or a configured one.
 func rabbitMQ(fs vfs.FS, dir string, depth int) string {
 	names, err := fs.List(dir)
 	if err != nil {
-		return "" // it is no directory
+		return "" // not a directory
 	}
 	slices.Sort(names)
 	for _, name := range names {

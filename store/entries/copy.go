@@ -10,13 +10,13 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// Extent is what counts of a group's part of a store at one moment.
+// Extent describes the keys that make up a group's state in a store at one moment.
 type Extent struct {
 	Index, Term uint64 // of the newest entry, or of the snapshot if that covers it
 	Bounds      [][2][]byte
 }
 
-// Extent finds, in what r shows, the keys that tell all of the group: how it began, hard state, the newest snapshot, and the entries.
+// Extent finds the key ranges in r that hold the group's complete state: its beginning, hard state, newest snapshot, and entries.
 func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 	head, _, err := s.headIn(r)
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 
 func (x *Extent) add(lower, upper []byte) { x.Bounds = append(x.Bounds, [2][]byte{lower, upper}) }
 
-// Groups returns the groups of which something is stored. With ErrDamaged they are those that can be found.
+// Groups returns the groups that have stored data. With ErrDamaged, it returns those that could be found.
 func Groups(r pebble.Reader) (ids []uint64, damage error) {
 	from, to := keys.Groups()
 	scan := store.NewScan(r, from, to)

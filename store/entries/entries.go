@@ -1,12 +1,12 @@
 // Package entries owns what a group keeps on disk: log entries, hard state, snapshots.
 //
-// The log entry is the message store. An entry is written once; behind a snapshot it stays for as long as some of its
-// bytes are live, and is removed with its neighbours in one range, or packed to what still lives.
+// The log entry is the message store. An entry is written once. When a snapshot covers it, it stays for as long as some of its bytes are
+// live. It is then removed with its neighbours in one range, or packed to its live bytes.
 //
-//  1. Open reads hard state, the newest snapshot's head, and where the log ends.
-//  2. AppendTo adds entries to a batch, which the raft layer commits; Range and Term read them back.
-//  3. Read gives a span of an entry to whoever delivers, from memory if it is recent.
-//  4. Account and Collect keep track of what lives, and free the rest.
+//  1. Store.HardState and Store.Last read the hard state and where the log ends.
+//  2. Store.AppendTo adds entries to a batch, which the raft layer commits; Store.Range and Store.Get read them back.
+//  3. Store.Bytes reads an entry's data, packed or not, for delivery.
+//  4. Segments tracks the live bytes, and finds the entries that can be freed or packed.
 package entries
 
 import (
@@ -21,10 +21,10 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// Kind says what an entry holds.
+// Kind is the type of an entry.
 type Kind uint8
 
-// Kinds of entries. A packed one holds stretches of the data it once had.
+// Kinds of entries. A packed entry holds only some stretches of its original data.
 const (
 	Normal Kind = iota
 	ConfChange
@@ -39,16 +39,16 @@ type Entry struct {
 	Data        []byte
 }
 
-// entryHead is what stands before an entry's data: kind, term.
+// entryHead is the size of the header before an entry's data: kind, term.
 const entryHead = 9
 
-// ErrDamaged is store.ErrDamaged: it is returned, wrapped, for stored bytes that are not what was written.
+// ErrDamaged is store.ErrDamaged: it is returned, wrapped, for stored bytes that differ from what was written.
 var ErrDamaged = store.ErrDamaged
 
-// errAbsent is returned, wrapped, for an entry that is not there. To whoever needs it that is damage: a restored backup lacks what it could not read.
+// errAbsent is returned, wrapped, for a missing entry. It counts as damage: a restored backup lacks the entries that could not be read.
 var errAbsent = fmt.Errorf("%w: %w", ErrDamaged, pebble.ErrNotFound)
 
-// Footprint is what an entry with so many bytes of data takes on disk.
+// Footprint returns the size on disk of an entry with this many bytes of data.
 func Footprint(data int) int { return keys.EntrySize + entryHead + data }
 
 // HardState is raft's own state.
@@ -56,7 +56,7 @@ type HardState struct{ Term, Vote, Commit uint64 }
 
 // Store is the entries of one group.
 type Store struct {
-	// PartBytes is how many bytes of a snapshot are written at once. Default 1 MiB.
+	// PartBytes is how many bytes of a snapshot are written at a time. Default 1 MiB.
 	PartBytes int
 
 	group      uint64
@@ -69,14 +69,14 @@ func New(s *store.Store, group uint64) *Store {
 	return &Store{group: group, generation: keys.Generation{Group: group}, store: s}
 }
 
-// InGeneration returns the entries of the same group in another generation. That of the newest snapshot counts: Head.Generation.
+// InGeneration returns the entries of the same group in another generation. The current one is that of the newest snapshot: Head.Generation.
 func (s *Store) InGeneration(space uint64) *Store {
 	other := *s
 	other.generation.Number = space
 	return &other
 }
 
-// batchKept is up to which size the memory of a write serves the next one.
+// batchKept is the largest batch buffer that is kept for reuse.
 const batchKept = 2 << 20
 
 // NewBatch begins a write.
@@ -84,7 +84,7 @@ func (s *Store) NewBatch() *pebble.Batch {
 	return s.store.DB.NewBatch(pebble.WithMaxRetainedSizeBytes(batchKept))
 }
 
-// WriteLazily applies a batch that rides to the disk with the next that is synced.
+// WriteLazily applies a batch without a sync. It reaches the disk with the next synced batch.
 func (s *Store) WriteLazily(b *pebble.Batch) { s.store.CommitLazily(b) }
 
 // AppendTo adds an entry to a batch.
@@ -103,7 +103,7 @@ func putHead(dst []byte, e *Entry) {
 	binary.LittleEndian.PutUint64(dst[1:], e.Term)
 }
 
-// TruncateTo adds the removal of the entries from..to (both included) to a batch: a new leader has written others.
+// TruncateTo adds the removal of the entries from..to (both included) to a batch, as when a new leader has replaced them.
 func (s *Store) TruncateTo(b *pebble.Batch, from, to uint64) {
 	lower, upper := s.generation.Entries(from, to+1)
 	added(b.DeleteRange(lower, upper, nil))
@@ -136,7 +136,7 @@ func (s *Store) HardState() (h HardState, ok bool, err error) {
 // Last returns index and term of the newest entry; ok is false if there is none.
 func (s *Store) Last() (index, term uint64, ok bool, err error) { return s.lastIn(s.store.DB, 0) }
 
-// lastIn is Last of the entries from an index on, in what r shows.
+// lastIn is Last for the entries of r from an index on.
 func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok bool, err error) {
 	err = s.iterate(r, from, ^uint64(0), func(it *pebble.Iterator) error {
 		if !it.Last() {
@@ -149,7 +149,7 @@ func (s *Store) lastIn(r pebble.Reader, from uint64) (index, term uint64, ok boo
 	return index, term, ok, s.explain(err)
 }
 
-// iterate lends an iterator over the entries from <= index < to that r shows.
+// iterate calls use with an iterator over the entries from <= index < to of r.
 func (s *Store) iterate(r pebble.Reader, from, to uint64, use func(*pebble.Iterator) error) error {
 	lower, upper := s.generation.Entries(from, to)
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
@@ -159,7 +159,7 @@ func (s *Store) iterate(r pebble.Reader, from, to uint64, use func(*pebble.Itera
 	return errors.Join(use(it), it.Error(), it.Close())
 }
 
-// entryAt returns the entry that an iterator stands on, and what is stored of it. Both are borrowed until it moves.
+// entryAt returns the iterator's current entry, and its stored value. Both are borrowed until the iterator moves.
 func entryAt(it *pebble.Iterator) (e Entry, value []byte, err error) {
 	if value, err = it.ValueAndErr(); err != nil {
 		return e, nil, store.Explain(err)
@@ -175,7 +175,7 @@ func (s *Store) explain(err error) error {
 	return fmt.Errorf("group %d: %w", s.group, store.Explain(err))
 }
 
-// parse opens a stored entry; its data is borrowed.
+// parse decodes a stored entry; its data is borrowed.
 func parse(key, value []byte) (Entry, error) {
 	index, err := keys.EntryIndex(key)
 	if err != nil || len(value) < entryHead {
@@ -186,7 +186,7 @@ func parse(key, value []byte) (Entry, error) {
 	}, nil
 }
 
-// Get reads one entry as it is stored; its data is the caller's. What a packed one holds, Bytes can tell.
+// Get reads one entry as it is stored; the caller owns its data. Use Bytes to read the content of a packed entry.
 func (s *Store) Get(index uint64) (Entry, error) {
 	key := s.generation.Entry(nil, index)
 	value, ok, err := s.store.Get(key)
@@ -199,8 +199,7 @@ func (s *Store) Get(index uint64) (Entry, error) {
 	return parse(key, value)
 }
 
-// Range visits the entries from <= index < to in order, until visit says no. Their data is the visitor's to keep. A gap
-// is an error.
+// Range visits the entries from <= index < to in order, until visit returns false. visit may keep their data. A gap is an error.
 func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
 	return s.explain(s.iterate(s.store.DB, from, to, func(it *pebble.Iterator) error {
 		for want, ok := from, it.First(); ok; want, ok = want+1, it.Next() {
@@ -221,7 +220,7 @@ func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
 	}))
 }
 
-// added takes the error of adding to a batch in memory, which cannot fail.
+// mustAdd panics on an error from adding to a batch in memory, which cannot fail.
 func added(err error) {
 	if err != nil {
 		bug("%v", err)

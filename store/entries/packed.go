@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// On disk, behind the head of a packed entry: count of stretches 4 bytes, of each its offset 4 and its length 4, then the
-// bytes of all.
+// On disk, after the header of a packed entry: the number of stretches (4 bytes), each stretch's offset (4) and length (4), then the bytes
+// of all stretches.
 const (
 	packedHead    = 4
 	stretchOnDisk = 8
 )
 
-// parsePacked opens what stands behind the head of a packed entry.
+// parsePacked decodes the data of a packed entry.
 func parsePacked(data []byte) (b oplog.Bytes, ok bool) {
 	if len(data) < packedHead {
 		return b, false
@@ -53,7 +53,7 @@ func (s *Store) Bytes(index uint64) (oplog.Bytes, error) {
 	return s.open(&e)
 }
 
-// open makes the data of an entry readable where they lie.
+// open returns a view of an entry's data, without copying it.
 func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 	if e.Kind&packed == 0 {
 		return oplog.Whole(e.Data), nil
@@ -65,8 +65,8 @@ func (s *Store) open(e *Entry) (oplog.Bytes, error) {
 	return b, nil
 }
 
-// PackTo adds to a batch what replaces the entries from..to, of which only spans are live: these stay, at their addresses.
-// It gives the bytes that are left of the entries.
+// PackTo adds to a batch the writes that pack the entries from..to. Only the live spans are kept, at their original addresses. It returns
+// the entries' remaining size in bytes.
 func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (left int64, err error) {
 	slices.SortFunc(spans, func(a, b oplog.Span) int { return cmp.Compare(a.Index, b.Index) })
 	lower, upper := s.generation.Entries(from, to+1)
@@ -74,7 +74,7 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 	if err != nil {
 		return 0, s.explain(err)
 	}
-	defer func() { _ = it.Close() }() // its error is that of a read, which was returned
+	defer func() { _ = it.Close() }() // a read has already returned its error
 	next := from
 	for len(spans) > 0 {
 		n := 1
@@ -101,8 +101,8 @@ func (s *Store) PackTo(b *pebble.Batch, from, to uint64, spans []oplog.Span) (le
 	return left, nil
 }
 
-// rangeLeast is from how many entries on a gap is removed as a range. Every read of the store pays for every range until it is compacted, and
-// a queue that is not read leaves a gap behind each of its messages.
+// rangeLeast is the smallest gap, in entries, that is removed with a range tombstone. Every range tombstone slows every read of the store
+// until it is compacted, and a queue that is not consumed leaves a gap after each of its messages.
 const rangeLeast = 64
 
 // removeBetween adds the removal of the entries from <= index < to to a batch.
@@ -130,7 +130,7 @@ func (s *Store) seek(it *pebble.Iterator, index uint64) (Entry, error) {
 	return e, nil
 }
 
-// packOne rewrites one entry, unless that would bring nothing.
+// packOne rewrites one entry, unless that would save no space.
 func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int, err error) {
 	index := e.Index
 	size := packedHead

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// RenewTo lets change rewrite live bytes of an entry where they lie, and adds the entry to a batch if it has. Nothing moves, and the entry is as long as it was.
+// RenewTo lets change rewrite live bytes of an entry in place, and adds the entry to a batch if any changed. Offsets and the entry's length stay the same.
 func (s *Store) RenewTo(b *pebble.Batch, index uint64, spans []oplog.Span, change func([]byte) (changed bool)) (changed bool, err error) {
 	e, err := s.Get(index)
 	if err != nil {
@@ -17,7 +17,7 @@ func (s *Store) RenewTo(b *pebble.Batch, index uint64, spans []oplog.Span, chang
 		return false, err
 	}
 	for _, span := range oplog.Merge(spans) {
-		data, err := have.Read(span.Offset, span.Length) // which lies in e.Data
+		data, err := have.Read(span.Offset, span.Length) // aliases e.Data
 		if err != nil {
 			return false, err
 		}

@@ -13,13 +13,13 @@ import (
 type Remains struct {
 	Index uint64
 	Kind  Kind
-	Data  []byte   // of an entry that is whole; the visitor's to keep
-	Rest  [][]byte // the stretches that are left of one that was packed
-	Err   error    // why there is neither
+	Data  []byte   // of an entry that is not packed; the visitor may keep it
+	Rest  [][]byte // the remaining stretches of a packed entry
+	Err   error    // why the entry cannot be read
 }
 
-// Salvage visits all entries that are there from an index on, without asking for those that are not: for whoever has no snapshot to begin
-// from, or has come to a gap. Remains without an index stand for any number of entries that cannot be found.
+// Salvage visits all stored entries from an index on, and ignores gaps. It is for callers that have no snapshot to begin from, or have
+// reached a gap. Remains without an index represent any number of entries that cannot be found.
 func (s *Store) Salvage(from uint64, visit func(Remains) bool) error {
 	lower, upper := s.generation.Entries(from, ^uint64(0))
 	scan := store.NewScan(s.store.DB, lower, upper)
@@ -39,7 +39,7 @@ func (s *Store) Salvage(from uint64, visit func(Remains) bool) error {
 	}
 }
 
-// remains opens what was read, if that has not failed.
+// remains decodes the result of a read, which may have failed with err.
 func (s *Store) remains(key, value []byte, err error) Remains {
 	var e Entry
 	if err == nil {

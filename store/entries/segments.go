@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// Segment is neighbouring entries that are freed together. Bytes is what they take on disk.
+// Segment is a range of consecutive entries that are freed together. Bytes is their size on disk.
 type Segment struct {
 	First, Last uint64
 	Bytes       int64
@@ -14,27 +14,28 @@ type Segment struct {
 	left        bool // it cannot be packed
 }
 
-// Live is how many of the segment's bytes are needed.
+// Live returns how many of the segment's bytes are needed.
 func (s *Segment) Live() int64 { return s.live }
 
-// dead is how many of them are not. The rounding of what an entry takes beside its data is nobody's loss.
+// dead returns how many of the segment's bytes are not needed. It is never negative, although the overhead of entries is accounted only approximately.
 func (s *Segment) dead() int64 { return max(s.Bytes-s.live, 0) }
 
 const (
-	// segmentBytes is from which size a segment is closed. What consumers take at once is freed in such steps, before a memtable is written.
+	// segmentBytes is the size at which a segment is closed. Messages that are consumed immediately are freed in steps of this size, before
+	// their memtable is flushed.
 	segmentBytes = 512 << 10
-	// joinedBytes is up to which size segments that stay are joined.
+	// joinedBytes is the size up to which surviving segments are merged.
 	joinedBytes = 4 << 20
 )
 
-// Segments keeps the account of what lives where. owner: the machine's goroutine
+// Segments tracks the live bytes of each segment. owner: the machine's goroutine
 type Segments struct {
 	list  []Segment
 	Bytes int64 // of all
 	Live  int64
 }
 
-// Restore takes the segments of a snapshot; what lives in them is told by Account.
+// Restore loads the segments of a snapshot. The caller then reports their live bytes with Account.
 func (s *Segments) Restore(list []Segment) {
 	*s = Segments{list: slices.Clone(list)}
 	for i := range s.list {
@@ -42,7 +43,7 @@ func (s *Segments) Restore(list []Segment) {
 	}
 }
 
-// Add notes a new entry, with so many bytes of data, behind all others.
+// Add appends a new entry with this many bytes of data.
 func (s *Segments) Add(index uint64, data int) {
 	bytes := int64(Footprint(data))
 	s.Bytes += bytes
@@ -81,22 +82,22 @@ func (s *Segments) find(index uint64) *Segment {
 	return &s.list[n]
 }
 
-// Needs reports whether something may live of an entry.
+// Needs reports whether an entry may have live bytes.
 func (s *Segments) Needs(index uint64) bool {
 	g := s.find(index)
 	return g != nil && g.live > 0
 }
 
-// Len is how many segments there are.
+// Len returns the number of segments.
 func (s *Segments) Len() int { return len(s.list) }
 
-// Dead is how many bytes nobody needs.
+// Dead returns the number of bytes that are not live.
 func (s *Segments) Dead() int64 { return max(s.Bytes-s.Live, 0) }
 
 // Snapshot returns a copy for a snapshot.
 func (s *Segments) Snapshot() []Segment { return slices.Clone(s.list) }
 
-// Free takes the segments out that hold nothing live and end at or before upTo, joined where they touch.
+// Free removes the segments that have no live bytes and end at or before upTo. It returns them, with adjacent ones merged.
 func (s *Segments) Free(upTo uint64) []Segment {
 	var dead []Segment
 	s.list = slices.DeleteFunc(s.list, func(g Segment) bool {
@@ -114,8 +115,8 @@ func (s *Segments) Free(upTo uint64) []Segment {
 	return dead
 }
 
-// Sparse returns segments that end at or before upTo and are worth packing, in order: those with the smallest live share, so
-// many that no more than slack bytes would be dead afterwards. What is packed of them is told by Packed.
+// Sparse returns segments that end at or before upTo and are worth packing, in log order. It picks those with the smallest live share,
+// until at most slack bytes would remain dead. The caller reports each one that it packs with Packed.
 func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	excess := s.Dead() - slack
 	if excess <= 0 {
@@ -140,10 +141,10 @@ func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	return list
 }
 
-// packShare: a segment of which less than this part is dead is not worth copying.
+// packShare: a segment of which less than 1/packShare is dead is not worth copying.
 const packShare = 8
 
-// Packed notes what is left on disk of the segment that begins at first.
+// Packed records the remaining size on disk of the segment that begins at first.
 func (s *Segments) Packed(first uint64, bytes int64) {
 	g := s.find(first)
 	if g == nil || g.First != first {
@@ -153,14 +154,14 @@ func (s *Segments) Packed(first uint64, bytes int64) {
 	g.Bytes = bytes
 }
 
-// Leave notes that the segment that begins at first cannot be packed.
+// Leave records that the segment that begins at first cannot be packed.
 func (s *Segments) Leave(first uint64) {
 	if g := s.find(first); g != nil {
 		g.left = true
 	}
 }
 
-// Join makes neighbours one that are small together, so that stragglers do not make the list long. The newest stays alone.
+// Join merges small neighbouring segments that end at or before upTo, so that stragglers do not make the list long. Newer segments are left alone.
 func (s *Segments) Join(upTo uint64) {
 	joined := s.list[:0]
 	for _, g := range s.list {

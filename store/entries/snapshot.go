@@ -14,21 +14,21 @@ import (
 
 // Head describes a snapshot: everything up to Index has been applied to it.
 //
-// On disk, all 8 bytes: version, index, term, time (not in version 1), parts, then the configuration with its length, then the count of segments
-// and of each: first, last, bytes. Version 3, which is written only where it is needed, has the generation behind these.
+// On disk, each number 8 bytes: version, index, term, time (not in version 1), parts, the length of the configuration and its bytes, the
+// number of segments, and for each segment: first, last, bytes. Version 3 appends the generation, and is written only if that is not 0.
 type Head struct {
 	Index, Term uint64
 	Time        int64  // of the newest entry that has one, milliseconds since the epoch; 0: not known
 	Conf        []byte // the group's members, as the raft layer encodes them
 	Parts       uint32
 	Segments    []Segment
-	Generation  uint64 // where the group's entries and this snapshot's parts lie
+	Generation  uint64 // holds the group's entries and this snapshot's parts
 }
 
 const (
 	snapshotVersion      = 2 // of a group in its first generation
 	snapshotVersionSpace = 3
-	// partSize is the most bytes in one part of a snapshot, unless PartBytes says otherwise.
+	// partSize is the maximum size of one part of a snapshot, unless PartBytes is set.
 	partSize = 1 << 20
 )
 
@@ -92,7 +92,7 @@ func (h *Head) parse(data []byte) error {
 	return nil
 }
 
-// SnapshotHead reads what describes the newest snapshot; ok is false if there is none.
+// SnapshotHead reads the head of the newest snapshot; ok is false if there is none.
 func (s *Store) SnapshotHead() (h Head, ok bool, err error) { return s.headIn(s.store.DB) }
 
 func (s *Store) headIn(r pebble.Reader) (h Head, ok bool, err error) {
@@ -106,9 +106,9 @@ func (s *Store) headIn(r pebble.Reader) (h Head, ok bool, err error) {
 	return h, true, nil
 }
 
-// WriteSnapshot writes a snapshot part by part, and adds to a batch what puts it in place of those before; state gets the
-// writer to write to. Parts are not synced, nor does anything refer to them: they are on the disk when the batch is, and if
-// the process ends before, the old snapshot holds and the next one removes what was left.
+// WriteSnapshot writes a snapshot part by part, and adds to a batch the writes that make it replace the earlier ones. state writes the
+// content to the writer it is given. The parts are not synced, and nothing refers to them yet: they are on the disk when the batch is. If
+// the process ends before that, the old snapshot stays valid, and the next one removes the leftover parts.
 func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) error) error {
 	w := &partWriter{store: s, index: h.Index, size: cmp.Or(s.PartBytes, partSize)}
 	if err := state(w); err != nil {
@@ -156,7 +156,7 @@ func (w *partWriter) flush() {
 	w.parts++
 }
 
-// SnapshotReader reads the state of a snapshot that lies in this space, part by part.
+// SnapshotReader reads the state of a snapshot in this generation, part by part.
 func (s *Store) SnapshotReader(h Head) io.Reader { return &partReader{store: s, head: h} }
 
 type partReader struct {

@@ -11,13 +11,13 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// Beginning is how a group began on this node: with voters that were known to all of them, or, without any, as a member
-// that joins a group that others have begun.
+// Beginning records how a group began on this node: with initial voters that all of them knew, or, without voters, by joining a group that
+// other nodes began.
 //
 // On disk: the voters, 8 bytes each.
 type Beginning struct{ Voters []uint64 }
 
-// Base is the index behind which the log began. That of several voters begins behind an entry that nobody wrote.
+// Base returns the index after which the log began. The log of several voters begins after a virtual entry that was never written.
 func (b Beginning) Base() uint64 {
 	if len(b.Voters) > 1 {
 		return 1
@@ -25,7 +25,7 @@ func (b Beginning) Base() uint64 {
 	return 0
 }
 
-// SetBeginning adds how the group began to a batch.
+// SetBeginning adds the group's Beginning to a batch.
 func (s *Store) SetBeginning(b *pebble.Batch, how Beginning) {
 	value := []byte{}
 	for _, id := range how.Voters {
@@ -49,12 +49,12 @@ func (s *Store) Beginning() (how Beginning, ok bool, err error) {
 	return how, true, nil
 }
 
-// SetEra adds which era of the group this node's part of it is of to a batch.
+// SetEra adds the era of this node's copy to a batch.
 func (s *Store) SetEra(b *pebble.Batch, era uint64) {
 	added(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
 }
 
-// Era reads how often the group had begun anew, without members that were lost, when this node's part of it began; 0: never.
+// Era reads the era of this node's copy: how often the group had been restarted without its lost members when the copy began; 0: never.
 func (s *Store) Era() (uint64, error) {
 	value, ok, err := s.store.Get(keys.Era(s.group))
 	if err != nil || !ok {
@@ -66,8 +66,7 @@ func (s *Store) Era() (uint64, error) {
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// Current returns the entries in the space that counts: the one the newest snapshot names, or, where that cannot be read, the
-// oldest that has something.
+// Current returns the entries of the current generation: the one that the newest snapshot names or, if that cannot be read, the oldest that is not empty.
 func (s *Store) Current() *Store {
 	if head, _, err := s.SnapshotHead(); err == nil {
 		return s.InGeneration(head.Generation) // 0 if there is none
@@ -98,18 +97,18 @@ func (s *Store) anyIn(lower, upper []byte) (bool, error) {
 	return found, s.explain(errors.Join(it.Error(), it.Close()))
 }
 
-// Space is the number of the space that these entries lie in.
+// Generation returns the number of the generation that holds these entries.
 func (s *Store) Space() uint64 { return s.generation.Number }
 
-// ClearTo adds the removal of all that lies in this space to a batch.
+// ClearTo adds the removal of this whole generation to a batch.
 func (s *Store) ClearTo(b *pebble.Batch) {
 	for _, bounds := range s.generation.Bounds() {
 		added(b.DeleteRange(bounds[0], bounds[1], nil))
 	}
 }
 
-// ClearOthers removes what lies in other spaces: what was left when the process ended while another member's state came in,
-// or had just taken the place of what was there.
+// ClearOthers removes all other generations. They are left over if the process ended while a snapshot from another member was being
+// received, or just after it was installed.
 func (s *Store) ClearOthers() error {
 	var ranges [][2][]byte
 	if s.generation.Number == 0 {
@@ -135,7 +134,7 @@ func (s *Store) ClearOthers() error {
 	return nil
 }
 
-// Erase removes everything of a group that is not open, also its promises: it is for one whose number will be another group's.
+// Erase removes everything of a group that is not open, including its term and vote. It is for a group whose number will be reused by another.
 func Erase(s *store.Store, group uint64) {
 	b := s.DB.NewBatch()
 	lower, upper := keys.Group(group)
@@ -143,8 +142,8 @@ func Erase(s *store.Store, group uint64) {
 	s.CommitAndWait(b)
 }
 
-// DropTo adds the removal of everything of the group to a batch, but for its era, the term it knows and the vote it gave: these
-// are promises to others, and hold should the node ever be a member again. It never begins the group anew: others have it.
+// DropTo adds the removal of the whole group to a batch, except for its era, term and vote: other nodes rely on these, should this node
+// ever be a member again. It records an empty Beginning, so the node can only join the group, never bootstrap it again.
 func (s *Store) DropTo(b *pebble.Batch) error {
 	hard, ok, err := s.HardState()
 	if err != nil {

@@ -15,37 +15,36 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// What a group is at one moment, as it travels to another member: the newest snapshot, and what is left of the entries that
-// it covers, whole or packed, as they lie on the disk.
+// The format in which a group's state at one moment is sent to another member: the newest snapshot, and the remaining entries that it
+// covers, whole or packed, as they are stored.
 //
-// The bytes, little endian: the snapshot's head with its length, 4 bytes, in front; then records, of which each begins with
-// a byte that says what it is:
+// The bytes, little endian: the length of the snapshot's head (4 bytes) and the head; then records, each of which begins with a type byte:
 //
 //	p  part of the snapshot: length 4 bytes, the bytes; in order
-//	e  entry: index 8, length 4 bytes, what is stored of it; in order, behind all parts
-//	z  the end: CRC-32C of everything in front of it, 4 bytes
+//	e  entry: index 8, length 4 bytes, the stored value; in order, after all parts
+//	z  the end: CRC-32C of everything before it, 4 bytes
 const (
 	recordPart  = 'p'
 	recordEntry = 'e'
 	recordEnd   = 'z'
 )
 
-// recordMax is more than a record has, and what a receiver takes for damage.
+// recordMax exceeds the size of any valid record. A receiver treats a larger length as damage.
 const recordMax = 1 << 30
 
-// errTransfer is wrapped by what is wrong with the bytes that another member sent.
+// errTransfer is returned, wrapped, for malformed bytes from another member.
 var errTransfer = errors.New("not what a member sends of a group")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// View is a group at one moment. What happens to it later does not show.
+// View is a consistent view of a group at one moment. Later changes do not show.
 type View struct {
 	Head    Head // of the newest snapshot
 	entries *Store
 	at      *pebble.Snapshot
 }
 
-// View looks at the group as it is now; ok is false while it has no snapshot. It must be closed.
+// View returns a view of the group's current state; ok is false while it has no snapshot. The view must be closed.
 func (s *Store) View() (v *View, ok bool, err error) {
 	v = &View{at: s.store.DB.NewSnapshot()}
 	head, ok, err := s.headIn(v.at)
@@ -56,10 +55,10 @@ func (s *Store) View() (v *View, ok bool, err error) {
 	return v, true, nil
 }
 
-// Close lets go of the moment.
+// Close releases the view.
 func (v *View) Close() error { return v.at.Close() }
 
-// Send writes all of it.
+// Send writes the whole view to w.
 func (v *View) Send(w io.Writer) error {
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	s := &sender{w: buffered, sum: crc32.New(castagnoli)}
@@ -103,7 +102,7 @@ func (v *View) sendEntries(s *sender) error {
 	return errors.Join(s.err, v.entries.explain(err))
 }
 
-// sender writes until something goes wrong, and sums up.
+// sender writes and checksums, until the first error.
 type sender struct {
 	w   io.Writer
 	sum hash.Hash32
@@ -122,9 +121,9 @@ func (s *sender) lengthAnd(p []byte) {
 	s.write(p)
 }
 
-// Take writes what Send gave to this space, which nothing reads yet, a piece at a time. The head it gives names the space,
-// and what the entries take on the disk here; once it is put in place (PlaceTo), the space counts. proceed is asked before
-// each piece is written.
+// Take reads the output of Send and writes it, piece by piece, to this generation, which must not be in use yet. The returned head names
+// the generation, and has the sizes of the entries on this disk. The generation becomes current when the head is passed to PlaceTo. proceed
+// is called before each piece is written, and may abort with an error.
 func (s *Store) Take(r io.Reader, proceed func() error) (Head, error) {
 	t := &taker{r: bufio.NewReaderSize(r, 64<<10), sum: crc32.New(castagnoli), into: s, proceed: proceed}
 	err := t.run()
@@ -140,7 +139,7 @@ func (s *Store) Take(r io.Reader, proceed func() error) (Head, error) {
 	return t.head, err
 }
 
-// taker reads records and writes what they hold.
+// receiver reads records and stores their content.
 type taker struct {
 	r       *bufio.Reader
 	sum     hash.Hash32
@@ -149,11 +148,11 @@ type taker struct {
 	batch   *pebble.Batch
 	head    Head
 	parts   uint32
-	last    uint64 // entry
+	last    uint64 // index of the last entry
 	segment int
 }
 
-// takeRound is how much is written at once.
+// takeRound is how many bytes are written at a time.
 const takeRound = 1 << 20
 
 func (t *taker) run() error {
@@ -273,7 +272,7 @@ func (t *taker) end() error {
 	return nil
 }
 
-// flush writes what was gathered, not synced: nothing refers to it.
+// flush writes the pending batch without a sync: nothing refers to it yet.
 func (t *taker) flush() error {
 	if t.batch == nil {
 		return nil
@@ -286,7 +285,7 @@ func (t *taker) flush() error {
 	return nil
 }
 
-// atEnd reads to the end of the stream: it says whether it was whole.
+// atEnd reads to the end of the stream, which reports whether the stream was complete.
 func (t *taker) atEnd() error {
 	switch _, err := t.r.ReadByte(); {
 	case errors.Is(err, io.EOF):
@@ -297,7 +296,7 @@ func (t *taker) atEnd() error {
 	return fmt.Errorf("%w: there is more behind the end", errTransfer)
 }
 
-// PlaceTo adds to a batch what makes a snapshot that was taken the newest. What lies in other spaces counts no more.
+// PlaceTo adds to a batch the head that makes a written snapshot the newest. Other generations become obsolete.
 func (s *Store) PlaceTo(b *pebble.Batch, head *Head) {
 	added(b.Set(keys.SnapshotHead(s.group), head.append(nil), nil))
 }

@@ -1,13 +1,13 @@
-// Package format owns the numbers by which versions of Warren that work side by side agree on what they write.
+// Package format owns the numbers by which different versions of Warren that run together agree on what they write.
 //
-// A format stands for everything that another version could misread, or compute in another way: what lies in a data directory,
-// the commands, snapshots and behaviour of the queue machine, what nodes say to each other. A directory is in one format
-// (keys.FormatVersion), and so is a cluster, and so is each group, whose members go to the next at the same entry of their log.
-// All of them stay in the format of the version before until the upgrade is finalised: by the operator, or by a setting. Until
-// then this version writes and computes as that one does, and the way back is open.
+// A format covers everything that another version could misread or compute differently: the content of a data directory; the commands,
+// snapshots and behaviour of the queue machine; the messages between nodes. A directory is in one format (keys.FormatVersion). So is a
+// cluster, and so is each group, whose members all switch to the next format at the same log entry. All of them stay in the previous
+// version's format until the operator or a setting finalises the upgrade. Until then this version writes and computes as the previous one
+// does, so a downgrade is possible.
 //
-// Whoever changes such a thing adds a format, describes it in Formats, and asks which is in force where the two differ. There is at
-// most one new format in a release.
+// To change any of these things, add a format, describe it in Formats, and check which format is in force wherever the two differ. A
+// release adds at most one format.
 package format
 
 import "fmt"
@@ -15,22 +15,33 @@ import "fmt"
 // Version is the number of a format.
 type Version uint32
 
-// The formats there are. Version 1 was before the first release.
+// The known formats. Version 1 predates the first release.
 const (
 	// V2 is what the first release writes.
 	V2 Version = 2
-	// V3 came with queues that remember what they have refused, and flag whatever comes out of order; streams that keep what their readers
-	// hold; unused classic queues that outlive the time without a broker; the counting of what users use; names for direct replies that say
-	// their vhost; jobs that move messages; dead letters that are not taken for others, nor passed on twice; encrypted vhosts, whose queues do not expire while they are closed; exchanges that are kept
-	// though they are not durable; consumers for which their session acknowledges, from the start or later; acknowledgements that are applied ahead of the disk;
-	// bindings that say their place in a consistent hash; stored patterns in all of PCRE's syntax; groups that know by which metadata they are configured;
-	// dead letters whose header CC routes no more; letters whose numbers rise also in a group that begins anew.
+	// V3 added:
+	//   - queues that remember what they have refused, and flag whatever comes out of order
+	//   - streams that keep what their readers hold
+	//   - unused classic queues that outlive the broker's downtime
+	//   - usage accounting for users
+	//   - names for direct replies that include their vhost
+	//   - jobs that move messages
+	//   - dead letters that are neither mistaken for others nor forwarded twice
+	//   - encrypted vhosts, whose queues do not expire while they are closed
+	//   - exchanges that are kept although they are not durable
+	//   - consumers for which their session acknowledges, from the start or later
+	//   - acknowledgements that are applied before they are on the disk
+	//   - bindings that store their position in a consistent hash
+	//   - stored patterns in the full syntax of PCRE
+	//   - groups that know which metadata they are configured from
+	//   - dead letters that are not routed by their CC header
+	//   - letters whose numbers keep rising in a group's next era
 	V3 Version = 3
-	// Newest is the highest that this program knows.
+	// Newest is the highest format that this program knows.
 	Newest = V3
 )
 
-// Description says what a format is about, for operators.
+// Description describes a format for operators.
 type Description struct {
 	Version Version
 	Since   string // the first release that knows it
@@ -43,7 +54,7 @@ var Formats = []Description{
 	{V3, "December 2026", "queues remember what they have refused, and say the same when they are asked again; what comes out of order is flagged; what readers of a stream hold outlives its retention; time without a broker does not count for unused classic queues; durable queues whose consumers end with their node stay; what users use can be counted; names for direct replies say their vhost; queues have jobs that move messages; no dead letter is taken for a copy of another, or passed on twice; vhosts can be encrypted; exchanges that are not durable outlive a restart; automatic acknowledgement loses nothing with a leader, or to a rate limit; consumers of a single broker do not wait for its disk; policies and permissions take all of PCRE's syntax"},
 }
 
-// Needs says which release knows a format.
+// Needs names the first release that knows a format.
 func Needs(v Version) string {
 	for _, d := range Formats {
 		if d.Version == v {

@@ -2,19 +2,19 @@ package format
 
 import "context"
 
-// Upgrade is how a broker goes over to the newest format that its program knows.
+// Upgrade moves a broker to the newest format that its program knows.
 type Upgrade interface {
-	// Format is the format in force. It only rises, and is asked for often.
+	// Format returns the format in force. It only rises. Format is called often.
 	Format() Version
-	// Raised tells that the log of a group has gone over to a format. It does not wait.
+	// Raised is called when the log of a group has switched to a format. It does not block.
 	Raised(Version)
-	// Held says what stands in the way of the newest format, in sentences; none if nothing does.
+	// Held returns, as sentences, what blocks the upgrade to the newest format; none if nothing does.
 	Held() []string
-	// Finalise goes over to the newest format. There is no way back behind it.
+	// Finalise switches to the newest format. It cannot be undone.
 	Finalise(ctx context.Context) error
 }
 
-// Done is the Upgrade of a broker that keeps nothing: it begins with the newest format.
+// Done is the Upgrade of a broker that stores nothing: it begins with the newest format.
 type Done struct{}
 
 // Format implements Upgrade.

@@ -1,10 +1,10 @@
-// Package keys owns the layout of a data directory: every key there is, in one place.
+// Package keys owns the layout of a data directory: all keys, in one place.
 //
 // Numbers in keys are big endian, so that they sort; numbers in values are little endian.
 //
 //	key                               value
 //	v                                 format version, 4 bytes
-//	l                                 number of the first session of the node's newest life, or one behind it: see store.Store.RaiseMark, 8 bytes
+//	l                                 number of the first session of the node's newest life, or a higher one: see store.Store.RaiseMark, 8 bytes
 //	t                                 the newest life that has served, 8 bytes, and the newest format its program knew, 4 bytes
 //	n                                 identity of the node, JSON
 //	M                                 revision of the newest metadata transaction, 8 bytes
@@ -12,18 +12,18 @@
 //	g GROUP(8) h                      raft hard state: term, vote, commit, 8 bytes each
 //	g GROUP(8) s                      newest snapshot: see entries.Head
 //	g GROUP(8) c                      how the group began here: see entries.Beginning
-//	g GROUP(8) r                      which era of the group this is of, 8 bytes; without it the first: see entries.Store.Era
+//	g GROUP(8) r                      era of this copy, 8 bytes; absent in the first era: see entries.Store.Era
 //	g GROUP(8) S INDEX(8) PART(4)     a part of the snapshot taken at INDEX
 //	g GROUP(8) e INDEX(8)             a log entry: see entries
-//	g GROUP(8) x SPACE(8) S INDEX(8) PART(4)
-//	g GROUP(8) x SPACE(8) e INDEX(8)  the same in another space: what another member has sent as a whole
+//	g GROUP(8) x GEN(8) S INDEX(8) PART(4)
+//	g GROUP(8) x GEN(8) e INDEX(8)    the same in a later generation, begun by a snapshot from another member
 //
-// The newest snapshot says which space of a group counts; what lies in others nobody reads, and the next start removes it.
+// The newest snapshot names a group's current generation. Other generations are never read, and the next start removes them.
 //
-// The package format says which format versions there are. Version 1 had no packed entries.
+// Package format lists the format versions. Version 1 had no packed entries.
 //
-// Beside Pebble's files the directory has the file SyncedFile: up to which write the write-ahead log was synced, see
-// store.syncedMark. While its files are set aside it has setting-aside.json, which lists them: see store.SetAside.
+// In addition to Pebble's files the directory holds SyncedFile, which records up to which write the write-ahead log was synced: see
+// store.syncedMark. While files are being set aside it also holds setting-aside.json, which lists them: see store.SetAside.
 package keys
 
 import (
@@ -31,23 +31,23 @@ import (
 	"errors"
 )
 
-// SyncedFile is the file with the mark of what is synced.
+// SyncedFile is the name of the file with the synced mark.
 const SyncedFile = "synced"
 
 var (
-	// FormatVersion is where the format version stands.
+	// FormatVersion is the key of the format version.
 	FormatVersion = []byte("v")
-	// Identity is where the node's identity stands.
+	// Identity is the key of the node's identity.
 	Identity = []byte("n")
-	// Life is where the number of the first session of the node's newest life stands, or one behind it.
+	// Life is the key of the number of the first session of the node's newest life, or of a higher number.
 	Life = []byte("l")
-	// Tried is where the newest life stands that has served.
+	// Tried is the key of the newest life that has served.
 	Tried = []byte("t")
-	// MetaRevision is where the newest metadata revision stands.
+	// MetaRevision is the key of the newest metadata revision.
 	MetaRevision = []byte("M")
-	// MetaPrefix is what metadata keys begin with.
+	// MetaPrefix is the prefix of all metadata keys.
 	MetaPrefix = []byte("m")
-	// MetaEnd is behind all metadata keys.
+	// MetaEnd is the exclusive upper bound of the metadata keys.
 	MetaEnd = []byte("n")
 )
 
@@ -62,12 +62,12 @@ const (
 	space         = 'x'
 
 	groupSize = 10
-	spaceSize = 9 // more in a key of another space
+	spaceSize = 9 // extra key bytes in generations after the first
 	// EntrySize is the length of an entry's key.
 	EntrySize = groupSize + 8
 )
 
-// ErrKey is returned for a key that is not of the shape asked for.
+// ErrKey is returned for a key that does not have the expected shape.
 var ErrKey = errors.New("keys: not a key of this kind")
 
 // Meta is the key of a metadata pair.
@@ -83,17 +83,17 @@ func group(dst []byte, id uint64, kind byte) []byte {
 // HardState is the key of a group's hard state.
 func HardState(id uint64) []byte { return group(nil, id, hardState) }
 
-// SnapshotHead is the key of what describes a group's newest snapshot.
+// SnapshotHead is the key of the head of a group's newest snapshot.
 func SnapshotHead(id uint64) []byte { return group(nil, id, snapshotHead) }
 
 // Beginning is the key of how a group began on this node.
 func Beginning(id uint64) []byte { return group(nil, id, beginning) }
 
-// Era is the key of which era of a group its other keys are of.
+// Era is the key of the era that a group's other keys belong to.
 func Era(id uint64) []byte { return group(nil, id, era) }
 
-// Generation is the part of the keys where a group's entries and snapshots lie. A group begins with Number 0; each snapshot that is
-// installed from another member begins a new one, and the old one is deleted afterwards.
+// Generation is the key range that holds a group's entries and snapshots. A group begins with Number 0; each snapshot that is installed
+// from another member begins a new generation, and the old one is deleted afterwards.
 type Generation struct{ Group, Number uint64 }
 
 func (s Generation) prefix(dst []byte, kind byte) []byte {
@@ -124,7 +124,7 @@ func (s Generation) Entries(from, to uint64) (lower, upper []byte) {
 	return s.Entry(nil, from), s.Entry(nil, to)
 }
 
-// Bounds gives, by pairs, the bounds of all that is in the space.
+// Bounds returns the key ranges, as pairs of bounds, that make up the generation.
 func (s Generation) Bounds() [][2][]byte {
 	if s.Number == 0 {
 		return [][2][]byte{{s.prefix(nil, snapshotParts), s.prefix(nil, snapshotParts+1)}, {s.prefix(nil, entry), s.prefix(nil, entry+1)}}
@@ -132,15 +132,15 @@ func (s Generation) Bounds() [][2][]byte {
 	return [][2][]byte{{Spaces(s.Group, s.Number), Spaces(s.Group, s.Number+1)}}
 }
 
-// Spaces is in front of all spaces of a group from a number on, which is not 0.
+// Generations returns the lower bound of a group's generations numbered from and higher. from must not be 0.
 func Spaces(id, from uint64) []byte {
 	return binary.BigEndian.AppendUint64(group(nil, id, space), from)
 }
 
-// SpacesEnd is behind all spaces of a group.
+// GenerationsEnd returns the exclusive upper bound of a group's generations.
 func SpacesEnd(id uint64) []byte { return group(nil, id, space+1) }
 
-// SpaceNumber returns the space, other than the first, that a key lies in.
+// GenerationNumber returns the generation that a key belongs to. It returns ErrKey for the first generation.
 func SpaceNumber(key []byte) (number uint64, err error) {
 	if len(key) < groupSize+spaceSize || key[0] != groupPrefix || key[groupSize-1] != space {
 		return 0, ErrKey
@@ -148,7 +148,7 @@ func SpaceNumber(key []byte) (number uint64, err error) {
 	return binary.BigEndian.Uint64(key[groupSize:]), nil
 }
 
-// EntryIndex undoes Entry, in any space.
+// EntryIndex undoes Entry, in any generation.
 func EntryIndex(key []byte) (uint64, error) {
 	at := groupSize - 1
 	if len(key) == EntrySize+spaceSize && key[at] == space {
@@ -162,7 +162,7 @@ func EntryIndex(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(key[at+1:]), nil
 }
 
-// NextGroup returns the group that a key belongs to, and where to look for the next; ok is false if it belongs to none.
+// NextGroup returns the group that a key belongs to, and the key at which to look for the next group; ok is false if it belongs to none.
 func NextGroup(key []byte) (id uint64, next []byte, ok bool) {
 	if len(key) < groupSize || key[0] != groupPrefix {
 		return 0, nil, false
@@ -174,8 +174,8 @@ func NextGroup(key []byte) (id uint64, next []byte, ok bool) {
 	return id, binary.BigEndian.AppendUint64([]byte{groupPrefix}, id+1), true
 }
 
-// Groups returns the bounds of everything of all groups.
+// Groups returns the bounds of the keys of all groups.
 func Groups() (from, to []byte) { return []byte{groupPrefix}, []byte{groupPrefix + 1} }
 
-// Group returns the bounds of everything of a group.
+// Group returns the bounds of all keys of a group.
 func Group(id uint64) (from, to []byte) { return group(nil, id, 0), group(nil, id, 0xff) }

@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// Memory is a Store that forgets everything when it is closed. Persist, if it is set, is told of each transaction in
-// order, under the lock, and owes the call of durable; ephemeral ops are not among those it gets. Nobody sees a transaction before: what follows from it,
-// such as a message for a new queue, is written behind it.
+// Memory is a Store that forgets everything when it is closed. Persist, if it is set, is called for each transaction in order, under the
+// lock, and must call durable; it does not receive ephemeral ops. Watchers see a transaction only after that call, so whatever depends on
+// it, such as a message for a new queue, is written after it.
 type Memory struct {
 	Persist func(revision int64, ops []Op, durable func(error))
 
@@ -20,7 +20,7 @@ type Memory struct {
 	watches  []func(Event)
 }
 
-// NewMemory makes a store with these pairs, of that revision.
+// NewMemory returns a store with these pairs, at that revision.
 func NewMemory(pairs []KV, revision int64) *Memory {
 	m := &Memory{pairs: make(map[string]KV, len(pairs)), revision: revision}
 	for _, kv := range pairs {
@@ -29,7 +29,7 @@ func NewMemory(pairs []KV, revision int64) *Memory {
 	return m
 }
 
-// Load returns all pairs and follows from there.
+// Load returns all pairs, and registers watch for later changes.
 func (m *Memory) Load(_ context.Context, watch func(Event)) ([]KV, int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,7 +44,7 @@ func (m *Memory) Load(_ context.Context, watch func(Event)) ([]KV, int64, error)
 	return pairs, m.revision, nil
 }
 
-// Commit applies t at once.
+// Commit applies t immediately.
 func (m *Memory) Commit(ctx context.Context, t Txn, durable func(error)) (int64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -56,7 +56,7 @@ func (m *Memory) Commit(ctx context.Context, t Txn, durable func(error)) (int64,
 	return revision, err
 }
 
-// commit applies t under the lock. seen is to be called when that is given back.
+// commit applies t under the lock. The caller calls seen after the lock is released.
 func (m *Memory) commit(t Txn, durable func(error)) (revision int64, seen func(error), err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,7 +75,7 @@ func (m *Memory) commit(t Txn, durable func(error)) (revision int64, seen func(e
 			kv.Value = nil
 			delete(m.pairs, op.Key)
 		case op.Value == nil:
-			kv.Value = []byte{} // nil would say that it is gone
+			kv.Value = []byte{} // nil would mean deleted
 			fallthrough
 		default:
 			m.pairs[op.Key] = kv
@@ -108,7 +108,7 @@ func (m *Memory) holds(g Guard) bool {
 	return m.pairs[g.Key].Revision == g.Revision
 }
 
-// both returns what has to be called twice before done is, with the error of either.
+// afterTwoCalls returns a function that calls done on its second call, with the first error of the two.
 func both(done func(error)) func(error) {
 	var mu sync.Mutex
 	var failed error

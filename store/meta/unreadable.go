@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Unreadable holds, by key, why a follower of the store has passed over a pair. The follower keeps what it had for that key, and takes
-// every other change. Only an edit of the store by hand writes such a pair.
+// Unreadable holds, by key, why a watcher of the store has skipped a pair. The watcher keeps its previous value for that key, and applies
+// all other changes. Only a manual edit of the store produces such a pair.
 type Unreadable map[string]error
 
 // List names each key and its error, in order.

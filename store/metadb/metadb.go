@@ -1,7 +1,7 @@
 // Package metadb owns the metadata on the node's own Pebble.
 //
-// All pairs live in memory, in a meta.Memory; what lasts is also written, in the order of the transactions, through the
-// store's committer, and read back when the store is opened. Ephemeral pairs are never written.
+// All pairs are held in memory, in a meta.Memory. Permanent pairs are also written through the store's committer, in transaction order, and
+// read back when the store is opened. Ephemeral pairs are never written.
 package metadb
 
 import (
@@ -84,7 +84,7 @@ func (d *DB) persist(revision int64, ops []meta.Op, durable func(error)) {
 	})
 }
 
-// must: adding to a batch in memory cannot fail.
+// must panics on an error from adding to a batch in memory, which cannot fail.
 func must(err error) {
 	if err != nil {
 		bug("%v", err)

@@ -11,25 +11,25 @@ type Bytes struct {
 	stretches []Stretch // nil while whole
 }
 
-// Stretch is a span of a packed entry. Its bytes lie in what is left up to where the next one's begin.
+// Stretch is a span that was kept of a packed entry. Its bytes extend from At to the At of the next stretch.
 type Stretch struct {
-	Offset uint32 // in the whole data
-	At     uint32 // in what is left
+	Offset uint32 // in the original data
+	At     uint32 // in the packed data
 }
 
-// stretchSize is the memory of a Stretch.
+// stretchSize is the size of a Stretch in memory.
 const stretchSize = 8
 
-// Whole makes the data of an entry that was not packed readable.
+// Whole wraps the data of an entry that is not packed.
 func Whole(data []byte) Bytes { return Bytes{data: data} }
 
-// Packed makes what is left of an entry readable. The stretches are in order, lie within data, and are not nil.
+// Packed wraps the data of a packed entry. The stretches must be in order, within data, and not nil.
 func Packed(data []byte, stretches []Stretch) Bytes { return Bytes{data, stretches} }
 
-// Size is how many bytes are held.
+// Size returns the memory held, in bytes.
 func (b *Bytes) Size() int { return len(b.data) + stretchSize*len(b.stretches) }
 
-// Read returns the bytes of a span, borrowed for ever. What was not live when the entry was packed is gone.
+// Read returns the bytes of a span; they stay valid, and must not be modified. It returns ErrGone for bytes that were not live when the entry was packed.
 func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
 	from, end := uint64(offset), uint64(len(b.data))
 	if b.stretches != nil {
@@ -51,7 +51,7 @@ func (b *Bytes) Read(offset, length uint32) ([]byte, error) {
 	return b.data[from : from+uint64(length) : from+uint64(length)], nil
 }
 
-// Excerpt returns a copy of what there is of a span, readable at the same addresses.
+// Excerpt returns a copy of the available parts of a span, readable at the same addresses.
 func (b *Bytes) Excerpt(offset, length uint32) Bytes {
 	stretches := b.stretches
 	if stretches == nil {
@@ -84,7 +84,7 @@ func (b *Bytes) Stretches() (list [][]byte) {
 	return list
 }
 
-// Merge joins spans of one entry that touch or overlap, so that what is read as one later is one. It sorts and overwrites spans.
+// Merge joins spans of one entry that touch or overlap, so that bytes that are later read together stay contiguous. It sorts and overwrites spans.
 func Merge(spans []Span) []Span {
 	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.Offset, b.Offset) })
 	merged := spans[:0]

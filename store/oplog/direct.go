@@ -10,8 +10,8 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// Direct is the log of queues that need not outlive their node: a batch is an entry, applied at once, its bytes in memory
-// only for as long as they are live.
+// Direct is the log of queues that need not outlive their node. Each batch becomes an entry and is applied immediately. Its bytes stay in
+// memory only while they are live.
 type Direct struct {
 	machine Machine
 	clock   func() int64
@@ -21,7 +21,7 @@ type Direct struct {
 	calls   []func()
 	closed  bool
 
-	wake chan struct{} // one place: a wake-up is never lost and never queued twice
+	wake chan struct{} // capacity 1: a wake-up is never lost and never queued twice
 	done chan struct{}
 
 	// owner: run
@@ -49,7 +49,7 @@ func (h DirectHost) Open(group uint64, _ []uint64, m Machine) (Log, error) {
 	return d, nil
 }
 
-// Propose takes the batch. What bounds the batches that wait is the sessions' own windows.
+// Propose accepts the batch. The number of waiting batches is bounded only by the sessions' own windows.
 func (d *Direct) Propose(b Batch) error {
 	if borrowed := b.Data; b.Borrowed {
 		b.Data, b.Borrowed = bytes.Clone(borrowed), false
@@ -155,7 +155,7 @@ func (d *Direct) run() {
 	}
 }
 
-// apply makes an entry of each batch, applies them together, and forgets those of which nothing lives.
+// apply turns each batch into an entry, applies them together, and drops those without live bytes.
 func (d *Direct) apply(batches []Batch, entries []Entry) []Entry {
 	if len(batches) == 0 {
 		return entries

@@ -50,7 +50,7 @@ func AppendEntry(dst []byte, timeMs int64, batches []Batch) []byte {
 	return dst
 }
 
-// EntryTime returns the log time of an encoded entry, in milliseconds; ok is false for bytes that are none.
+// EntryTime returns the log time of an encoded entry, in milliseconds; ok is false if data is not an entry.
 func EntryTime(data []byte) (ms int64, ok bool) {
 	if len(data) < entryHeadSize || data[0] != entryVersion {
 		return 0, false
@@ -58,7 +58,7 @@ func EntryTime(data []byte) (ms int64, ok bool) {
 	return int64(binary.LittleEndian.Uint64(data[1:])), true
 }
 
-// TimeOf returns the log time of an encoded entry of which only some may be left; 0 if its head is not.
+// TimeOf returns the log time of an encoded entry that may be packed; 0 if its header is gone.
 func TimeOf(read func(offset, length uint32) ([]byte, error)) int64 {
 	head, err := read(0, entryHeadSize)
 	if err != nil {
@@ -68,7 +68,7 @@ func TimeOf(read func(offset, length uint32) ([]byte, error)) int64 {
 	return ms
 }
 
-// ParseEntry opens an encoded entry. Its slices are borrowed from data; batches are appended to reuse.
+// ParseEntry decodes an entry. Its slices are borrowed from data; its batches are appended to reuse.
 func ParseEntry(index uint64, data []byte, reuse []Batch) (Entry, error) {
 	e := Entry{Index: index, Data: data}
 	if len(data) < entryHeadSize || data[0] != entryVersion {

@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// Packing copies what is alive of an entry together and lets the rest go; its addresses stay. It is worth the while only
-// where an entry holds much more than is needed of it, and only the machine knows which bytes these are. Asking costs it a
-// walk through all its queues. So packing waits until there is much to win, and then goes through the segments in rounds,
-// one after each Apply, of which each frees much or covers much: asking stays cheap in proportion to what it brings.
+// Packing copies the live bytes of an entry together and frees the rest; addresses do not change. It pays only for entries that are mostly
+// dead, and only the machine knows which bytes are live. Asking it costs a walk through all its queues. So packing waits until there is
+// much to gain, and then goes through the segments in rounds, one after each Apply. Each round frees much or covers much, so the cost of
+// the walk stays in proportion to the gain.
 const (
-	// packLeast is what packing has to free before it begins, beside a quarter of what is held.
+	// packLeast is how much packing must be able to free before it begins, in addition to a quarter of the memory held.
 	packLeast = 16 << 20
 	// packRound bounds the bytes that one round frees, and those that it copies.
 	packRound = 16 << 20
-	// packReach bounds the segments that one round reaches over, and so what the machine has to look at.
+	// packReach bounds the range of segments that one round covers, and so the machine's work.
 	packReach = 4096
-	// packSlack is what an entry may hold beside twice its live bytes.
+	// packSlack is how much an entry may hold beyond twice its live bytes.
 	packSlack = 64
 )
 
-// worth is the memory that packing the entry would free.
+// reclaimable returns the memory that packing the entry would free.
 func (k *kept) worth() int64 { return max(k.size()-2*k.live-packSlack, 0) }
 
 // pack does a round of packing, if one is due.
@@ -36,7 +36,7 @@ func (r *retained) pack(m Machine) {
 		}
 		slices.SortFunc(r.round, func(a, b *segment) int { return cmp.Compare(a.number, b.number) })
 	}
-	for len(r.round) > 0 && r.round[0].worth == 0 { // done with meanwhile
+	for len(r.round) > 0 && r.round[0].worth == 0 { // freed meanwhile
 		r.round = r.round[1:]
 	}
 	if len(r.round) == 0 {
@@ -61,7 +61,7 @@ func (r *retained) pack(m Machine) {
 	}
 }
 
-// roundSize is how many of the segments that are left belong into the next round.
+// roundSize returns how many of the remaining segments the next round takes.
 func (r *retained) roundSize() int {
 	freed, copied := int64(0), int64(0)
 	for i, s := range r.round {
@@ -76,7 +76,7 @@ func (r *retained) roundSize() int {
 	return len(r.round)
 }
 
-// pack keeps the bytes of spans alone.
+// pack keeps only the bytes of spans.
 func (k *kept) pack(spans []Span) {
 	merged, size := Merge(spans), 0
 	for _, s := range merged {

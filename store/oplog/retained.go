@@ -5,15 +5,14 @@ import (
 	"slices"
 )
 
-// retained is the memory of a Direct log: the entries of which something lives, by index.
+// retained is the memory of a Direct log: the entries that have live bytes, by index.
 //
-// An entry that nobody needs is dropped; one of which little is needed is packed (pack.go). So what is held follows what
-// is alive, however old and scattered that is.
+// An entry without live bytes is dropped, and one with few is packed (pack.go). So memory use follows the live data, however old and scattered that is.
 type retained struct {
 	next     uint64 // index of the next entry
 	applied  uint64 // entries up to here have been applied
 	segments map[uint64]*segment
-	recent   *segment // the last one that was looked for
+	recent   *segment // cache of the last lookup
 	dying    []uint64 // entries whose last bytes may have died since the last sweep
 
 	held  int64 // bytes of memory
@@ -24,22 +23,22 @@ type retained struct {
 // segmentEntries is how many entries a segment has.
 const segmentEntries = 256
 
-// segment is the entries number*segmentEntries and those after it.
+// segment holds the entries from index number*segmentEntries on.
 type segment struct {
 	number uint64
 	kept   []kept
-	places []uint8 // of kept in the segment; nil: the i-th is the i-th
+	places []uint8 // position of each of kept in the segment; nil: its index in kept
 	alive  int     // entries that are not dropped
 	worth  int64
 }
 
-// kept is one entry: whole, or packed to the spans that were live when it was packed.
+// keptEntry is one entry: whole, or packed to the spans that were live when it was packed.
 type kept struct {
 	Bytes
 	live int64
 }
 
-// keptSize is the memory of an entry beside its bytes.
+// keptSize is the memory of an entry apart from its bytes.
 const keptSize = 56
 
 func newRetained() retained { return retained{next: 1, segments: map[uint64]*segment{}} }
@@ -94,10 +93,10 @@ func (s *segment) at(place uint8) *kept {
 	return nil
 }
 
-// size is the memory of a segment beside its entries' bytes.
+// size returns the memory of a segment apart from its entries' bytes.
 func (s *segment) size() int64 { return keptSize * int64(cap(s.kept)) }
 
-// gone reports whether nothing is held of an entry.
+// gone reports whether the entry was dropped.
 func (k *kept) gone() bool { return k.data == nil }
 
 func (k *kept) size() int64 { return int64(k.Size()) }
@@ -126,8 +125,8 @@ func (r *retained) addWorth(s *segment, bytes int64) {
 	r.worth += bytes
 }
 
-// settle is called once the entries up to index have been applied: what of them and of older ones is not needed is
-// dropped only now, since what the machine ordered may still have had to be read.
+// settle is called once the entries up to index have been applied. Dead entries, new or old, are dropped only here, because the machine's
+// effects may still have had to read them.
 func (r *retained) settle(index uint64) {
 	for r.applied < index {
 		r.applied++
@@ -142,7 +141,7 @@ func (r *retained) settle(index uint64) {
 	r.dying = r.dying[:0]
 }
 
-// drop forgets an entry of which nothing lives.
+// drop forgets an entry if it has no live bytes.
 func (r *retained) drop(index uint64) {
 	s, k := r.find(index)
 	if k == nil || k.live > 0 {
@@ -153,7 +152,7 @@ func (r *retained) drop(index uint64) {
 	*k = kept{}
 	s.alive--
 	if r.next < (s.number+1)*segmentEntries {
-		return // more are to come into it
+		return // the segment is still being filled
 	}
 	switch {
 	case s.alive == 0:
@@ -169,7 +168,7 @@ func (r *retained) drop(index uint64) {
 	}
 }
 
-// thin keeps only the entries that are alive.
+// thin removes the slots of dropped entries.
 func (s *segment) thin() {
 	kept, places := make([]kept, 0, s.alive), make([]uint8, 0, s.alive)
 	for i := range s.kept {

@@ -1,8 +1,8 @@
-// Package pemfile owns how files of certificates and keys are read. The standard library skips a block that it cannot decode, so that a file which is
-// still being written passes for a shorter one.
+// Package pemfile owns how files of certificates and keys are read. The standard library skips a block that it cannot decode, so a file
+// that is still being written would pass for a shorter one.
 //
-//  1. Read refuses a file with a block that is cut short or damaged. Authorities and Pair read through it.
-//  2. Sum tells whether files have changed, and Replaces whether a new certificate may take the place of an old one.
+//  1. Read rejects a file with a truncated or damaged block. Authorities and Pair read through it.
+//  2. Sum detects changed files, and Replaces decides whether a new certificate may replace an old one.
 package pemfile
 
 import (
@@ -18,7 +18,7 @@ import (
 
 const begin, byteOrderMark = "-----BEGIN", "\uFEFF"
 
-// Read returns the text of a file, as Clean does.
+// Read returns the text of a file, passed through Clean.
 func Read(file string) ([]byte, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -27,11 +27,11 @@ func Read(file string) ([]byte, error) {
 	return Clean(file, text)
 }
 
-// Clean checks the blocks of a text, and takes out the byte order marks that editors put before each of the files that it was joined from.
-// Its error begins with where the text is from.
+// Clean checks the PEM blocks of a text, and removes the byte order marks that editors put before each of the files that it was joined
+// from. Its error begins with from, the source of the text.
 func Clean(from string, text []byte) ([]byte, error) {
 	text = bytes.ReplaceAll(text, []byte(byteOrderMark+begin), []byte(begin))
-	var block []byte // from a line that begins one to the next such line
+	var block []byte // from one BEGIN line to the next
 	first, number := 0, 0
 	for line := range bytes.Lines(text) {
 		if number++; bytes.HasPrefix(line, []byte(begin)) || bytes.HasPrefix([]byte(begin), line) {
@@ -50,7 +50,7 @@ func Clean(from string, text []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Unmarked refuses a file with a byte order mark, for those who read it themselves and would skip the block behind that.
+// Unmarked rejects a file with a byte order mark. It is for code that reads the file itself, and would skip the block after the mark.
 func Unmarked(file string) error {
 	text, err := os.ReadFile(file)
 	if before, _, marked := bytes.Cut(text, []byte(byteOrderMark+begin)); marked {
@@ -59,13 +59,13 @@ func Unmarked(file string) error {
 	return err
 }
 
-// whole reports whether a text that begins a block has all of it. Nil begins none.
+// whole reports whether a text that begins a block contains the complete block. It is true for nil.
 func whole(text []byte) bool {
 	block, _ := pem.Decode(text)
 	return text == nil || block != nil
 }
 
-// Authorities reads the certificates by which others are trusted.
+// Authorities reads a file of trusted CA certificates.
 func Authorities(file string) (*x509.CertPool, error) {
 	text, err := Read(file)
 	if err != nil {
@@ -83,7 +83,7 @@ func Pool(file string, text []byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Pair reads a chain of certificates and its private key. open decrypts the text of the key; nil takes it as it is.
+// Pair reads a certificate chain and its private key. open decrypts the text of the key; nil: it is not encrypted.
 func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Certificate, error) {
 	cert, err := Read(certFile)
 	if err != nil {
@@ -105,19 +105,19 @@ func Pair(certFile, keyFile string, open func([]byte) ([]byte, error)) (tls.Cert
 	return pair, nil
 }
 
-// Sum changes when what the files hold does. Their size and time may stay, as they do in an image or after cp -p.
+// Sum returns a hash of the files' content. Size and time do not reveal every change, for example in an image or after cp -p.
 func Sum(files ...string) (sum [sha256.Size]byte) {
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
 			continue
 		}
-		text, _ := os.ReadFile(file) // one that cannot be read counts as empty, and Read says why
+		text, _ := os.ReadFile(file) // an unreadable file counts as empty; Read reports the error
 		sum = sha256.Sum256(append(text, sum[:]...))
 	}
 	return sum
 }
 
-// Replaces refuses a new certificate that is not valid now while the old one is: everybody would refuse it.
+// Replaces rejects a new certificate that is not valid at present while the old one is: every peer would reject it.
 func Replaces(fresh, old *x509.Certificate, now time.Time) error {
 	valid := func(c *x509.Certificate) bool { return !now.Before(c.NotBefore) && !now.After(c.NotAfter) }
 	if valid(fresh) || !valid(old) {

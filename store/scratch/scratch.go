@@ -1,6 +1,6 @@
-// Package scratch lends memory for bytes that are needed for a moment: an entry until raft has copied it, frames until they are
-// written. Fresh memory has to be cleared, paged in and collected, which costs more than the copy that it is for.
-// What nobody asks for again goes to the collector.
+// Package scratch lends memory for bytes that are needed for a moment: an entry until raft has copied it, frames until they are written.
+// Fresh memory has to be cleared, paged in and collected, which costs more than the copy that it is for. Buffers that are not reused are
+// garbage collected.
 package scratch
 
 import (
@@ -8,19 +8,19 @@ import (
 	"sync"
 )
 
-// Sizes double from least to most, and have some room beyond: bodies tend to be powers of two, and come with a head.
+// Size classes double from least to Most, and have some slack: bodies tend to be powers of two, and come with a header.
 const (
 	least   = 4 << 10
 	classes = 13
-	slack   = 16 // the part of a size that is added to it
+	slack   = 16 // 1/slack is added to each size
 )
 
-// Most is the largest size that is lent: a body of 16 MiB, which is the default limit, with its head.
+// Most is the largest size that is lent: a body of 16 MiB, which is the default limit, with its header.
 const Most = (least + least/slack) << (classes - 1)
 
 var (
 	pools [classes]sync.Pool // of *[]byte, with memory
-	boxes sync.Pool          // of *[]byte, without: Put allocates nothing
+	boxes sync.Pool          // of *[]byte, without memory: so Put allocates nothing
 )
 
 func capacity(class int) int { return (least + least/slack) << class }
@@ -28,7 +28,7 @@ func capacity(class int) int { return (least + least/slack) << class }
 // classOf returns the smallest class that holds size bytes; classes or more if none does.
 func classOf(size int) int { return bits.Len(uint(max(size-1, 0) / capacity(0))) }
 
-// Get returns an empty slice with room for size bytes at least. What lies beyond its length is somebody else's old bytes.
+// Get returns an empty slice with a capacity of at least size. The bytes beyond its length are left over from an earlier user.
 func Get(size int) []byte {
 	class := classOf(size)
 	if class >= classes {
@@ -44,7 +44,7 @@ func Get(size int) []byte {
 	return memory
 }
 
-// Put takes back memory of which no part is used any more. It ignores memory of another capacity than Get gives.
+// Put takes back memory of which no part is used any more. It ignores memory with a capacity that Get does not return.
 func Put(memory []byte) {
 	class := classOf(cap(memory))
 	if class >= classes || cap(memory) != capacity(class) {
@@ -58,7 +58,7 @@ func Put(memory []byte) {
 	pools[class].Put(box)
 }
 
-// Grow returns data with room for n bytes more. If it has to move them, it takes the old memory back.
+// Grow returns data with capacity for n more bytes. If it has to move the data, it takes the old memory back.
 func Grow(data []byte, n int) []byte {
 	if n <= cap(data)-len(data) {
 		return data
