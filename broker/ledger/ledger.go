@@ -1,12 +1,12 @@
-// Package ledger owns the list of what was handed out under rising numbers and is not settled yet: the unacked messages
-// of a consumer, the delivery tags of a channel.
+// Package ledger tracks items that were handed out under increasing numbers and are not settled yet: the unacked messages of a consumer,
+// the delivery tags of a channel.
 //
-// Neighbours share a Chunk of up to 64 numbers with one item and one bit mask, so that an acknowledgement in any order
-// flips bits and moves nothing, and a burst is a handful of chunks.
+// Up to 64 consecutive numbers share a Chunk with one item and one bit mask. Acks in any order therefore only flip bits and move nothing,
+// and a burst takes a few chunks.
 //
-//  1. Push notes a stretch of numbers that were handed out;
-//  2. Take settles a range of them and tells which were still open, chunk by chunk;
-//  3. Len is what is open.
+//  1. Push records a range of numbers that were handed out;
+//  2. Take settles a range and reports, chunk by chunk, which numbers were still open;
+//  3. Len is the count of open numbers.
 package ledger
 
 import (
@@ -18,7 +18,7 @@ import (
 // Width is the most numbers a chunk holds.
 const Width = 64
 
-// Chunk is a stretch of numbers First..First+63; bit i of Open stands for First+i.
+// Chunk is the range of numbers First..First+63; bit i of Open represents First+i.
 type Chunk[T any] struct {
 	First uint64
 	Open  uint64
@@ -36,7 +36,7 @@ type Ledger[T any] struct {
 // Len is the count of open numbers.
 func (l *Ledger[T]) Len() int { return l.open }
 
-// Push notes that first..first+n-1 were handed out, n at most Width. Numbers rise from push to push.
+// Push records that first..first+n-1 were handed out. n is at most Width, and numbers must increase from push to push.
 func (l *Ledger[T]) Push(first uint64, n int, item T) {
 	if n <= 0 || n > Width {
 		bug("a chunk holds 1 to 64 numbers, not %d", n)
@@ -45,7 +45,7 @@ func (l *Ledger[T]) Push(first uint64, n int, item T) {
 	l.open += n
 }
 
-// Restore appends a chunk as Each showed it.
+// Restore appends a chunk that was obtained from Each.
 func (l *Ledger[T]) Restore(c Chunk[T]) {
 	l.chunks = append(l.chunks, c)
 	l.open += bits.OnesCount64(c.Open)
@@ -81,8 +81,8 @@ func (l *Ledger[T]) Front() (c *Chunk[T], ok bool) {
 	return nil, false
 }
 
-// Take settles the open numbers from..to (both included) and gives their count. visit gets each chunk that had some, with
-// the bits that were taken; the chunk is borrowed.
+// Take settles the open numbers from..to (inclusive) and returns their count. It calls visit for each affected chunk, with the bits that
+// were taken; the chunk is borrowed.
 func (l *Ledger[T]) Take(from, to uint64, visit func(c *Chunk[T], taken uint64)) int {
 	count := 0
 	for i := l.find(from); i < len(l.chunks) && l.chunks[i].First <= to; i++ {
@@ -112,7 +112,7 @@ func (l *Ledger[T]) Each(visit func(c *Chunk[T])) {
 	}
 }
 
-// From visits the chunks that have open numbers, beginning with the one that may hold number, until visit says no.
+// From visits the chunks that have open numbers, starting with the one that may hold number, until visit returns false.
 func (l *Ledger[T]) From(number uint64, visit func(c *Chunk[T]) bool) {
 	for i := l.find(number); i < len(l.chunks); i++ {
 		if l.chunks[i].Open != 0 && !visit(&l.chunks[i]) {
@@ -159,7 +159,7 @@ func (l *Ledger[T]) find(number uint64) int {
 	return l.head + max(i-1, 0)
 }
 
-// trim forgets settled chunks: at the front always, in the middle once they are the majority.
+// trim drops settled chunks: always at the front, and in the middle once they are the majority.
 func (l *Ledger[T]) trim() {
 	for l.head < len(l.chunks) && l.chunks[l.head].Open == 0 {
 		l.chunks[l.head] = Chunk[T]{}

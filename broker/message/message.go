@@ -35,29 +35,29 @@ import (
 const (
 	FlagPersistent  = 1 << iota // delivery-mode 2
 	FlagExpiration              // carries its own expiration
-	FlagDelay                   // is to be held back before it is routed
-	FlagCounts                  // was dead-lettered: carries delivery counts of its life before, and our own x-death
+	FlagDelay                   // must be delayed before it is routed
+	FlagCounts                  // was dead-lettered: carries its earlier delivery counts, and Warren's own x-death
 	FlagDedup                   // carries a deduplication key
 	FlagProducer                // carries a producer identity and sequence number
-	FlagRedelivered             // its first delivery already says redelivered
-	FlagHidden                  // carries routing keys that nobody is shown (BCC)
+	FlagRedelivered             // is marked redelivered on its first delivery
+	FlagHidden                  // carries routing keys that clients never see (BCC)
 	FlagFilter                  // carries a value that stream consumers may filter by
-	FlagLetter                  // comes out of a queue's outbox: carries which letter of which queue it is
-	FlagHighest                 // has priority 255, which else stands for none; from format.V3 on
+	FlagLetter                  // comes from a queue's outbox: carries the source queue and the letter's number
+	FlagHighest                 // has priority 255, which otherwise means none; from format.V3 on
 	FlagSealed                  // can only be read with the keys of its vhost; from format.V3 on
-	FlagRekeyed                 // was dead-lettered with a key of its queue's: its header CC routes no more; from format.V3 on
+	FlagRekeyed                 // was dead-lettered with its queue's routing key, so its CC header is not routed by; from format.V3 on
 )
 
-// NoPriority stands for an absent priority property, unless FlagHighest is set.
+// NoPriority represents an absent priority property, unless FlagHighest is set.
 const NoPriority = 255
 
-// FixedSize is the part of a record that each has, whatever is in it.
+// FixedSize is the size of the fixed header of every record.
 const FixedSize = 13
 
-// ErrTruncated is returned for bytes that are not a whole record.
+// ErrTruncated is returned for an incomplete record.
 var ErrTruncated = errors.New("message: truncated record")
 
-// Head is what the queue machine asks of a record.
+// Head is the part of a record that the queue machine reads.
 type Head struct {
 	Flags      uint16
 	Priority   uint8
@@ -65,35 +65,35 @@ type Head struct {
 	Properties uint32 // property bytes
 	Expiration uint64 // milliseconds, if FlagExpiration
 	Delay      uint64 // milliseconds, if FlagDelay
-	Deliveries uint32 // failed deliveries of an earlier life, if FlagCounts
-	Acquired   uint32 // acquisitions of an earlier life, if FlagCounts
+	Deliveries uint32 // failed deliveries before it was dead-lettered, if FlagCounts
+	Acquired   uint32 // acquisitions before it was dead-lettered, if FlagCounts
 	Dedup      []byte // borrowed, if FlagDedup
 	Producer   uint64 // identity, if FlagProducer
-	Sequence   uint64 // its number of the message, if FlagProducer
+	Sequence   uint64 // the producer's sequence number, if FlagProducer
 	Hidden     []byte // encoded hidden keys, if FlagHidden; see HiddenKeys
 	Filter     []byte // borrowed, if FlagFilter; at most 255 bytes
 	Letter     Letter // if FlagLetter
 	Seal       []byte // borrowed, if FlagSealed; see Sealer
 }
 
-// Letter says which letter out of an outbox a message is.
+// Letter identifies a message that was forwarded from an outbox.
 type Letter struct {
 	Source uint64 // the queue it comes from
 	Number uint64 // in that queue's outbox
-	Floor  uint64 // letters of the source with lower numbers are settled: none of them comes again
+	Floor  uint64 // the source's letters with lower numbers are settled and will not be sent again
 }
 
-// Message is a record opened up. All slices are borrowed.
+// Message is a parsed record. All slices are borrowed.
 type Message struct {
 	Head
 	Exchange   []byte
 	RoutingKey []byte
 	Props      []byte // raw content properties: flag words, then values
 	Body       []byte
-	Sealer     Sealer // seals the record when it is made. nil: it stays clear
+	Sealer     Sealer // encrypts the record as it is written. nil: it stays in plaintext
 }
 
-// Hold has the message held back for some time, unless that is 0.
+// Hold delays the message by ms milliseconds. It does nothing if ms is 0.
 func (m *Message) Hold(ms uint64) {
 	if ms > 0 {
 		m.Flags, m.Delay = m.Flags|FlagDelay, ms
@@ -140,7 +140,7 @@ func (m *Message) Length() int {
 const extraFlags = FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagHidden | FlagFilter | FlagLetter |
 	FlagSealed
 
-// AppendHidden encodes routing keys, of at most 255 bytes each and at most 255, for Head.Hidden.
+// AppendHidden encodes up to 255 routing keys, of at most 255 bytes each, for Head.Hidden.
 func AppendHidden(dst []byte, keys []string) []byte {
 	keys = keys[:min(len(keys), 255)]
 	dst = append(dst, byte(len(keys)))
@@ -227,7 +227,7 @@ func ParseHead(rec []byte, h *Head) error {
 	return err
 }
 
-// parseHead also says where the exchange name begins.
+// parseHead is ParseHead that also returns the offset of the exchange name.
 func parseHead(rec []byte, h *Head) (at int, err error) {
 	if len(rec) < FixedSize {
 		return 0, ErrTruncated
@@ -305,7 +305,7 @@ func (r *extras) uint64() uint64 {
 	return 0
 }
 
-// keys takes an encoded list of keys whole.
+// keys reads a list of keys and returns it still encoded.
 func (r *extras) keys() []byte {
 	from := r.at
 	count := r.take(1)
@@ -321,7 +321,7 @@ func (r *extras) keys() []byte {
 	return r.rec[from:r.at:r.at]
 }
 
-// seal takes a seal whole.
+// seal reads a seal and returns it still encoded.
 func (r *extras) seal() []byte {
 	from := r.at
 	if mark := r.take(MarkSize + 1); mark != nil {
@@ -340,7 +340,7 @@ func (r *extras) short() []byte {
 	return nil
 }
 
-// Parse opens a record up. The slices of m are borrowed from rec.
+// Parse parses a record. The slices of m are borrowed from rec.
 func Parse(rec []byte, m *Message) error {
 	rest, err := parseClear(rec, m)
 	if err != nil {
@@ -358,7 +358,7 @@ func Parse(rec []byte, m *Message) error {
 	return nil
 }
 
-// parseClear reads what stands before the properties, and gives the rest.
+// parseClear reads everything before the properties and returns the rest.
 func parseClear(rec []byte, m *Message) (rest []byte, err error) {
 	at, err := parseHead(rec, &m.Head)
 	if err != nil {

@@ -5,15 +5,15 @@ import (
 	"errors"
 )
 
-// A sealed record says in clear what routing and queues need. Its properties and its body are unreadable, as long as they were, and behind
-// them stands the tag by which a change of any byte is noticed, also of a readable one.
+// A sealed record keeps in plaintext what routing and queues need. Its properties and body are encrypted and keep their length. They are
+// followed by an authentication tag that covers every byte, including the plaintext.
 
 const (
-	// MarkSize is how many bytes of a seal say what sealed the record.
+	// MarkSize is the number of bytes in a seal that identify what sealed the record.
 	MarkSize = 20
-	// QueuesMax is how many queues a record names at most that it is sealed for. One that goes to more names none.
+	// QueuesMax is the maximum number of queues that a seal lists. The seal of a record with more target queues lists none.
 	QueuesMax = 64
-	// SealSize is how long a seal is at most.
+	// SealSize is the maximum length of a seal.
 	SealSize = MarkSize + 1 + 8*QueuesMax
 	// TagSize is the length of the tag.
 	TagSize = 16
@@ -22,15 +22,15 @@ const (
 // ErrSealed is returned by Parse for a record that can only be read with the keys of its vhost.
 var ErrSealed = errors.New("message: the record is sealed")
 
-// Sealer seals records for one who publishes. It has one owner.
+// Sealer seals records for one publisher. It has a single owner.
 type Sealer interface {
-	// Next begins the seal of a record: MarkSize bytes, with room for SealSize. They are borrowed until the next call.
+	// Next starts the seal of a record. It returns MarkSize bytes with capacity for SealSize, borrowed until the next call.
 	Next() []byte
-	// Seal seals a record where it lies: its last bytes, so many and those for the tag.
+	// Seal encrypts a record in place. The record ends with the given number of bytes to encrypt, followed by space for the tag.
 	Seal(record []byte, bytes int)
 }
 
-// AppendRecord appends the record of m to dst, sealed for some queues if m has a Sealer. Its length is m.Length() after Bind.
+// AppendRecord appends the record of m to dst, sealed for its target queues if m has a Sealer. Its length is m.Length() after Bind.
 func AppendRecord(dst []byte, m *Message) []byte {
 	if m.Sealer == nil {
 		return Append(dst, m)
@@ -41,7 +41,7 @@ func AppendRecord(dst []byte, m *Message) []byte {
 	return dst
 }
 
-// Bind says which queues the record of m is for, if it is to be sealed.
+// Bind sets the queues that the record of m is for, if it is to be sealed.
 func Bind[ID ~uint64](m *Message, queues []ID) {
 	if m.Sealer == nil {
 		m.Flags &^= FlagSealed
@@ -72,7 +72,7 @@ func (h *Head) For(queue uint64) bool {
 	return false
 }
 
-// ParseSealed reads what is clear of a sealed record, and gives its two parts, borrowed: what is clear, and what is sealed with the tag behind it.
+// ParseSealed parses the plaintext part of a sealed record. It returns both parts, borrowed: the plaintext, and the ciphertext followed by the tag.
 func ParseSealed(rec []byte, m *Message) (clear, sealed []byte, err error) {
 	rest, err := parseClear(rec, m)
 	if err != nil {
