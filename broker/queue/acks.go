@@ -19,13 +19,13 @@ func (a *Settle) apply(s *Set) {
 	s.afterRelease(c)
 }
 
-// settled lets messages go that a consumer is done with. Those of a stream stay where they are.
+// settled releases messages that a consumer has acked. Those of a stream stay in the stream.
 func (s *Set) settled(q *queue, r runs.Run) {
 	q.depart(&r)
 	s.letGo(q, &r)
 }
 
-// release takes messages out of the consumer's hands and visits them.
+// release removes the deliveries from..to from the consumer's unacked messages and visits them.
 func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	q := c.queue
 	return c.unacked.Take(from, to, func(chunk *ledger.Chunk[handed], taken uint64) {
@@ -37,7 +37,7 @@ func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	})
 }
 
-// afterRelease lets the consumer, which has room again, have more.
+// afterRelease resumes deliveries to a consumer that has capacity again.
 func (s *Set) afterRelease(c *consumer) {
 	q := c.queue
 	s.forget(c)
@@ -56,18 +56,17 @@ func (a *Return) apply(s *Set) {
 	s.afterRelease(c)
 }
 
-// curb drops what returned messages are too many in a classic queue. It does so before anybody gets one of them; a quorum
-// queue delivers first.
+// limitAfterRequeue enforces the length limit of a classic queue after a requeue, before any requeued message is delivered. A quorum queue delivers first.
 func (s *Set) curb(q *queue) {
 	if q.config.Type != Quorum {
 		s.limit(q)
 	}
 }
 
-// giveBack makes messages in a consumer's hands ready again.
+// requeueRange makes a consumer's unacked deliveries from..to ready again.
 func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 	q := c.queue
-	if q.config.Type == Stream { // what was read is where it always was
+	if q.config.Type == Stream { // reading never removed them from the stream
 		s.release(c, from, to, func(r runs.Run) {
 			if cause == CauseUndelivered {
 				s.countDelivered(c, &r, -1)
@@ -101,8 +100,8 @@ func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
 // failed reports whether a return counts toward the delivery limit.
 func failed(cause Cause) bool { return cause == CauseReject || cause == CauseClosed }
 
-// count notes a delivery that came back. A failure stays with the message, through dead-lettering from queue to queue, and
-// counts and shows when it is in a quorum queue.
+// countReturn counts a delivery that was returned. The failure count stays with the message when it is dead-lettered from queue to queue,
+// but only quorum queues enforce and report it.
 func (q *queue) count(r *runs.Run, failed bool) {
 	if q.config.Type == Quorum {
 		r.Acquired++
@@ -112,7 +111,7 @@ func (q *queue) count(r *runs.Run, failed bool) {
 	}
 }
 
-// failures is how many failed deliveries the session is told of.
+// failures is the number of failed deliveries that is reported to the session.
 func (q *queue) failures(r *runs.Run) uint32 {
 	if q.config.Type != Quorum {
 		return 0
@@ -137,7 +136,7 @@ func (a *Reject) apply(s *Set) {
 		return
 	}
 	s.release(c, a.From, a.To, func(back runs.Run) {
-		back.Acquired = 0 // the dead letter begins anew; only failures stay with it
+		back.Acquired = 0 // a dead letter keeps only its failure count
 		if a.Cause == CauseReject {
 			back.Deliveries++
 		}
@@ -146,15 +145,15 @@ func (a *Reject) apply(s *Set) {
 	s.afterRelease(c)
 }
 
-// lookedUp is how many sessions are looked up one by one.
+// directLookupMax is the maximum number of sessions that are looked up by key instead of by a scan.
 const lookedUp = 8
 
-// ends reports whether a session is among those that are gone.
+// ends reports whether the Down covers a session.
 func (d *Down) ends(key SessionKey) bool {
 	return key.Node == d.Node && key.Session >= d.First && key.Session <= d.Last
 }
 
-// sessionsOf returns the sessions that a Down is about. Those of one connection are looked up: there may be very many others.
+// sessionsOf returns the sessions that a Down covers. Those of a single connection are looked up by key, because the group may have very many sessions.
 func (s *Set) sessionsOf(d *Down) []*session {
 	var list []*session
 	if more := d.Last - d.First; more < lookedUp {
@@ -175,7 +174,7 @@ func (s *Set) sessionsOf(d *Down) []*session {
 	return list
 }
 
-// apply ends sessions: what they hold goes back, their consumers go.
+// apply ends sessions: it requeues their unacked messages and removes their consumers.
 func (d *Down) apply(s *Set) {
 	cause := CauseClosed
 	if d.Lost {
@@ -190,7 +189,7 @@ func (d *Down) apply(s *Set) {
 	if d.Lost && !d.Outlived && s.format >= format.V3 {
 		s.outlive(all)
 	}
-	if d.Lost && !d.ends(s.from) { // who says it of itself, at a shutdown, has all its entries in front of this one
+	if d.Lost && !d.ends(s.from) { // a node that reports itself down, at shutdown, has all its entries before this one
 		s.flagEarly(all)
 	}
 	s.end(all, cause, nil)
@@ -201,7 +200,7 @@ func (d *Down) apply(s *Set) {
 	}
 }
 
-// apply ends what a session has on one channel.
+// apply removes the session's consumers on one channel and requeues their unacked messages.
 func (l *Leave) apply(s *Set) {
 	var all []*consumer
 	if ses := s.sessions[s.from]; ses != nil {
@@ -215,8 +214,8 @@ func (l *Leave) apply(s *Set) {
 	s.answer(l.Request, Done, 0)
 }
 
-// end gives back what consumers hold and takes them off their queues, all before anybody gets any of it. seen, if it is
-// not nil, says what of it was delivered.
+// end requeues the consumers' unacked messages and detaches the consumers, all before any of the messages is delivered again. If seen is
+// not nil, it holds each consumer's last delivery that left the session.
 func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
 	touched := map[ID]bool{}
 	for _, c := range consumers {

@@ -4,10 +4,10 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// A batch that comes again was applied before, and its answers may be lost. Publishes answer for themselves, see respond;
-// here is what the other commands say.
+// A resubmitted batch may have been applied already, and its answers may have been lost. Publishes are answered again in respond; this file
+// answers the other commands.
 
-// answerAgain answers a command of a batch that was applied before, as far as the state shows how it went.
+// answerAgain answers a command of an already applied batch. It infers the outcome from the current state as far as possible.
 func (s *Set) answerAgain(c Command) {
 	switch c := c.(type) {
 	case *Attach:
@@ -18,7 +18,7 @@ func (s *Set) answerAgain(c Command) {
 		s.getAgain(c)
 	case *Delete:
 		if s.live(c.Queue) != nil {
-			c.apply(s) // it was refused, or the queue has come back: whoever asks still waits
+			c.apply(s) // it was refused, or the queue was recreated: the requester is still waiting
 			return
 		}
 		s.answer(c.Request, Done, 0)
@@ -33,7 +33,7 @@ func (s *Set) answerAgain(c Command) {
 	}
 }
 
-// Without returns how a request ends if its group is gone, and all queues in it.
+// Without returns the outcome of a request whose group is gone, along with all its queues.
 func Without(c Command) Outcome {
 	switch c.(type) {
 	case *Attach, *Get, *Purge:
@@ -42,8 +42,8 @@ func Without(c Command) Outcome {
 	return Done
 }
 
-// attachedAlready tells what became of an Attach. Where nothing stands in the consumer's way now, there was no queue then: whoever asked finds out that
-// there is one, and asks anew. Before format.V3 an exclusive consumer was blamed.
+// attachedAlready infers the outcome of an Attach that was already applied. If the consumer is missing and nothing blocks it now, the queue
+// did not exist at the time: the requester will find that it exists and retry. Before format.V3 that case was reported as ExclusiveUse.
 func (s *Set) attachedAlready(a *Attach) Outcome {
 	if s.consumer(a.Consumer) != nil {
 		return Done
@@ -54,7 +54,7 @@ func (s *Set) attachedAlready(a *Attach) Outcome {
 	return NoQueue
 }
 
-// getAgain gives the message that a holder has in its hands. What was taken without acknowledgement is gone.
+// getAgain answers a repeated Get with the holder's unacked message. A message that was taken with no-ack is gone.
 func (s *Set) getAgain(g *Get) {
 	c := s.consumer(g.Consumer)
 	if c == nil || !c.getter || c.queue.id != g.Queue || c.unacked.Len() == 0 {
@@ -66,7 +66,7 @@ func (s *Set) getAgain(g *Get) {
 	s.got(c, g, number, held.Item.Part(uint32(number-held.First), 1), false)
 }
 
-// gotNothing tells why.
+// emptyGetOutcome returns the reason why a Get has no message.
 func (s *Set) gotNothing(g *Get) Outcome {
 	switch q := s.live(g.Queue); {
 	case q == nil:

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// alarms is a heap of the queues that want to be looked at, the soonest first. A queue stands in it once: its armed says
-// when, its place where.
+// alarms is a heap of the queues that have a pending wake-up, earliest first. Each queue appears at most once: queue.armed is its time,
+// queue.place its index.
 type alarms struct{ items []*queue }
 
 // first is the queue that is due next, nil if none is.
@@ -17,7 +17,7 @@ func (h *alarms) first() *queue {
 	return h.items[0]
 }
 
-// set puts a queue in, or moves it to an earlier time.
+// set adds a queue, or moves it to an earlier time.
 func (h *alarms) set(q *queue, at int64) {
 	isIn := q.armed != 0
 	if q.armed = at; isIn {
@@ -27,7 +27,7 @@ func (h *alarms) set(q *queue, at int64) {
 	}
 }
 
-// remove takes a queue out if it is in.
+// remove removes a queue if it is in the heap.
 func (h *alarms) remove(q *queue) {
 	if q.armed != 0 {
 		heap.Remove(h, q.place)

@@ -18,17 +18,17 @@ import (
 //	then each message: 4 bytes length, record
 const (
 	publishConfirm   = 1 << iota
-	publishElsewhere // another command counts the messages for whoever publishes them; see Usage
+	publishElsewhere // another command counts these messages toward the publisher's usage; see Usage
 )
 
 const publishHead = 23
 
-// Batch is the commands of one burst, encoded one behind the other. The zero value is empty.
+// Batch is the encoded commands of one burst, in sequence. The zero value is empty.
 type Batch struct {
 	data      []byte
 	open      openPublish
-	elsewhere bool // what is published is counted by another group
-	copies    int  // runs that its messages may become in queues beside the first of each
+	elsewhere bool // another group counts the usage of these publishes
+	copies    int  // extra runs that its messages may create in queues other than their first target
 }
 
 // copyWeight is about the memory that a run takes in a queue.
@@ -40,11 +40,11 @@ type openPublish struct {
 	count   uint32
 	channel uint16
 	confirm bool
-	next    uint64 // number of the message that would go on
+	next    uint64 // the number that the next message must have to join it
 	targets []ID
 
 	stride     uint32 // 0: the records differ
-	flags      uint16 // of the first record, as are these
+	flags      uint16 // of the first record, like the fields below
 	priority   uint8
 	size       int
 	properties int
@@ -54,10 +54,10 @@ type openPublish struct {
 // Len is the bytes written so far.
 func (b *Batch) Len() int { return len(b.data) }
 
-// Spread is the bytes that the batch takes in the machine beyond its own: few may become many, if they are for many queues.
+// Spread estimates the bytes that the batch takes in the machine beyond its own size. A small batch can take many if it fans out to many queues.
 func (b *Batch) Spread() int { return copyWeight * b.copies }
 
-// Bytes closes the batch and gives its encoded form, borrowed until the next Reset.
+// Bytes closes the batch and returns its encoded form, borrowed until the next Reset.
 func (b *Batch) Bytes() []byte {
 	b.close()
 	return b.data
@@ -66,13 +66,13 @@ func (b *Batch) Bytes() []byte {
 // Reset empties the batch and keeps its memory.
 func (b *Batch) Reset() { *b = Batch{data: b.data[:0]} }
 
-// Bare reports whether the batch has no memory.
+// Bare reports whether the batch has no buffer.
 func (b *Batch) Bare() bool { return cap(b.data) == 0 }
 
-// Lend gives a bare batch memory to begin with.
+// Lend gives a bare batch its initial buffer.
 func (b *Batch) Lend(memory []byte) { b.data = memory[:0] }
 
-// grow makes room for n bytes more.
+// grow ensures capacity for n more bytes.
 func (b *Batch) grow(n int) {
 	need := len(b.data) + n
 	if need <= cap(b.data) {
@@ -104,7 +104,7 @@ func (b *Batch) Append(other *Batch) {
 	b.copies += other.copies
 }
 
-// CountElsewhere says of the messages that are published next whether another group counts them for their user, or another command.
+// CountElsewhere sets whether another group or another command counts the following publishes toward their user's usage.
 func (b *Batch) CountElsewhere(elsewhere bool) {
 	if b.elsewhere != elsewhere {
 		b.close()
@@ -112,8 +112,8 @@ func (b *Batch) CountElsewhere(elsewhere bool) {
 	}
 }
 
-// Publish appends a message for the targets, which are borrowed until the batch is closed. number is the channel's count
-// of the message if it is to be confirmed, else 0.
+// Publish appends a message for the targets, which are borrowed until the batch is closed. number is the message's sequence number on its
+// channel if it is to be confirmed, otherwise 0.
 func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.Message) {
 	if !b.open.takes(channel, number, targets) {
 		b.close()
@@ -149,7 +149,7 @@ func (b *Batch) begin(channel uint16, number uint64, targets []ID) {
 	}
 }
 
-// close writes what is known only at the end of a publish command.
+// close fills in the length, count and stride of the open publish command.
 func (b *Batch) close() {
 	o := &b.open
 	if o.count == 0 {
@@ -171,11 +171,11 @@ func (o *openPublish) takes(channel uint16, number uint64, targets []ID) bool {
 	return len(targets) == 0 || &targets[0] == &o.targets[0] || slices.Equal(targets, o.targets)
 }
 
-// singular are the flags of records that the machine must look at one by one.
+// perRecordFlags are the flags of records that the machine must process one by one.
 const singular = message.FlagDelay | message.FlagCounts | message.FlagDedup | message.FlagProducer | message.FlagFilter |
 	message.FlagLetter
 
-// note keeps track of whether all records are alike.
+// trackStride counts a record, and clears the stride unless all records are alike.
 func (o *openPublish) note(stride uint32, m *message.Message) {
 	if o.confirm {
 		o.next++
@@ -198,7 +198,7 @@ func (o *openPublish) note(stride uint32, m *message.Message) {
 // publish is a decoded publish command. Its slices are borrowed from the entry.
 type publish struct {
 	confirm   bool
-	elsewhere bool // it does not count here
+	elsewhere bool // its usage is not counted here
 	channel   uint16
 	number    uint64
 	count     uint32
@@ -207,12 +207,12 @@ type publish struct {
 	records   []byte
 	at        uint32     // where records begin in the entry
 	again     bool       // the batch was applied before
-	waited    *parkedRun // what has waited for its queue, if that is what is published
+	waited    *parkedRun // the parked run that is being published, if any
 }
 
 func (p *publish) target(i int) ID { return ID(le.Uint64(p.targets[8*i:])) }
 
-// decode opens the payload that begins at the given offset of its entry.
+// decode parses a payload that starts at the given offset of its entry.
 func (p *publish) decode(payload []byte, at uint32) error {
 	if len(payload) < publishHead {
 		return ErrCommand

@@ -7,9 +7,9 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// checkout hands ready messages to consumers that have room, until one of both runs out. Each message is looked at when
-// it is next: it may have waited too long behind others. One that came with this very entry is given its chance all the
-// same: a time-to-live of zero means "only if somebody takes it at once".
+// checkout delivers ready messages to consumers with capacity, until either runs out. Each message is checked for expiry when it reaches
+// the head, since it may have expired behind others. A message published in the current entry is offered regardless: a TTL of zero means
+// "only if it can be delivered immediately".
 func (s *Set) checkout(q *queue) {
 	for {
 		r, from := q.front()
@@ -33,7 +33,7 @@ func (s *Set) checkout(q *queue) {
 	}
 }
 
-// nextConsumer takes the consumer whose turn it is out of its level; alone tells that nobody else of its priority waits.
+// nextConsumer removes the next consumer in round-robin order from its level. alone reports that no other consumer of that priority is waiting.
 func (q *queue) nextConsumer() (c *consumer, alone bool) {
 	if q.config.SingleActive {
 		if c := q.single; c != nil && c.open() && !q.quiescing {
@@ -54,7 +54,7 @@ func (q *queue) nextConsumer() (c *consumer, alone bool) {
 	return nil, false
 }
 
-// leave takes a consumer out of its level, and the level away if nobody is left in it.
+// leave removes a consumer from its level, and removes the level if it is then empty.
 func (q *queue) leave(c *consumer) {
 	i, found := q.level(c.priority)
 	if !found {
@@ -90,7 +90,7 @@ func (l *level) push(c *consumer) {
 	l.waiting = append(l.waiting, c)
 }
 
-// invite puts a consumer that has room behind the others of its priority.
+// markEligible lines up a consumer that has capacity after the others of its priority.
 func (q *queue) invite(c *consumer) {
 	if c.waiting || c.getter || !c.open() || q.config.SingleActive || q.config.Type == Stream {
 		return
@@ -108,12 +108,12 @@ func (q *queue) enter(c *consumer) {
 	c.waiting = true
 }
 
-// level finds the level of a priority, or where it would be.
+// level returns the index of a priority's level, or where it would be inserted.
 func (q *queue) level(priority int64) (at int, found bool) {
 	return slices.BinarySearchFunc(q.levels, priority, func(l level, p int64) int { return cmp.Compare(p, l.priority) })
 }
 
-// deliver puts r, which has left the ready messages, into the hands of c.
+// deliver delivers r, which has already been removed from the ready messages, to c.
 func (s *Set) deliver(q *queue, c *consumer, r runs.Run) {
 	first := c.next
 	c.next += uint64(r.Count)
@@ -126,7 +126,7 @@ func (s *Set) deliver(q *queue, c *consumer, r runs.Run) {
 	s.handOver(q, c, first, r)
 }
 
-// handOver moves r to the unacked messages, or lets it go if no acknowledgement will come.
+// handOver moves r to the unacked messages, or releases it if no ack will come.
 func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 	if r.Flags&runs.Redelivered != 0 {
 		q.stats.Redelivered += uint64(r.Count)

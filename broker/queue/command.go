@@ -7,13 +7,13 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// ID names a queue's machine. It is given once, when the queue is declared, and never again.
+// ID identifies a queue in the machine. It is assigned when the queue is declared, and never reused.
 type ID uint64
 
-// Op says which command it is.
+// Op identifies the type of a command.
 type Op uint8
 
-// The commands. Numbers are on disk and on the wire: they are never given again.
+// The commands. The numbers are stored on disk and sent on the wire, and are never reused.
 const (
 	OpDeclare Op = iota + 1
 	OpDelete
@@ -52,20 +52,20 @@ const (
 	OpTakeOver
 )
 
-// commandVersion is the form in which commands are written. Older forms stay readable.
+// commandVersion is the encoding version in which commands are written. Older versions stay readable.
 const commandVersion = 1
 
-// commandHead is op, version and the length of what follows.
+// commandHead is the size of a command's header: op, version and payload length.
 const commandHead = 6
 
 // Command is one of the closed set below, or a publish, which Batch.Publish writes.
 type Command interface {
 	op() Op
-	code(w *codec.Codec) // lists its fields, in the order of their bytes
-	apply(s *Set)        // does what it says, the first time that it comes
+	code(w *codec.Codec) // lists its fields in wire order
+	apply(s *Set)        // executes it; not called for a resubmitted batch that was already applied
 }
 
-// Declare makes a queue. One that exists is left as it is; if it is a classic one, that counts as a sign of use.
+// Declare creates a queue. An existing queue is left unchanged; for a classic queue the declaration counts as use.
 type Declare struct {
 	Queue   ID
 	Request uint32 // answered with a Reply, if not 0
@@ -74,13 +74,13 @@ type Declare struct {
 	Config  Config
 }
 
-// Configure replaces the configuration of a queue, but for what its declaration alone decides: a policy changed.
+// Configure replaces the configuration of a queue after a policy change, except for the settings that only its declaration decides.
 type Configure struct {
 	Queue  ID
 	Config Config
 }
 
-// Configured says that the queues are now configured as the metadata of a revision say. From format.V3 on.
+// Configured records that the queues are configured according to a revision of the metadata. From format.V3 on.
 type Configured struct{ Revision int64 }
 
 // Delete removes a queue and what it holds; nothing is dead-lettered.
@@ -104,31 +104,31 @@ type Attach struct {
 	Request   uint32
 	Channel   uint16
 	Prefetch  uint32 // unacked messages at a time; 0: no limit
-	Window    uint32 // bytes on their way to the session at a time
+	Window    uint32 // bytes in flight to the session at a time
 	NoAck     bool
-	Automatic bool // the session acknowledges in its client's place, what it has sent; not with NoAck. From format.V3 on
+	Automatic bool // the session acks each message on the client's behalf once it is sent; not with NoAck. From format.V3 on
 	Exclusive bool
 	Priority  int64
-	TimeoutMs int64 // for an acknowledgement; 0: the queue's
+	TimeoutMs int64 // ack timeout; 0: the queue's
 	Tag       string
-	Arguments []byte // the raw table, for whoever lists consumers
+	Arguments []byte // the raw table, for consumer listings
 
 	From       StreamOffset // where a stream's reader begins
 	Filters    []uint32     // hashes of the filter values it takes; none: all
-	Unfiltered bool         // with Filters: it takes messages without a value too
+	Unfiltered bool         // with Filters: it also takes messages without a filter value
 }
 
-// OffsetKind says how a reader's first offset is meant.
+// OffsetKind specifies how a reader's first offset is interpreted.
 type OffsetKind uint8
 
 // Kinds of offsets, RabbitMQ's x-stream-offset.
 const (
-	OffsetNext     OffsetKind = iota // what comes from now on
-	OffsetFirst                      // the oldest there is
-	OffsetLast                       // what came last
-	OffsetAbsolute                   // Value, or the next there is once it is reached
-	OffsetTime                       // what came at or after Value, milliseconds since the epoch
-	OffsetAgo                        // what came in the last Value milliseconds
+	OffsetNext     OffsetKind = iota // only new messages
+	OffsetFirst                      // the oldest message
+	OffsetLast                       // the messages of the latest entry
+	OffsetAbsolute                   // offset Value, or the next existing one; waits until it is reached
+	OffsetTime                       // messages that arrived at or after Value, in milliseconds since the epoch
+	OffsetAgo                        // messages that arrived in the last Value milliseconds
 )
 
 // StreamOffset is where a stream's reader begins.
@@ -143,7 +143,7 @@ type Detach struct {
 	Request  uint32
 }
 
-// Credit says that bytes have left the session's socket.
+// Credit replenishes a consumer's window by bytes that the session has written to its socket.
 type Credit struct {
 	Consumer uint32
 	Bytes    uint32
@@ -155,7 +155,7 @@ type Settle struct {
 	From, To uint64
 }
 
-// Cause says why a message is returned or rejected.
+// Cause is the reason why a message is returned or rejected.
 type Cause uint8
 
 // Causes. The difference shows in delivery counts and in the redelivered flag of a dead letter.
@@ -169,24 +169,24 @@ const (
 	CauseLost                         // the session's node is gone
 )
 
-// Return puts the deliveries From..To of a consumer back.
+// Return requeues the deliveries From..To of a consumer.
 type Return struct {
 	Consumer uint32
 	From, To uint64
 	Cause    Cause
 }
 
-// Reject takes the deliveries From..To of a consumer out of the queue as failed: they are dead letters.
+// Reject removes the deliveries From..To of a consumer from the queue as failed, and dead-letters them.
 type Reject struct {
 	Consumer uint32
 	From, To uint64
 	Cause    Cause
 }
 
-// Get takes one message for a holder, which is a consumer that only ever gets.
+// Get takes one message for a holder: a pseudo-consumer that holds the messages fetched with basic.get.
 type Get struct {
 	Queue    ID
-	Consumer uint32 // the session's number for the holder, which is for this queue alone
+	Consumer uint32 // the session's number for the holder, which serves this queue only
 	Request  uint32
 	Channel  uint16
 	NoAck    bool
@@ -194,23 +194,23 @@ type Get struct {
 	Automatic bool // see Attach
 }
 
-// Down says that the sessions First..Last of a node are gone.
+// Down reports that the sessions First..Last of a node are gone.
 type Down struct {
 	Node        uint64
 	First, Last uint64
-	Lost        bool // with their node: that is not the consumers' failure, and from format.V3 on no reason to delete a durable queue
-	Outlived    bool // lost, and the other nodes went on: then a queue goes with its last consumer all the same, as in RabbitMQ
+	Lost        bool // gone with their node: not a consumer failure, and from format.V3 on no reason to auto-delete a durable queue
+	Outlived    bool // lost while the other nodes kept running: auto-delete then applies after all, as in RabbitMQ
 	Request     uint32
 }
 
-// Leave says that a channel of the session is gone, with all consumers on it and all they hold.
+// Leave reports that a channel of the session has closed. Its consumers are removed and their unacked messages requeued.
 type Leave struct {
 	Channel uint16
 	Request uint32
-	Seen    []Seen // what is not listed was never delivered
+	Seen    []Seen // deliveries that are not listed never left the session
 }
 
-// Seen says up to which delivery a consumer's messages have left the session.
+// Seen is the last delivery of a consumer that has left the session.
 type Seen struct {
 	Consumer uint32
 	Number   uint64
@@ -222,42 +222,41 @@ type Adjust struct {
 	Prefetch uint32
 }
 
-// Keep changes a consumer with NoAck into one with Automatic: its queue keeps what it gives it until the session has sent it. From format.V3 on.
+// Keep switches a consumer from NoAck to Automatic, so that the queue keeps each delivery until the session has sent it. From format.V3 on.
 type Keep struct{ Consumer uint32 }
 
-// Knows says that whoever hands in what follows has metadata of a revision that the leader's may not have.
+// Knows reports that the sender of the following commands has a metadata revision that the leader may not have yet.
 type Knows struct{ Revision uint64 }
 
-// Raise brings the machine to a format: from here on it computes, and writes snapshots, as versions do that know it. Every node of
-// the group has to know it. The machine never goes back.
+// Raise upgrades the machine to a format: from this command on, it computes and writes snapshots according to that format. Every node of
+// the group must support it. The machine is never downgraded.
 type Raise struct{ Format format.Version }
 
-// Heard says that the session keeps what it hands in until it is answered, and may hand it in again; and that it has heard all
-// answers to its batches up to a number. From format.V3 on.
+// Heard reports that the session keeps its batches until they are answered and may resubmit them, and that it has received all answers to
+// its batches up to Seq. From format.V3 on.
 type Heard struct{ Seq uint64 }
 
-// Unsent says which messages of its producer a session has refused before they came to any group, all of them. They have not
-// arrived, though later ones come. From format.V3 on.
+// Unsent lists all sequence numbers of the session's producer that the session rejected before they reached any group. Those messages have
+// not arrived, even though later ones do. From format.V3 on.
 type Unsent struct{ Numbers Numbers }
 
-// Tick lets time pass.
+// Tick advances the log time.
 type Tick struct{}
 
-// Forwarded says that the dead letters From..To of a queue are where they belong.
+// Forwarded reports that the dead letters From..To of a queue have reached their targets.
 type Forwarded struct {
 	Queue    ID
 	From, To uint64
 }
 
-// Began is the first that a group's new leader says, in front of everything else in its entry: nobody could use the queues before. A broker that
-// starts or stops says it with each Tick. From format.V3 on.
+// Began is the first command of a group's new leader and comes first in its entry. It marks the end of a period in which the queues could
+// not be used. A broker that is starting or stopping sends it with each Tick. From format.V3 on.
 type Began struct{}
 
-// TakeOver is what a new leader says once, before it declares anything: it may be the first of a group that has lost its log, or the end of it.
-// From format.V3 on.
+// TakeOver is proposed once by a new leader, before it declares anything, because the group may have lost its log or the log's tail. From format.V3 on.
 type TakeOver struct{}
 
-// Extend lets a queue of any type count as used for the next Ms milliseconds, in which nobody can use it. From format.V3 on.
+// Extend makes a queue of any type count as used for the next Ms milliseconds, during which clients cannot use it. From format.V3 on.
 type Extend struct {
 	Queue ID
 	Ms    uint32

@@ -5,7 +5,7 @@ import "github.com/warrenmq/warren/broker/queue/codec"
 // Type is the kind of a queue.
 type Type uint8
 
-// Types of queues. A Relay is the queue behind an exchange that needs a memory; see relay.
+// Types of queues. A Relay is the queue that backs a stateful exchange (delay or deduplication); see relay.
 const (
 	Classic Type = iota
 	Quorum
@@ -13,7 +13,7 @@ const (
 	Relay
 )
 
-// Overflow says what happens to a publish that a length limit forbids.
+// Overflow specifies what happens to a publish that exceeds a length limit.
 type Overflow uint8
 
 // Overflow behaviours, RabbitMQ's drop-head, reject-publish and reject-publish-dlx.
@@ -23,7 +23,7 @@ const (
 	RejectPublishDLX
 )
 
-// RetryKind says which returned messages are held back before they are delivered again.
+// RetryKind specifies which returned messages are delayed before they are redelivered.
 type RetryKind uint8
 
 // Delayed retry, RabbitMQ's x-delayed-retry-type.
@@ -34,7 +34,7 @@ const (
 	RetryReturned // basic.nack
 )
 
-// None stands for a limit that is not set.
+// None represents a limit that is not set.
 const None = -1
 
 // Config is what the machine knows of a queue: arguments and policies merged. It never reads the Catalog.
@@ -46,7 +46,7 @@ type Config struct {
 	SingleActive bool
 
 	MessageTTLMs   int64 // None: for ever
-	ExpiresMs      int64 // None: never; unused for so long, the queue is gone
+	ExpiresMs      int64 // None: never; the queue is deleted after being unused this long
 	MaxLength      int64 // ready messages; None: no limit
 	MaxLengthBytes int64
 	Overflow       Overflow
@@ -57,14 +57,14 @@ type Config struct {
 	DeadLetterExchange string
 	DeadLetterKeySet   bool
 	DeadLetterKey      string
-	AtLeastOnce        bool // dead letters wait for targets that refuse them
+	AtLeastOnce        bool // dead letters are kept until their targets accept them
 
 	ConsumerTimeoutMs int64 // None: no timeout
 	Retry             RetryKind
 	RetryMinMs        int64
 	RetryMaxMs        int64
 
-	Dedup      bool // holds back messages whose key is in the queue
+	Dedup      bool // rejects messages whose deduplication key is already in the queue
 	DedupSize  int64
 	DedupTTLMs int64
 
@@ -82,8 +82,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Config travels as its differences from DefaultConfig: a count, then tag, length and value of each. A reader skips the
-// tags it does not know, so a tag is never given again.
+// Config is encoded as its differences from DefaultConfig: a count, then the tag, length and value of each. Readers skip unknown tags, so a
+// tag is never reused.
 const configFields = 28
 
 // field is one member of Config with its tag.

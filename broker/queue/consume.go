@@ -42,12 +42,12 @@ func (a *Attach) apply(s *Set) {
 	s.settleFor(c)
 }
 
-// inUse reports whether exclusive use, wanted or given, stands in the way of another consumer.
+// inUse reports whether exclusive use, requested or already granted, blocks another consumer.
 func (q *queue) inUse(exclusive bool) bool {
 	return q.exclusive != nil || exclusive && (len(q.consumers) > 0 || q.config.SingleActive)
 }
 
-// live returns a queue that is there for commands.
+// live returns a queue, or nil if it does not exist or is deleted.
 func (s *Set) live(id ID) *queue {
 	if q := s.queues[id]; q != nil && !q.deleted {
 		return q
@@ -55,8 +55,8 @@ func (s *Set) live(id ID) *queue {
 	return nil
 }
 
-// electSingle names the single active consumer where the queue has one: of those with the highest priority, the first that
-// came. In a quorum queue a better one takes over as soon as the one before has nothing unacked.
+// electSingle picks the single active consumer, if the queue uses one: the earliest among those with the highest priority. In a quorum
+// queue a consumer with a higher priority takes over as soon as the current one has nothing unacked.
 func (s *Set) electSingle(q *queue) {
 	q.quiescing = false
 	if !q.config.SingleActive || len(q.consumers) == 0 || q.single != nil && q.config.Type != Quorum {
@@ -99,7 +99,7 @@ func (d *Detach) apply(s *Set) {
 	s.answerFor(d.Consumer, d.Request, Done, 0)
 }
 
-// detach takes a consumer off its queue. What it holds stays in its hands.
+// detach removes a consumer from its queue. Its unacked messages stay unacked.
 func (s *Set) detach(c *consumer) {
 	q := c.queue
 	c.gone = true
@@ -118,7 +118,7 @@ func (s *Set) detach(c *consumer) {
 	s.forget(c)
 }
 
-// forget drops a consumer that is neither attached nor holds anything.
+// forget drops a consumer that is not attached and has no unacked messages.
 func (s *Set) forget(c *consumer) {
 	if !c.gone && !c.getter || c.unacked.Len() > 0 {
 		return
@@ -130,7 +130,7 @@ func (s *Set) forget(c *consumer) {
 	}
 	switch last := len(q.detached) - 1; {
 	case last < 0:
-	case q.detached[0] == c: // whoever gets very many messages settles them in order, or all together
+	case q.detached[0] == c: // a client that gets very many messages settles them in order, or all at once
 		q.detached[0] = nil
 		q.detached = q.detached[1:]
 	case q.detached[last] == c:
@@ -143,13 +143,12 @@ func (s *Set) forget(c *consumer) {
 	}
 }
 
-// abandoned reports whether auto-delete strikes.
+// shouldAutoDelete reports whether an auto-delete queue has lost its last consumer.
 func (s *Set) abandoned(q *queue) bool {
 	return q.config.AutoDelete && q.everUsed && len(q.consumers) == 0
 }
 
-// outlive has durable queues stay whose consumers all end with their node, though auto-delete would strike: as in RabbitMQ, a restart takes
-// nothing away.
+// suspendAutoDelete keeps durable auto-delete queues whose consumers are all lost with their node. As in RabbitMQ, a restart deletes nothing.
 func (s *Set) outlive(lost []*consumer) {
 	ending := map[*queue]int{}
 	for _, c := range lost {
@@ -219,7 +218,7 @@ func (s *Set) got(c *consumer, g *Get, number uint64, one runs.Run, noAck bool) 
 	})
 }
 
-// holder returns the consumer that stands for what a channel got, new if it holds nothing.
+// holder returns the pseudo-consumer that holds a channel's basic.get messages, and creates it if necessary.
 func (s *Set) holder(q *queue, g *Get) *consumer {
 	ses := s.session(s.from)
 	if c := ses.consumers[g.Consumer]; c != nil {

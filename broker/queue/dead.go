@@ -9,36 +9,36 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Reason says why a message died.
+// Reason is why a message was put into the outbox.
 type Reason uint8
 
-// Reasons, as x-death tells them.
+// Reasons, as reported in x-death.
 const (
 	Rejected Reason = iota + 1
 	ExpiredTTL
 	MaxLength
 	DeliveryLimit
-	// Due is no death: the message has waited in a relay, and goes on.
+	// Due is not a dead-letter reason: the message has finished waiting in a relay and is routed on.
 	Due
-	// Moved is no death either: somebody wants the message elsewhere.
+	// Moved is not a dead-letter reason either: a job moves the message elsewhere.
 	Moved
 )
 
-// String is the word in x-death.
+// String returns the reason as it is spelt in x-death.
 func (r Reason) String() string { return cmp.Or(reasonWords[r], "unknown") }
 
 var reasonWords = [256]string{Rejected: "rejected", ExpiredTTL: "expired", MaxLength: "maxlen", DeliveryLimit: "delivery_limit", Due: "due", Moved: "moved"}
 
-// dead is messages in a queue's outbox.
+// outboxItem is a run of messages in a queue's outbox.
 type dead struct {
 	runs.Run
 	reason Reason
-	// flagged: the next delivery says redelivered, as one delivery has failed already
+	// flagged: the next delivery is marked redelivered, because one has already failed
 	flagged bool
-	move    *move // nil: they have died
+	move    *move // nil: they are dead letters
 }
 
-// deadLetter puts r, which is no longer counted anywhere, into the outbox for the dead-letter exchange, or drops it if there is none.
+// deadLetter puts r into the outbox for the dead-letter exchange, or drops it if there is none. r must already be removed from the queue's counts.
 func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 	if reason == ExpiredTTL {
 		q.stats.Expired += uint64(r.Count)
@@ -56,11 +56,11 @@ func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 	s.post(q, dead{Run: r, reason: reason, flagged: r.Deliveries > 0})
 }
 
-// post puts messages into the outbox.
+// addToOutbox appends messages to the outbox and notifies the leader.
 func (s *Set) post(q *queue, d dead) {
 	r := d.Run
 	q.ownExtras()
-	if q.told != s.index { // once for all of an entry
+	if q.told != s.index { // once per entry
 		q.told = s.index
 		s.emit(Effect{Kind: DeadLetters, Queue: q.id})
 	}
@@ -72,8 +72,8 @@ func (s *Set) post(q *queue, d dead) {
 	}
 }
 
-// keepExchange has the letters that wait go where they were to go when they died, if their queue has no dead-letter exchange any more. If it has another
-// one, they go there. From format.V3 on.
+// keepExchange keeps the previous dead-letter exchange for letters that are still in the outbox when the queue's exchange is unset. If the
+// queue gets a different exchange, they go to that one. From format.V3 on.
 func (s *Set) keepExchange(q *queue, before *Config) {
 	switch {
 	case s.format < format.V3, q.extras == &noExtras:
@@ -84,7 +84,7 @@ func (s *Set) keepExchange(q *queue, before *Config) {
 	}
 }
 
-// lettersConfig is the configuration by which letters find their way.
+// lettersConfig returns the configuration by which the queue's letters are routed.
 func (q *queue) lettersConfig() Config {
 	config := *q.config
 	if f := q.former; f != nil {
@@ -105,7 +105,7 @@ func (c *Forwarded) apply(s *Set) {
 	s.afterOutbox(q)
 }
 
-// afterOutbox goes on with a queue whose outbox holds less.
+// afterOutbox processes a queue after letters have left its outbox, and drops a deleted queue once the outbox is empty.
 func (s *Set) afterOutbox(q *queue) {
 	if q.outbox.Len() == 0 {
 		q.former = nil
@@ -117,7 +117,7 @@ func (s *Set) afterOutbox(q *queue) {
 	s.settle(q)
 }
 
-// dropOutbox lets go of what is in the outbox, and tells how many dead letters were among it.
+// dropOutbox releases the letters from..to of the outbox and returns how many of them were dead letters.
 func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 	q.ownExtras()
 	q.outbox.Take(from, to, func(chunk *ledger.Chunk[dead], taken uint64) {
@@ -133,7 +133,7 @@ func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 	return letters
 }
 
-// dropLetters lets go of all dead letters of a queue, and gives their number. What is moved out of the queue is none of them.
+// dropLetters releases all dead letters of a queue and returns their count. Messages that a job is moving are kept.
 func (s *Set) dropLetters(q *queue) (count int64) {
 	var died []span
 	q.outbox.Each(func(c *ledger.Chunk[dead]) {
@@ -148,9 +148,9 @@ func (s *Set) dropLetters(q *queue) (count int64) {
 	return count
 }
 
-// DeadLetter is a stretch of dead messages that lie one after another and died alike.
+// DeadLetter is a range of outbox messages that are adjacent in the log and have the same reason.
 type DeadLetter struct {
-	Number     uint64 // in the outbox, of the first
+	Number     uint64 // outbox number of the first
 	Count      uint32
 	Index      uint64
 	Offset     uint32
@@ -159,10 +159,10 @@ type DeadLetter struct {
 	Flagged    bool
 	Deliveries uint32
 	Acquired   uint32
-	To         *Target // of what is moved; nil: it has died
+	To         *Target // the target of moved messages; nil: they are dead letters
 }
 
-// Outbox visits the dead letters of a queue from number on, oldest first, until visit says no.
+// Outbox visits a queue's letters starting at number from, oldest first, until visit returns false.
 func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 	q := s.queues[id]
 	if q == nil {

@@ -1,27 +1,27 @@
 package queue
 
-// Info is what there is to know of a queue. Messages and bytes.
+// Info describes a queue. Its numbers count messages and bytes.
 type Info struct {
 	Counts
-	Returned, Delayed, Dead  int64 // ready and delivered before; held back until their time; on their way as dead letters
+	Returned, Delayed, Dead  int64 // requeued and ready; delayed until due; in the outbox
 	ReadyBytes, UnackedBytes int64
 	DeadBytes                int64
 	Priorities               []int64 // ready messages that were never delivered, by priority, where there are several
-	Segments                 uint64  // how many stretches a stream has
+	Segments                 uint64  // number of segments of a stream
 	Stats                    Stats
 	SingleTag, ExclusiveTag  string // of the single active consumer, and of the exclusive one
-	Open                     int    // consumers that have room for a message now
+	Open                     int    // consumers that currently have capacity for a message
 }
 
 // MessageBytes is the size of what Messages counts.
 func (i *Info) MessageBytes() int64 {
-	if int64(i.Kept) > i.Delayed { // dead letters are among them
+	if int64(i.Kept) > i.Delayed { // it includes dead letters
 		return i.ReadyBytes + i.UnackedBytes + i.DeadBytes
 	}
 	return i.ReadyBytes + i.UnackedBytes
 }
 
-// MemoryBytes is about what a queue takes of the memory: bodies are not there but in the log and its cache.
+// MemoryBytes estimates the memory that a queue uses. Bodies are not included: they are in the log and its cache.
 func (i *Info) MemoryBytes() uint64 {
 	const empty, consumer, unacked = 1 << 10, 512, 16
 	return empty + consumer*uint64(i.Consumers) + unacked*i.Unacked + i.Ready
@@ -55,8 +55,7 @@ func (q *queue) counts() Counts {
 	return c
 }
 
-// shown returns the counts as operators see them, and the bytes of the unacknowledged: what the readers of a stream hold is among its
-// ready messages still.
+// shown returns the counts as operators see them, and the unacked bytes. The unacked messages of a stream still count as ready, not as unacked.
 func (q *queue) shown() (c Counts, unackedBytes int64) {
 	if c = q.counts(); q.config.Type == Stream {
 		c.Unacked = 0
@@ -96,7 +95,7 @@ func (q *queue) info() Info {
 
 func (c *consumer) key() *ConsumerKey { return &ConsumerKey{c.session.key, c.id} }
 
-// ConsumerInfo is what there is to know of a consumer.
+// ConsumerInfo describes a consumer.
 type ConsumerInfo struct {
 	Key       ConsumerKey
 	Queue     ID
@@ -107,13 +106,13 @@ type ConsumerInfo struct {
 	Priority  int64
 	NoAck     bool
 	Exclusive bool
-	Active    bool // it would be served
-	Waiting   bool // another is the single active one
+	Active    bool // it is eligible for deliveries
+	Waiting   bool // another consumer is the single active one
 	TimeoutMs int64
 	Unacked   int
 }
 
-// Consumers describes the consumers of a queue, in the order in which they came.
+// Consumers describes the consumers of a queue, in the order in which they attached.
 func (s *Set) Consumers(id ID, visit func(ConsumerInfo)) {
 	q := s.live(id)
 	if q == nil {
@@ -129,7 +128,7 @@ func (s *Set) Consumers(id ID, visit func(ConsumerInfo)) {
 	}
 }
 
-// Stats returns the numbers of a queue; ok is false if it is not here. It costs less than Info.
+// Stats returns the counts and statistics of a queue; ok is false if it is not here. It is cheaper than Info.
 func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 	q := s.live(id)
 	if q == nil {
@@ -139,7 +138,7 @@ func (s *Set) Stats(id ID) (c Counts, st Stats, ok bool) {
 	return c, q.stats, true
 }
 
-// EachStored visits the queues with how many messages they keep, and the bytes of these.
+// EachStored visits each queue with the number and total size of the messages it stores.
 func (s *Set) EachStored(visit func(id ID, vhost string, messages, bytes int64)) {
 	for id, q := range s.queues {
 		if !q.deleted {
@@ -148,7 +147,7 @@ func (s *Set) EachStored(visit func(id ID, vhost string, messages, bytes int64))
 	}
 }
 
-// EachStats visits the numbers of all queues, in no order. It costs less than Info.
+// EachStats visits the counts and statistics of all queues, in no particular order. It is cheaper than Info.
 func (s *Set) EachStats(visit func(id ID, vhost string, c Counts, st *Stats)) {
 	for id, q := range s.queues {
 		if !q.deleted {

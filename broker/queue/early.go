@@ -7,14 +7,14 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A consumer with a small prefetch would wait for a sync between every two messages. So the log of a broker that is alone may apply its
-// acknowledgements before they are on the disk (oplog.Batch.Early). A crash then takes back the deliveries that they made room for, too, and
-// those messages have to come again with the flag redelivered:
+// A consumer with a small prefetch would wait for an fsync between any two messages. The log of a standalone broker may therefore apply its
+// acks before they are on disk (oplog.Batch.Early). A crash then also undoes the deliveries that those acks allowed, and these messages
+// must be delivered again with the redelivered flag:
 //
-//  1. The first SettleEarly of a consumer is synced like any command. From then on the machine knows what to expect of it.
-//  2. Its session lets no more than EarlyMax messages be settled ahead of the disk, so no more than that can be delivered.
-//  3. An entry of nothing but SettleEarly lets no alarm go off, which could deliver from other queues. That is left to the Tick.
-//  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are flagged.
+//  1. A consumer's first SettleEarly is synced like any command. From then on the machine knows that the consumer acks early.
+//  2. Its session settles at most EarlyMax messages ahead of the disk, so at most that many deliveries can be undone.
+//  3. An entry that contains only SettleEarly fires no alarms, since they could deliver from other queues. The next Tick fires them.
+//  4. When such a consumer is lost in a crash, the next EarlyMax messages of its queue are marked redelivered.
 
 // EarlyMax is how many messages a consumer may settle ahead of the disk. It is part of the format.
 const EarlyMax = 256
@@ -29,10 +29,10 @@ func (a *SettleEarly) apply(s *Set) {
 	(*Settle)(a).apply(s)
 }
 
-// errNotEarly ends the search of onlyEarly.
+// errNotEarly stops the scan in onlyEarly.
 var errNotEarly = errors.New("queue: another command")
 
-// onlyEarly reports whether an entry has no other commands than SettleEarly, and some of these.
+// onlyEarly reports whether an entry contains at least one SettleEarly and no other command.
 func onlyEarly(e *oplog.Entry) bool {
 	for i := range e.Batches {
 		data := e.Batches[i].Data
@@ -49,7 +49,7 @@ func onlyEarly(e *oplog.Entry) bool {
 	return len(e.Batches) > 0
 }
 
-// flagEarly flags the messages that lost consumers may have been given without a record.
+// flagEarly marks as redelivered the messages that lost consumers may have received without the log recording it.
 func (s *Set) flagEarly(lost []*consumer) {
 	counts := map[ID]uint32{}
 	for _, c := range lost {
@@ -62,7 +62,7 @@ func (s *Set) flagEarly(lost []*consumer) {
 	}
 }
 
-// flagNext flags the n messages that are to be delivered next. They keep their places.
+// flagNext marks the next n messages as redelivered. They keep their order.
 func (s *Set) flagNext(q *queue, n uint32) {
 	var next []runs.Run
 	for s.expire(q); n > 0; s.expire(q) {

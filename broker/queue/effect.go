@@ -3,57 +3,55 @@ package queue
 // SessionKey names a session in the cluster.
 type SessionKey struct{ Node, Session uint64 }
 
-// NodeRecord is the Session of a record about a node: its last number counts how often all sessions of the node were ended because it
-// was taken for dead. A node that attaches again compares it, and sees that its sessions were forgotten.
+// NodeRecord is the Session of a per-node record. Its last batch number counts how often all of the node's sessions were ended because the
+// node was presumed dead. A node that reattaches compares the count to detect that its sessions were dropped.
 const NodeRecord = 0
 
-// Forwarders is the Node of those that forward what leaves a queue, one for each queue, wherever it is led. What they
-// send twice is known by its letters: the numbers of their batches only tell which are applied.
+// Forwarders is the Node in the keys of forwarders. There is one forwarder per queue, on whichever node leads it. Their duplicates are
+// detected by letter number; their batch numbers only identify which batches were applied.
 const Forwarders = 1<<63 - 1
 
-// Kind says what an effect is.
+// Kind is the type of an effect.
 type Kind uint8
 
 // The closed set of effects.
 const (
-	// Deliver: Count messages from Number on, for Consumer. They lie at Index, Offset, Stride apart.
+	// Deliver: Count messages for Consumer, numbered from Number. They are stored in entry Index from Offset on, Stride bytes apart.
 	Deliver Kind = iota + 1
 	// Confirm: the messages Number..Number+Count-1 of Channel are in all their queues here.
 	Confirm
 	// Refuse: the same messages were refused by a queue.
 	Refuse
-	// Answer: a Request is done; Outcome says how. Ready is a message count. One that names a Consumer comes behind what the
-	// consumer is given.
+	// Answer: a Request has completed with Outcome. Ready is a message count. An Answer that names a Consumer is ordered after that consumer's deliveries.
 	Answer
-	// Got: the answer to a Get that found a message; it is described as in Deliver. Ready is what is left.
+	// Got: the answer to a Get that found a message, described as in Deliver. Ready is the number of messages left.
 	Got
-	// Cancelled: Consumer has lost its queue, or its patience with it (Outcome TimedOut). A group says so too of one that it has
-	// nothing more to give, though its queue has it (Outcome Empty): it is to be detached.
+	// Cancelled: Consumer has lost its queue, or has exceeded its ack timeout (Outcome TimedOut). A group also sends it, with Outcome
+	// Empty, to a consumer that is still attached but to which it can deliver nothing more; that consumer must be detached.
 	Cancelled
-	// DeadLetters: Queue has dead letters to be forwarded, to be asked for with Set.Outbox.
+	// DeadLetters: Queue has dead letters to forward; Set.Outbox lists them.
 	DeadLetters
-	// Gone: Queue has ended by itself (Outcome says why); its metadata must follow.
+	// Gone: Queue has deleted itself (Outcome is the reason); its metadata must be removed too.
 	Gone
-	// Unknown: messages wait for Queue, which is not here: it is to be declared, or deleted if there is none.
+	// Unknown: messages are parked for Queue, which is not in the machine. The leader must declare it, or delete it if it does not exist.
 	Unknown
 	// Applied: the batch Number of the session has taken effect.
 	Applied
 	// WakeAt: a Tick is wanted at log time Number.
 	WakeAt
-	// Resumed: what comes for Consumer from now on is whole again, from Number on. Ready are the bytes that are said again
-	// or may still go to it.
+	// Resumed: the deliveries to Consumer are complete again from Number on. Ready is the bytes that are resent plus those left in its window.
 	Resumed
 	// NodeDown: all sessions of the node Number were ended.
 	NodeDown
 	// Active: Consumer became (Count 1) or ceased to be (Count 0) the single active one.
 	Active
-	// DontWait: the session need not wait for what the group has not applied. It comes from the route to a group that has had no
-	// leader for too long, not from the machine.
+	// DontWait: the session need not wait for batches that the group has not applied. It comes from the route to a group that has been
+	// leaderless for too long, not from the machine.
 	DontWait
-	// Work: Queue has a job that can go on, to be asked for with Set.NextJob.
+	// Work: Queue has a job that can proceed; Set.NextJob returns it.
 	Work
-	// Forgotten: the group took the session's node for gone, and drops what the session hands in. It comes from the route, behind the
-	// answers that the route gives in the group's place: no client may hear of these.
+	// Forgotten: the group presumed the session's node dead, and drops what the session submits. It comes from the route, after the answers
+	// that the route makes on the group's behalf. Those answers must not reach any client.
 	Forgotten
 )
 
@@ -67,19 +65,19 @@ const (
 	NoQueue
 	InUse
 	NotEmpty
-	ExclusiveUse // an exclusive consumer is in the way
-	SingleActive // basic.get is not for a queue with a single active consumer
-	Unused       // the last consumer went, auto-delete
-	Expired      // nobody used it for the time it was given
-	TimedOut     // the consumer took too long to settle what it had; Number is the time it was given, in milliseconds
-	Unavailable  // the group has no leader: the request was rejected on the way to it
+	ExclusiveUse // blocked by an exclusive consumer
+	SingleActive // basic.get is not allowed on a queue with a single active consumer
+	Unused       // auto-delete: the last consumer left
+	Expired      // unused for longer than its expiry time
+	TimedOut     // the consumer exceeded its ack timeout; Number is the timeout in milliseconds
+	Unavailable  // the group has no leader: the request was rejected before it got there
 )
 
-// Effect is one thing that must now happen. Which fields count depends on Kind.
+// Effect is an action that the machine asks for. Kind determines which fields are set.
 type Effect struct {
 	Kind        Kind
 	Outcome     Outcome
-	Redelivered bool // of a Confirm or Refuse: it is said again, for a batch that was applied before
+	Redelivered bool // for Confirm and Refuse: a repeated answer, for a batch that was already applied
 	NoAck       bool
 	Stream      bool // a delivery from a stream: Ready is the offset of the first message
 	To          SessionKey

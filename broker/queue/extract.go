@@ -7,13 +7,13 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// picked is messages that were taken out.
+// picked is a run of extracted messages with the index of its target.
 type picked struct {
 	runs.Run
 	to uint32
 }
 
-// extract takes those messages out of a queue that are ready, in the order of the log. parts are in that order too.
+// extract removes those messages of parts that are ready, and returns them in log order. parts must be in log order too.
 func (q *queue) extract(parts []runs.Part) (all []picked) {
 	if len(parts) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func (q *queue) extract(parts []runs.Part) (all []picked) {
 	return all
 }
 
-// reinsert makes messages ready again that were taken out of the middle: at their old place, in a quorum queue before all others.
+// reinsert makes extracted messages ready again: at their old position, or, in a quorum queue, before all others.
 func (q *queue) reinsert(r runs.Run) {
 	lane := q.lanes.Lane(int(r.Priority))
 	if front := lane.Front(); q.config.Type == Quorum || front == nil || r.Before(front) {

@@ -9,16 +9,16 @@ import (
 
 // extras is the part of a queue's state that most queues never need. It would be two fifths of an idle queue's memory.
 type extras struct {
-	returned    runs.Returns // delivered before, and put back
+	returned    runs.Returns // requeued messages
 	stream      runs.Stream
-	waiting     runs.Wheel // held back until their time
+	waiting     runs.Wheel // delayed until due
 	keyring     keyring    // for deduplication
 	producers   producers
-	letters     letters // that came out of other queues' outboxes
+	letters     letters // received from other queues' outboxes
 	outbox      ledger.Ledger[dead]
 	outboxBytes int64
 	told        uint64  // entry of the last DeadLetters effect
-	former      *Config // nil: the letters that wait go where config says; see keepExchange
+	former      *Config // nil: letters in the outbox are routed by config; see keepExchange
 }
 
 // noExtras is shared by all queues, of all groups, that have none. It must never be written to; the random tests check that after each step.
@@ -31,7 +31,7 @@ func (q *queue) ownExtras() {
 	}
 }
 
-// shareExtras gives up extras that hold nothing.
+// shareExtras replaces empty extras with noExtras.
 func (q *queue) shareExtras() {
 	if reflect.ValueOf(q.extras).Elem().IsZero() {
 		q.extras = &noExtras

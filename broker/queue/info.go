@@ -12,12 +12,12 @@ import (
 type Counts struct {
 	Ready     uint64
 	Unacked   uint64
-	Kept      uint64 // what else a quorum queue holds: retries until they are due, and with at-least-once dead letters until their targets have them
+	Kept      uint64 // other messages of a quorum queue: delayed retries, and unconfirmed at-least-once dead letters
 	Consumers uint32
 
-	// What those add who know of the metadata and of other nodes.
-	Absent bool // the queue has ended, or has not begun yet
-	Doomed bool // its metadata are about to go though a message has brought it back, or it is about to end: with consumers that seem lost, with its node, or its connection
+	// Set by callers that know about the metadata and other nodes.
+	Absent bool // the queue has been deleted, or has not been created yet
+	Doomed bool // about to be deleted: its metadata, though a message has revived it, or with consumers that seem lost, its node or its connection
 }
 
 // Messages is the queue's total, as RabbitMQ counts it.
@@ -32,8 +32,7 @@ func (s *Set) Counts(id ID) (c Counts, ok bool) {
 	return q.counts(), true
 }
 
-// Ready visits the places of a queue's ready messages that were never delivered, oldest first within a priority, until
-// visit says no.
+// Ready visits the log positions of a queue's ready messages that were never delivered, oldest first within a priority, until visit returns false.
 func (s *Set) Ready(id ID, visit func(oplog.Span) bool) {
 	q := s.live(id)
 	if q == nil {
@@ -47,19 +46,19 @@ func (s *Set) Ready(id ID, visit func(oplog.Span) bool) {
 	})
 }
 
-// Origin is what a dead letter needs to know of the queue it comes from.
+// Origin describes the queue that a dead letter comes from.
 type Origin struct {
 	ID     ID
 	VHost  string
 	Name   string
-	Config Config // says where its letters go, also if it has no dead-letter exchange any more
-	Source uint64 // by which their targets know it
+	Config Config // routes its letters, even if its dead-letter exchange has since been unset
+	Source uint64 // identifies it to the letters' targets
 	Floor  uint64 // the lowest number in its outbox, 0 if that is empty
-	Ended  bool   // it is no more, but for its outbox
+	Ended  bool   // it is deleted; only its outbox remains
 	Format format.Version
 }
 
-// Origin returns where dead letters come from; ok is false if nothing is left of the queue.
+// Origin describes a queue as the source of its dead letters; ok is false if nothing is left of the queue.
 func (s *Set) Origin(id ID) (o Origin, ok bool) {
 	q := s.queues[id]
 	if q == nil {
@@ -93,7 +92,7 @@ func (s *Set) Config(id ID) (config Config, ok bool) {
 	return *q.config, true
 }
 
-// Pending visits what a new leader must see to: dead letters that wait, queues that messages wait for, and the next wake-up.
+// Pending visits the effects that a new leader must perform: for pending dead letters and jobs, queues with parked messages, and the next wake-up.
 func (s *Set) Pending(visit func(Effect)) {
 	s.Awaited(func(id ID) { visit(Effect{Kind: Unknown, Queue: id}) })
 	for _, id := range s.ids() {
@@ -136,8 +135,7 @@ func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
 	})
 }
 
-// Messages visits the places of all messages of a queue, whatever became of them so far: ready and handed out ones, those
-// held back, and dead letters that wait.
+// Messages visits the log positions of all messages of a queue, in any state: ready, unacked, delayed, or in the outbox.
 func (s *Set) Messages(id ID, visit func(oplog.Span)) {
 	q := s.queues[id]
 	if q == nil {
@@ -150,8 +148,8 @@ func (s *Set) Messages(id ID, visit func(oplog.Span)) {
 	})
 }
 
-// Keeps reports whether the messages of a delivery that was made before are still there. Before format.V3 a stream dropped them by its
-// retention, whoever had them in his hands.
+// Keeps reports whether the messages of an earlier delivery are still stored. Before format.V3, a stream's retention dropped them even
+// while they were unacked.
 func (s *Set) Keeps(delivery *Effect) bool {
 	if !delivery.Stream || s.format >= format.V3 {
 		return true
@@ -164,7 +162,7 @@ func (s *Set) Keeps(delivery *Effect) bool {
 	return !made.Before(q.stream.Oldest())
 }
 
-// Reckon calls account for everything that is alive, as after a Restore.
+// Reckon calls account for all live bytes, as is needed after a Restore.
 func (s *Set) Reckon(account func(index uint64, bytes int64)) {
 	for _, id := range s.ids() {
 		q := s.queues[id]
@@ -173,7 +171,7 @@ func (s *Set) Reckon(account func(index uint64, bytes int64)) {
 	s.eachEarly(func(r *runs.Run) { account(r.Index, r.Live()) })
 }
 
-// Holds reports whether any queue has messages.
+// Holds reports whether any queue has ready or unacked messages. The stored messages of a stream do not count.
 func (s *Set) Holds() bool {
 	for _, q := range s.queues {
 		if q.ready > 0 || q.unacked > 0 {
@@ -183,7 +181,7 @@ func (s *Set) Holds() bool {
 	return false
 }
 
-// EndsWith reports whether a queue is auto-deleted, has consumers, and has none but those of the sessions that are meant.
+// EndsWith reports whether a queue is auto-delete and has consumers, all of which belong to sessions for which meant is true.
 func (s *Set) EndsWith(id ID, meant func(SessionKey) bool) bool {
 	q := s.live(id)
 	return q != nil && q.config.AutoDelete && len(q.consumers) > 0 &&

@@ -9,41 +9,41 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// A job moves messages of a queue elsewhere, those that were in it when the job began. Whoever leads the group finds out which, and where they
-// are to go, and proposes a Move for some at a time. From then on they are in the queue's outbox, as dead letters are, until their new queues
-// have them.
+// A job moves the messages that were in a queue when the job started. The group's leader selects the messages and their targets, and
+// proposes a Move for several at a time. The messages then stay in the queue's outbox, like dead letters, until their new queues have
+// confirmed them.
 
-// Job is a job as it stands.
+// Job is the current state of a job.
 type Job struct {
 	Number       uint64 // among the jobs of its queue, from 1
 	State        JobState
-	Task         []byte     // what is to be done, in the words of whoever does it
+	Task         []byte     // what to do; opaque to the machine, encoded for the worker
 	Begun, Ended int64      // log time in milliseconds; Ended is 0 until then
-	At           runs.Place // it has looked at what lies before
-	Last         uint64     // entry of the newest message that it takes
+	At           runs.Place // it has examined everything before this place
+	Last         uint64     // entry of the newest message that it covers
 	Total        int64      // messages that the queue had when it began
-	Looked       int64      // at so many of them
-	Moving       int64      // are on their way
-	Moved        int64      // are where they belong
-	Stayed       Stayed     // were to be moved and could not
+	Looked       int64      // how many of them it has examined
+	Moving       int64      // in the outbox
+	Moved        int64      // have reached their targets
+	Stayed       Stayed     // were selected but could not be moved
 }
 
-// Stay is why a message stayed that was to be moved.
+// Stay is the reason why a selected message was not moved.
 type Stay uint8
 
-// Reasons to stay.
+// Reasons why a message was not moved.
 const (
-	StayHeld      Stay = iota // a consumer has it or has taken it, or it is held back until its time
-	StayNowhere               // there is no queue that it could go to
-	StayForbidden             // whoever asked may not write there
-	StayDeleted               // its new queue was deleted while it was on its way
+	StayHeld      Stay = iota // it is unacked, already consumed, or delayed
+	StayNowhere               // it has no target queue
+	StayForbidden             // the requester has no write permission for the target
+	StayDeleted               // its target queue was deleted while it was in the outbox
 	stays
 )
 
-// Stayed counts messages by why they stayed.
+// Stayed counts the messages that were not moved, by reason.
 type Stayed [stays]int64
 
-// Total is how many they are.
+// Total returns the sum over all reasons.
 func (c *Stayed) Total() (n int64) {
 	for _, one := range c {
 		n += one
@@ -51,7 +51,7 @@ func (c *Stayed) Total() (n int64) {
 	return n
 }
 
-// JobState says whether a job goes on.
+// JobState is the state of a job.
 type JobState uint8
 
 // States of a job.
@@ -62,33 +62,34 @@ const (
 	JobCancelled
 )
 
-// String is the word for people.
+// String returns the state's display name.
 func (s JobState) String() string { return [...]string{"running", "paused", "done", "cancelled"}[s] }
 
-// Bounds on jobs: so many of a queue are remembered, so many are not ended at most, and so many messages of one are on their way at a time.
+// Limits: the jobs remembered per queue, the unfinished jobs per queue, and the messages of one job in the outbox at a time.
 const (
 	jobsKept   = 16
 	jobsOpen   = 64
 	movingMost = 4096
 )
 
-// Looked tells that the job has looked at everything that it takes.
+// lookedAtAll reports whether the job has examined every message that it covers.
 func (j *Job) lookedAtAll() bool { return j.At.Index > j.Last }
 
 // Target is where messages are moved to.
 type Target struct {
 	Queues   []ID // none: the messages are dropped
-	Home     bool // they go as they were before they died
-	Publish  bool // they go as if they had been published to Exchange
+	Home     bool // they are restored to how they were before being dead-lettered
+	Publish  bool // they are sent as if they had been published to Exchange
 	Exchange string
-	KeySet   bool // and with Key
+	KeySet   bool // and with Key as the routing key
 	Key      string
 }
 
-// formerJob stands for a job of a queue that has ended, and began anew under its number: the jobs of the new one count nothing of it.
+// formerJob replaces the job numbers of a queue that was deleted and recreated under the same ID, so that the new queue's jobs do not count
+// the old letters.
 const formerJob = Everything
 
-// move is why messages are in an outbox that have not died.
+// move is the job and target of outbox messages that are not dead letters.
 type move struct {
 	job uint64
 	Target
@@ -125,7 +126,7 @@ func (c *StartJob) apply(s *Set) {
 	s.callWorker(q.id)
 }
 
-// over reports whether nothing of the job goes on.
+// over reports whether the job has ended and has no messages in the outbox.
 func (j *Job) over() bool { return j.State >= JobDone && j.Moving == 0 }
 
 // job returns a job of a queue, nil if there is none of that number.
@@ -146,10 +147,10 @@ func (c *SetJob) apply(s *Set) {
 	if j.State = c.State; c.State == JobCancelled {
 		j.Ended = s.now
 	}
-	s.advance(c.Queue, j) // it may have been paused behind its last message
+	s.advance(c.Queue, j) // it may have been paused after its last message
 }
 
-// apply takes what is still ready of some messages out of a queue. A step that does not begin where the job is was proposed twice.
+// apply removes those of the listed messages that are still ready. A step that does not start at the job's position is a duplicate.
 func (c *Move) apply(s *Set) {
 	q, j := s.live(c.Queue), s.job(c.Queue, c.Job)
 	if q == nil || j == nil || j.State != JobRunning || j.At != c.From {
@@ -177,7 +178,7 @@ func (c *Move) apply(s *Set) {
 	s.advance(q.id, j)
 }
 
-// send puts r, which is no longer counted anywhere, into the outbox, or drops it if it is to go nowhere.
+// send puts r into the outbox, or drops it if it has no target queues. r must already be removed from the queue's counts.
 func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
 	q.depart(&r)
 	r.Flags &^= runs.Dedup
@@ -190,7 +191,7 @@ func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
 	s.post(q, dead{Run: r, reason: Moved, move: to})
 }
 
-// leaveOutbox notes that messages of a job are in the outbox no more: they have arrived, or come back.
+// leaveOutbox updates a job's counts when its messages leave the outbox, because they have arrived or were taken back.
 func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[dead], taken uint64, arrived bool) {
 	if c.Item.move == nil {
 		return
@@ -208,7 +209,7 @@ func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[dead], taken uint64, arrived bo
 	s.advance(id, j)
 }
 
-// advance ends a job that has nothing more to do, or has somebody go on with it.
+// advance ends a job that has nothing left to do, and requests work for the job that can proceed.
 func (s *Set) advance(id ID, j *Job) {
 	if j.State == JobRunning && j.lookedAtAll() && j.Moving == 0 {
 		j.State, j.Ended = JobDone, s.now
@@ -216,7 +217,7 @@ func (s *Set) advance(id ID, j *Job) {
 	s.callWorker(id)
 }
 
-// apply puts messages of jobs back into their queue: those that they were to go to are gone.
+// apply puts a job's messages back into their queue, because their target queues are gone.
 func (c *TakeBack) apply(s *Set) {
 	q := s.queues[c.Queue]
 	if q == nil {
@@ -237,7 +238,7 @@ func (c *TakeBack) apply(s *Set) {
 	s.afterOutbox(q)
 }
 
-// callWorker tells the leader that a job of a queue can go on, once for all of an entry.
+// callWorker notifies the leader that a job of a queue can proceed, once per entry.
 func (s *Set) callWorker(id ID) {
 	if _, can := s.NextJob(id); !can {
 		return
@@ -248,7 +249,7 @@ func (s *Set) callWorker(id ID) {
 	s.emit(Effect{Kind: Work, Queue: id})
 }
 
-// NextJob returns the job of a queue that is to go on. They do so one after another. ok is false if none does, or if enough is under way.
+// NextJob returns the job of a queue that is to proceed; jobs run one at a time. ok is false if none can, or if it has enough messages in flight.
 func (s *Set) NextJob(id ID) (j Job, ok bool) {
 	for _, j := range s.jobs[id] {
 		if j.State == JobRunning {

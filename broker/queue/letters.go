@@ -8,35 +8,35 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 )
 
-// letters is which letters of other queues' outboxes have come, by the queue they are from. Their forwarder asks again after
-// a crash, after a change of leader, and when another queue on a letter's way has refused it: what is here already is then
-// confirmed and not taken a second time.
+// letters records, by source queue, which letters from other queues' outboxes have arrived. A forwarder retries after a crash, after a
+// leader change, and when another of a letter's targets has rejected it. A letter that has already arrived is then confirmed but not
+// enqueued again.
 //
-// A letter says below which number its source has none left. All below that is one span, and what is above are not many
-// more than there are letters on their way.
+// Each letter carries a floor below which its source has no letters left. All numbers below the floor form one span, and the spans above it
+// are not many more than the letters in flight.
 type letters map[ID]*arrived
 
-// arrived is the letters of one source.
+// sourceLetters is the numbers of the letters received from one source.
 type arrived struct {
 	Numbers
 	used uint64 // entry of the last letter
 }
 
-// sourcesMax is how many sources a queue remembers: then the quarter that was silent longest is forgotten. spansMax is how
-// many spans of one: then the lowest but one is forgotten, which needs as many letters that went elsewhere while an older one
-// waits.
+// sourcesMax is how many sources a queue remembers; at that limit the least recently used quarter is evicted. spansMax is how many spans it
+// remembers per source; beyond that the second lowest is dropped. To get there, that many letters must go elsewhere while an older one is
+// still pending.
 const (
 	sourcesMax = 4096
 	spansMax   = 4096
 )
 
-// lettersPerMs is more letters than an outbox gets in a millisecond on average.
+// lettersPerMs exceeds the average number of letters that an outbox receives per millisecond.
 const lettersPerMs = 1 << 21
 
-// renumberLetters gives the letters to come numbers that none had before. They go by the time: a group that begins anew has lost its log, or
-// the end of it, while targets in other groups still know what came from there, and would take new letters for copies.
+// renumberLetters derives the numbers of future letters from the time, so that none is reused. A group that starts again may have lost its
+// log or the log's tail, while targets in other groups still remember its letters and would drop new ones as duplicates.
 //
-// The time of a log that is lost may have been ahead of all clocks. So a group that begins with nothing is another source, too.
+// The time of a lost log may have been ahead of all clocks, so a group that starts empty also gets new source IDs.
 func (s *Set) renumberLetters() {
 	if s.spent == 0 && len(s.queues) == 0 {
 		s.born = uint64(s.now)
@@ -47,7 +47,7 @@ func (s *Set) renumberLetters() {
 	}
 }
 
-// note notes that a letter is here, and tells whether it was not.
+// recordLetter records that a letter has arrived, and reports whether it is new.
 func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 	q.ownExtras()
 	if q.letters == nil {
@@ -68,14 +68,14 @@ func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 	return fresh
 }
 
-// have reports whether a letter is here.
+// have reports whether a letter has already arrived.
 func (p letters) have(l *message.Letter) bool {
 	a := p[ID(l.Source)]
 	return a != nil && a.Has(l.Number)
 }
 
-// settle joins all numbers below floor into the first span: none of them comes again, and a copy that was held up on its
-// way is not taken for a new one.
+// raiseFloor merges all numbers below floor into the first span. None of them will be sent again, and a duplicate that was delayed in
+// transit is not mistaken for a new letter.
 func (a *arrived) settle(floor uint64) {
 	if floor == 0 || len(a.spans) > 0 && a.spans[0].first == 0 && a.spans[0].last >= floor-1 {
 		return

@@ -7,38 +7,38 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// State says what a queue does with a message at the moment.
+// State is the current state of a message in its queue.
 type State uint8
 
 // States of a message.
 const (
 	StateReady   State = iota
-	StateUnacked       // a consumer has it in its hands
-	StateDelayed       // it is held back until its time
+	StateUnacked       // delivered to a consumer and not yet settled
+	StateDelayed       // delayed until it is due
 )
 
-// String is the word for people.
+// String returns the state's display name.
 func (s State) String() string { return [...]string{"ready", "unacked", "delayed"}[s] }
 
-// Stretch is messages of a queue that lie one after another in the log, and that the queue treats alike.
+// Stretch is messages of a queue that are adjacent in the log and that the queue treats alike.
 type Stretch struct {
 	runs.Place
 	Stride, Count uint32 // from one record to the next, and how many there are
 	State         State
-	Redelivered   bool   // the next delivery says so
-	Priority      uint8  // as the queue takes it
-	Deliveries    uint32 // that have failed
+	Redelivered   bool   // the next delivery is marked redelivered
+	Priority      uint8  // effective priority in this queue
+	Deliveries    uint32 // failed deliveries
 	Expires       int64  // log time, in milliseconds. 0: never
-	Due           int64  // log time until which they are held back
+	Due           int64  // log time until which they are delayed
 	Holder        ConsumerKey
 	Channel       uint16
 	Tag           string // of the consumer that holds them, since the log time Since
 	Since         int64
-	Number        uint64 // in a stream, the offset of the first; it came at the log time Came
+	Number        uint64 // in a stream, the offset of the first; it arrived at the log time Came
 	Came          int64
 }
 
-// End is the place behind the stretch.
+// End is the place just after the stretch.
 func (s *Stretch) End() runs.Place {
 	return runs.Place{Index: s.Index, Offset: s.Offset + s.Stride*s.Count}
 }
@@ -50,8 +50,8 @@ func (s *Stretch) Skip(n uint32) {
 	s.Number += uint64(n)
 }
 
-// Look returns the messages of a queue from a place on, in the order in which they came, at most so many stretches of them. It changes
-// nothing. What has left the queue and is on its way elsewhere is not among them. more tells that others follow.
+// Look returns up to most stretches of a queue's messages, starting at a place, in arrival order. It changes nothing. Messages in the
+// outbox are not included. more reports that others follow.
 func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool) {
 	q := s.live(id)
 	if q == nil {
@@ -79,7 +79,7 @@ func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool)
 	return l.end()
 }
 
-// PlaceAt returns the place of an offset in a stream, or of the oldest message if that is newer; ok is false if nothing has come there yet.
+// PlaceAt returns the place of an offset in a stream, or of the oldest message if that is newer; ok is false if the stream has not reached the offset yet.
 func (s *Set) PlaceAt(id ID, offset uint64) (at runs.Place, ok bool) {
 	q := s.live(id)
 	if q == nil {
@@ -105,7 +105,7 @@ func stretchOf(r *runs.Run) Stretch {
 	}
 }
 
-// look adds what the consumer has in its hands.
+// look adds the consumer's unacked messages.
 func (c *consumer) look(l *lowest) {
 	c.unacked.Each(func(h *ledger.Chunk[handed]) {
 		openRuns(h.Item.Run, h.Open, func(r runs.Run) {
@@ -116,16 +116,16 @@ func (c *consumer) look(l *lowest) {
 	})
 }
 
-// lowest keeps the first stretches from a place on, whatever order they come in.
+// stretchCollector keeps the first stretches from a place on, in whatever order they are added.
 type lowest struct {
 	from runs.Place
 	most int
 	list []Stretch
-	last runs.Place // of those that are kept, if cut
+	last runs.Place // of the last stretch kept, if cut
 	cut  bool       // some were left out
 }
 
-// add takes a stretch. It tells whether one that lies further back could be taken too.
+// add adds a stretch, and reports whether one later in the log could still be kept.
 func (l *lowest) add(s Stretch) bool {
 	if l.cut && s.Compare(l.last) > 0 {
 		return false

@@ -11,7 +11,7 @@ type Numbers struct{ spans []span }
 // span is numbers first..last.
 type span struct{ first, last uint64 }
 
-// find returns the place of the first span that does not end before n.
+// find returns the index of the first span that does not end before n.
 func (s *Numbers) find(n uint64) int {
 	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].last >= n })
 }
@@ -22,7 +22,7 @@ func (s *Numbers) Has(n uint64) bool {
 	return i < len(s.spans) && s.spans[i].first <= n
 }
 
-// Add adds a number, and tells whether it was not there.
+// Add adds a number, and reports whether it was new.
 func (s *Numbers) Add(n uint64) bool {
 	if s.Has(n) {
 		return false
@@ -47,7 +47,7 @@ func (s *Numbers) join(all span) {
 // Clone returns a copy.
 func (s *Numbers) Clone() Numbers { return Numbers{slices.Clone(s.spans)} }
 
-// Limit makes one span of the lowest two until there are no more than most: so numbers between them come in.
+// Limit merges the two lowest spans until at most most are left. This adds the numbers between them to the set.
 func (s *Numbers) Limit(most int) {
 	for len(s.spans) > most {
 		s.spans[0].last = s.spans[1].last
@@ -55,7 +55,7 @@ func (s *Numbers) Limit(most int) {
 	}
 }
 
-// remove takes a number out, and tells whether it was there.
+// remove removes a number, and reports whether it was in the set.
 func (s *Numbers) remove(n uint64) bool {
 	i := s.find(n)
 	if i == len(s.spans) || s.spans[i].first > n {

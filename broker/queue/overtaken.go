@@ -5,10 +5,10 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// A message may come back that never reached its client, since the client's node was slow or is gone. Others may have been given
-// later ones meanwhile: then it comes out of order, and has to say so. From format.V3 on.
+// A message may be requeued without ever having reached its client, because the client's node was slow or is gone. If other consumers have
+// received later messages in the meantime, it is delivered out of order and must be marked redelivered. From format.V3 on.
 
-// overtakenBy is the last place of which others than c were given a message.
+// overtakenBy returns the latest place of any message delivered to a consumer other than c.
 func (q *queue) overtakenBy(c *consumer) runs.Place {
 	reach := q.reach
 	for _, list := range [...][]*consumer{q.consumers, q.detached} {
@@ -21,7 +21,7 @@ func (q *queue) overtakenBy(c *consumer) runs.Place {
 	return reach
 }
 
-// giveBackUnseen puts messages back that nobody has seen.
+// requeueUndelivered requeues messages that no client has seen, and marks the overtaken ones as redelivered.
 func (s *Set) giveBackUnseen(q *queue, c *consumer, back runs.Run, put func(runs.Run)) {
 	if s.format >= format.V3 {
 		if n := back.CountBefore(q.overtakenBy(c)); n > 0 {

@@ -9,29 +9,29 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// A message may come before its queue: whoever publishes it knew of the queue before this group's leader did. Such messages
-// wait. They go into their queue, in order, as soon as it is declared, and are answered for only then; a Delete says that
-// there is no such queue any more, and that they have nowhere to go.
+// A message may arrive before its queue is declared, if the publisher's node learned of the queue before this group's leader did. Such
+// messages are parked. They are enqueued in order as soon as the queue is declared, and are confirmed only then. A Delete means that the
+// queue does not exist any more, and that they are unroutable.
 
 // parkedRun is messages that wait for their queue to be declared: one run, as it would be enqueued.
 type parkedRun struct {
 	runs.Run
 	to      SessionKey
 	channel uint16
-	number  uint64  // of the first message; 0: they are not answered for
-	seq     uint64  // of the batch, which counts as applied only once they are answered for
+	number  uint64  // of the first message; 0: this run sends no confirm or nack
+	seq     uint64  // of the batch, which counts as applied only once they are confirmed or nacked
 	head    []byte  // of the first record
-	unsent  Numbers // what its session had refused itself when it came; from format.V3 on
+	unsent  Numbers // the numbers that its session had rejected by then; from format.V3 on
 }
 
-// parkedMost bounds the runs that wait. What comes beyond that is refused, but see mustWait.
+// parkedMost limits the number of parked runs. Further messages are refused, but see mustWait.
 const parkedMost = 1 << 16
 
-// parkedRuns are the messages that wait, by queue.
+// parkedRuns holds the parked messages, by queue.
 type parkedRuns struct {
 	queues  map[ID][]parkedRun
 	count   int
-	batches map[batchKey]int // runs of a batch that are to be answered for
+	batches map[batchKey]int // runs per batch that still owe a confirm or nack
 }
 
 // batchKey names a batch of a session.
@@ -51,7 +51,7 @@ func (w *parkedRuns) add(id ID, e parkedRun) {
 	}
 }
 
-// take returns what waits for a queue, which waits no longer.
+// take removes and returns the runs that are parked for a queue.
 func (w *parkedRuns) take(id ID) []parkedRun {
 	waiting := w.queues[id]
 	delete(w.queues, id)
@@ -59,7 +59,7 @@ func (w *parkedRuns) take(id ID) []parkedRun {
 	return waiting
 }
 
-// answered notes that a run was answered for, and tells whether it was the last of its batch.
+// answered records that a run was confirmed or nacked, and reports whether it was the last of its batch.
 func (w *parkedRuns) answered(e *parkedRun) bool {
 	if e.number == 0 || e.seq == 0 {
 		return false
@@ -72,13 +72,13 @@ func (w *parkedRuns) answered(e *parkedRun) bool {
 	return true
 }
 
-// hold lets a run wait for a queue that is not here; the leader hears of the first one. all is what became of it in its
-// other queues, which is told anew: only one queue that messages wait for answers for them, at first the first; see passOn.
+// parkRun parks a run for a queue that is not here, and notifies the leader of the first such run. all is the result in the run's other
+// queues so far; the updated result is returned. Only one of the missing queues owes the confirm, initially the first; see transferConfirm.
 func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate {
 	head, err := message.HeadOf(p.records[r.Offset-p.at:])
 	pieces := uint32(1)
 	if p.confirm && s.format >= format.V3 && s.missing(p) > 1 {
-		pieces = r.Count // each message is answered for by itself
+		pieces = r.Count // each message is confirmed separately
 	}
 	if err != nil || s.parked.count+int(pieces) > parkedMost && !s.mustWait(p, head) {
 		return refused
@@ -107,14 +107,15 @@ func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate 
 	return waits
 }
 
-// mustWait reports whether a message has a producer's number, and a publisher that would send it again. No queue is here to note its refusal, and it
-// would then be dropped as a copy. The windows of their sessions bound such messages. From format.V3 on.
+// mustWait reports whether a message has a producer sequence number and a publisher that would resend it after a nack. With no queue to
+// record the refusal, the resent message would be dropped as a duplicate. The sessions' windows limit the number of such messages. From
+// format.V3 on.
 func (s *Set) mustWait(p *publish, head []byte) bool {
 	var h message.Head
 	return s.format >= format.V3 && p.confirm && message.ParseHead(head, &h) == nil && h.Flags&message.FlagProducer != 0
 }
 
-// separate lets each message that waits be answered for by itself, as hold does from format.V3 on.
+// separate splits parked runs into single messages, so that each is confirmed separately, as parkRun does from format.V3 on.
 func (w *parkedRuns) separate() {
 	all := w.queues
 	*w = parkedRuns{}
@@ -141,8 +142,8 @@ func (s *Set) missing(p *publish) (n int) {
 	return n
 }
 
-// passOn leaves the answer for a message that has arrived in one queue to another one that it waits for, and that may refuse it. It tells
-// whether there is one.
+// transferConfirm passes the duty to confirm a message, which has reached one queue, to another queue for which it is still parked and
+// which may refuse it. It reports whether there is such a queue.
 func (s *Set) passOn(e *parkedRun) bool {
 	if e.number == 0 || e.Count != 1 || s.format < format.V3 {
 		return false
@@ -166,7 +167,7 @@ func (s *Set) passOn(e *parkedRun) bool {
 	return true
 }
 
-// arrive puts what has waited for a queue into it.
+// enqueueParked enqueues the runs that were parked for a queue.
 func (s *Set) arrive(q *queue) {
 	waiting := s.parked.take(q.id)
 	if len(waiting) == 0 {
@@ -176,7 +177,7 @@ func (s *Set) arrive(q *queue) {
 	var h message.Head
 	for i := range waiting {
 		e := &waiting[i]
-		if message.ParseHead(e.head, &h) == nil { // as when it came
+		if message.ParseHead(e.head, &h) == nil { // as when it was published
 			s.from, s.seq = e.to, e.seq
 			p := publish{confirm: e.number != 0, channel: e.channel, targets: le.AppendUint64(nil, uint64(q.id)), waited: e}
 			s.publishRun(&p, e.number, &h, e.Run)
@@ -187,7 +188,7 @@ func (s *Set) arrive(q *queue) {
 	s.settle(q)
 }
 
-// turnBack answers for what waits for a queue that does not come, as for messages that were routed nowhere; but see reroutes.
+// discardParked drops the runs parked for a queue that will not be declared, and confirms them like unroutable messages; but see reroutes.
 func (s *Set) turnBack(id ID) {
 	waiting := s.parked.take(id)
 	for i := range waiting {
@@ -203,11 +204,11 @@ func (s *Set) turnBack(id ID) {
 	}
 }
 
-// reroutes reports whether a publisher is refused what was for a queue that has ended. From format.V3 on a forwarder is: it finds another way for
-// a letter that has to arrive, or keeps it.
+// reroutes reports whether a publisher gets a nack for messages to a deleted queue. From format.V3 on a forwarder does, so that it can
+// reroute or keep a letter that must not be lost.
 func (s *Set) reroutes(from SessionKey) bool { return from.Node == Forwarders && s.format >= format.V3 }
 
-// leaves is the end of what has waited and is answered for.
+// finishParked releases a parked run that has been answered, and reports its batch as applied if it was the last.
 func (s *Set) leaves(e *parkedRun) {
 	s.releaseBytes(&e.Run)
 	if s.parked.answered(e) {
@@ -215,7 +216,7 @@ func (s *Set) leaves(e *parkedRun) {
 	}
 }
 
-// awaits reports whether a message of the session that asks is going to be answered for by a queue that is to come.
+// awaits reports whether a message of the current session is parked and will be confirmed or nacked later.
 func (s *Set) awaits(channel uint16, number uint64) bool {
 	for _, waiting := range s.parked.queues {
 		for i := range waiting {
@@ -228,14 +229,14 @@ func (s *Set) awaits(channel uint16, number uint64) bool {
 	return false
 }
 
-// Awaited visits the queues that messages wait for, in order.
+// Awaited visits the queues that have parked messages, in order.
 func (s *Set) Awaited(visit func(ID)) {
 	for _, id := range slices.Sorted(maps.Keys(s.parked.queues)) {
 		visit(id)
 	}
 }
 
-// eachEarly visits the runs that wait.
+// eachParked visits the parked runs.
 func (s *Set) eachEarly(visit func(*runs.Run)) {
 	s.Awaited(func(id ID) {
 		for i := range s.parked.queues[id] {
@@ -244,6 +245,6 @@ func (s *Set) eachEarly(visit func(*runs.Run)) {
 	})
 }
 
-// Revision is how new the leader's metadata must be for it to say that there is no such queue: somebody who handed
-// messages in had metadata of that revision.
+// Revision is the metadata revision that the leader must have before it may conclude that a queue does not exist. A publisher's node has
+// routed messages by that revision.
 func (s *Set) Revision() uint64 { return s.revision }

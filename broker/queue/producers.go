@@ -5,24 +5,24 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// producers is what a queue remembers of the producers that number their messages: a message that comes again is recognised.
+// producers is a queue's state for producers that number their messages. It is used to detect duplicates.
 type producers map[uint64]*producer
 
 type producer struct {
-	last    uint64  // the highest number that was taken
-	refused Numbers // what was refused, and may come again though later ones were taken; from format.V3 on
+	last    uint64  // the highest number accepted
+	refused Numbers // numbers that were refused and may be resent, even after later ones were accepted; from format.V3 on
 	used    uint64  // entry of its last message
 }
 
-// producersMax is how many producers a queue remembers; then the one that was silent longest is forgotten.
+// producersMax is how many producers a queue remembers; at that limit the least recently used one is evicted.
 const producersMax = 1024
 
-// refusedMax is how many spans of refused numbers a queue remembers of a producer. Then the two lowest become one: a message
-// between them that was taken is taken once more if it comes again, and none is lost.
+// refusedMax is how many spans of refused numbers a queue remembers per producer. Beyond that the two lowest are merged: an accepted
+// message between them is duplicated if it is resent, but none is lost.
 const refusedMax = 4096
 
-// repeated reports whether a producer's message, or a letter, is in the queue already, and notes it if it is not. unsent is what the
-// producer's session has refused itself: see Unsent.
+// checkAndRecordRepeat reports whether the queue has already received a producer's message or a letter, and records it if not. unsent is
+// the numbers that the producer's session has rejected itself: see Unsent.
 func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
 	if h.Flags&message.FlagLetter != 0 {
 		return !q.note(&h.Letter, index)
@@ -45,7 +45,7 @@ func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
 	return false
 }
 
-// repeats reports whether repeated will say so.
+// isRepeat returns what checkAndRecordRepeat would, without recording anything.
 func (q *queue) repeats(h *message.Head) bool {
 	if h.Flags&message.FlagLetter != 0 {
 		return q.letters.have(&h.Letter)
@@ -60,7 +60,7 @@ func (q *queue) repeats(h *message.Head) bool {
 	return h.Sequence <= p.last && !p.refused.Has(h.Sequence)
 }
 
-// refuse notes that a message was refused: it has not arrived, whatever comes behind it.
+// refuse records that a producer's message was refused, so that it is not taken for a duplicate when it is resent after later ones.
 func (s *Set) refuse(q *queue, h *message.Head) {
 	if s.format < format.V3 || h.Flags&message.FlagProducer == 0 || h.Flags&message.FlagLetter != 0 {
 		return
@@ -70,7 +70,7 @@ func (s *Set) refuse(q *queue, h *message.Head) {
 	p.refused.Limit(refusedMax)
 }
 
-// unsent returns what the session of a message has refused itself.
+// unsent returns the sequence numbers that a message's session has rejected itself.
 func (s *Set) unsent(p *publish, h *message.Head) Numbers {
 	if h.Flags&message.FlagProducer == 0 {
 		return Numbers{}
@@ -84,12 +84,12 @@ func (s *Set) unsent(p *publish, h *message.Head) Numbers {
 	return Numbers{}
 }
 
-// apply notes what a session has refused itself. What waits for its queue shares the set: it is replaced, never changed.
+// apply records the sequence numbers that a session has rejected itself. Parked runs share the set, so it is replaced and never modified.
 func (u *Unsent) apply(s *Set) {
 	s.session(s.from).unsent = u.Numbers
 }
 
-// producer finds a producer, or begins to remember it.
+// producer returns the state of a producer, and creates it if necessary.
 func (q *queue) producer(id, index uint64) *producer {
 	q.ownExtras()
 	if q.producers == nil {

@@ -34,7 +34,7 @@ func (s *Set) publishAll(p *publish) error {
 	return nil
 }
 
-// readHead reads the head of the record at the front of records, and tells how far away the next one is.
+// readHead reads the head of the first record in records, and returns the distance to the next one.
 func readHead(records []byte, h *message.Head) (stride uint32, err error) {
 	if len(records) < runs.RecordGap || uint64(len(records)) < runs.RecordGap+uint64(le.Uint32(records)) {
 		return 0, ErrCommand
@@ -49,7 +49,7 @@ func readHead(records []byte, h *message.Head) (stride uint32, err error) {
 	return stride, nil
 }
 
-// publishEach goes through records that differ, joining those neighbours that do not.
+// publishEach publishes records that are not all alike, and merges adjacent ones that are into runs.
 func (s *Set) publishEach(p *publish) error {
 	var first, h message.Head
 	var r runs.Run
@@ -82,7 +82,7 @@ func alike(a, b *message.Head) bool {
 		a.Properties == b.Properties && a.Expiration == b.Expiration
 }
 
-// publishRun puts one run into all targets and answers for it. It gives the number of the message after it.
+// publishRun puts one run into all targets and confirms or nacks it. It returns the number of the next message.
 func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r runs.Run) uint64 {
 	if r.Count == 0 {
 		return number
@@ -104,26 +104,26 @@ func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r runs.Run)
 			continue
 		}
 		s.enqueue(p, q, h, r)
-		if careful { // the next run finds what this one leaves
+		if careful { // the next run's limit check depends on the result
 			s.settle(q)
 		}
 	}
 	return s.respond(p, number, r.Count, all)
 }
 
-// fate is what became of messages in all their queues together.
+// publishResult is the combined result of a publish over all its target queues.
 type fate uint8
 
 const (
 	taken   fate = iota
-	refused      // by one of them
-	waits        // for one of them, which will answer
+	refused      // by at least one queue
+	waits        // parked for a queue, which will answer later
 )
 
-// respond answers for messages unless they wait, and gives the number of the one after them.
+// respond confirms or nacks messages unless they are parked, and returns the number of the next message.
 //
-// A batch that was applied before is answered for again, since its first answer may be lost. What is said again says so, as
-// Redelivered: whoever has heard the first answer must not count another.
+// A batch that was already applied is answered again, since the first answer may have been lost. The repeated answer has Redelivered set,
+// so that a session that received the first one does not count both.
 func (s *Set) respond(p *publish, number uint64, count uint32, all fate) uint64 {
 	if !p.confirm {
 		return 0
@@ -183,8 +183,9 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	q.add(r)
 }
 
-// keepsNothingNew reports whether a classic queue with a length limit drops what comes: its time to live is zero, and messages from before that
-// still wait for a consumer. Behind them the new ones would count for the limit, and push them out. From format.V3 on.
+// dropsNewMessages reports whether a classic queue with a length limit drops new messages: its TTL is zero, and messages from before the
+// TTL was set are still waiting for a consumer. New ones queued after them would count toward the limit and push them out. From format.V3
+// on.
 func (s *Set) keepsNothingNew(q *queue) bool {
 	c := q.config
 	if c.MessageTTLMs != 0 || c.DeadLetter || c.Type != Classic || c.MaxLength == None && c.MaxLengthBytes == None || s.format < format.V3 {
@@ -194,7 +195,7 @@ func (s *Set) keepsNothingNew(q *queue) bool {
 	return r != nil && !s.over(r)
 }
 
-// size is the bytes a message counts for: in a quorum queue its properties as well.
+// size is the bytes that a message counts for. In a quorum queue this includes its properties.
 func (q *queue) size(h *message.Head) uint32 {
 	if q.config.Type == Quorum {
 		return h.Size + h.Properties
@@ -205,7 +206,7 @@ func (q *queue) size(h *message.Head) uint32 {
 // ttlMax keeps deadlines from overflowing.
 const ttlMax = 1 << 60
 
-// deadline is when a message that arrives now expires: the sooner of what it and its queue say.
+// deadline returns when a message that arrives now expires, by the shorter of its own TTL and the queue's.
 func (s *Set) deadline(q *queue, h *message.Head) int64 {
 	ttl := q.config.MessageTTLMs
 	if h.Flags&message.FlagExpiration != 0 && (ttl == None || h.Expiration < uint64(ttl)) {
@@ -217,7 +218,7 @@ func (s *Set) deadline(q *queue, h *message.Head) int64 {
 	return max(s.now+min(ttl, ttlMax), 1)
 }
 
-// refuses reports whether some target is of the kind that turns publishes away.
+// refuses reports whether any target is configured in a way that can reject publishes.
 func (s *Set) refuses(p *publish) bool {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.refuses() || q.config.Dedup && !q.deleted) {
@@ -227,7 +228,7 @@ func (s *Set) refuses(p *publish) bool {
 	return false
 }
 
-// mayRefuse reports whether some target could turn one of count messages away.
+// mayRefuse reports whether any target could reject one of count messages.
 func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.full(h, count) || q.deleted && s.reroutes(s.from)) {
@@ -237,12 +238,12 @@ func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	return false
 }
 
-// refuses reports whether the queue turns publishes away when it is full.
+// refuses reports whether the queue rejects publishes when it is full.
 func (q *queue) refuses() bool {
 	return q.config.Overflow != DropHead && !q.deleted && (q.config.MaxLength != None || q.config.MaxLengthBytes != None)
 }
 
-// full reports whether the queue would turn the last of count messages away.
+// wouldReject reports whether the queue would reject the last of count messages.
 func (q *queue) full(h *message.Head, count uint32) bool {
 	if q.repeats(h) {
 		return false
@@ -283,7 +284,7 @@ func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.R
 	return number
 }
 
-// judge reports whether some target refuses a message.
+// checkAdmission returns refused if any target rejects the message, otherwise taken.
 func (s *Set) judge(p *publish, h *message.Head) fate {
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil && (q.full(h, 1) && !s.passesOn(q, h) || q.deleted && s.reroutes(s.from)) {
@@ -293,8 +294,9 @@ func (s *Set) judge(p *publish, h *message.Head) fate {
 	return taken
 }
 
-// passesOn reports whether a letter has arrived though the queue turns it away: it goes on from here as a dead letter, or the queue has its like.
-// Were it refused, its forwarder would bring it again and again, and each time another copy would go on. From format.V3 on.
+// confirmsRejectedLetter reports whether a letter is confirmed even though the queue rejects it, because the queue dead-letters it or
+// already has a message with its deduplication key. After a nack the forwarder would retry it endlessly, and each retry would dead-letter
+// another copy. From format.V3 on.
 func (s *Set) passesOn(q *queue, h *message.Head) bool {
 	return s.format >= format.V3 && h.Flags&message.FlagLetter != 0 &&
 		(q.duplicate(h) || q.config.Overflow == RejectPublishDLX && q.config.DeadLetter)

@@ -5,8 +5,8 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Published visits the messages that an entry brought, once for each queue they went to. It is for whoever has lost the
-// machine: what was settled since, or never taken, is among them.
+// Published visits the messages published in an entry, once per target queue. It is for callers that have lost the machine's state, so it
+// includes messages that were settled since or never accepted.
 func Published(e *oplog.Entry, visit func(to ID, record oplog.Span)) error {
 	for _, b := range e.Batches {
 		at := b.At

@@ -11,41 +11,41 @@ type queue struct {
 	id     ID
 	vhost  string
 	name   string
-	config *Config // shared with other queues: it is never changed
+	config *Config // immutable: shared with other queues
 
 	lanes   runs.Lanes // never delivered
 	ready   int64      // messages in lanes and returned
-	bytes   int64      // of these
+	bytes   int64      // size of the ready messages
 	unacked int64
 	held    int64 // bytes of unacked
 
-	consumers  []*consumer // in the order they came
-	detached   []*consumer // holders: detached ones, and those that only get
-	reach      runs.Place  // of the last message in the log that consumers were given who are gone
-	levels     []level     // those that may be served now, highest priority first
+	consumers  []*consumer // in the order they attached
+	detached   []*consumer // detached consumers with unacked messages, and holders for basic.get
+	reach      runs.Place  // the latest place delivered to any consumer that is gone
+	levels     []level     // consumers with capacity, highest priority first
 	single     *consumer   // of a queue with a single active consumer
 	exclusive  *consumer
-	quiescing  bool  // single gets nothing more: a better one waits for it to finish
-	everUsed   bool  // had a consumer: auto-delete may strike
-	scanning   bool  // some reader of the stream has more to pass over
+	quiescing  bool  // single gets no more deliveries: a consumer of higher priority waits for its acks
+	everUsed   bool  // has had a consumer, so auto-delete applies
+	scanning   bool  // a filtering stream reader has more messages to skip
 	deleted    bool  // lives on only until its outbox is empty
-	lastUsed   int64 // log time of the last sign of use, for expiry
-	overdue    int64 // when a consumer may have been too slow, at the earliest; 0: no such limit
+	lastUsed   int64 // log time of the last use, for expiry
+	overdue    int64 // the earliest time at which an ack timeout may expire; 0: none
 	outboxNext uint64
 
-	armed int64 // log time at which the alarms call it; 0: never
-	place int   // among the alarms, if armed
+	armed int64 // log time of its next alarm; 0: none
+	place int   // index in alarms, if armed
 	stats Stats
 
-	*extras // shared until ownExtras is called, which has to come before anything is added to them
+	*extras // shared until ownExtras is called, which must precede any write
 }
 
-// Stats counts what happened to a queue since it was declared. Messages.
+// Stats counts what has happened to a queue since it was declared, in messages.
 type Stats struct {
 	Published, Delivered, DeliveredNoAck, Got, GotNoAck, GotEmpty, Redelivered, Acked, Dropped, Expired, DeadLettered uint64
 }
 
-// level is the consumers of one priority that have room, in the order in which they are served.
+// level is the consumers of one priority that have capacity, in the order in which they are served.
 type level struct {
 	priority int64
 	waiting  []*consumer
@@ -58,9 +58,9 @@ func (s *Set) newQueue(id ID, vhost, name string, config Config) *queue {
 	return q
 }
 
-// configure sets the configuration, without what cannot be: a quorum queue does not dead-letter what it turns away, a
-// stream turns nothing away, and dead letters wait for their targets only in a quorum queue that turns publishes away. What a queue is by its
-// declaration stays: no policy can set it.
+// configure sets the configuration and removes impossible combinations: a quorum queue does not dead-letter rejected publishes, a stream
+// rejects nothing, and at-least-once dead-lettering needs a quorum queue with reject-publish. Settings fixed by the declaration are kept,
+// since no policy can change them.
 func (s *Set) configure(q *queue, config Config) {
 	old := q.config
 	if old != nil {
@@ -95,7 +95,7 @@ func (q *queue) priorities() int {
 	return 1
 }
 
-// A quorum queue has priorities without asking.
+// A quorum queue always has priorities.
 const (
 	quorumPriorities       = 32
 	quorumDefaultPriority  = 4
@@ -114,14 +114,14 @@ func (q *queue) lane(h *message.Head) uint8 {
 	return min(priority, uint8(len(q.lanes.List)-1))
 }
 
-// add makes r ready, behind all others of its priority.
+// add makes r ready, after all other messages of its priority.
 func (q *queue) add(r runs.Run) {
 	q.ready += int64(r.Count)
 	q.bytes += r.Bytes()
 	q.lanes.Push(r)
 }
 
-// putBack makes r ready again: at its old place, or behind what came back before.
+// putBack makes r ready again: at its old position or, in a quorum queue, after the messages returned earlier.
 func (q *queue) putBack(r runs.Run) {
 	q.ownExtras()
 	q.ready += int64(r.Count)
@@ -147,7 +147,7 @@ func (q *queue) front() (r *runs.Run, from int) {
 
 const fromReturned = -1
 
-// takeFront removes the first n messages of the run that front gave.
+// takeFront removes the first n messages of the run that front returned.
 func (q *queue) takeFront(from int, n uint32) runs.Run {
 	var r runs.Run
 	if from == fromReturned {
@@ -175,8 +175,8 @@ func (q *queue) takeAll(visit func(*runs.Run)) {
 	q.ready, q.bytes = 0, 0
 }
 
-// within visits the runs in the entries from <= index < to that the queue has: ready, unacked if that is said, and dead. What the readers of a
-// stream have in their hands is in the stream too, as long as retention has not dropped it.
+// within visits the queue's runs in the entries from <= index < to: ready, delayed, in the outbox and, if unacked is set, unacked. The
+// unacked messages of a stream's readers are also in the stream itself, until retention drops them.
 func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
 	some := func(r *runs.Run) {
 		if r.Index >= from && r.Index < to {

@@ -7,14 +7,13 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Format tells what the machine computes and writes by now.
+// Format returns the format by which the machine currently computes and writes snapshots.
 func (s *Set) Format() format.Version { return s.format }
 
-// apply has nothing to do: a Raise may fail, and counts also when it comes again, so applyCommand sees to it.
+// apply does nothing. applyCommand handles a Raise, because it can fail and also takes effect in a resubmitted batch.
 func (*Raise) apply(*Set) {}
 
-// raise brings the machine to a format. What differs between two formats asks s.format where it differs; what the state has to gain
-// for it is done here.
+// raise upgrades the machine to a format and migrates its state. Behaviour that differs between formats checks s.format at the place where it differs.
 func (s *Set) raise(to format.Version) error {
 	if to > format.Newest {
 		return fmt.Errorf("the queues of this group are in format %d: that takes %s", to, format.Needs(to))
@@ -27,14 +26,14 @@ func (s *Set) raise(to format.Version) error {
 		for _, id := range s.ids() {
 			if q := s.queues[id]; q.config.Type == Stream {
 				s.keepHeld(q)
-				s.settle(q) // who held what was dropped has room now
+				s.settle(q) // readers whose unacked messages were dropped have capacity again
 			}
 		}
 	}
 	return nil
 }
 
-// since is the format that has brought a command.
+// since returns the format that introduced a command.
 func (op Op) since() format.Version {
 	if op > OpRaise {
 		return format.V3
@@ -42,15 +41,15 @@ func (op Op) since() format.Version {
 	return format.V2
 }
 
-// atLeast brings the machine to a format that all members know, as who wrote the command has made sure: the leader may not have said so
-// yet, and snapshots of the format before would forget what the command says.
+// atLeast raises the machine to the format that a command needs. The command's sender has made sure that all members support it, but the
+// leader may not have proposed the Raise yet, and a snapshot in the older format would lose the command's effect.
 func (s *Set) atLeast(needed format.Version) {
 	if s.format < needed {
-		_ = s.raise(needed) // it refuses only what this program does not know
+		_ = s.raise(needed) // it fails only for a format that this binary does not know
 	}
 }
 
-// forgetReach forgets what snapshots did not have before: members that were restored from one have to compute the same.
+// forgetReach clears the reach fields, which older snapshots lack, so that members restored from such a snapshot have the same state as the others.
 func (s *Set) forgetReach() {
 	for _, q := range s.queues {
 		q.reach = runs.Place{}

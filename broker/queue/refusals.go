@@ -2,11 +2,11 @@ package queue
 
 import "slices"
 
-// A session of a cluster may hand in a batch again, because it has not heard how it went. What was taken is in the queue, or was;
-// what was refused left no trace. So the machine remembers refusals until the session has heard of them.
+// In a cluster, a session resubmits a batch whose outcome it has not received. An accepted message is or was in the queue, but a refused
+// one leaves no trace. The machine therefore remembers refusals until the session reports that it has received them.
 
-// refusal is messages of a batch that were refused. One without any says that nothing is known of this batch and those before it: they came
-// before the upgrade to format.V3 was finalised.
+// refusal is a range of refused messages in a batch. One with count 0 marks this batch and all earlier ones as having unknown outcomes:
+// they were applied before the upgrade to format.V3 was finalised.
 type refusal struct {
 	seq     uint64 // of the batch
 	channel uint16
@@ -14,7 +14,7 @@ type refusal struct {
 	count   uint32
 }
 
-// apply begins to remember for a session, and forgets what it has heard.
+// apply starts recording refusals for a session, and drops those that it has received.
 func (h *Heard) apply(s *Set) {
 	ses := s.session(s.from)
 	if !ses.asksAgain && h.Seq+1 < s.seq {
@@ -27,7 +27,7 @@ func (h *Heard) apply(s *Set) {
 	}
 }
 
-// remember notes that messages of the session at hand were refused.
+// recordRefusal records that messages of the current session were refused.
 func (s *Set) remember(channel uint16, number uint64, count uint32) {
 	ses := s.sessions[s.from]
 	if ses == nil || !ses.asksAgain {
@@ -42,12 +42,12 @@ func (s *Set) remember(channel uint16, number uint64, count uint32) {
 	ses.refusals = append(ses.refusals, refusal{s.seq, channel, number, count})
 }
 
-// remembers reports whether what was refused of a batch is known.
+// remembers reports whether the refusals of a batch are known.
 func (ses *session) remembers(seq uint64) bool {
 	return ses.asksAgain && (len(ses.refusals) == 0 || ses.refusals[0].count > 0 || ses.refusals[0].seq < seq)
 }
 
-// wasRefused reports whether a message of the batch at hand was refused when it came first.
+// wasRefused reports whether a message was refused when its batch was first applied.
 func (ses *session) wasRefused(seq uint64, channel uint16, number uint64) bool {
 	for _, r := range ses.refusals {
 		if r.seq == seq && r.channel == channel && number >= r.first && number-r.first < uint64(r.count) {
@@ -57,13 +57,13 @@ func (ses *session) wasRefused(seq uint64, channel uint16, number uint64) bool {
 	return false
 }
 
-// publishedAgain answers for a run of a batch that was applied before, but for messages that wait.
+// publishedAgain repeats the answer for a run of an already applied batch, except for messages that are parked.
 func (s *Set) publishedAgain(p *publish, number uint64, count uint32) uint64 {
 	ses := s.sessions[s.from]
 	knows := ses != nil && ses.remembers(s.seq)
 	waiting := s.parked.batches[batchKey{s.from, s.seq}] > 0
 	all := taken
-	if !knows && s.refuses(p) { // nobody knows how it went: refused promises nothing
+	if !knows && s.refuses(p) { // the outcome is unknown, and a nack promises nothing
 		all = refused
 	}
 	if !waiting && (!knows || len(ses.refusals) == 0) {

@@ -9,10 +9,10 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// A relay is the queue behind an exchange that needs a memory: one whose messages wait for their time, or one that lets
-// a key pass once. What has waited, and what may pass, goes through the outbox to the exchange's bindings.
+// A relay is the queue that backs a stateful exchange: one that delays messages, or one that lets each deduplication key pass once.
+// Messages that are due or may pass go through the outbox to the exchange's bindings.
 
-// relay takes messages into a relay. Where it remembers keys, a message's delay is how long its key is remembered.
+// relay enqueues messages in a relay. In a deduplicating relay, a message's delay is how long its key is remembered.
 func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 	delay := int64(0)
 	if h.Flags&message.FlagDelay != 0 {
@@ -31,12 +31,12 @@ func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 		s.deadLetter(q, r, Due)
 		return
 	}
-	r.Due = s.now + delay + 1 // it came within the millisecond that now began, and is not to leave early
+	r.Due = s.now + delay + 1 // s.now is rounded down, and the message must not leave early
 	q.ownExtras()
 	q.waiting.Add(r, s.now)
 }
 
-// releaseDue lets go what has waited long enough: on its way from a relay, back into a quorum queue.
+// releaseDue releases the delayed messages that are due: a relay forwards them, a quorum queue requeues them.
 func (s *Set) releaseDue(q *queue) {
 	if q.waiting.Count == 0 {
 		return
@@ -51,7 +51,7 @@ func (s *Set) releaseDue(q *queue) {
 	})
 }
 
-// retryDelay is how long a message that came back is held, 0 if it is not.
+// retryDelay returns how long a returned message is delayed, 0 if it is not.
 func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	c := q.config
 	held := c.Type == Quorum && c.RetryMinMs > 0
@@ -78,24 +78,24 @@ func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	return delay
 }
 
-// keyring is the keys a queue or relay remembers. In a queue a key is known while a message with it is there; a cache with a
-// size or a time knows it for so long.
+// keyring is the deduplication keys of a queue or relay. A queue knows a key while it holds a message with that key. A relay caches keys,
+// limited by size or time.
 type keyring struct {
 	keys   map[string]memory
 	places map[runs.Place]string // of messages that hold their key
-	order  []string              // keys by age, for a cache with a size
+	order  []string              // keys by age, for eviction
 }
 
-// memory is what is known of a key: how many messages hold it, and until when it is remembered beyond that (0: not).
+// dedupEntry is the state of a key: how many messages hold it, and until when it is cached beyond that (0: not cached).
 type memory struct {
 	holders int
 	until   int64
 }
 
-// forEver is a time that does not come.
+// forEver is a time that is never reached.
 const forEver = 1 << 62
 
-// fresh reports whether a relay has not seen the key, and remembers it for so many milliseconds, 0: as it is configured.
+// admitKey reports whether a key is new to a relay, and if so caches it for ttl milliseconds; 0: the configured time.
 func (s *Set) fresh(q *queue, key string, ttl int64) bool {
 	q.ownExtras()
 	q.keyring.forget(s.now)
@@ -117,7 +117,7 @@ func (s *Set) fresh(q *queue, key string, ttl int64) bool {
 	return true
 }
 
-// forget drops the oldest keys, as long as their time is over.
+// forget drops expired keys, starting with the oldest, up to the first that has not expired.
 func (e *keyring) forget(now int64) {
 	for len(e.order) > 0 && e.keys[e.order[0]].until <= now {
 		delete(e.keys, e.order[0])
@@ -125,7 +125,7 @@ func (e *keyring) forget(now int64) {
 	}
 }
 
-// remember makes room for a key that is not known.
+// remember appends a new key to the order, and evicts the oldest keys beyond size.
 func (e *keyring) remember(key string, size int64) {
 	if e.keys == nil {
 		e.keys = map[string]memory{}
@@ -142,7 +142,7 @@ func (q *queue) duplicate(h *message.Head) bool {
 	return q.config.Dedup && q.config.Type != Relay && h.Flags&message.FlagDedup != 0 && q.keyring.keys[string(h.Dedup)].holders > 0
 }
 
-// hold notes that a message holds its key.
+// hold records that the message at a place holds a key.
 func (e *keyring) hold(key string, at runs.Place) {
 	if e.keys == nil {
 		e.keys = map[string]memory{}
@@ -156,7 +156,7 @@ func (e *keyring) hold(key string, at runs.Place) {
 	e.places[at] = key
 }
 
-// depart notes that messages have left the queue, with their keys.
+// releaseDedupKeys releases the keys of messages that have left the queue.
 func (q *queue) depart(r *runs.Run) {
 	if r.Flags&runs.Dedup == 0 {
 		return

@@ -21,12 +21,12 @@ func (d *Declare) apply(s *Set) {
 	s.answer(d.Request, Done, 0)
 }
 
-// lettersAtOnce is more letters than an entry brings into an outbox on average.
+// lettersAtOnce exceeds the average number of letters that one entry adds to an outbox.
 const lettersAtOnce = 1 << 24
 
-// begin makes a queue. Its number may have had one before, which ended by itself, and whose metadata outlived it: the broker was killed
-// between the two. before is what is left of that, if anything is: letters that are on their way. From format.V3 on the new queue's
-// letters have numbers that those of the old one never had. Else their targets take them for copies.
+// begin creates a queue. Its ID may have belonged to an earlier queue that deleted itself, if the broker was killed before the metadata
+// were removed. before is what remains of that queue, if anything: its outbox. From format.V3 on the new queue never reuses the old one's
+// letter numbers, since targets would drop such letters as duplicates.
 func (s *Set) begin(d *Declare, before *queue) {
 	q := s.newQueue(d.Queue, d.VHost, d.Name, d.Config)
 	q.use(s.now)
@@ -56,14 +56,14 @@ func (c *Configure) apply(s *Set) {
 		return
 	}
 	if c.Config.ExpiresMs != q.config.ExpiresMs && q.config.Type != Quorum {
-		q.use(s.now) // a classic queue gets the whole of a new time
+		q.use(s.now) // a classic queue's expiry restarts when the time changes
 	}
 	slower := q.config.ConsumerTimeoutMs
 	s.configure(q, c.Config)
 	if q.config.ConsumerTimeoutMs != slower {
 		q.overdue = s.now
 	}
-	if s.beginning { // it comes to rest behind the batch
+	if s.beginning { // it is processed after the batch
 		s.armAt(q, s.now)
 		return
 	}
@@ -111,7 +111,7 @@ func (p *Purge) apply(s *Set) {
 	s.arm(q)
 }
 
-// remove ends a queue. why is Done if somebody asked for it; else the leader has to see to its metadata.
+// remove deletes a queue. why is Done if the deletion was requested; otherwise the leader must remove its metadata.
 func (s *Set) remove(q *queue, why Outcome) {
 	for _, c := range q.consumers {
 		s.emit(Effect{Kind: Cancelled, To: c.session.key, Queue: q.id, Consumer: c.id, Channel: c.channel})
@@ -145,7 +145,7 @@ func sortSessions(list []*session) {
 	})
 }
 
-// sortedIDs returns the keys in order, for whatever must not depend on the order of a map.
+// sortedIDs returns the keys in order, for code that must not depend on map iteration order.
 func sortedIDs[V any](set map[ID]V) []ID {
 	ids := slices.AppendSeq(make([]ID, 0, len(set)), maps.Keys(set))
 	slices.Sort(ids)

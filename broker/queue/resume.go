@@ -15,7 +15,7 @@ func (s *Set) Last(key SessionKey) uint64 {
 	return 0
 }
 
-// Oldest returns the nodes that have sessions here, and the lowest number of a session of each.
+// Oldest returns the lowest session number of each node that has sessions here.
 func (s *Set) Oldest() map[uint64]uint64 {
 	nodes := map[uint64]uint64{}
 	for key := range s.sessions {
@@ -29,9 +29,9 @@ func (s *Set) Oldest() map[uint64]uint64 {
 	return nodes
 }
 
-// Resume says again what a session has not seen: it has lost its leader, or the way to it. seen is the consumers it knows
-// of, each with the number of the last delivery that reached it. Each is Resumed, and what it holds beyond that is delivered
-// again under the same numbers; one that is not here is Cancelled. Nothing is changed.
+// Resume appends the effects that a session missed when it lost the leader or the connection to it. seen lists the consumers that the
+// session knows, each with the last delivery it received. Each consumer gets Resumed, followed by its later unacked deliveries under their
+// original numbers; an unknown consumer gets Cancelled. The state does not change.
 func (s *Set) Resume(key SessionKey, seen []Seen, out []Effect) []Effect {
 	ses := s.sessions[key]
 	for _, known := range seen {
@@ -48,7 +48,7 @@ func (s *Set) Resume(key SessionKey, seen []Seen, out []Effect) []Effect {
 	return out
 }
 
-// resume appends what the consumer holds from a number on. Without acknowledgements nothing is held.
+// resume appends the consumer's unacked deliveries from number next on. A no-ack consumer has none.
 func (c *consumer) resume(next uint64, out []Effect) []Effect {
 	at := len(out)
 	out = append(out, Effect{Kind: Resumed, To: c.session.key, Consumer: c.id, Number: next})
@@ -77,7 +77,7 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 	return out
 }
 
-// delivery describes a delivery that was made before, of messages in one run.
+// delivery rebuilds the effect of an earlier delivery of messages in one run.
 func (c *consumer) delivery(number uint64, r runs.Run, of *runs.Run) Effect {
 	e := Effect{
 		Kind: Deliver, To: c.session.key, Queue: c.queue.id, Consumer: c.id, Channel: c.channel, NoAck: c.noAck,

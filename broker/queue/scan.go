@@ -20,7 +20,7 @@ func each(data []byte, visit func(op Op, command []byte) error) error {
 	return nil
 }
 
-// commandLength is that of the command at the front, with its head; 0 if it is not whole, or of an unknown version.
+// commandLength returns the length of the first command, including its head; 0 if it is truncated or of an unknown version.
 func commandLength(data []byte) uint32 {
 	if len(data) < commandHead || data[1] != commandVersion || uint64(len(data)) < commandHead+uint64(le.Uint32(data[2:])) {
 		return 0
@@ -28,7 +28,7 @@ func commandLength(data []byte) uint32 {
 	return commandHead + le.Uint32(data[2:])
 }
 
-// open decodes a command that is no publish.
+// open decodes any command other than a publish.
 func (s *Set) open(op Op, command []byte) (Command, error) {
 	c := s.newCommand(op)
 	if c == nil {
@@ -41,7 +41,7 @@ func (s *Set) open(op Op, command []byte) (Command, error) {
 	return c, nil
 }
 
-// Commands visits the commands of a batch, but publishes and settlements.
+// Commands visits the commands of a batch, except publishes and settlements.
 func Commands(data []byte, visit func(c Command)) error {
 	var s Set
 	return each(data, func(op Op, command []byte) error {
@@ -71,7 +71,7 @@ func Publishes(data []byte, visit func(channel uint16, number uint64, count uint
 	})
 }
 
-// Check reports whether a machine could apply a batch, which comes from another node: once it is in the log it is too late.
+// Check verifies that a machine could apply a batch from another node. Once the batch is in the log, it is too late to reject it.
 func Check(data []byte) error {
 	var s Set
 	return each(data, func(op Op, command []byte) error {
@@ -89,7 +89,7 @@ func Check(data []byte) error {
 	})
 }
 
-// check reports whether the records of a publish are what it says of them.
+// check verifies that the records of a publish match its count and stride.
 func (p *publish) check() error {
 	var h message.Head
 	if p.stride != 0 {
@@ -113,15 +113,15 @@ func (p *publish) check() error {
 	return nil
 }
 
-// RejectedParts is what was taken out of a batch.
+// RejectedParts counts what was removed from a batch.
 type RejectedParts struct {
-	Messages uint64 // that were to be published
-	Silent   uint64 // and of these, those that nobody waits for
-	Queue    ID     // that one of them was for
+	Messages uint64 // publishes
+	Silent   uint64 // those among them that need no confirm
+	Queue    ID     // a target of one of them
 	Requests uint64
 }
 
-// Sequences visits the numbers that producers have given the messages of a batch.
+// Sequences visits the producer sequence numbers of the messages in a batch.
 func Sequences(data []byte, visit func(sequence uint64)) error {
 	return each(data, func(op Op, command []byte) error {
 		if op != OpPublish {
@@ -146,16 +146,16 @@ func Sequences(data []byte, visit func(sequence uint64)) error {
 	})
 }
 
-// RejectNew takes out of a batch what begins something new, and keeps acknowledgements, credit and ends: messages that are published, if messages is set, and requests, if
-// requests is. It gives the rest, which is about what began before, and says what those are told who wait. data is borrowed.
-// What is settled behind a refused message belongs to its transaction, and goes back to its queue instead.
+// RejectNew removes new work from a batch: publishes if messages is set, and requests if requests is set. It keeps acks, credit and closes,
+// which concern earlier work, and returns them as rest. It passes the nacks and answers for the removed commands to say. data is borrowed.
+// A settlement after a rejected publish belongs to the same transaction, so it is turned into a requeue.
 func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []byte, turned RejectedParts, err error) {
 	var s Set
 	err = each(data, func(op Op, command []byte) error {
 		switch {
 		case op == OpPublish && messages:
 			return turned.publish(command, say)
-		case op == OpUnsent && messages: // whoever is refused says it again
+		case op == OpUnsent && messages: // the session sends it again after the nack
 			return nil
 		case turned.Messages > 0 && (op == OpSettle || op == OpSettleEarly || op == OpReject):
 			c, err := s.open(op, command)
@@ -177,7 +177,7 @@ func RejectNew(data []byte, messages, requests bool, say func(Effect)) (rest []b
 	return rest, turned, err
 }
 
-// returning returns the command that puts back what a Settle, a SettleEarly or a Reject would have taken out of its queue.
+// returning returns the command that requeues what a Settle, SettleEarly or Reject would have removed from its queue.
 func returning(c Command) *Return {
 	var a Settle
 	switch c := c.(type) {
@@ -223,7 +223,7 @@ func WithoutDeletion(data []byte, request uint32) (rest []byte, err error) {
 	return rest, err
 }
 
-// RequestOf returns the number of the request that a command is answered under, 0 if nobody waits for an answer.
+// RequestOf returns a command's request number, 0 if it expects no answer.
 func RequestOf(c Command) uint32 {
 	switch c := c.(type) {
 	case *Declare:

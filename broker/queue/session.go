@@ -12,13 +12,13 @@ type session struct {
 	key       SessionKey
 	last      uint64 // number of its last batch
 	consumers map[uint32]*consumer
-	asksAgain bool      // it may hand in a batch again; see refusals.go
-	refusals  []refusal // that it may not have heard of
-	unsent    Numbers   // of its producer, that it has refused itself
-	payer     *payer    // nil: what it does counts for nobody
+	asksAgain bool      // it may resubmit batches; see refusals.go
+	refusals  []refusal // those it may not have received yet
+	unsent    Numbers   // its producer's sequence numbers that it has rejected itself
+	payer     *payer    // nil: its usage is not counted
 }
 
-// consumer is a consumer, or the holder of what a channel got with basic.get. owner: Set
+// consumer is a consumer, or the holder of the messages that a channel fetched with basic.get. owner: Set
 type consumer struct {
 	id        uint32
 	session   *session
@@ -28,38 +28,38 @@ type consumer struct {
 	arguments []byte
 	priority  int64
 	prefetch  uint32
-	window    int64 // bytes that may still go to the session
-	timeout   int64 // milliseconds for an acknowledgement; 0: the queue's
+	window    int64 // bytes that may still be sent to the session
+	timeout   int64 // ack timeout in milliseconds; 0: the queue's
 	next      uint64
 	unacked   ledger.Ledger[handed]
-	reach     runs.Place // of the last message in the log that it was given
+	reach     runs.Place // the latest place delivered to it
 
 	cursor     uint64   // of a stream's reader: offset of the next message
-	filters    []uint32 // hashes of the values it takes
+	filters    []uint32 // hashes of the filter values it accepts
 	unfiltered bool
 
 	noAck     bool
 	automatic bool // see Attach
 	early     bool // see SettleEarly
 	exclusive bool
-	getter    bool // only ever gets
-	waiting   bool // stands in its level
-	gone      bool // detached; lives on while something is unacked
+	getter    bool // a holder for basic.get
+	waiting   bool // is listed in its level
+	gone      bool // detached; kept while it has unacked messages
 }
 
-// handed is messages in a consumer's hands.
+// unackedRun is a run of a consumer's unacked messages.
 type handed struct {
 	runs.Run
 	since int64 // log time
 }
 
-// DeliveryOverhead is what a delivery counts for in a window beside its record: its frames.
+// DeliveryOverhead is what a delivery counts for in a window in addition to its record: its frames.
 const DeliveryOverhead = 64
 
 // manual reports whether the client acknowledges.
 func (c *consumer) manual() bool { return !c.noAck && !c.automatic }
 
-// room is how many messages like r the consumer may have now.
+// room returns how many messages of r the consumer's window and prefetch allow.
 func (c *consumer) room(r *runs.Run) uint32 {
 	if c.window <= 0 {
 		return 0
@@ -72,7 +72,7 @@ func (c *consumer) room(r *runs.Run) uint32 {
 	return uint32(max(n, 0))
 }
 
-// open reports whether the consumer may have anything at all.
+// open reports whether the consumer has capacity for at least one message.
 func (c *consumer) open() bool {
 	if c.gone || c.window <= 0 {
 		return false
@@ -80,7 +80,7 @@ func (c *consumer) open() bool {
 	return !c.manual() || c.prefetch == 0 || c.unacked.Len() < int(c.prefetch)
 }
 
-// hold notes that r is in the consumer's hands, under the numbers from first on.
+// hold adds r to the consumer's unacked messages, numbered from first.
 func (c *consumer) hold(first uint64, r runs.Run, now int64) {
 	for r.Count > 0 {
 		part := r.Take(min(r.Count, ledger.Width))
@@ -90,7 +90,7 @@ func (c *consumer) hold(first uint64, r runs.Run, now int64) {
 	}
 }
 
-// eachUnacked visits what is in the consumer's hands.
+// eachUnacked visits the consumer's unacked messages.
 func (c *consumer) eachUnacked(visit func(*runs.Run)) {
 	c.unacked.Each(func(h *ledger.Chunk[handed]) { openRuns(h.Item.Run, h.Open, func(r runs.Run) { visit(&r) }) })
 }
@@ -112,7 +112,7 @@ func openRuns(r runs.Run, open uint64, visit func(runs.Run)) {
 	}
 }
 
-// consumer returns a consumer or holder of the session that asks, nil if it has none of that number.
+// consumer returns a consumer or holder of the current session, nil if it has none with that number.
 func (s *Set) consumer(number uint32) *consumer {
 	ses := s.known(s.from)
 	if ses == nil {
@@ -133,7 +133,7 @@ func (s *Set) known(key SessionKey) *session {
 	return ses
 }
 
-// session returns the state of a session, new if it was not known.
+// session returns the state of a session, and creates it if necessary.
 func (s *Set) session(key SessionKey) *session {
 	ses := s.known(key)
 	if ses == nil {

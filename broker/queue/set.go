@@ -1,16 +1,15 @@
 // Package queue owns the queue machine: all queues of one group, changed by commands, answering with effects.
 //
-// It has no clock, lock, goroutine, logger, random number or environment: the same commands give the same state and the
-// same effects on every member of the group and in every run.
+// It has no clock, lock, goroutine, logger, random number or environment: the same commands produce the same state and the same effects on
+// every member of the group and in every run.
 //
 //  1. A session gathers commands in a Batch; the group's log orders batches into entries.
-//  2. Set.Apply decodes the commands of an entry one after another. A publish becomes runs in its queues; an
-//     acknowledgement takes runs out of a consumer's ledger.
-//  3. Every command ends in settle for the queues it touched: checkout hands ready messages to consumers with room, what is
-//     too old expires, what is over a length limit is dropped, and the next moment of interest is noted.
-//  4. Effects say what the leader must now do. What bytes of the log came to life or died goes to the account function.
+//  2. Set.Apply decodes the commands of an entry one after another. A publish becomes runs in its queues; an ack removes runs from a consumer's ledger.
+//  3. Every command ends in processQueue for the queues it touched: checkout delivers ready messages to consumers with capacity, old
+//     messages expire, length limits are enforced, and the next alarm is set.
+//  4. Effects tell the leader what to do. Changes in the log's live bytes are reported to the account function.
 //
-// What is said to the machine stands in command.go, its bytes in wire.go; how messages lie in memory is package runs.
+// The commands are in command.go, their encoding in wire.go. Package runs holds the in-memory layout of messages.
 package queue
 
 import (
@@ -25,23 +24,23 @@ import (
 
 // Set is the queues of one group. owner: the group's log
 type Set struct {
-	// Died is told, while an entry is applied, of messages that die, and of at-least-once letters that have arrived. It is no part of the
-	// state, and must not touch it. Nil: nobody counts.
+	// Died is called, while an entry is applied, for messages that die and for at-least-once letters that have arrived. It is not part of
+	// the state and must not touch it. Nil: they are not counted.
 	Died func(c *Config, reason Reason, count uint32, arrived bool)
-	// Deleted is told in the same way of a queue that a client deletes.
+	// Deleted is called in the same way for a queue that a client deletes.
 	Deleted func(ID)
 
 	queues     map[ID]*queue
 	sessions   map[SessionKey]*session
 	recent     *session
 	parked     parkedRuns
-	revision   uint64         // of the newest metadata that the leader may not have had; see Knows
+	revision   uint64         // the newest metadata revision that the leader may have lacked; see Knows
 	configured int64          // revision of the metadata that the queues are configured by; see Configured
-	spent      uint64         // where the numbers of a new queue's letters begin at least; 0: there was no TakeOver
+	spent      uint64         // the lowest number for a new queue's letters; 0: there was no TakeOver
 	born       uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
-	format     format.Version // what it computes, and writes in snapshots; see Raise
+	format     format.Version // governs behaviour and snapshots; see Raise
 	alarms     alarms
-	meter      meter // of what is used
+	meter      meter // counts usage
 	jobs       map[ID][]*Job
 	account    func(index uint64, bytes int64)
 	shared     *Config // of the queue that was configured last: most are configured alike
@@ -53,10 +52,10 @@ type Set struct {
 	out        []Effect
 	from       SessionKey
 	seq        uint64
-	beginning  bool // the first batch of a new leader is applied: who is gone may not be known yet
+	beginning  bool // a new leader's first batch is being applied: lost sessions may not be known yet
 	liveChange oplogDebt
 
-	reader  codec.Codec // scratch, as are these
+	reader  codec.Codec // scratch, like the fields below
 	publish publish     // the commands that come with every burst
 	settles Settle
 	credits Credit
@@ -64,19 +63,19 @@ type Set struct {
 	gets    Get
 }
 
-// oplogDebt gathers changes of live bytes in one entry.
+// liveBytesDelta accumulates changes in the live bytes of one entry.
 type oplogDebt struct {
 	index uint64
 	bytes int64
 }
 
-// NewSet makes an empty set. account is told of every change in the live bytes of an entry.
+// NewSet makes an empty set. account is called for every change in the live bytes of an entry.
 func NewSet(account func(index uint64, bytes int64)) *Set {
 	return &Set{queues: map[ID]*queue{}, sessions: map[SessionKey]*session{}, account: account, format: format.V2}
 }
 
-// Apply changes the queues by one entry and appends what must now happen to out. An error means that the entry holds
-// something this version does not know: the state is then of no use.
+// Apply applies one entry to the queues and appends the effects to out. An error means that the entry contains something this version does
+// not know; the state is then unusable.
 func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 	s.index, s.out = e.Index, out
 	before := s.now
@@ -93,7 +92,7 @@ func (s *Set) Apply(e *oplog.Entry, out []Effect) ([]Effect, error) {
 		if err := s.applyBatch(&e.Batches[i]); err != nil {
 			return s.out, err
 		}
-		if s.beginning { // nobody is given anything before it has said who is gone
+		if s.beginning { // deliver nothing until the leader has reported the lost sessions
 			s.beginning = false
 			s.elapse(before)
 		}
@@ -109,11 +108,11 @@ func (s *Set) applyBatch(b *oplog.Batch) error {
 	again := false
 	if b.From.Seq != 0 && s.from.Node != Forwarders {
 		if b.From.Seq > 1 && s.format >= format.V3 && s.known(s.from) == nil {
-			return nil // as below, or the session has ended: it is not remembered for ever
+			return nil // a gap as below, or the session has ended and is forgotten
 		}
 		ses := s.session(s.from)
 		if b.From.Seq > ses.last+1 {
-			return nil // one before it was lost: both come again, in order
+			return nil // an earlier batch was lost: both are resubmitted, in order
 		}
 		again = b.From.Seq <= ses.last
 		ses.last = max(ses.last, b.From.Seq)
@@ -158,8 +157,8 @@ func (s *Set) applyCommand(op Op, command []byte, at uint32, again bool) error {
 	return nil
 }
 
-// apply forgets the revision that leaders before were to wait for: a store that was restored counts anew, and would never reach it. This leader
-// takes no queue for deleted before it has all that the store had when it began.
+// apply resets the revision that earlier leaders had to wait for: a restored metadata store counts revisions from scratch and would never
+// reach it. This is safe because the new leader treats no queue as deleted until it has caught up with the store as of its election.
 func (*TakeOver) apply(s *Set) {
 	s.revision = 0
 	s.renumberLetters()
@@ -169,7 +168,7 @@ func (k *Knows) apply(s *Set) { s.revision = max(s.revision, k.Revision) }
 
 func (c *Configured) apply(s *Set) { s.configured = c.Revision }
 
-// Configured returns the revision of the metadata that the queues are configured by, 0 if nobody has said it.
+// Configured returns the metadata revision that the queues are configured by, 0 if none has been recorded.
 func (s *Set) Configured() int64 { return s.configured }
 
 func (s *Set) emit(e Effect) { s.out = append(s.out, e) }
@@ -178,14 +177,14 @@ func (s *Set) answer(request uint32, outcome Outcome, ready uint64) {
 	s.answerFor(0, request, outcome, ready)
 }
 
-// answerFor is answer for a request about a consumer: it comes behind what the consumer is given.
+// answerFor is answer for a request about a consumer. The answer is ordered after that consumer's deliveries.
 func (s *Set) answerFor(consumer, request uint32, outcome Outcome, ready uint64) {
 	if request != 0 {
 		s.emit(Effect{Kind: Answer, To: s.from, Consumer: consumer, Request: request, Outcome: outcome, Ready: ready})
 	}
 }
 
-// retainBytes notes that r keeps its bytes alive; releaseBytes that it no longer does.
+// retainBytes counts the bytes of r as live; releaseBytes undoes that.
 func (s *Set) retainBytes(r *runs.Run)  { s.changeLive(r.Index, r.Live()) }
 func (s *Set) releaseBytes(r *runs.Run) { s.changeLive(r.Index, -r.Live()) }
 
@@ -204,11 +203,11 @@ func (s *Set) reportLive() {
 	}
 }
 
-// settle brings a queue to rest after a command touched it.
+// processQueue delivers, expires and drops messages and sets the next alarm, after a command has touched a queue.
 func (s *Set) settle(q *queue) { s.settleAmong(q, q.consumers) }
 
-// settleFor is settle after a command that touched only one consumer. The other readers of a stream have all that they have room for, unless
-// a scan was broken off.
+// processForConsumer is processQueue after a command that touched only one consumer. The other readers of a stream already have all they
+// can take, unless a scan was interrupted.
 func (s *Set) settleFor(c *consumer) {
 	if q := c.queue; q.scanning {
 		s.settle(q)
@@ -217,7 +216,7 @@ func (s *Set) settleFor(c *consumer) {
 	}
 }
 
-// settleAmong is settle that feeds only these readers of a stream.
+// processForReaders is processQueue that feeds only the given readers of a stream.
 func (s *Set) settleAmong(q *queue, readers []*consumer) {
 	if q.deleted {
 		return
@@ -241,7 +240,7 @@ func (s *Set) ids() []ID { return sortedIDs(s.queues) }
 // sorted returns a session's consumers in order.
 func (ses *session) sorted() []*consumer { return ses.those(func(*consumer) bool { return true }) }
 
-// those returns those of them that are meant.
+// consumersWhere returns the session's consumers for which meant is true, in order.
 func (ses *session) those(meant func(*consumer) bool) (list []*consumer) {
 	for _, c := range ses.consumers {
 		if meant(c) {

@@ -11,22 +11,22 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// The forms in which a Set was, and is, written. Restore refuses others.
+// The snapshot versions, past and current. Restore rejects others.
 const (
-	snapshotPlain   = 2 // no messages wait for queues
+	snapshotPlain   = 2 // has no parked messages
 	snapshotEarly   = 3 // what a machine at format.V2 writes
-	snapshotLeveled = 4 // behind the version stands the level, 4 bytes
+	snapshotLeveled = 4 // the version is followed by the format, 4 bytes
 )
 
-// ErrSnapshot is returned for bytes that are not a whole snapshot of a known version.
+// ErrSnapshot is returned for bytes that are not an intact snapshot of a known version.
 var ErrSnapshot = errors.New("queue: not a snapshot of a known version")
 
-// A snapshot ends in 4 bytes, the checksum of all before them.
+// A snapshot ends with a 4-byte checksum of everything before it.
 const checksumSize = 4
 
 var checksums = crc32.MakeTable(crc32.Castagnoli)
 
-// snapshotChunk is how much is gathered before it is written.
+// snapshotChunk is how many bytes are buffered before they are written.
 const snapshotChunk = 256 << 10
 
 // Snapshot writes the whole state. Two sets that applied the same entries write the same bytes.
@@ -98,7 +98,7 @@ func (s *Set) Restore(from io.Reader) error {
 	return nil
 }
 
-// adopt takes in a queue that was read, and works out what a snapshot does not say.
+// adopt adds a decoded queue, and computes the fields that a snapshot omits.
 func (s *Set) adopt(q *queue) {
 	s.queues[q.id] = q
 	q.ready, q.bytes = q.returned.Count, q.returned.Bytes

@@ -11,8 +11,8 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// The fields of a snapshot, in the order of their bytes. Snapshot and Restore both go through these functions. A new field needs a new
-// format, and stands behind the question for it.
+// The fields of a snapshot, in encoding order. Snapshot and Restore both use these functions. A new field needs a new format, and must be
+// guarded by a check for that format.
 
 // codeShared codes what belongs to no single queue. The oldest snapshots have nothing parked.
 func (s *Set) codeShared(w *codec.Codec, withParked bool) {
@@ -36,7 +36,7 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 	}
 }
 
-// codeLast codes what stands behind the queues, if there is any of it.
+// codeLast codes the optional fields that follow the queues.
 func (s *Set) codeLast(w *codec.Codec) {
 	follows := func(needed bool) bool { return s.format >= format.V3 && (needed || w.Reading && len(w.Data) > 0) }
 	if follows(s.configured != 0 || s.spent != 0) {
@@ -50,7 +50,7 @@ func (s *Set) codeLast(w *codec.Codec) {
 	}
 }
 
-// codeSessionKey codes which session is meant. One that is read for the first time is made.
+// codeSessionKey codes a reference to a session. Reading creates the session on first use.
 func (s *Set) codeSessionKey(w *codec.Codec, ses **session) {
 	if !w.Reading {
 		(*ses).key.code(w)
@@ -81,7 +81,7 @@ func (ses *session) code(w *codec.Codec, at format.Version) {
 
 func (s *Set) codeParked(w *codec.Codec) {
 	codec.Int64(w, &s.revision)
-	queues := s.parked.queues // what is read goes through add, which counts it
+	queues := s.parked.queues // decoded runs go through add, which counts them
 	codec.Map(w, &queues, cmp.Compare, func(id *ID, waiting *[]parkedRun) {
 		codec.Int64(w, id)
 		codec.List(w, waiting, func(e *parkedRun) {
@@ -194,7 +194,7 @@ func (d *dead) code(w *codec.Codec, at format.Version) {
 	if at < format.V3 {
 		return
 	}
-	var m move // of job 0: they have died
+	var m move // job 0: they are dead letters
 	if d.move != nil {
 		m = *d.move
 	}
@@ -261,7 +261,8 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	}
 }
 
-// codeTurns codes who is served, and in which order: each consumer by its place among those of the queue, from 1; 0 is nobody.
+// codeTurns codes the single active consumer, the exclusive one and the serving order. Each consumer is coded as its position in the
+// queue's list, from 1; 0 means none.
 func (q *queue) codeTurns(w *codec.Codec) {
 	places := map[*consumer]int{}
 	for i, c := range q.consumers {
@@ -284,7 +285,7 @@ func (q *queue) codeTurns(w *codec.Codec) {
 	})
 }
 
-// servingOrder is who stands in the levels, in order.
+// servingOrder returns the consumers in all levels, in order.
 func (q *queue) servingOrder() []*consumer {
 	var order []*consumer
 	for i := range q.levels {

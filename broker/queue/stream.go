@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// record takes messages into a stream.
+// appendToStream appends messages to a stream.
 func (s *Set) record(q *queue, h *message.Head, r runs.Run) {
 	r.Size = h.Size + h.Properties
 	r.Expires = s.now
@@ -22,7 +22,7 @@ func (s *Set) record(q *queue, h *message.Head, r runs.Run) {
 	q.stream.Push(r, q.config.SegmentBytes)
 }
 
-// FilterHash is the hash of a filter value, never 0: that is for messages without one.
+// FilterHash is the hash of a filter value. It is never 0, which marks messages without one.
 func FilterHash(value []byte) uint32 {
 	h := uint32(2166136261)
 	for _, b := range value {
@@ -31,10 +31,10 @@ func FilterHash(value []byte) uint32 {
 	return max(h, 1)
 }
 
-// scanMax bounds the runs that are passed over for consumers who filter, in one go; the rest follows with the next tick.
+// scanMax limits the runs that one pass skips for filtering consumers; the scan continues on the next tick.
 const scanMax = 10000
 
-// feed sends readers of a stream what they have room for.
+// feed delivers to the readers of a stream as much as they have capacity for.
 func (s *Set) feed(q *queue, readers []*consumer) {
 	scanned := 0
 	for _, c := range readers {
@@ -69,7 +69,7 @@ func (c *consumer) wants(r *runs.Run) bool {
 	return slices.Contains(c.filters, r.Deliveries)
 }
 
-// read sends messages of a stream to a reader. They stay where they are.
+// deliverFromStream delivers messages of a stream to a reader. They stay in the stream.
 func (s *Set) read(q *queue, c *consumer, r runs.Run) {
 	first := c.next
 	c.next += uint64(r.Count)
@@ -97,25 +97,25 @@ func (s *Set) read(q *queue, c *consumer, r runs.Run) {
 	}
 }
 
-// letGo lets bytes go that a consumer had in its hands.
+// releaseUnackedBytes releases the live bytes of messages that were unacked.
 func (s *Set) letGo(q *queue, r *runs.Run) {
 	if s.handsKeep(q) {
 		s.releaseBytes(r)
 	}
 }
 
-// handsKeep reports whether what the consumers of a queue have in their hands keeps its bytes alive.
+// unackedRetainsBytes reports whether the unacked messages of a queue keep their bytes live.
 func (s *Set) handsKeep(q *queue) bool { return q.config.Type != Stream || s.format >= format.V3 }
 
-// keepHeld lets what the readers of a stream have in their hands keep its bytes alive. What retention has dropped by now is not theirs any
-// more.
+// keepHeld makes the unacked messages of a stream's readers keep their bytes live. Those that retention has already dropped are removed
+// from the unacked messages.
 func (s *Set) keepHeld(q *queue) {
 	oldest := runs.Run{Index: Everything}
 	if q.stream.Segments() > 0 {
 		oldest = *q.stream.Oldest()
 	}
 	for _, c := range slices.Concat(q.consumers, q.detached) {
-		gone := uint64(0) // number of the last that was dropped
+		gone := uint64(0) // delivery number of the last dropped message
 		c.unacked.Each(func(h *ledger.Chunk[handed]) {
 			if h.Item.Before(&oldest) {
 				gone = h.First + uint64(bits.Len64(h.Open)) - 1

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// elapse lets the log's time reach the queues whose moment has come. before is the time of the entry before.
+// elapse fires the alarms that are due at the current log time. before is the time of the previous entry.
 func (s *Set) elapse(before int64) {
 	for q := s.alarms.first(); q != nil && q.armed <= s.now; q = s.alarms.first() {
 		missed := q.armed > before && s.now-q.armed > lateMs
@@ -24,22 +24,24 @@ func (s *Set) elapse(before int64) {
 	}
 }
 
-// A leader that comes more than lateMs behind a queue's moment was frozen or cut off, or there was none. A policy may have changed meanwhile, and its
-// node has graceMs to hear of that. Whoever uses the queue does not wait, and is given nothing that has expired.
+// An alarm that fires more than lateMs late means that the leader was frozen or partitioned, or that there was none. A policy may have
+// changed in the meantime, so the leader's node gets graceMs to learn of it. Clients that use the queue do not wait, and receive no expired
+// messages.
 const (
 	lateMs  = 200
 	graceMs = 3000
 )
 
-// awaitsMetadata reports whether a queue whose moment was missed gets that grace: other nodes change the metadata too, as Configured shows, and it
-// would end, or may drop messages for good. Not so where expired messages would turn new ones away.
+// awaitsMetadata reports whether a queue with a missed alarm gets that grace period. It does if other nodes also change the metadata, as
+// Configured shows, and the queue would be deleted or could drop messages for good. It does not if expired messages would cause new ones to
+// be rejected.
 func (s *Set) awaitsMetadata(q *queue) bool {
 	c := q.config
 	return s.configured != 0 && (s.outlived(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
 }
 
-// endUnused ends a queue that has outlived its time. The log may come to that late: from format.V3 on, messages whose time was over by then
-// have died first.
+// endUnused deletes a queue that has expired. The log may get to this late; from format.V3 on, messages that had expired by the queue's
+// expiry time are dead-lettered first.
 func (s *Set) endUnused(q *queue) {
 	if s.format >= format.V3 {
 		s.expireBy(q, q.outlives(s.format))
@@ -47,13 +49,13 @@ func (s *Set) endUnused(q *queue) {
 	s.remove(q, Expired)
 }
 
-// outlived reports whether nobody has used the queue for as long as it may be unused.
+// unusedTooLong reports whether the queue has been unused for its whole expiry time.
 func (s *Set) outlived(q *queue) bool {
 	at := q.outlives(s.format)
 	return at != 0 && s.now >= at
 }
 
-// Apply has heeded a Tick or a Began already. One that came too early wants to be called again.
+// Apply has already advanced the time for a Tick or a Began. Clearing woken requests another wake-up in case this one came too early.
 func (*Tick) apply(s *Set)  { s.woken = 0 }
 func (*Began) apply(s *Set) { s.woken = 0 }
 
@@ -62,8 +64,7 @@ func begins(e *oplog.Entry) bool {
 	return len(e.Batches) > 0 && len(e.Batches[0].Data) > 0 && Op(e.Batches[0].Data[0]) == OpBegan
 }
 
-// renewLeases lets the time begin anew for which queues may be unused: that in which there was no broker does not count. For quorum queues
-// it does, as in RabbitMQ.
+// renewLeases restarts the queues' expiry timers, because time without a running broker does not count. For quorum queues it does count, as in RabbitMQ.
 func (s *Set) renewLeases() {
 	for _, q := range s.queues {
 		if q.config.Type != Quorum {
@@ -78,13 +79,13 @@ func (e *Extend) apply(s *Set) {
 	}
 }
 
-// use notes that the queue is used until a moment, unless an Extend has said a later one.
+// use records that the queue is in use until a time, unless an Extend has set a later one.
 func (q *queue) use(until int64) { q.lastUsed = max(q.lastUsed, until) }
 
-// quorumPatience is how much longer an unused quorum queue lives: RabbitMQ looks at those only every five seconds.
+// quorumExpiryGraceMs is how much longer an unused quorum queue lives: RabbitMQ checks those only every five seconds.
 const quorumPatience = 5000
 
-// outlives is when an unused queue ends; 0: never.
+// expiresAt returns when an unused queue expires; 0: never.
 func (q *queue) outlives(at format.Version) int64 {
 	if q.config.ExpiresMs == None || len(q.consumers) > 0 {
 		return 0
@@ -96,7 +97,7 @@ func (q *queue) outlives(at format.Version) int64 {
 	return end
 }
 
-// expire takes messages whose time is over off the head; a quorum queue has one for each priority.
+// expire removes expired messages from the head of the queue; a quorum queue has one head per priority.
 func (s *Set) expire(q *queue) { s.expireBy(q, s.now) }
 
 func (s *Set) expireBy(q *queue, at int64) {
@@ -123,8 +124,8 @@ func (s *Set) over(r *runs.Run) bool { return overBy(r, s.now) }
 
 func overBy(r *runs.Run, at int64) bool { return r.Expires != 0 && r.Expires <= at }
 
-// limit drops messages off the head until the queue is within its limits again. One that has waited too long behind others
-// expires when it comes to the head.
+// limit drops messages from the head until the queue is within its length limits. A message that expired while behind others is treated as
+// expired when it reaches the head.
 func (s *Set) limit(q *queue) {
 	c := q.config
 	if c.MaxLength == None && c.MaxLengthBytes == None || q.refuses() {
@@ -169,7 +170,7 @@ func (q *queue) limitedBytes() int64 {
 	return q.bytes + q.waiting.Bytes
 }
 
-// arm sees to it that the queue is looked at when something in it becomes due.
+// arm sets the queue's alarm to the next time at which something in it is due.
 func (s *Set) arm(q *queue) {
 	at := q.due(s.format)
 	if q.scanning {
@@ -178,7 +179,7 @@ func (s *Set) arm(q *queue) {
 	s.armAt(q, at)
 }
 
-// armAt sees to it that the queue is looked at no later than at a moment; 0: there is none.
+// armAt makes sure that the queue's alarm fires no later than at; 0: no alarm is needed.
 func (s *Set) armAt(q *queue, at int64) {
 	if at != 0 && (q.armed == 0 || at < q.armed) {
 		s.alarms.set(q, at)
@@ -207,7 +208,7 @@ func (q *queue) due(version format.Version) int64 {
 	}
 	sooner(q.outlives(version))
 	if q.stream.Segments() > 1 && q.config.MaxAgeMs != None {
-		// in every format: the first release never gets past a sum that overflows
+		// capped in every format: the first release gets stuck if this sum overflows
 		sooner(q.stream.FirstSegmentEnd() + min(q.config.MaxAgeMs, ttlMax))
 	}
 	sooner(q.waiting.Next())
@@ -215,7 +216,8 @@ func (q *queue) due(version format.Version) int64 {
 	return at
 }
 
-// bounded keeps a time that somebody has set from overflowing. Before format.V3 it may, as in the first release, whose members have to do the same.
+// bounded caps a user-supplied duration to prevent overflow. Before format.V3 it is not capped, because members that run the first release
+// must compute the same result.
 func bounded(ms int64, at format.Version) int64 {
 	if at < format.V3 {
 		return ms
@@ -223,7 +225,7 @@ func bounded(ms int64, at format.Version) int64 {
 	return min(ms, ttlMax)
 }
 
-// wake asks for a Tick when the first alarm is due, once for each moment.
+// wake requests a Tick for the earliest alarm, once per alarm time.
 func (s *Set) wake() {
 	if q := s.alarms.first(); q != nil && q.armed != s.woken {
 		s.woken = q.armed
@@ -231,8 +233,8 @@ func (s *Set) wake() {
 	}
 }
 
-// wakeMost is how far ahead a Tick is asked for, in milliseconds: some lifetimes, and no more than a timer can be set to. If nothing is due then,
-// it is asked for again.
+// wakeMost is the furthest ahead that a Tick is requested, in milliseconds: over a century, yet within a timer's range. If nothing is due
+// then, another Tick is requested.
 const wakeMost = 1 << 42
 
 func (s *Set) wakeAt(at int64) Effect {

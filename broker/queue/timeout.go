@@ -2,14 +2,14 @@ package queue
 
 import "github.com/warrenmq/warren/store/format"
 
-// A consumer of a quorum queue has a limited time to settle what it was given, and so has who only gets, or was detached
-// while holding something. Who exceeds it is detached, and what it holds goes to others.
+// A consumer of a quorum queue must settle its deliveries within a timeout. So must a basic.get holder, and a detached consumer with
+// unacked messages. A consumer that exceeds the timeout is detached, and its messages are requeued.
 
-// patience is how long the consumer may take, 0 if as long as it likes.
+// ackTimeout returns how long the consumer may take to settle a delivery; 0: no limit.
 func (c *consumer) patience(at format.Version) int64 {
 	q := c.queue
 	switch {
-	case q.config.Type != Quorum || !c.manual() && !c.getter: // a getter says for each message whether it acknowledges
+	case q.config.Type != Quorum || !c.manual() && !c.getter: // a getter chooses the ack mode per message
 		return 0
 	case c.timeout > 0:
 		return bounded(c.timeout, at)
@@ -19,8 +19,7 @@ func (c *consumer) patience(at format.Version) int64 {
 	return 0
 }
 
-// watch sees to it that the queue is looked at when c, which now holds something, may have been too slow. The moment is
-// only a lower bound, so that acknowledging costs nothing.
+// trackAckTimeout schedules a timeout check for c, which has just received a delivery. The time is only a lower bound, so that acks need not update it.
 func (s *Set) watch(q *queue, c *consumer) {
 	patience := c.patience(s.format)
 	if patience == 0 {
@@ -31,7 +30,7 @@ func (s *Set) watch(q *queue, c *consumer) {
 	}
 }
 
-// endSlow detaches the consumers that have been too slow, and finds the next moment to look.
+// cancelTimedOut detaches the consumers that have exceeded their ack timeout, and schedules the next check.
 func (s *Set) endSlow(q *queue) {
 	if q.overdue == 0 || s.now < q.overdue {
 		return
@@ -69,7 +68,7 @@ func (s *Set) endSlow(q *queue) {
 	}
 }
 
-// oldest is the log time of what the consumer has held longest.
+// oldest returns the log time of the consumer's oldest unacked delivery.
 func (c *consumer) oldest() (since int64, holds bool) {
 	chunk, ok := c.unacked.Front()
 	if !ok {

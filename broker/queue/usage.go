@@ -8,16 +8,16 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// What users publish to vhosts, and what is delivered to them, is counted by the hour where it is decided: so what is sent again, after a
-// change of leader too, counts once. From format.V3 on, and only while Meter says so.
+// The machine counts, per hour, what users publish to vhosts and what is delivered to them. Counting here means that anything resent counts
+// only once, even after a leader change. From format.V3 on, and only while enabled by Meter.
 
-// Account is whom it counts for: a user in a vhost.
+// Account is what usage is attributed to: a user in a vhost.
 type Account struct {
 	VHost string `json:"vhost"`
 	User  string `json:"user"`
 }
 
-// Usage is what an account has used. Octets of a message are those of its record but for the fixed part: body, properties and names.
+// Usage is what an account has used. The bytes of a message are those of its record without the fixed header: body, properties and names.
 type Usage struct {
 	Published         int64 `json:"published,omitempty"` // messages
 	PublishedBytes    int64 `json:"published_bytes,omitempty"`
@@ -28,12 +28,12 @@ type Usage struct {
 	Requests          int64 `json:"requests,omitempty"`
 }
 
-// numbers are the fields in the order in which they are written. New ones come last.
+// numbers returns the fields in encoding order. New ones go last.
 func (u *Usage) numbers() [7]*int64 {
 	return [...]*int64{&u.Published, &u.PublishedBytes, &u.Delivered, &u.DeliveredBytes, &u.StoredByteSeconds, &u.ConnectionMs, &u.Requests}
 }
 
-// Add adds what else was used.
+// Add adds more to u.
 func (u *Usage) Add(more *Usage) {
 	sum := u.numbers()
 	for i, n := range more.numbers() {
@@ -41,7 +41,7 @@ func (u *Usage) Add(more *Usage) {
 	}
 }
 
-// Since is how much more it is than before: of each number, if it has risen.
+// Since returns the increase of each counter over before, 0 for those that have not risen.
 func (u *Usage) Since(before *Usage) (more Usage) {
 	to, was := more.numbers(), before.numbers()
 	for i, n := range u.numbers() {
@@ -70,20 +70,20 @@ type HourUsage struct {
 // HourMs is an hour of the log's time.
 const HourMs = 3600 * 1000
 
-// meter counts. Its zero value does not.
+// meter counts usage. Its zero value is switched off.
 type meter struct {
 	on     bool
-	ends   int64 // log time at which the open hour does
+	ends   int64 // log time at which the open hour ends
 	open   map[Account]*Usage
-	closed []HourUsage // not filed yet; what is in them is never changed
-	filed  uint64      // revision of the metadata that have all hours which were here
+	closed []HourUsage // not filed yet; their contents are immutable
+	filed  uint64      // the metadata revision that contains all hours filed from here
 }
 
-// payer is the account of a session, with its place in the open hour.
+// payer is the account of a session, with a cached pointer to its usage in the open hour.
 type payer struct {
 	account Account
-	ends    int64  // the hour that usage is of
-	usage   *Usage // nil: not looked for
+	ends    int64  // end of the hour that usage belongs to
+	usage   *Usage // nil: not looked up yet
 }
 
 // turn closes the hour once the log's time is beyond it.
@@ -97,7 +97,7 @@ func (m *meter) turn(now int64) {
 	m.ends, m.open = (now/HourMs+1)*HourMs, map[Account]*Usage{}
 }
 
-// now returns the open hour as it is.
+// now returns a copy of the open hour.
 func (m *meter) now() HourUsage {
 	h := HourUsage{Hour: m.ends/HourMs - 1, Accounts: make([]AccountUsage, 0, len(m.open))}
 	for account, usage := range m.open {
@@ -107,7 +107,7 @@ func (m *meter) now() HourUsage {
 	return h
 }
 
-// of returns an account's place in the open hour.
+// of returns an account's usage in the open hour, and creates it if necessary.
 func (m *meter) of(account Account) *Usage {
 	usage := m.open[account]
 	if usage == nil {
@@ -117,7 +117,7 @@ func (m *meter) of(account Account) *Usage {
 	return usage
 }
 
-// usageOf is where it counts what a session does; nil: nowhere.
+// usageOf returns the counters for a session's usage; nil: it is not counted.
 func (s *Set) usageOf(ses *session) *Usage {
 	if ses == nil || ses.payer == nil {
 		return nil
@@ -140,7 +140,7 @@ func (s *Set) countPublished(p *publish, h *message.Head, r *runs.Run) {
 	}
 }
 
-// knownAlready reports whether a numbered message has been in all its queues before.
+// knownAlready reports whether a numbered message is a duplicate in all its queues.
 func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 	if h.Flags&message.FlagProducer == 0 {
 		return false
@@ -153,7 +153,7 @@ func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 	return true
 }
 
-// countDelivered counts messages that a consumer is given: times is 1, or -1 to undo it for those that never left the session.
+// countDelivered counts messages delivered to a consumer. times is 1, or -1 to undo the count for those that never left the session.
 func (s *Set) countDelivered(c *consumer, r *runs.Run, times int64) {
 	if !s.meter.on {
 		return
@@ -169,7 +169,7 @@ func octets(r *runs.Run) int64 {
 	return int64(r.Count) * (int64(r.Stride) - runs.RecordGap - message.FixedSize)
 }
 
-// Usage returns the hours that are not filed, the open one last, and the revision of the metadata that have those before.
+// Usage returns the hours that are not filed yet, the open one last, and the metadata revision that contains the earlier ones.
 func (s *Set) Usage() (hours []HourUsage, filed uint64) {
 	hours = slices.Clone(s.meter.closed)
 	if len(s.meter.open) > 0 {
@@ -178,12 +178,12 @@ func (s *Set) Usage() (hours []HourUsage, filed uint64) {
 	return hours, s.meter.filed
 }
 
-// ClosedUsage returns the hours that are to be filed, and tells whether another one would be, had the log reached a time.
+// ClosedUsage returns the hours that are ready to be filed. due reports whether the open hour would close too if the log reached the time now.
 func (s *Set) ClosedUsage(now int64) (hours []HourUsage, due bool) {
 	return slices.Clone(s.meter.closed), s.meter.on && len(s.meter.open) > 0 && now >= s.meter.ends
 }
 
-// TakeUsage returns all that was counted, and begins anew. It is for a group whose log nobody applies again.
+// TakeUsage returns all usage and resets the counters. It is for a group whose log is never replayed.
 func (s *Set) TakeUsage() (hours []HourUsage) {
 	hours, _ = s.Usage()
 	s.meter.closed, s.meter.open = nil, map[Account]*Usage{}
@@ -195,8 +195,8 @@ func (s *Set) TakeUsage() (hours []HourUsage) {
 	return hours
 }
 
-// Entry is the newest entry that was applied: of two members that both take themselves for the leader, the one with the higher knows more.
+// Entry is the index of the last applied entry. If two members both believe that they lead, the one with the higher index is more up to date.
 func (s *Set) Entry() uint64 { return s.index }
 
-// Meters reports whether it counts.
+// Meters reports whether usage is being counted.
 func (s *Set) Meters() bool { return s.meter.on }

@@ -2,16 +2,16 @@ package queue
 
 import "slices"
 
-// Identify says whose the session is: for whom it counts what it does. From format.V3 on.
+// Identify sets the account to which the session's usage is attributed. From format.V3 on.
 type Identify struct{ Account Account }
 
-// Meter begins or ends the counting of what is used. From format.V3 on.
+// Meter switches the counting of usage on or off. From format.V3 on.
 type Meter struct{ On bool }
 
 // Charge adds what a node has counted itself to the open hour.
 type Charge struct{ Accounts []AccountUsage }
 
-// Filed says that the hours up to one are in the metadata, from a revision on: they need not be kept here.
+// Filed reports that the hours up to Hour are stored in the metadata as of Revision, so the machine can drop them.
 type Filed struct {
 	Hour     int64
 	Revision uint64

@@ -14,7 +14,7 @@ var ErrCommand = errors.New("queue: not a command of a known version")
 // le is the byte order of everything that the machine reads and writes.
 var le = binary.LittleEndian
 
-// commands makes, for each Op, the command to read into. Those that come with every burst lie in the Set, and take no memory.
+// commands returns, for each Op, the command to decode into. Those that occur in every burst are fields of the Set, to avoid allocation.
 var commands = [...]func(*Set) Command{
 	OpDeclare:     func(*Set) Command { return new(Declare) },
 	OpDelete:      func(*Set) Command { return new(Delete) },
@@ -60,8 +60,8 @@ func (s *Set) newCommand(op Op) Command {
 	return commands[op](s)
 }
 
-// appendFields appends the fields of a command. Those that come with every burst are named, since a call through the interface
-// takes memory for the Codec. The two that may come with every message are written without it, in half the time.
+// appendFields appends the fields of a command. Those that occur in every burst have their own cases, since a call through the interface
+// allocates the Codec on the heap. The two that can occur once per message bypass the Codec, which halves the time.
 func appendFields(dst []byte, c Command) []byte {
 	w := codec.Writer(dst)
 	switch c := c.(type) {
@@ -126,7 +126,7 @@ func (*SettleEarly) op() Op { return OpSettleEarly }
 func (*Keep) op() Op        { return OpKeep }
 func (*Extend) op() Op      { return OpExtend }
 
-// The fields of the commands, as they lie in logs and go between nodes: their order never changes.
+// The fields of the commands, as stored in logs and sent between nodes. Their order never changes.
 
 func (c *Detach) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Request) }
 func (c *Credit) code(w *codec.Codec)   { codec.Int32(w, &c.Consumer, &c.Bytes) }
@@ -185,7 +185,7 @@ func (c *Attach) code(w *codec.Codec) {
 	codec.Bool(w, &c.Unfiltered)
 }
 
-// Bytes that stand in the place of the one for Attach.NoAck.
+// Further values of the byte that encodes Attach.NoAck.
 const (
 	ackAutomatic = 2 // Attach.Automatic
 	ackEarly     = 3 // in snapshots: a consumer that has sent a SettleEarly
@@ -227,7 +227,7 @@ func (c *Get) code(w *codec.Codec) {
 	codeAckMode(w, &c.NoAck, &c.Automatic, new(bool))
 }
 
-// How sessions ended, in a Down. The first release takes whatever is not 0 for lost.
+// How sessions ended, in a Down. The first release reads any non-zero value as lost.
 const (
 	downLost     = 1
 	downOutlived = 2
@@ -323,7 +323,7 @@ func (s *Numbers) code(w *codec.Codec) {
 
 func (a *Account) code(w *codec.Codec) { codec.String(w, &a.VHost, &a.User) }
 
-// codeAccounts codes of each account its names, how many numbers there are, and these. Those that a later version has added are skipped.
+// codeAccounts codes each account as its names, the number of counters, and the counters. Counters added by a later version are skipped.
 func codeAccounts(w *codec.Codec, accounts *[]AccountUsage) {
 	codec.List(w, accounts, func(one *AccountUsage) {
 		one.Account.code(w)

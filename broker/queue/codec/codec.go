@@ -1,9 +1,9 @@
-// Package codec owns the bytes of single fields in commands and snapshots: integers are little-endian, and strings, lists and maps
-// have their length in front, in 4 bytes. It uses no reflection.
+// Package codec encodes single fields in commands and snapshots. Integers are little-endian; strings, lists and maps have a 4-byte length
+// prefix. It uses no reflection.
 //
-//  1. A type lists its fields once, in a function that hands their addresses to this package in the order of the bytes.
-//  2. Called with a Writer that function appends the fields, and changes none; called with a Reader it fills them.
-//  3. Whoever reads looks at Codec.Bad once, at the end.
+//  1. A type lists its fields once, in a function that passes their addresses to this package in encoding order.
+//  2. Called with a Writer, that function appends the fields and changes none; called with a Reader, it fills them.
+//  3. After reading, the caller checks Codec.Bad once, at the end.
 package codec
 
 import (
@@ -16,7 +16,7 @@ import (
 type Codec struct {
 	Data    []byte // what was written, or is still to be read
 	Reading bool
-	Bad     bool // set, for good, once bytes were missing or senseless: what was read is of no use then
+	Bad     bool // set permanently once input was truncated or invalid; the decoded values are then unusable
 }
 
 // Writer appends to dst.
@@ -25,7 +25,7 @@ func Writer(dst []byte) *Codec { return &Codec{Data: dst} }
 // Reader takes fields off the front of data.
 func Reader(data []byte) *Codec { return &Codec{Data: data, Reading: true} }
 
-// Require marks what is read as bad unless it is sound.
+// Require marks the input as bad unless sound is true.
 func (c *Codec) Require(sound bool) { c.Bad = c.Bad || !sound }
 
 // Take reads n bytes, which are borrowed; nil if there are fewer.
@@ -93,7 +93,7 @@ func Bool(c *Codec, values ...*bool) {
 	}
 }
 
-// Count codes a length: it writes n and gives it, or gives the one that it reads, 0 if it cannot.
+// Count codes a length. When writing it returns n; when reading it returns the decoded length, or 0 on failure.
 func Count(c *Codec, n int) int {
 	if Int32(c, &n); c.Reading && c.Bad {
 		return 0
@@ -121,7 +121,7 @@ func Bytes(c *Codec, v *[]byte) {
 	}
 }
 
-// List codes a list, which is empty before it is read. It grows item by item, so a false count takes no memory.
+// List codes a list, which must be empty before it is read. It grows item by item, so a corrupt count allocates nothing.
 func List[T any](c *Codec, list *[]T, item func(*T)) {
 	for i := range Count(c, len(*list)) {
 		if c.Reading {
@@ -135,11 +135,11 @@ func List[T any](c *Codec, list *[]T, item func(*T)) {
 	}
 }
 
-// Map codes a map in the order of its keys. One that is nil stays so if nothing is read into it.
+// Map codes a map in key order. A nil map stays nil if there is nothing to read into it.
 func Map[M ~map[K]V, K comparable, V any](c *Codec, m *M, order func(a, b K) int, pair func(*K, *V)) {
 	n := Count(c, len(*m))
 	if n == 0 {
-		return // as most maps of most queues are
+		return // the common case: most maps of most queues are empty
 	}
 	var key K
 	var value, zero V
@@ -165,7 +165,7 @@ func Optional[T any](c *Codec, p **T, fields func(*T)) {
 	}
 }
 
-// Made returns a pointer, which is first given something to point to if it is nil, as it is before it is read.
+// Made returns *p, after allocating it if it is nil, as it is before decoding.
 func Made[T any](p **T) *T {
 	if *p == nil {
 		*p = new(T)

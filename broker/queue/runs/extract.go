@@ -5,14 +5,14 @@ import (
 	"sort"
 )
 
-// Part is messages that are to be taken out of a queue, wherever in it they are: neighbours in the log, as queue.Set.Look has shown them.
+// Part is messages to be removed from any position in a queue. They are adjacent in the log, as returned by queue.Set.Look.
 type Part struct {
 	Place
 	Stride, Count uint32
 	To            uint32 // which of the targets they go to
 }
 
-// Extract takes the messages of parts out, and hands them to take with their Part.To. parts are in the order of the log, at least one.
+// Extract removes the messages of parts and passes them to take with their Part.To. parts must be in log order and not empty.
 func (l *Lanes) Extract(parts []Part, take func(Run, uint32)) {
 	for p := l.Top(); p >= 0; p = l.Below(p) {
 		if l.List[p].extract(parts, take); l.List[p].Count == 0 {
@@ -50,7 +50,7 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 	}
 }
 
-// Extract takes messages out of those that came back.
+// Extract removes the messages of parts from the returned messages.
 func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
 	t.runs = without(t.runs[t.at:], parts, func(r Run, to uint32) {
 		t.Count -= int64(r.Count)
@@ -62,7 +62,7 @@ func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
 	}
 }
 
-// Insert puts r among the runs of the lane, as they lie in the log.
+// Insert inserts r into the lane in log order.
 func (l *Lane) Insert(r Run) {
 	head, in := inserted(l.head[l.at:], r)
 	if in {
@@ -79,7 +79,7 @@ func (l *Lane) Insert(r Run) {
 	if !in {
 		l.tail, in = inserted(l.tail, r)
 	}
-	if !in { // nothing lies behind it
+	if !in { // it is later than all the others
 		l.push(r)
 		return
 	}
@@ -87,7 +87,7 @@ func (l *Lane) Insert(r Run) {
 	l.Bytes += r.Bytes()
 }
 
-// inserted puts r before the first run that lies behind it; in is false if there is none.
+// inserted inserts r before the first run that is later in the log; in is false if there is none.
 func inserted(runs []Run, r Run) (all []Run, in bool) {
 	i := sort.Search(len(runs), func(i int) bool { return r.Before(&runs[i]) })
 	if i == len(runs) {
@@ -96,7 +96,7 @@ func inserted(runs []Run, r Run) (all []Run, in bool) {
 	return slices.Insert(runs, i, r), true
 }
 
-// without returns runs without some of their messages, which are taken. If there are none, these are the same runs.
+// without returns runs without the messages of parts, which it passes to take. If no run is in their range of entries, it returns the same slice.
 func without(runs []Run, parts []Part, take func(Run, uint32)) []Run {
 	first, last := parts[0].Index, parts[len(parts)-1].Index
 	inside := func(r Run) bool { return r.Index >= first && r.Index <= last }
@@ -114,7 +114,7 @@ func without(runs []Run, parts []Part, take func(Run, uint32)) []Run {
 	return rest
 }
 
-// cut divides a run into what is wanted of it and what is not.
+// cut splits a run into the messages that parts select and the rest.
 func cut(r Run, parts []Part, take func(Run, uint32), keep func(Run)) {
 	behind := func(i int) bool {
 		p := &parts[i]

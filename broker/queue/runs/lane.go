@@ -30,10 +30,10 @@ type block struct {
 const (
 	laneHead = 128 // runs kept decoded at the front
 	laneTail = 128 // runs that make a block
-	runsKept = 32  // runs whose memory an empty lane keeps
+	runsKept = 32  // the capacity, in runs, that an empty lane keeps
 )
 
-// push appends r, joined to the last run where it goes on from it.
+// push appends r, and merges it into the last run if it continues that run.
 func (l *Lane) push(r Run) {
 	l.Count += int64(r.Count)
 	l.Bytes += r.Bytes()
@@ -66,7 +66,7 @@ func (l *Lane) pushHead(r Run) {
 	l.head = extended(l.head, r)
 }
 
-// extended is append, but for growing in few steps: one run, some, what an empty lane keeps, what a lane may need.
+// extended is append with few growth steps: one run, a few, runsKept, then what a full lane needs.
 func extended(runs []Run, r Run) []Run {
 	switch n := len(runs); {
 	case n < cap(runs):
@@ -74,14 +74,14 @@ func extended(runs []Run, r Run) []Run {
 	case n < runsKept/4:
 		runs = slices.Grow(runs, runsKept/4-n)
 	case n < runsKept:
-		runs = append(make([]Run, 0, runsKept), runs...) // slices.Grow may give more than is kept
+		runs = append(make([]Run, 0, runsKept), runs...) // slices.Grow may exceed runsKept
 	default:
 		runs = slices.Grow(runs, laneHead)
 	}
 	return append(runs, r)
 }
 
-// Front is the oldest run, nil if there is none. It may be looked at until the next push or drop.
+// Front is the oldest run, nil if there is none. It is valid until the next push or drop.
 func (l *Lane) Front() *Run {
 	if l.at == len(l.head) && !l.refill() {
 		return nil
@@ -105,7 +105,7 @@ func (l *Lane) take(n uint32) Run {
 	return front
 }
 
-// emptied returns an empty list, with the memory of the old one unless that is large: many queues have had a backlog once.
+// emptied returns an empty slice that reuses the old one's memory unless that is large, since many queues have had a backlog once.
 func emptied(runs []Run) []Run {
 	if cap(runs) > runsKept {
 		return nil
@@ -134,7 +134,7 @@ func (l *Lane) refill() bool {
 // Each visits every run, oldest first.
 func (l *Lane) Each(visit func(*Run)) { l.within(0, math.MaxUint64, visit) }
 
-// within visits the runs that lie in the entries from <= index < to.
+// within visits the runs in the entries from <= index < to.
 func (l *Lane) within(from, to uint64, visit func(*Run)) {
 	visitWithin(l.head[l.at:], from, to, visit)
 	var runs []Run
@@ -147,7 +147,7 @@ func (l *Lane) within(from, to uint64, visit func(*Run)) {
 	visitWithin(l.tail, from, to, visit)
 }
 
-// Look visits the runs in the entries from index on, until visit says no. They lie in a lane as they do in the log.
+// Look visits the runs in the entries from index on, until visit returns false. A lane's runs are in log order.
 func (l *Lane) Look(index uint64, visit func(*Run) bool) {
 	if !eachUntil(l.head[l.at:], visit) {
 		return

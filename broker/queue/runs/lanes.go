@@ -8,7 +8,7 @@ type Lanes struct {
 	filled [4]uint64 // bit p: the lane of priority p holds something
 }
 
-// NewLanes makes empty lanes for so many priorities.
+// NewLanes makes empty lanes for the given number of priorities.
 func NewLanes(priorities int) Lanes { return Lanes{List: make([]*Lane, priorities)} }
 
 // Lane returns the lane of a priority.
@@ -19,7 +19,7 @@ func (l *Lanes) Lane(priority int) *Lane {
 	return l.List[priority]
 }
 
-// Push puts r behind all others of its priority.
+// Push appends r to the lane of its priority.
 func (l *Lanes) Push(r Run) {
 	p := r.Priority
 	l.Lane(int(p)).push(r)

@@ -2,8 +2,8 @@ package runs
 
 import "encoding/binary"
 
-// A packed run is one byte that says what it has in common with the run before, then what differs, as varints. A stretch
-// of runs that differ only in their index, which rises by one, is packSame and a count.
+// A packed run is one byte of flags for the fields it shares with the previous run, followed by the other fields as varints. A sequence of
+// runs that differ only in their index, which rises by one, is packSame and a count.
 const (
 	packIndexNext = 1 << iota // index is one more
 	packIndexSame             // index is the same
@@ -11,12 +11,12 @@ const (
 	packShape                 // same stride, count and size
 	packExpires               // same expiration
 	packFlags                 // same priority and flags
-	packCounts                // no deliveries, no acquisitions, not held back
+	packCounts                // no deliveries, no acquisitions, not delayed
 
 	packSame = 0x80
 )
 
-// packScratch is what a block of runs that differ in most things takes.
+// packScratch is the size of a block whose runs differ in most fields.
 const packScratch = 4096
 
 // pack encodes runs.
@@ -118,7 +118,7 @@ func unpack(b block, dst []Run) []Run {
 	return dst
 }
 
-// unpacker reads what pack wrote; the bytes have been in this process or in a snapshot with its checksum: they are whole.
+// unpacker reads what pack wrote. It does not validate: the bytes come from this process or from a checksummed snapshot.
 type unpacker struct{ data []byte }
 
 func (u *unpacker) uvarint() uint64 {

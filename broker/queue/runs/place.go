@@ -2,8 +2,7 @@ package runs
 
 import "cmp"
 
-// Place is where a message lies in the log of its group. It is the same for as long as the message is there, and no other message of the
-// group ever has it.
+// Place is the position of a message in the log of its group. It does not change while the message exists, and is never reused within the group.
 type Place struct {
 	Index  uint64
 	Offset uint32
@@ -14,16 +13,16 @@ func (p Place) Compare(o Place) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Offset, o.Offset))
 }
 
-// After reports whether p lies behind another place in the log.
+// After reports whether p is later in the log than o.
 func (p Place) After(o Place) bool { return p.Compare(o) > 0 }
 
-// Place is where the first message of a run lies.
+// Place returns the place of the run's first message.
 func (r *Run) Place() Place { return Place{Index: r.Index, Offset: r.Offset} }
 
-// Last is where the last message of a run lies.
+// Last returns the place of the run's last message.
 func (r *Run) Last() Place { return Place{Index: r.Index, Offset: r.Offset + (r.Count-1)*r.Stride} }
 
-// CountBefore tells how many messages of a run lie before a place.
+// CountBefore returns how many of the run's messages are before a place.
 func (r *Run) CountBefore(p Place) uint32 {
 	switch {
 	case r.Index < p.Index:

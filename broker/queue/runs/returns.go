@@ -5,8 +5,7 @@ import (
 	"sort"
 )
 
-// Returns is the messages that came back, in the order in which they are delivered again. Like a lane it is consumed at
-// the front; unlike a lane a run may be put anywhere.
+// Returns is the requeued messages, in redelivery order. Like a lane it is consumed at the front; unlike a lane it allows insertion anywhere.
 type Returns struct {
 	runs  []Run
 	at    int // runs[:at] is free
@@ -37,7 +36,7 @@ func (t *Returns) Take(n uint32) Run {
 	return front
 }
 
-// Append puts r behind everything else: quorum queues deliver in the order of return.
+// Append puts r at the end: quorum queues redeliver in the order of return.
 func (t *Returns) Append(r Run) {
 	t.Count += int64(r.Count)
 	t.Bytes += r.Bytes()
@@ -47,7 +46,7 @@ func (t *Returns) Append(r Run) {
 	t.runs = append(t.runs, r)
 }
 
-// Insert puts r at its place in the log, messages of higher priority first: classic queues deliver in the first order.
+// Insert inserts r by descending priority, then in log order: classic queues redeliver in the original order.
 func (t *Returns) Insert(r Run) {
 	t.Count += int64(r.Count)
 	t.Bytes += r.Bytes()
@@ -71,7 +70,7 @@ func (t *Returns) Insert(r Run) {
 	t.place(i, r)
 }
 
-// place makes room at position i behind t.at, moving the shorter side.
+// place inserts r at position i after t.at, moving the shorter side.
 func (t *Returns) place(i int, r Run) {
 	live := len(t.runs) - t.at
 	if i < live-i {

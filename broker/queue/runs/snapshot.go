@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue/codec"
 )
 
-// How runs lie in snapshots: packed, as in memory. Counts and sums that follow from the runs are not written.
+// Snapshots store runs packed, as in memory. Counts and sums that follow from the runs are not written.
 
 // Code writes or reads a place.
 func (p *Place) Code(w *codec.Codec) {
@@ -66,7 +66,7 @@ func (l *Lane) code(w *codec.Codec) {
 	}
 }
 
-// Code writes what came back, or reads it into the zero value.
+// Code writes the returned messages, or reads them into the zero value.
 func (t *Returns) Code(w *codec.Codec) {
 	if codeRuns(w, &t.runs, t.at); w.Reading {
 		t.Each(addTo(&t.Count, &t.Bytes))

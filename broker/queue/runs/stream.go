@@ -5,17 +5,17 @@ import (
 	"sort"
 )
 
-// Stream is the log of a stream queue: messages that are read again and again, and go only when they are too old or too
-// many. Like a lane it is packed runs, in segments that are dropped as a whole; unlike a lane it is read at any offset.
+// Stream is the log of a stream queue: messages that can be read repeatedly, and are dropped only by age or size. Like a lane it consists
+// of packed runs, here in segments that are dropped as a whole; unlike a lane it can be read at any offset.
 //
-// In a stream's runs Expires is the log time at which the message came, and Deliveries is the hash of its filter value. What a reader
-// has in its hands keeps its bytes alive, also when retention has dropped it: there Due is one more than the offset of the first message.
-// Before format.V3 it kept nothing, and Due was 0.
+// In a stream's runs, Expires is the log time at which the message arrived, and Deliveries is the hash of its filter value. A reader's
+// unacked runs keep their bytes live even after retention has dropped them; in those runs Due is the offset of the first message plus one.
+// Before format.V3 they kept nothing live, and Due was 0.
 type Stream struct {
 	segments []*segment
 	Next     uint64 // offset of the next message
 	Bytes    int64
-	decoded  *decodedBlock // the one that was read last; nil: none was
+	decoded  *decodedBlock // cache of the block read last; nil: none
 }
 
 // decodedBlock is a block of a segment, unpacked.
@@ -43,7 +43,7 @@ type streamBlock struct {
 	time   int64
 }
 
-// segmentDefault is the size of a segment if the stream does not say.
+// segmentDefault is the segment size for a stream that does not set one.
 const segmentDefault = 500_000_000
 
 // Push appends r. A segment is full at segmentBytes; 0 or less is the default.
@@ -90,7 +90,7 @@ func (t *Stream) First() uint64 {
 // Count is how many messages there are.
 func (t *Stream) Count() int64 { return int64(t.Next - t.First()) }
 
-// At returns the run that holds an offset, cut so that it begins there; ok is false behind the end.
+// At returns the run that holds an offset, cut so that it starts there; ok is false if the offset is outside the stream.
 func (t *Stream) At(offset uint64) (r Run, ok bool) {
 	if offset < t.First() || offset >= t.Next {
 		return Run{}, false
@@ -144,7 +144,7 @@ func (t *Stream) Since(time int64) uint64 {
 	}
 }
 
-// LastEntry returns the offset of the first message that came together with the last one.
+// LastEntry returns the offset of the first message that arrived in the same entry as the last one.
 func (t *Stream) LastEntry() uint64 {
 	last, ok := t.At(t.Next - 1)
 	if t.Count() == 0 || !ok {
@@ -161,7 +161,7 @@ func (t *Stream) LastEntry() uint64 {
 	return offset
 }
 
-// Trim drops the oldest segments, never the last, that are too much by size or too old; -1 is no limit.
+// Trim drops the oldest segments that exceed the size or age limit, but never the last segment; -1 is no limit.
 func (t *Stream) Trim(maxBytes, maxAge, now int64, visit func(*Run)) {
 	for len(t.segments) > 1 {
 		g := t.segments[0]
@@ -233,7 +233,7 @@ func (g *segment) firstRun() *Run {
 	return &g.tail[0]
 }
 
-// Look visits the runs in the entries from index on, and some before, each with the offset of its first message, until visit says no.
+// Look visits the runs in the entries from index on, and possibly some earlier ones, each with the offset of its first message, until visit returns false.
 func (t *Stream) Look(index uint64, visit func(r *Run, offset uint64) bool) {
 	add := func(runs []Run, offset uint64) bool {
 		return eachUntil(runs, func(r *Run) bool {

@@ -5,20 +5,20 @@ import (
 	"sort"
 )
 
-// Wheel is messages that wait for their time, however far away: what is due within a second or so stands ready in order,
-// the rest lies packed in slots that grow wider with the distance. So a million waiting messages cost some bytes each, and
-// years of delay cost nothing more than seconds. The time stands in a run's Due.
+// Wheel is a hierarchical timing wheel of delayed messages. Those due within about a second are kept sorted; the rest are packed in slots
+// that widen with the distance. A million delayed messages thus cost a few bytes each, and a delay of years costs no more than one of
+// seconds. The time is the run's Due.
 type Wheel struct {
-	*slots // nil until something has waited: in most queues nothing ever does
+	*slots // nil until first used, which in most queues is never
 	Count  int64
 	Bytes  int64
 }
 
-// slots are where the runs of a Wheel lie.
+// slots holds the runs of a Wheel.
 type slots struct {
 	near   []Run // due soonest, in order
 	levels [len(wheelWidths)]map[int64]*Lane
-	begins int64 // when the first of the slots begins; 0: there are none
+	begins int64 // start time of the earliest slot; 0: there are none
 }
 
 // wheelWidths are the widths of the slots of each level, in milliseconds: second, minute, hour, day.
@@ -34,8 +34,8 @@ func (w *Wheel) Add(r Run, now int64) {
 	w.place(r, now)
 }
 
-// place finds the finest level on which the run's slot is not the one of the present, or lies ahead by less than one slot
-// of the next level.
+// place puts a run into near if it is due within the current second. Otherwise it uses the finest level on which the run falls within the
+// current slot of the next coarser level, or the coarsest level.
 func (w *slots) place(r Run, now int64) {
 	for i, width := range wheelWidths {
 		slot := r.Due / width
@@ -71,13 +71,13 @@ func (w *slots) empty() bool {
 	return len(w.near) == 0 && !slices.ContainsFunc(w.levels[:], func(level map[int64]*Lane) bool { return len(level) > 0 })
 }
 
-// insert puts a run among those that are due soonest, behind those of the same time.
+// insert adds a run to near, after those with the same time.
 func (w *slots) insert(r Run) {
 	i := sort.Search(len(w.near), func(i int) bool { return w.near[i].Due > r.Due })
 	w.near = slices.Insert(w.near, i, r)
 }
 
-// Due takes out what is due, soonest first.
+// Due removes and visits the runs that are due, earliest first.
 func (w *Wheel) Due(now int64, visit func(Run)) {
 	if w.slots == nil {
 		return
@@ -99,7 +99,7 @@ func (w *Wheel) Due(now int64, visit func(Run)) {
 	}
 }
 
-// turn moves what has come nearer to finer slots, from the widest down.
+// turn cascades the slots that have started into finer ones, widest level first.
 func (w *slots) turn(now int64) {
 	if w.begins == 0 || w.begins > now {
 		return
@@ -129,7 +129,7 @@ func sortedSlots(level map[int64]*Lane) []int64 {
 	return list
 }
 
-// Next is when the wheel wants to be looked at, 0 if nothing waits.
+// Next returns when Due should be called next, 0 if the wheel is empty.
 func (w *Wheel) Next() int64 {
 	if w.slots == nil {
 		return 0
