@@ -9,21 +9,21 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Deliveries whose bytes are not in memory, or whose session has enough to do, wait in the backlog. Of these only the
-// effect is kept, and its bytes stay live in the log: the log is the buffer, whatever consumers were promised.
+// Deliveries whose bytes are not in memory, or whose session has no capacity, wait in the backlog. Only the effect is kept, and its bytes
+// stay live in the log: the log is the buffer, however large the consumers' windows are.
 //
-//  1. say puts a delivery into its consumer's line, and whatever else that consumer is told behind it.
-//  2. fetch reads the bytes in the order in which they lie in the log, so that an entry which serves many consumers is read
-//     once, a little at a time: between two rounds the log goes on.
-//  3. A session without room is parked until its inbox wakes it. Where many wait for the way to one node, they take turns.
+//  1. sendEvent puts a delivery into its consumer's line; later events for that consumer queue up after it.
+//  2. fetch reads the bytes in log order, so that an entry that serves many consumers is read once. It reads a little at a time, and the
+//     log continues between rounds.
+//  3. A session without capacity is parked until its inbox wakes it. Sessions that wait for the connection to the same node take turns.
 
 const (
 	// fetchReads and fetchBytes bound a round of fetch.
 	fetchReads = 64
 	fetchBytes = 1 << 20
-	// readMs bounds a round of reads in time. Where they are not in the page cache, each may take milliseconds, and the whole group waits.
+	// readMs limits the duration of a round of reads. A read that misses the page cache may take milliseconds, and blocks the whole group.
 	readMs = 3
-	// copyBelow: what is read is copied if it is shorter, so that it does not hold a whole entry in memory.
+	// copyBelow: reads shorter than this are copied, so that they do not keep a whole entry in memory.
 	copyBelow = 64 << 10
 )
 
@@ -31,28 +31,28 @@ const (
 type backlog struct {
 	sessions map[queue.SessionKey]*behind
 	lines    lines  // of sessions that are not parked
-	fetching bool   // a round of fetch is on its way
+	fetching bool   // a round of fetch is scheduled
 	turn     uint64 // see TakeTurns
 }
 
-// behind is a session that waits for bytes.
+// laggingSession is a session with deliveries that wait for their bytes.
 type behind struct {
 	to     queue.SessionKey
 	lines  map[uint32]*line // by consumer
-	parked bool             // it has no room; its lines leave the heap
+	parked bool             // it has no capacity; its lines leave the heap
 }
 
-// line is what a consumer waits for, in order.
+// line is the pending events of one consumer, in order.
 type line struct {
 	of       *behind
 	consumer uint32
-	front    queue.Effect // the bytes of this one are to be read next
+	front    queue.Effect // the delivery whose bytes are read next
 	rest     waiting
 	listed   bool   // it is in the heap
-	turn     uint64 // in which it began, or was last served
+	turn     uint64 // the turn in which it was created or last served
 }
 
-// lines is a heap of lines: of those with the earliest turn, the one whose bytes lie first in the log is on top.
+// lines is a heap of lines, ordered by turn and then by the log position of their next bytes.
 type lines []*line
 
 // The methods of heap.Interface.
@@ -80,15 +80,15 @@ func (h *lines) Pop() any {
 	return l
 }
 
-// carries reports whether an event of that kind has bytes.
+// hasPayload reports whether an event of that kind carries records.
 func carries(kind queue.Kind) bool { return kind == queue.Deliver || kind == queue.Got }
 
-// span is where the records of a delivery lie, as the machine counts them.
+// span returns the log range of a delivery's records, as the machine counts it for live bytes.
 func span(e *queue.Effect) oplog.Span {
 	return oplog.Span{Index: e.Index, Offset: e.Offset - runs.RecordGap, Length: e.Stride * e.Count}
 }
 
-// pin keeps the bytes of an event that waits live in the log, and gives the event.
+// pin keeps the bytes of a pending event live in the log, and returns the event.
 func (g *Group) pin(e Event) Event {
 	if carries(e.Kind) {
 		g.log.Account(e.Index, int64(e.Stride)*int64(e.Count))
@@ -102,7 +102,7 @@ func (g *Group) unpin(e *queue.Effect) {
 	}
 }
 
-// line returns the line that an event has to stand in, nil if there is none.
+// line returns the line in which an event must queue up, nil if there is none.
 func (b *backlog) line(e *Event) *line {
 	if e.Consumer == 0 {
 		return nil
@@ -113,7 +113,7 @@ func (b *backlog) line(e *Event) *line {
 	return nil
 }
 
-// wait makes the consumer of a pinned delivery wait for its bytes.
+// wait starts a line for the consumer of a pinned delivery.
 func (g *Group) wait(e Event) {
 	b := &g.backlog
 	s := b.sessions[e.To]
@@ -138,13 +138,13 @@ func (g *Group) fetchSoon() {
 	}
 }
 
-// ReadRound begins a round of reads on the goroutine that owns the machine. It gives what tells that the round has had its time.
+// ReadRound starts a round of reads on the goroutine that owns the machine. The returned function reports whether the round's time is up.
 func (g *Group) ReadRound() (over func() bool) {
 	ends := g.log.Now() + readMs
 	return func() bool { return g.log.Now() >= ends }
 }
 
-// fetch reads for sessions that have room, and sends what it has read.
+// fetch reads and sends deliveries for the sessions that have capacity.
 func (g *Group) fetch() {
 	b := &g.backlog
 	b.fetching = false
@@ -175,7 +175,7 @@ func (g *Group) fetch() {
 	g.fetchSoon()
 }
 
-// bytesOf returns bytes that hold no more memory than they need.
+// bytesOf copies short data, so that it does not keep a larger buffer alive.
 func bytesOf(data []byte) []byte {
 	if len(data) < copyBelow {
 		return bytes.Clone(data)
@@ -183,7 +183,7 @@ func bytesOf(data []byte) []byte {
 	return data
 }
 
-// advance goes on from the front of the line on top of the heap: what needs no bytes is said, up to the next that does.
+// advance moves the line on top of the heap past its front. It sends the events without a payload, up to the next one that has one.
 func (g *Group) advance(l *line) {
 	for !l.rest.empty() {
 		l.front = l.rest.pop()
@@ -207,8 +207,8 @@ func (g *Group) HasRoom(to queue.SessionKey) {
 	_ = g.log.Do(func() { g.unpark(to) }) // a closed log has nothing to send
 }
 
-// TakeTurns is HasRoom for sessions that share room which is not enough for all. Who was served least recently comes first: by the order of the
-// log alone, consumers of a backlog would never leave any to those of new messages.
+// TakeTurns is HasRoom for sessions that compete for shared capacity. The least recently served comes first: in pure log order, consumers
+// of a backlog would starve consumers of new messages.
 func (g *Group) TakeTurns(sessions []queue.SessionKey) {
 	_ = g.log.Do(func() {
 		g.backlog.turn++
@@ -232,14 +232,14 @@ func (g *Group) unpark(to queue.SessionKey) {
 	g.fetchSoon()
 }
 
-// forget drops what waits: another member leads now, and sessions ask it for what they lack.
+// forget drops all pending events, because another member leads now and sessions ask it for what they missed.
 func (g *Group) forget() {
 	g.waiting(g.unpin)
 	g.backlog = backlog{fetching: g.backlog.fetching}
 	g.held = map[queue.SessionKey][]Event{}
 }
 
-// waiting visits everything that is pinned, and some that need not be.
+// waiting visits every pinned effect, and some without a payload.
 func (g *Group) waiting(visit func(*queue.Effect)) {
 	for _, s := range g.backlog.sessions {
 		for _, l := range s.lines {
@@ -254,7 +254,7 @@ func (g *Group) waiting(visit func(*queue.Effect)) {
 	}
 }
 
-// live visits the spans that are live because somebody waits for them.
+// live visits the spans that pending deliveries keep live.
 func (g *Group) live(from, to uint64, visit func(oplog.Span)) {
 	g.waiting(func(e *queue.Effect) {
 		if carries(e.Kind) && e.Index >= from && e.Index < to {

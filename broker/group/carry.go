@@ -8,11 +8,10 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// carryPause is how often Carry looks.
+// carryPause is the interval at which Carry polls.
 const carryPause = 2 * time.Millisecond
 
-// Carry proposes commands of the broker itself, and waits until the machine shows that they have taken effect. ErrNoAnswer means that they may not
-// have.
+// Carry proposes the broker's own commands, and waits until done shows that they have taken effect. After ErrNoAnswer their outcome is unknown.
 func (g *Group) Carry(ctx context.Context, b *queue.Batch, done func(*queue.Set) bool) error {
 	if err := g.Propose(oplog.Batch{Data: b.Bytes()}); err != nil {
 		return err

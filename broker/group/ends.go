@@ -8,14 +8,14 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// A queue that ends by itself leaves the machine first, and the leader then removes its metadata. If the leader changes between the two,
-// the next one would find a queue in the Catalog that its machine lacks, and make it anew. So every member notes such ends until the
-// Catalog has them, and whoever begins to lead completes them.
+// A queue that deletes itself leaves the machine first, and the leader then removes its metadata. If the leader changes in between, the
+// next one would find the queue in the Catalog but not in its machine, and recreate it. Every member therefore records such deletions until
+// the Catalog reflects them, and a new leader completes them.
 
-// noteEnds notes the queues that the effects of a round end, each with the session that waits for that, if one does.
+// noteEnds records the queues that a round's effects delete, each with the session that is waiting for the answer, if any.
 func (g *Group) noteEnds() {
 	var by queue.SessionKey
-	for i := len(g.effects) - 1; i >= 0; i-- { // the answer to a command comes behind what it ends
+	for i := len(g.effects) - 1; i >= 0; i-- { // a command's answer follows the deletion it causes
 		switch e := &g.effects[i]; e.Kind {
 		case queue.Answer:
 			by = e.To
@@ -29,8 +29,8 @@ func (g *Group) noteEnds() {
 	}
 }
 
-// completeEnds removes the metadata of the queues that have ended under earlier leaders, unless a message has brought them back.
-// Sessions that ask again how that went are answered when it is done.
+// completeEnds removes the metadata of queues that deleted themselves under earlier leaders, unless a message has revived them. Sessions
+// that repeat their request are answered once the removal is done.
 func (g *Group) completeEnds() {
 	g.following.Lock()
 	for id := range g.ends {
@@ -47,16 +47,16 @@ func (g *Group) completeEnds() {
 	g.ended = false
 }
 
-// stage is how far the metadata of a queue are behind the end of its machine.
+// stage is the progress of removing the metadata of a queue that has left the machine.
 type stage uint8
 
 const (
-	removing stage = iota + 1 // the first try to remove them is under way
-	overdue                   // that has failed, and is repeated; a message brings the queue back meanwhile
-	deleting                  // a client has deleted it, whose node removes them
+	removing stage = iota + 1 // the first attempt is in progress
+	overdue                   // it failed and is being retried; a message revives the queue meanwhile
+	deleting                  // a client has deleted the queue, and its node removes the metadata
 )
 
-// reach notes the stage of a queue, for as long as the Catalog has it, and tells whether it does.
+// setEndStage records the stage of a queue while the Catalog has it, and reports whether it does.
 func (g *Group) reach(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
@@ -68,18 +68,18 @@ func (g *Group) reach(id queue.ID, s stage) bool {
 	return false
 }
 
-// deleteTime is longer than a node tries to remove the metadata of a queue that its client has deleted.
+// deleteTime exceeds the time for which a node tries to remove the metadata of a queue that its client has deleted.
 const deleteTime = 6 * time.Second
 
-// deleted keeps a queue from coming back that a client has deleted, perhaps for being empty or unused: what it took would go with its metadata.
-// Where there are other nodes every member notes it, for it may lead before the client's node is done.
+// deleted prevents the revival of a queue that a client has deleted, possibly with if-empty or if-unused: any message it accepted would be
+// lost with its metadata. In a cluster every member records this, since it may become leader before the client's node is done.
 func (g *Group) deleted(id queue.ID) {
 	if (g.leading || g.inboxes.gate != nil) && g.reach(id, deleting) {
 		time.AfterFunc(deleteTime, func() { g.undelete(id) })
 	}
 }
 
-// undelete begins a queue anew whose metadata have stayed: the store took no changes, or the client's node has died.
+// undelete recreates a queue whose metadata were not removed, because the store accepted no writes or the client's node died.
 func (g *Group) undelete(id queue.ID) {
 	if !g.leave(id, deleting) {
 		return
@@ -91,7 +91,7 @@ func (g *Group) undelete(id queue.ID) {
 	})
 }
 
-// leave forgets the stage of a queue if it is that one, and tells whether it was.
+// clearEndStage clears the stage of a queue if it is s, and reports whether it was.
 func (g *Group) leave(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
@@ -102,10 +102,10 @@ func (g *Group) leave(id queue.ID, s stage) bool {
 	return true
 }
 
-// Stays tells that the removal of a queue that has come back is given up.
+// Stays notifies the group that the removal of a revived queue has been abandoned.
 func (g *Group) Stays(id queue.ID) { g.leave(id, overdue) }
 
-// Counts returns the counts of a queue, and whether it can be relied on to be there. Only on the goroutine that owns the machine.
+// Counts returns the counts of a queue, including whether it is absent or about to be deleted. Only on the goroutine that owns the machine.
 func (g *Group) Counts(id queue.ID) queue.Counts {
 	c, there := g.set.Counts(id)
 	g.following.Lock()

@@ -10,18 +10,19 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A new leader may have older metadata than the one before: it was cut off from them, or frozen. What it has not heard of is not deleted, and
-// what it has heard of may have been configured anew since. So it declares queues at once, and deletes none before its metadata
-// have everything that there was when it began to lead.
+// A new leader may have older metadata than its predecessor, because it was partitioned from the store or frozen. A queue that it does not
+// know is not necessarily deleted, and one that it knows may have been reconfigured since. It therefore declares queues immediately, but
+// deletes none until its metadata have caught up with the store as of its election.
 //
-// To learn that takes a question to the store, and messages do not wait for the answer: a limit that was lifted while there was no leader would
-// drop them. So leaders note in the log by which revision they have configured, and whoever has that one configures at once.
+// Finding that out takes a request to the store, and messages do not wait for the answer: a limit that was lifted while there was no leader
+// would drop them. Leaders therefore record in the log the revision they have configured by, and a leader that has that revision configures
+// immediately.
 //
-// Commands for queues come from two goroutines: Follow's and the log's. Whoever reads the Catalog to make some holds Group.following until
-// they are proposed, so that the commands for a later change are behind them in the log.
+// Commands for queues come from two goroutines: Follow's and the log's. Each holds Group.following from reading the Catalog until its
+// commands are proposed, so that the commands for a later change come later in the log.
 
-// Follow tells the group what changed in the Catalog. Every member may be told; commands for queues that are as they
-// should be do nothing. It does not wait.
+// Follow notifies the group of changes in the Catalog. It may be called on every member; commands for queues that are already up to date do
+// nothing. It does not block.
 func (g *Group) Follow(changes []topology.QueueChange) {
 	g.spareLetters(changes)
 	g.following.Lock()
@@ -64,7 +65,7 @@ func (g *Group) mayConfigure(c *topology.Catalog) bool {
 	return g.sure.Load() || configured != 0 && c.Revision >= configured
 }
 
-// addConfigured tells later leaders, if there can be any, that the queues are configured by a Catalog.
+// addConfigured records for later leaders, if there can be any, which Catalog the queues are configured by.
 func (g *Group) addConfigured(c *topology.Catalog, b *queue.Batch) {
 	if g.hooks.CaughtUp != nil && g.hooks.Upgrade.Format() >= format.V3 {
 		b.Add(&queue.Configured{Revision: c.Revision})
@@ -75,7 +76,7 @@ func declare(q *topology.Queue) *queue.Declare {
 	return &queue.Declare{Queue: queue.ID(q.ID), VHost: q.VHost, Name: q.Name, Config: *q.Config}
 }
 
-// proposeOwn proposes what nobody asked for and nobody waits for.
+// proposeOwn proposes commands that no session has requested or waits for.
 func (g *Group) proposeOwn(b *queue.Batch) {
 	if b.Len() == 0 {
 		return
@@ -85,8 +86,8 @@ func (g *Group) proposeOwn(b *queue.Batch) {
 	}
 }
 
-// reconcile makes the machine's queues those of the Catalog: after a restart or a change of leader, what was declared or
-// deleted meanwhile is caught up with.
+// reconcile brings the machine's queues in line with the Catalog. After a restart or leader change it catches up with the declarations and
+// deletions made in the meantime.
 func (g *Group) reconcile() {
 	g.following.Lock()
 	defer g.following.Unlock()
@@ -104,13 +105,13 @@ func (g *Group) reconcile() {
 		b.Add(&queue.TakeOver{})
 	}
 	g.addMeter(&b)
-	g.compare(c, &b) // first: what comes back from those who are gone meets the limits as they are now
+	g.compare(c, &b) // first, so that messages requeued from lost sessions meet the current limits
 	b.Add(&queue.Down{Node: g.inboxes.Node(), Last: g.hooks.FirstSession - 1, Lost: true})
 	g.endStrangers(&b)
 	g.proposeOwn(&b)
 }
 
-// compare adds what makes the machine's queues those of a Catalog.
+// compare adds the commands that bring the machine's queues in line with a Catalog.
 func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 	sure, configures := g.sure.Load(), g.mayConfigure(c)
 	for _, id := range g.set.IDs() {
@@ -129,7 +130,7 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 		if !known {
 			b.Add(declare(q))
 		}
-		if configures && (!known || config != *q.Config) { // one that is not known may be on its way, declared as it was earlier
+		if configures && (!known || config != *q.Config) { // an unknown queue may have a Declare in flight with an older configuration
 			b.Add(&queue.Configure{Queue: queue.ID(q.ID), Config: *q.Config})
 		}
 		return true
@@ -139,7 +140,7 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 	}
 }
 
-// catchUp does what a new leader has left until its metadata are sure to be no older than those that its queues were made by.
+// catchUp does the work that a new leader defers until its metadata are known to be no older than those its queues were created from.
 func (g *Group) catchUp() {
 	if g.sure.Load() {
 		return
@@ -150,7 +151,7 @@ func (g *Group) catchUp() {
 	})
 }
 
-// onceCaughtUp does something on the log's goroutine when the metadata have all that there is now, unless the leadership has changed by then.
+// onceCaughtUp calls do on the log's goroutine once the metadata have caught up with the store as of now, unless the leadership has changed by then.
 func (g *Group) onceCaughtUp(do func()) {
 	if g.hooks.CaughtUp == nil {
 		return
@@ -165,7 +166,7 @@ func (g *Group) onceCaughtUp(do func()) {
 	})
 }
 
-// becomeSure deletes and configures what was left, and lets Follow do so from now on.
+// markMetadataCurrent proposes the deferred deletions and configurations, and lets Follow do so from now on.
 func (g *Group) becomeSure() {
 	g.following.Lock()
 	defer g.following.Unlock()
@@ -177,8 +178,8 @@ func (g *Group) becomeSure() {
 	}
 }
 
-// endStrangers ends the sessions of other nodes where there are none: a group that was copied from a cluster still has them, and nobody else will
-// say that they are gone.
+// endForeignSessions ends the sessions of other nodes on a standalone broker. A group that was copied from a cluster still has them, and no
+// other node will report them gone.
 func (g *Group) endStrangers(b *queue.Batch) {
 	if g.inboxes.gate != nil {
 		return

@@ -1,10 +1,9 @@
-// Package group owns the running of one group: its queue machine, its log, and what the machine's effects mean outside.
+// Package group runs one group: its queue machine, its log, and the performing of the machine's effects.
 //
 //  1. A session's batch goes to Group.Propose, and so into the log.
 //  2. The log applies entries on its goroutine: Apply runs the machine and gathers its effects.
-//  3. While leading, perform carries the effects out: deliveries get their bytes from the entry or the log, events are
-//     gathered for each session and posted once, a wanted wake-up becomes a timer that proposes a Tick, the end of a queue
-//     is told to the metadata.
+//  3. On the leader, perform carries out the effects: deliveries get their bytes from the entry or the log, events are gathered per session
+//     and posted once, a requested wake-up becomes a timer that proposes a Tick, and a queue's deletion is reported to the metadata.
 //  4. Follow keeps the machine's queues equal to the Catalog's.
 package group
 
@@ -26,39 +25,38 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Hooks is what a group needs of the world above it. They are called on the log's goroutine and must not block.
+// Hooks is what a group needs from the layers above it. They are called on the log's goroutine and must not block.
 type Hooks struct {
 	// Catalog returns the newest metadata.
 	Catalog func() *topology.Catalog
-	// CaughtUp calls done, once and from anywhere, as soon as the metadata have everything that there was when it was called. Nil: they
-	// always have.
+	// CaughtUp calls done, once and on any goroutine, as soon as the metadata have caught up with the store as of the call. Nil: they are always current.
 	CaughtUp func(done func())
-	// QueueGone tells that a queue ended by itself; done is to be called when its metadata is gone too.
+	// QueueGone reports that a queue has deleted itself; done must be called when its metadata are gone too.
 	QueueGone func(id queue.ID, done func())
-	// DeadLetters tells that queue has dead letters to be forwarded.
+	// DeadLetters reports that a queue has dead letters to forward.
 	DeadLetters func(g *Group, id queue.ID)
-	// Work tells that a queue has a job that can go on. Nil: nobody does jobs.
+	// Work reports that a queue has a job that can proceed. Nil: jobs are not run.
 	Work func(g *Group, id queue.ID)
-	// Delivered tells of the first delivery of a group that had messages when it began to lead. Nil: nobody wants to know.
+	// Delivered reports the first delivery of a group that had messages when this member became leader. It may be nil.
 	Delivered func()
-	// Serving tells, on any goroutine, that the broker is neither starting nor stopping. Nil: it always serves.
+	// Serving reports whether the broker is neither starting nor stopping. It is called on any goroutine. Nil: it always serves.
 	Serving func() bool
 	// FirstSession is the lowest session number of this life of the node: sessions below are gone.
 	FirstSession uint64
-	// Upgrade says which format is in force. Nil: the newest.
+	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
-	// Metered says whether what users do is counted, once the format in force has that.
+	// Metered enables the counting of usage, once the format in force supports it.
 	Metered bool
-	// Deaths counts the messages that die while the group leads. Nil: nobody counts.
+	// Deaths counts the messages that die while this member leads. Nil: they are not counted.
 	Deaths *stats.Deaths
 	// Fatal ends the process: the group's state can no longer be relied on.
 	Fatal func(error)
 }
 
-// Group is one group on this node. owner, but for Propose, Do and the Follow entry points: the log's goroutine
+// Group is one group on this node. owner, except for Propose, Do and the Follow entry points: the log's goroutine
 type Group struct {
 	ID uint64
-	// Flight is what sessions of this node have under way to the group, if they count it.
+	// Flight is the bytes that this node's sessions have in flight to the group, if they count them.
 	Flight limits.Pool
 
 	hooks   Hooks
@@ -67,36 +65,36 @@ type Group struct {
 	logger  zerolog.Logger
 
 	set        *queue.Set
-	format     format.Version // of the set, as was told
+	format     format.Version // the set's format, as last reported
 	leading    bool
 	current    bool               // leading, and the queues have been reconciled with the Catalog
-	terms      int                // how often it began or ceased to lead
-	sure       atomic.Bool        // leading, and the Catalog is no older than what leaders before have gone by: see follow.go
-	asking     []func(*queue.Set) // until then
-	configured atomic.Int64       // queue.Set.Configured when it began to lead; 0 while it does not
+	terms      int                // number of leadership changes here
+	sure       atomic.Bool        // leading, and the Catalog is no older than those of earlier leaders: see follow.go
+	asking     []func(*queue.Set) // calls to Ask that wait until current is set
+	configured atomic.Int64       // queue.Set.Configured when it became leader; 0 while it does not lead
 	following  sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
 	verifying  verifying
-	found      bool // it had messages when it began to lead, and none has been delivered since
+	found      bool // it had messages when it became leader, and none has been delivered since
 	effects    []queue.Effect
-	debts      []debt // changes of live bytes, told to the log when the effects have been performed
+	debts      []debt // changes in live bytes, passed to the log after the effects are performed
 	outgo      outgoing
 	backlog    backlog
 	timer      *time.Timer
-	leaving    int                          // queues that ended and whose metadata is not gone yet
-	ended      bool                         // the last command has ended a queue: its answer waits for that
-	doubtful   atomic.Bool                  // messages may wait for queues that the metadata do not have
-	held       map[queue.SessionKey][]Event // what is said behind such answers
+	leaving    int                          // deleted queues whose metadata are not gone yet
+	ended      bool                         // the last command deleted a queue: its answer waits for the metadata
+	doubtful   atomic.Bool                  // messages may be parked for queues that the metadata do not have
+	held       map[queue.SessionKey][]Event // such answers, and the events queued after them
 
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
-	enders map[queue.SessionKey]bool     // who has ended them under an earlier leader
-	ending map[queue.ID]stage            // queues whose metadata are being removed, as this member has seen to; guarded by following
+	enders map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
+	ending map[queue.ID]stage            // queues whose metadata this member knows to be in removal; guarded by following
 
-	vhostless map[queue.ID]bool // queues of vhosts that are gone, see letters.go
-	dropping  atomic.Bool       // some vhost has gone
+	vhostless map[queue.ID]bool // queues of deleted vhosts, see letters.go
+	dropping  atomic.Bool       // a vhost has been deleted
 }
 
-// flightBytes is what all sessions together may have under way to a group before those wait that have most of it. Whoever acknowledges
-// waits behind them: it is what a log writes in some hundredths of a second.
+// flightBytes is how much all sessions together may have in flight to a group before the heaviest senders must wait. Acks queue up after
+// that data, so it is what a log writes in some tens of milliseconds.
 const flightBytes = 8 << 20
 
 // Open starts a group on a log of the host.
@@ -157,14 +155,14 @@ func (m *machine) Live(from, to uint64, visit func(oplog.Span)) {
 	m.live(from, to, visit)
 }
 
-// Propose gives a session's batch to the log.
+// Propose submits a session's batch to the log.
 func (g *Group) Propose(b oplog.Batch) error { return g.log.Propose(b) }
 
 // Do runs f on the goroutine that owns the machine.
 func (g *Group) Do(f func(s *queue.Set)) error { return g.log.Do(func() { f(g.set) }) }
 
-// Ask runs f on the goroutine that owns the machine, as soon as what it shows can be relied on: not while entries of an
-// earlier life are still being applied.
+// Ask runs f on the goroutine that owns the machine, as soon as the machine's state is reliable: not while entries of an earlier life are
+// still being applied.
 func (g *Group) Ask(f func(s *queue.Set)) error {
 	return g.log.Do(func() {
 		if !g.current {
@@ -181,10 +179,10 @@ func (g *Group) Read(s oplog.Span) ([]byte, error) { return g.log.Read(s) }
 // Leading reports whether effects are performed here. Only on the goroutine that owns the machine.
 func (g *Group) Leading() bool { return g.leading }
 
-// Damage tells that what is stored of the group is damaged, nil if it is not. It refuses, unless Serves says otherwise.
+// Damage returns the damage to the group's stored data, nil if there is none. A damaged group rejects proposals, unless Serves returns true.
 func (g *Group) Damage() error { return g.log.Damage() }
 
-// Serves reports whether a group with such damage goes on with what is whole.
+// Serves reports whether a group with such damage keeps serving its intact part.
 func Serves(damage error) bool { return damage == nil || errors.Is(damage, oplog.ErrPartly) }
 
 // Close stops the log, and with it the group.
@@ -214,7 +212,7 @@ func (g *Group) apply(entries []oplog.Entry) {
 	g.debts = g.debts[:0]
 }
 
-// died counts on the leader alone: other members, and a member that reads its log again, see the same messages die.
+// died counts only on the leader, because other members, and a member that replays its log, see the same messages die.
 func (g *Group) died(c *queue.Config, reason queue.Reason, count uint32, arrived bool) {
 	strategy := stats.Discard
 	switch {
@@ -231,13 +229,13 @@ func (g *Group) died(c *queue.Config, reason queue.Reason, count uint32, arrived
 	g.hooks.Deaths.Died[c.Type][strategy][reason-1].Add(uint64(count))
 }
 
-// debt is a change in the live bytes of an entry.
+// liveBytesDelta is a change in the live bytes of an entry.
 type debt struct {
 	index uint64
 	bytes int64
 }
 
-// becomeCurrent answers those who asked: the first entry that a leader applies is what it proposed to reconcile.
+// becomeCurrent runs the pending calls to Ask. The first entry that a leader applies is the one it proposed to reconcile.
 func (g *Group) becomeCurrent() {
 	if !g.current && len(g.vhostless) > 0 {
 		g.verifyLead(g.dropVHostless)
@@ -250,7 +248,7 @@ func (g *Group) becomeCurrent() {
 	}
 }
 
-// lead begins or ends the performing of effects.
+// lead starts or stops the performing of effects.
 func (g *Group) lead(leading bool) {
 	g.leading, g.current = leading, false
 	g.terms++
@@ -260,7 +258,7 @@ func (g *Group) lead(leading bool) {
 	g.logger.Debug().Bool("leading", leading).Msg("leadership")
 	if leading {
 		g.completeEnds()
-		g.reconcile() // in front of everything else: the time without a leader ends with it
+		g.reconcile() // before anything else: it marks the end of the leaderless period
 		g.catchUp()
 	}
 	if gate := g.inboxes.gate; gate != nil {

@@ -8,32 +8,32 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Event is an effect of a group on its way to a session. Data is the records of a delivery, Stride apart; it is borrowed for ever.
+// Event is a group's effect addressed to a session. Data is the records of a delivery, Stride apart; it is borrowed for ever.
 type Event struct {
 	queue.Effect
 	Group uint64
 	Data  []byte
 }
 
-// Inbox takes the events of a session. Its methods never block.
+// Inbox receives the events of a session. Its methods never block.
 type Inbox interface {
 	// Post takes events; the slice is borrowed.
 	Post(events []Event)
-	// Room reports whether deliveries to that session are welcome. If not, w is told once they are.
+	// Room reports whether the session has capacity for deliveries. If not, w is notified once it has.
 	Room(to queue.SessionKey, w Waker) bool
 }
 
-// Waker is told that a session has room again.
+// Waker is notified when a session has capacity again.
 type Waker interface {
 	HasRoom(to queue.SessionKey)
 }
 
-// Inboxes finds the sessions of this node.
+// Inboxes is the directory of this node's sessions.
 type Inboxes struct {
 	node uint64
 	gate Gate // nil: there are no other nodes
 
-	// Deliveries is what all sessions together have to read. Nil: nobody counts it.
+	// Deliveries is the bytes that all sessions together have yet to read. Nil: they are not counted.
 	Deliveries *limits.Pool
 
 	mu         sync.RWMutex // guards what follows
@@ -43,24 +43,24 @@ type Inboxes struct {
 
 // NewInboxes makes an empty directory for a node's sessions.
 func NewInboxes(node uint64) *Inboxes {
-	return &Inboxes{node: node, list: map[queue.SessionKey]Inbox{}, forwarders: rand.Uint32()} // another life had other numbers
+	return &Inboxes{node: node, list: map[queue.SessionKey]Inbox{}, forwarders: rand.Uint32()} // a random start avoids the numbers of other lives
 }
 
-// Guard puts a gate before the sessions. It comes before any group is opened.
+// Guard installs a gate between the groups and the sessions. It must be called before any group is opened.
 func (x *Inboxes) Guard(g Gate) { x.gate = g }
 
 // Node is the node whose sessions these are.
 func (x *Inboxes) Node() uint64 { return x.node }
 
-// Add lets a session be found.
+// Add registers a session.
 func (x *Inboxes) Add(session uint64, inbox Inbox) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.list[queue.SessionKey{Node: x.node, Session: session}] = inbox
 }
 
-// AddForwarder lets somebody be found who forwards what leaves a queue, and gives the key for it. Nobody has had that key before,
-// here or elsewhere: what is said to one that has ended reaches none that has taken its place.
+// AddForwarder registers a forwarder and returns its key. The key has never been used before, here or on another node, so events for an
+// ended forwarder never reach its successor.
 func (x *Inboxes) AddForwarder(inbox Inbox) queue.SessionKey {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -70,7 +70,7 @@ func (x *Inboxes) AddForwarder(inbox Inbox) queue.SessionKey {
 	return key
 }
 
-// HomeOf returns the node of a forwarder. It is 0 for one of a version that has the number of its queue in the key, which is odd.
+// HomeOf returns the node of a forwarder. It returns 0 for the odd keys of older versions, which contain the queue's ID instead.
 func HomeOf(key queue.SessionKey) uint64 {
 	if key.Session%2 == 1 {
 		return 0
@@ -78,14 +78,14 @@ func HomeOf(key queue.SessionKey) uint64 {
 	return key.Session >> 32
 }
 
-// AddFor lets somebody be found who is not a session of this node.
+// AddFor registers an inbox that is not a session of this node.
 func (x *Inboxes) AddFor(key queue.SessionKey, inbox Inbox) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.list[key] = inbox
 }
 
-// Remove forgets a session; what is still on its way to it is dropped.
+// Remove unregisters a session; events still in flight to it are dropped.
 func (x *Inboxes) Remove(session uint64) {
 	key := queue.SessionKey{Node: x.node, Session: session}
 	x.mu.Lock()
@@ -96,7 +96,7 @@ func (x *Inboxes) Remove(session uint64) {
 	}
 }
 
-// RemoveFor is Remove for who was added by AddFor, unless somebody else has taken the place.
+// RemoveFor is Remove for an inbox added by AddFor, unless another inbox has replaced it.
 func (x *Inboxes) RemoveFor(key queue.SessionKey, inbox Inbox) {
 	x.mu.Lock()
 	mine := x.list[key] == inbox
@@ -109,7 +109,7 @@ func (x *Inboxes) RemoveFor(key queue.SessionKey, inbox Inbox) {
 	}
 }
 
-// post hands the events of a group to a session, or to the gate.
+// post passes a group's events through the gate, if any, to a session.
 func (x *Inboxes) post(to queue.SessionKey, events []Event) {
 	if x.gate != nil {
 		events = x.gate.Pass(to, events)
@@ -119,7 +119,7 @@ func (x *Inboxes) post(to queue.SessionKey, events []Event) {
 	}
 }
 
-// Post hands events to a session, if it is here. The slice is borrowed.
+// Post passes events to a session, if it is here. The slice is borrowed.
 func (x *Inboxes) Post(to queue.SessionKey, events []Event) {
 	if inbox := x.Find(to); inbox != nil {
 		inbox.Post(events)
@@ -133,7 +133,7 @@ func (x *Inboxes) Find(key queue.SessionKey) Inbox {
 	return x.list[key]
 }
 
-// room reports whether a session has room for deliveries of a group.
+// room reports whether a session has capacity for deliveries of a group.
 func (x *Inboxes) room(to queue.SessionKey, g *Group) (room, elsewhere bool) {
 	if x.gate != nil {
 		if room, elsewhere := x.gate.Room(g.ID, to, g); elsewhere {
@@ -143,18 +143,17 @@ func (x *Inboxes) room(to queue.SessionKey, g *Group) (room, elsewhere bool) {
 	return x.Room(to, g), false
 }
 
-// Room reports whether a session has room; if not, w is told once it has. One that is not here has: what is sent to it is
-// dropped.
+// Room reports whether a session has capacity; if not, w is notified once it has. An unknown session always has capacity, since its events are dropped.
 func (x *Inboxes) Room(to queue.SessionKey, w Waker) bool {
 	inbox := x.Find(to)
 	return inbox == nil || inbox.Room(to, w)
 }
 
-// A session is sent so many bytes in one round: less where clients that do not read have most of the memory there is for that.
+// Limits on the bytes sent to a session in one round. The limit shrinks when clients that do not read hold most of the memory for deliveries.
 const (
 	roundLeast = 64 << 10
 	roundMost  = 1 << 20
-	roundPart  = 8 // of what is left
+	roundPart  = 8 // divisor of the memory that is left
 )
 
 func (x *Inboxes) roundBytes() int {

@@ -5,9 +5,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Lease returns the command that lets the time begin anew for which a queue may be unused; nil: there is no such time. It is for whoever declares a queue
-// that is there, or asks for it. For quorum queues that is no use, as in RabbitMQ. A queue that has ended stays so, unless the group is old: before
-// format.V3 there is only its declaration. A queue whose time has been taken away gets one too: who waits for it is behind that change in the log.
+// Lease returns the command that restarts a queue's expiry timer; nil: the queue has none. It is for a declaration, passive or not, of an
+// existing queue. For quorum queues that does not count as use, as in RabbitMQ. A deleted queue stays deleted, unless old is set: before
+// format.V3 the only such command is Declare. A queue whose expiry has been removed gets a command too, so that a caller who waits for it
+// is ordered after that change in the log.
 func Lease(q *topology.Queue, old bool) queue.Command {
 	if !q.MayExpire() || q.Config.Type != queue.Classic && q.Config.ExpiresMs != queue.None {
 		return nil

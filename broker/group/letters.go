@@ -8,11 +8,11 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// DropLetters lets go of what is still on its way out of the queues of vhosts that are gone: letters find their way by names, and would arrive in
-// the next vhost of the same name. It is called after Follow, and does not wait.
+// DropLetters empties the outboxes of the queues of deleted vhosts. Letters are routed by name, and would otherwise arrive in the next
+// vhost of the same name. It is called after Follow, and does not block.
 //
-// Every member notes these queues, for the leader may fail first. It notes them by id: when it comes to lead, perhaps months later, the name
-// may be another vhost's.
+// Every member records these queues, since the leader may fail first. It records them by ID: by the time it leads, possibly months later,
+// the name may belong to another vhost.
 func (g *Group) DropLetters(change topology.Change) {
 	g.dropping.Store(true)
 	_ = g.log.Do(func() { // a closed log forwards nothing
@@ -23,7 +23,7 @@ func (g *Group) DropLetters(change topology.Change) {
 	})
 }
 
-// noteVHostless notes the queues of the vhosts that a change has removed, and forgets those that the machine has no more.
+// noteVHostless records the queues of the vhosts that a change has removed, and forgets those that have left the machine.
 func (g *Group) noteVHostless(change topology.Change) {
 	if g.vhostless == nil {
 		g.vhostless = map[queue.ID]bool{}
@@ -41,8 +41,8 @@ func (g *Group) noteVHostless(change topology.Change) {
 	maps.DeleteFunc(g.vhostless, func(id queue.ID, _ bool) bool { _, there := g.set.Origin(id); return !there })
 }
 
-// spareLetters takes back the note of queues that are declared after their vhost has gone. They are of the next one: the log was ahead of the
-// Catalog, and they had ended there already.
+// spareLetters unmarks queues that are declared after their vhost was deleted. They belong to the next vhost of that name: the log was
+// ahead of the Catalog, and they had already ended there.
 func (g *Group) spareLetters(changes []topology.QueueChange) {
 	if !g.dropping.Load() {
 		return
@@ -56,7 +56,7 @@ func (g *Group) spareLetters(changes []topology.QueueChange) {
 	})
 }
 
-// dropVHostless empties the outboxes of those that have ended.
+// dropVHostless empties the outboxes of the recorded queues that have ended.
 func (g *Group) dropVHostless() {
 	var b queue.Batch
 	for _, id := range slices.Sorted(maps.Keys(g.vhostless)) {

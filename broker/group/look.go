@@ -14,15 +14,15 @@ import (
 // ErrNoAnswer is returned by Asked.
 var ErrNoAnswer = errors.New("a group does not answer")
 
-// askTime is how long a group has for an answer: one that has lost its leader must not hold a request for ever.
+// askTime is how long a group has to answer, so that one without a leader does not block a request for ever.
 const askTime = 5 * time.Second
 
-// Asked lets f look at the machine of a group as Group.Ask does, and waits for what it says.
+// Asked runs f on the machine of a group as Group.Ask does, and waits for its result.
 func Asked[T any](ctx context.Context, g *Group, f func(*queue.Set) T) (value T, err error) {
 	return asked(ctx, g.Ask, f)
 }
 
-// AskedCopy lets f look at the machine of a copy that need not lead: what the leader has confirmed may not be there yet.
+// AskedCopy is Asked for a copy that need not be the leader, and so may lack messages that the leader has confirmed.
 func AskedCopy[T any](ctx context.Context, g *Group, f func(*queue.Set) T) (value T, err error) {
 	return asked(ctx, g.Do, f)
 }
@@ -37,7 +37,7 @@ func asked[T any](ctx context.Context, ask func(func(*queue.Set)) error, f func(
 	}
 	select {
 	case bug := <-answered:
-		if bug != nil { // it only looked: what it looked at is whole
+		if bug != nil { // f only reads, so the machine is intact
 			bug.Again()
 		}
 		return said, nil
@@ -46,27 +46,27 @@ func asked[T any](ctx context.Context, ask func(func(*queue.Set)) error, f func(
 	}
 }
 
-// View is some messages of a queue, for somebody who only looks. Reading them takes nothing of the group's time.
+// View is a read-only view of some messages of a queue. Reading them takes no time on the group's goroutine.
 type View struct {
 	List    []Viewed
-	End     runs.Place // behind the last of them
+	End     runs.Place // just after the last of them
 	More    bool       // others follow
 	Deleted bool       // the group has no such queue
 	aside   oplog.Reader
 }
 
-// Viewed is messages that lie one after another, and their records, each behind the length of its own, if these were in memory.
+// Viewed is a stretch of messages, with their length-prefixed records if these were in memory.
 type Viewed struct {
 	queue.Stretch
 	records []byte
 	timeMs  int64
 }
 
-// viewMax is how much of the memory a View may hold, but for its last stretch. Bytes.
+// viewMax is how many bytes of records a View may hold, not counting its last stretch.
 const viewMax = 4 << 20
 
-// Look returns messages of a queue from a place on, in the order in which they came. Only on the goroutine that owns the machine, for which it
-// is some microseconds' work: what is on the disk is read by View.Each.
+// Look returns messages of a queue from a place on, in arrival order. Only on the goroutine that owns the machine, where it takes some
+// microseconds: View.Each does the disk reads.
 func (g *Group) Look(s *queue.Set, id queue.ID, from runs.Place, most int) View {
 	v := View{aside: g.log.Reader(), End: from}
 	list, more := s.Look(id, from, most)
@@ -108,8 +108,9 @@ func (s *Viewed) span() oplog.Span {
 	return oplog.Span{Index: s.Index, Offset: s.Offset, Length: s.Stride*s.Count - runs.RecordGap}
 }
 
-// Each visits the messages one by one with their records, and the log time at which they came, 0 if nobody knows, until visit says no. One that
-// cannot be read has the reason in place of its record: oplog.ErrGone if it has left the queue meanwhile, or this copy was replaced.
+// Each visits the messages one by one until visit returns false, with their records and the log time of their arrival, 0 if unknown. For an
+// unreadable message visit gets an error instead of the record: oplog.ErrGone if it has left the queue in the meantime, or this copy was
+// replaced.
 func (v *View) Each(visit func(m *queue.Stretch, record []byte, timeMs int64, failed error) bool) {
 	for i := range v.List {
 		one := &v.List[i]

@@ -10,7 +10,7 @@ type outgoing struct {
 	remote int // bytes for sessions of other nodes
 }
 
-// remoteMost is how many bytes go to other nodes in one round. Whether the way there has room is known only between rounds.
+// remoteMost is how many bytes go to other nodes in one round. Whether their connections have capacity is known only between rounds.
 const remoteMost = 8 << 20
 
 type parcel struct {
@@ -18,9 +18,9 @@ type parcel struct {
 	events []Event
 	bytes  int  // that the events carry
 	mixed  bool // not all of them are deliveries
-	asked  bool // whether the session has room
+	asked  bool // room has been queried in this round
 	room   bool
-	remote bool // it is of another node; known once it is asked
+	remote bool // the session is on another node; set together with room
 }
 
 // parcelsKept is how many parcels keep their memory from round to round.
@@ -61,7 +61,7 @@ func (o *outgoing) parcel(to queue.SessionKey) *parcel {
 	return p
 }
 
-// send posts every parcel. Deliveries go first: as with RabbitMQ, who consumes its own message has it by the time it is confirmed.
+// send posts every parcel. Deliveries go first: as in RabbitMQ, a client that consumes its own message has it by the time it is confirmed.
 func (o *outgoing) send(x *Inboxes) {
 	for _, p := range o.list {
 		if !p.mixed && len(p.events) > 0 {
@@ -88,7 +88,7 @@ func (o *outgoing) room(to queue.SessionKey, g *Group) bool {
 	return o.welcome(to, g) && o.last.bytes < g.inboxes.roundBytes() && (!o.last.remote || o.remote < remoteMost)
 }
 
-// welcome reports whether a session has room at all. If not, it will wake the group.
+// acceptsDeliveries reports whether a session has any capacity. If not, the session will wake the group.
 func (o *outgoing) welcome(to queue.SessionKey, g *Group) bool {
 	if o.last == nil || o.last.to != to {
 		o.last = o.parcel(to)

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// perform carries out the effects of a round. Those whose bytes are needed find them in the entries, or in the log.
+// perform carries out the effects of a round. Deliveries take their bytes from entries, or from the log.
 func (g *Group) perform(entries []oplog.Entry) {
 	for i := range g.effects {
 		e := &g.effects[i]
@@ -39,7 +39,7 @@ func (g *Group) perform(entries []oplog.Entry) {
 	g.outgo.send(g.inboxes)
 }
 
-// near returns the records that an effect names, if they are in memory.
+// recordsInMemory returns the records that an effect refers to, if they are in memory.
 func (g *Group) near(e *queue.Effect, entries []oplog.Entry) ([]byte, bool) {
 	at := records(e)
 	if data, ok := dataOf(entries, e.Index); ok {
@@ -48,7 +48,7 @@ func (g *Group) near(e *queue.Effect, entries []oplog.Entry) ([]byte, bool) {
 	return g.log.Near(at)
 }
 
-// dataOf finds an entry. Its place is that of its index, or before: entries that change the members are not among them.
+// dataOf finds an entry by index. It may be earlier in the slice than its index implies, because membership changes are omitted.
 func dataOf(entries []oplog.Entry, index uint64) ([]byte, bool) {
 	if len(entries) == 0 || index < entries[0].Index || index > entries[len(entries)-1].Index {
 		return nil, false
@@ -60,13 +60,13 @@ func dataOf(entries []oplog.Entry, index uint64) ([]byte, bool) {
 	return entries[at].Data, entries[at].Index == index
 }
 
-// records is where the records lie that an effect names.
+// records returns the log range of the records that an effect refers to.
 func records(e *queue.Effect) oplog.Span {
 	return oplog.Span{Index: e.Index, Offset: e.Offset, Length: e.Stride*e.Count - runs.RecordGap}
 }
 
-// unreadable ends a delivery whose bytes are not there. Who asked for one message is answered. A reader of a stream is cancelled: it
-// would miss one. Other consumers go on with the rest.
+// unreadable handles a delivery whose bytes cannot be read. A basic.get is answered with Unavailable. A stream reader is cancelled, since
+// it would miss a message. Other consumers continue with the rest.
 func (g *Group) unreadable(e *queue.Effect, err error) {
 	g.logger.Error().Err(err).Uint64("entry", e.Index).Uint64("queue", uint64(e.Queue)).Msg("a message cannot be read")
 	switch {
@@ -81,8 +81,8 @@ func (g *Group) unreadable(e *queue.Effect, err error) {
 	}
 }
 
-// drop takes messages that are damaged out of a consumer's hands, where they would stay for ever, and out of its window: the session, which would make room
-// there, never has them. A group of which others have them too takes no such command: it is about to be led by one of these.
+// drop settles damaged messages and returns their credit. The session never receives them, so they would otherwise stay unacked and use up
+// the window for ever. A replicated group rejects this proposal: a member that also has the messages is about to take over.
 func (g *Group) drop(e *queue.Effect) {
 	var b queue.Batch
 	if e.Kind == queue.Deliver {
@@ -99,19 +99,19 @@ func (g *Group) drop(e *queue.Effect) {
 	}
 }
 
-// cancelled ends a consumer whose queue would go on with it.
+// cancelled returns the effect that cancels a consumer that is still attached to its queue.
 func cancelled(e *queue.Effect) queue.Effect {
 	return queue.Effect{Kind: queue.Cancelled, Outcome: queue.Empty, To: e.To, Queue: e.Queue, Consumer: e.Consumer, Channel: e.Channel}
 }
 
-// gone tells the metadata that a queue ended.
+// gone reports a queue's self-deletion to the metadata.
 func (g *Group) gone(id queue.ID) {
 	g.leaving++
 	g.ended = true
 	g.reach(id, removing)
 	g.hooks.QueueGone(id, func() {
 		g.reach(id, overdue)
-		_ = g.log.Do(func() { // a closed log has nobody left to answer
+		_ = g.log.Do(func() { // a closed log has no sessions to answer
 			if g.leaving--; g.leaving == 0 {
 				g.letGo()
 			}
@@ -119,11 +119,11 @@ func (g *Group) gone(id queue.ID) {
 	})
 }
 
-// say gives an event to its session, or lets it wait behind what it must not overtake.
+// sendEvent sends an event to its session, or queues it after events that it must not overtake.
 //
-// The answer of a command that has ended a queue waits until the metadata knows, so that whoever is told that the last
-// consumer is cancelled finds the auto-delete queue gone; what that session is told then of consumers and requests waits
-// behind it. And deliveries wait for their bytes.
+// The answer to a command that has deleted a queue waits until the metadata are updated, so that a client that learns of the last
+// consumer's cancellation finds the auto-delete queue gone. The session's later events about consumers and requests wait for that answer.
+// Deliveries also wait for their bytes.
 func (g *Group) say(e Event, entries []oplog.Entry) {
 	if e.Kind == queue.Answer && (g.ended || g.enders[e.To]) {
 		g.ended = false
@@ -155,7 +155,7 @@ func (g *Group) say(e Event, entries []oplog.Entry) {
 	g.outgo.add(e)
 }
 
-// delivered notes that bytes are on their way to a session.
+// delivered records that a delivery is being sent, for Hooks.Delivered.
 func (g *Group) delivered() {
 	if g.found {
 		g.found = false
@@ -163,12 +163,12 @@ func (g *Group) delivered() {
 	}
 }
 
-// waits tells what keeps its place behind an answer. Confirms do not: they are about something else.
+// keepsOrder reports whether an event of that kind must not overtake a held answer. Confirms may, since they are unrelated.
 func waits(kind queue.Kind) bool {
 	return kind != queue.Confirm && kind != queue.Refuse && kind != queue.Applied
 }
 
-// letGo says what was held back.
+// releaseHeld sends the events that were held back.
 func (g *Group) letGo() {
 	clear(g.enders)
 	for to, held := range g.held {
@@ -181,7 +181,7 @@ func (g *Group) letGo() {
 	g.outgo.send(g.inboxes)
 }
 
-// wakeAt arms the timer for a Tick at a moment of the log's time.
+// wakeAt arms the timer for a Tick at a log time.
 func (g *Group) wakeAt(at int64) {
 	wait := time.Duration(max(at-g.log.Now(), 0)) * time.Millisecond
 	if g.timer != nil {
@@ -190,7 +190,7 @@ func (g *Group) wakeAt(at int64) {
 	g.timer = time.AfterFunc(wait, g.Tick)
 }
 
-// Tick lets the machine do what is due by now. While no client can connect, a queue that is unused gets a new lease instead of expiring.
+// Tick lets the machine do what is due by now. While no client can connect, an unused queue gets a new lease instead of expiring.
 func (g *Group) Tick() {
 	var b queue.Batch
 	if g.hooks.Serving != nil && !g.hooks.Serving() && g.hooks.Upgrade.Format() >= format.V3 {

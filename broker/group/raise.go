@@ -5,9 +5,9 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Raise has the machine go over to the format in force, if it is led here: all members do at the same entry.
+// Raise upgrades the machine to the format in force, if this member leads. All members upgrade at the same entry.
 func (g *Group) Raise() {
-	_ = g.log.Do(func() { // a closed log goes over when it is opened
+	_ = g.log.Do(func() { // a closed log is upgraded when it is opened
 		if !g.leading {
 			return
 		}
@@ -16,26 +16,26 @@ func (g *Group) Raise() {
 		g.addMeter(&b)
 		g.proposeOwn(&b)
 		if g.sure.Load() && g.set.Configured() == 0 {
-			g.becomeSure() // again: until now the machine could not note by which metadata it is configured
+			g.becomeSure() // again: the older format could not record the revision it is configured by
 		}
 	})
 }
 
-// addRaise adds what the machine lacks of the format in force to a batch.
+// addRaise adds a Raise to a batch if the machine is below the format in force.
 func (g *Group) addRaise(b *queue.Batch) {
 	if to := g.hooks.Upgrade.Format(); to > g.set.Format() {
 		b.Add(&queue.Raise{Format: to})
 	}
 }
 
-// addMeter has the machine count what users do, or no longer.
+// addMeter adds a Meter to a batch if the counting of usage must be switched on or off.
 func (g *Group) addMeter(b *queue.Batch) {
 	if g.hooks.Upgrade.Format() >= format.V3 && g.set.Meters() != g.hooks.Metered {
 		b.Add(&queue.Meter{On: g.hooks.Metered})
 	}
 }
 
-// noteFormat tells in which format the machine is, if that has changed.
+// noteFormat reports the machine's format, if it has changed.
 func (g *Group) noteFormat() {
 	if now := g.set.Format(); now != g.format {
 		g.format = now

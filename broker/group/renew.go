@@ -6,7 +6,8 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Renew lets change rewrite what lives of the group's log, as oplog.Renewer says, and waits for the end, or that of the context. A log that keeps nothing on the disk is left as it is.
+// Renew lets change rewrite the live data of the group's log, as described in oplog.Renewer, and waits until that is done or the context
+// ends. A log that keeps nothing on disk is left as it is.
 func (g *Group) Renew(ctx context.Context, change func(data []byte) (changed bool)) error {
 	log, is := g.log.(oplog.Renewer)
 	if !is {
@@ -19,7 +20,7 @@ func (g *Group) Renew(ctx context.Context, change func(data []byte) (changed boo
 	select {
 	case err := <-done:
 		return err
-	case <-ctx.Done(): // nothing is changed any more
+	case <-ctx.Done(): // no further data is changed
 		return ctx.Err()
 	}
 }

@@ -7,42 +7,41 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Gate stands between groups and sessions where there are other nodes. Its methods are called on the goroutines of groups,
-// and never block.
+// Gate sits between groups and sessions in a cluster. Its methods are called on the groups' goroutines, and never block.
 type Gate interface {
-	// Pass takes the events of one group for a session, and gives those that are to be posted here; it may change the slice.
+	// Pass takes one group's events for a session, and returns those that are to be posted locally; it may modify the slice.
 	Pass(to queue.SessionKey, events []Event) []Event
-	// Room reports whether deliveries of a group to a session of another node are welcome; here is false for sessions of this
-	// one. If they are not, w is told once they are.
+	// Room reports whether a session of another node has capacity for a group's deliveries; elsewhere is false for sessions of this node.
+	// If it has none, w is notified once it has.
 	Room(group uint64, to queue.SessionKey, w Waker) (room, elsewhere bool)
-	// Leads tells that a group began or ceased to lead here.
+	// Leads reports that this node has gained or lost the leadership of a group.
 	Leads(g *Group, leading bool)
-	// NodeDown tells that a group has ended all sessions of a node: one that was attached has to begin anew.
+	// NodeDown reports that a group has ended all sessions of a node. If the node was attached, it must attach again.
 	NodeDown(group, node uint64)
-	// Gone tells that a session of this node ended.
+	// Gone reports that a session of this node has ended.
 	Gone(key queue.SessionKey)
 }
 
 // ResumingSession is a session that has lost its leader, or the connection to it.
 type ResumingSession struct {
 	Key  queue.SessionKey
-	Seen []queue.Seen // the consumers it knows of, and the last delivery to each that reached it
+	Seen []queue.Seen // the consumers it knows, each with the last delivery it received
 }
 
-// Resume says again what some consumers of sessions have not seen, as soon as what the machine shows can be relied on. Before that, ready is
-// called on the log's goroutine with the number of each session's last batch that was applied; if it gives false, nothing is
-// said. What their other consumers wait for stays as it is.
+// Resume resends what some consumers of the sessions have missed, as soon as the machine's state is reliable. First, ready is called on the
+// log's goroutine with the number of each session's last applied batch; if it returns false, nothing is sent. Pending events of the
+// sessions' other consumers are unaffected.
 func (g *Group) Resume(callers []ResumingSession, ready func(last []uint64) bool) error {
 	return g.Ask(func(*queue.Set) { g.resume(callers, false, ready) })
 }
 
-// Attach is Resume for sessions that come from another leader. It first verifies that this member still leads: by the machine of one
-// that was replaced, they would take themselves for forgotten, and end without the true leader hearing of it.
+// Attach is Resume for sessions that come from another leader. It first verifies that this member still leads: from a deposed leader's
+// stale machine, the sessions would conclude that they were forgotten, and end without the real leader learning of it.
 func (g *Group) Attach(callers []ResumingSession, ready func(last []uint64) bool) error {
 	return g.Ask(func(*queue.Set) { g.verifyLead(func() { g.resume(callers, true, ready) }) })
 }
 
-// resume does the work of both. With all, the sessions ask anew for everything that they wait for.
+// resume implements Resume and Attach. With all, the sessions request all their pending events again.
 func (g *Group) resume(callers []ResumingSession, all bool, ready func(last []uint64) bool) {
 	s := g.set
 	if !g.leading {
@@ -67,10 +66,10 @@ func (g *Group) resume(callers []ResumingSession, all bool, ready func(last []ui
 	g.outgo.send(g.inboxes)
 }
 
-// readable cancels the readers of streams that would be given again what is no longer there, in place of what they would be told.
+// readable replaces the effects for a stream reader with a cancellation if it would be resent messages that have been dropped.
 func (g *Group) readable(s *queue.Set, effects []queue.Effect) []queue.Effect {
 	kept := effects[:0]
-	ended := uint32(0) // what is about a consumer stands together
+	ended := uint32(0) // the effects for one consumer are contiguous
 	for i := range effects {
 		e := &effects[i]
 		if ended != 0 && e.Consumer == ended {
@@ -88,7 +87,8 @@ func (g *Group) readable(s *queue.Set, effects []queue.Effect) []queue.Effect {
 	return kept
 }
 
-// dropBehind takes the consumers that a session names out of the backlog, or all that it has. It gives what waited behind their deliveries.
+// dropBehind removes the consumers that a session names, or all its consumers, from the backlog. It returns the other effects that were
+// queued after their deliveries.
 func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect) {
 	s := g.backlog.sessions[of.Key]
 	if s == nil {
@@ -110,7 +110,7 @@ func (g *Group) dropBehind(of *ResumingSession, all bool) (others []queue.Effect
 	return others
 }
 
-// dropHeld is dropBehind for what is held back until the metadata of a queue are gone.
+// dropHeld is dropBehind for events that are held until a queue's metadata are gone.
 func (g *Group) dropHeld(of *ResumingSession) (others []queue.Effect) {
 	if held := g.held[of.Key]; held != nil {
 		g.held[of.Key] = slices.DeleteFunc(held, func(e Event) bool {
@@ -124,8 +124,8 @@ func (g *Group) dropHeld(of *ResumingSession) (others []queue.Effect) {
 	return others
 }
 
-// withdraw takes back an effect that waited, and appends it to others unless a resumption says it anew. A second Resumed would set the consumer
-// back, and it would be given the same messages twice.
+// withdraw unpins a pending effect, and appends it to others unless the resumption regenerates it. A second Resumed would rewind the
+// consumer, which would then receive the same messages twice.
 func (g *Group) withdraw(e *queue.Effect, others []queue.Effect) []queue.Effect {
 	if g.unpin(e); carries(e.Kind) || e.Kind == queue.Resumed {
 		return others

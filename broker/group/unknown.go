@@ -5,26 +5,26 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// unknown sees to a queue that messages wait for: it is being declared, or it was deleted. It is said to be deleted only by
-// metadata that are as new as those of whoever published, or led before; until they are, the messages wait.
+// unknown resolves a queue that has parked messages: it is either being declared or was deleted. It counts as deleted only if the metadata
+// are as new as those of the publisher and of earlier leaders; until they are, the messages stay parked.
 func (g *Group) unknown(id queue.ID) { g.judge(id, false) }
 
-// judge is unknown. caughtUp tells that the metadata have all that there was when the messages began to wait.
+// resolveParked implements unknown. caughtUp means that the metadata have caught up with the store as of when the messages were parked.
 func (g *Group) judge(id queue.ID, caughtUp bool) {
 	g.following.Lock()
 	defer g.following.Unlock()
-	g.doubtful.Store(true) // first: metadata that come now are not missed
+	g.doubtful.Store(true) // first, so that a concurrent metadata update is not missed
 	c := g.hooks.Catalog()
 	var b queue.Batch
 	switch q := g.own(c, id); {
-	case g.ending[id] == removing: // it has ended, and does not come back to be removed with what it has taken since
+	case g.ending[id] == removing: // not revived: it would be removed along with the messages it accepted since
 		b.Add(&queue.Delete{Queue: id})
-	case g.ending[id] == deleting: // they wait for what becomes of its metadata
+	case g.ending[id] == deleting: // the messages wait for the outcome of the metadata removal
 	case q != nil:
 		b.Add(declare(q))
 	case !g.sure.Load() || !caughtUp && uint64(c.Revision) < g.set.Revision():
 		g.logger.Info().Uint64("queue", uint64(id)).Msg("messages wait for a queue that this node's metadata do not have yet")
-		if g.sure.Load() { // the revision may be of the store before a restore, from a node that had not noticed: then it does not come
+		if g.sure.Load() { // the revision may never come: it may predate a restore of the store that its node had not noticed
 			g.onceCaughtUp(func() { g.judgeAgain(id) })
 		}
 		return
@@ -34,7 +34,7 @@ func (g *Group) judge(id queue.ID, caughtUp bool) {
 	g.proposeOwn(&b)
 }
 
-// judgeAgain decides about a queue, if messages still wait for it, by metadata that have caught up.
+// resolveParkedAgain resolves a queue by metadata that have caught up, if it still has parked messages.
 func (g *Group) judgeAgain(id queue.ID) {
 	g.set.Awaited(func(awaited queue.ID) {
 		if awaited == id {
@@ -43,7 +43,7 @@ func (g *Group) judgeAgain(id queue.ID) {
 	})
 }
 
-// own returns a queue of this group, nil if there is none of that number.
+// own returns a queue of this group, nil if there is none with that ID.
 func (g *Group) own(c *topology.Catalog, id queue.ID) *topology.Queue {
 	if q := c.QueueByID(uint64(id)); q != nil && q.Group == g.ID {
 		return q
@@ -51,14 +51,14 @@ func (g *Group) own(c *topology.Catalog, id queue.ID) *topology.Queue {
 	return nil
 }
 
-// Advanced tells that there are newer metadata.
+// Advanced notifies the group of newer metadata.
 func (g *Group) Advanced() {
 	if g.doubtful.Load() {
 		_ = g.log.Do(g.reconsider) // a closed log has no queues
 	}
 }
 
-// reconsider looks again at the queues that messages wait for.
+// reconsider checks the queues with parked messages again.
 func (g *Group) reconsider() {
 	g.doubtful.Store(false)
 	if g.leading {

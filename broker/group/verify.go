@@ -5,16 +5,16 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A leader that was frozen, or whose log is busy, may have been replaced without knowing it. Its machine then lacks what the new leader
-// has applied. An entry that it proposes now is applied here only if no other member has led in between.
+// A leader that was frozen, or whose log is busy, may have been deposed without knowing it. Its machine then lacks what the new leader has
+// applied. An entry that it proposes now is applied here only if no other member has led in between.
 
-// verifying is what waits for such an entry. The entry is known by its origin: no node, and its number in the place of a session.
+// verifying is the callbacks that wait for such an entry. The entry is recognised by its origin: node 0, and its number in the session field.
 type verifying struct {
 	proposed uint64 // number of the newest
 	waiting  []func()
 }
 
-// verifyLead runs f once the machine is known to have everything that was committed before the call, and never if another member leads.
+// verifyLead runs f once the machine is known to have everything committed before the call. It never runs f if another member leads.
 func (g *Group) verifyLead(f func()) {
 	var nothing queue.Batch
 	nothing.Add(&queue.Credit{})
@@ -24,12 +24,12 @@ func (g *Group) verifyLead(f func()) {
 	}
 }
 
-// Barrier calls done once everything that was proposed before is applied. It never does if this member ceases to lead meanwhile.
+// Barrier calls done once everything proposed earlier is applied. It never calls done if this member loses the leadership first.
 func (g *Group) Barrier(done func()) error {
 	return g.Ask(func(*queue.Set) { g.verifyLead(done) })
 }
 
-// applied runs what has waited for these entries.
+// applied runs the callbacks that waited for these entries.
 func (v *verifying) applied(entries []oplog.Entry) {
 	if len(v.waiting) == 0 {
 		return

@@ -6,17 +6,17 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// waiting is a FIFO of effects for one consumer, packed: deliveries differ in little, and there may be many.
+// packedEffects is a FIFO of effects for one consumer. It is packed because there may be many deliveries, and they differ little.
 //
-// A delivery is a byte of flags, then as varints: index (less the one before), number (less what is expected), offset,
-// stride, count, and what the flags announce.
+// A delivery is a byte of flags followed by varints: index (as a delta from the previous one), number (as a delta from the expected one),
+// offset, stride, count, and the fields that the flags announce.
 type waiting struct {
 	data    []byte
 	at      int            // data[:at] has been taken
-	like    queue.Effect   // the delivery that was put in last, for what deliveries have in common
-	index   uint64         // of the delivery that was taken last
-	number  uint64         // that is expected of the next one to be taken
-	others  []queue.Effect // what is no delivery; its place is marked in data
+	like    queue.Effect   // the delivery pushed last, for the fields that deliveries share
+	index   uint64         // of the delivery popped last
+	number  uint64         // expected of the next delivery to be popped
+	others  []queue.Effect // effects other than deliveries; data marks their positions
 	otherAt int
 }
 
@@ -30,7 +30,7 @@ const (
 
 func (w *waiting) empty() bool { return w.at == len(w.data) }
 
-// keptTaken is from how many bytes on what was taken is given back while more waits: a consumer that is always behind.
+// keptTaken is the number of consumed bytes above which a non-empty FIFO is compacted, for a consumer that never catches up.
 const keptTaken = 4 << 10
 
 func (w *waiting) push(e *queue.Effect) {
