@@ -11,13 +11,13 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Action is something that a core wants done.
+// Action is something that a core asks its driver to do.
 type Action struct {
 	Kind     Kind
 	Timer    Timer
 	Node     uint64
 	Epoch    uint64
-	Number   uint64 // of the timer; for HandIn, which of all batches of the Client it is
+	Number   uint64 // of the timer; for HandIn, the batch's position among all of the Client's batches
 	Batch    oplog.Batch
 	Session  queue.SessionKey
 	Sessions []group.ResumingSession
@@ -27,30 +27,30 @@ type Action struct {
 	News     *News
 }
 
-// Kind says what an Action asks for.
+// Kind is the type of an Action.
 type Kind byte
 
-// What a Client wants done. What is for Node under an Epoch may fail: see Failed.
+// The actions of a Client. Those addressed to Node under an Epoch may fail: see Failed.
 const (
-	HandIn  Kind = iota + 1 // give the leader Batch
-	Ask                     // ask Node to be the leader, for Sessions: it answers with Client.Attached or Client.Refused
-	Resume                  // have the leader say again what the consumers of Sessions lack
-	Taken                   // tell the leader that Session has taken Bytes
-	Release                 // tell the leader that nothing is to be kept for Session any more
-	Search                  // call Client.Search, with the facts as they are then
-	Watch                   // call Client.HasRoom once Session has room
-	Tell                    // give Events to Session, which is of this node
-	Wait                    // call TimeOut with Number once After has passed, and stop the Timer that ran before
+	HandIn  Kind = iota + 1 // submit Batch to the leader
+	Ask                     // ask Node to attach Sessions as the leader; the reply goes to Client.Attached or Client.Refused
+	Resume                  // have the leader resend what the consumers of Sessions have missed
+	Taken                   // report to the leader that Session has consumed Bytes
+	Release                 // notify the leader that it can drop its state for Session
+	Search                  // call Client.Search with the Facts current at that time
+	Watch                   // call Client.HasRoom once Session has capacity
+	Tell                    // post Events to Session, which is on this node
+	Wait                    // call TimeOut with Number after After, and stop the previous Timer of that kind
 	Stop                    // stop Timer
-	Report                  // say News in the log
+	Report                  // log News
 )
 
-// What a Server wants done beside Wait. What the group is given under an Epoch may fail: see Failed.
+// The actions of a Server, in addition to Wait. Those submitted to the group under an Epoch may fail: see Failed.
 const (
-	Propose Kind = iota + Report + 1 // give the group Batch, which came from Node
-	Attach                           // have the group say again what Sessions lack, once Server.Attach agrees
-	Refuse                           // tell Node that it is not attached, and who leads
-	Wake                             // tell the group that Session has room
+	Propose Kind = iota + Report + 1 // submit Batch, which came from Node, to the group
+	Attach                           // have the group resend what Sessions have missed, once Server.Attach agrees
+	Refuse                           // notify Node that it is not attached, and of who leads
+	Wake                             // notify the group that Session has capacity
 )
 
 // Timer names a timer of a core.
@@ -58,17 +58,17 @@ type Timer byte
 
 // The timers.
 const (
-	Pause    Timer = iota // until somebody is asked again
-	Answer                // for the answer of who was asked
-	Patience              // until what is new is refused
+	Pause    Timer = iota // until the next attempt to attach
+	Answer                // for the candidate's answer
+	Patience              // until new work is rejected
 	Timers
-	Barrier = Timers // for newer metadata: any number of them run
+	Barrier = Timers // for newer metadata; any number of these may run
 )
 
-// actions is what a core has decided and nobody has taken yet.
+// actions is the actions that a core has decided on and the driver has not taken yet.
 type actions []Action
 
-// Take returns what is to be done, in order, in exchange for memory to note more.
+// Take returns the pending actions in order, and keeps memory as the buffer for further ones.
 func (a *actions) Take(memory []Action) []Action {
 	taken := *a
 	*a = memory[:0]
@@ -77,7 +77,7 @@ func (a *actions) Take(memory []Action) []Action {
 
 func (a *actions) do(one Action) { *a = append(*a, one) }
 
-// asProposed sorts the batches that are to be handed in, from an action on, as they were proposed. Other actions come behind them.
+// asProposed sorts the HandIn actions, starting at from, into the order in which their batches were proposed. Other actions come after them.
 func (a *actions) asProposed(from int) {
 	place := func(one *Action) uint64 {
 		if one.Kind == HandIn {
@@ -88,12 +88,12 @@ func (a *actions) asProposed(from int) {
 	slices.SortStableFunc((*a)[from:], func(x, y Action) int { return cmp.Compare(place(&x), place(&y)) })
 }
 
-// forget takes out what is for a node under an epoch.
+// forget removes the ordered actions for a node under an epoch.
 func (a *actions) forget(node, epoch uint64) {
 	*a = slices.DeleteFunc(*a, func(one Action) bool { return one.follows(node, epoch) })
 }
 
-// Failed takes out of a list what must not be done any more, because something before it has failed that was for a node under an epoch.
+// Failed clears the actions in list that must be skipped because an earlier action for that node and epoch has failed.
 func Failed(list []Action, node, epoch uint64) {
 	for i := range list {
 		if list[i].follows(node, epoch) {
@@ -102,7 +102,7 @@ func Failed(list []Action, node, epoch uint64) {
 	}
 }
 
-// follows reports whether an action may only be done if what was before it, for the same node under the same epoch, was.
+// follows reports whether an action depends on the success of earlier actions for the given node and epoch.
 func (a *Action) follows(node, epoch uint64) bool {
 	ordered := a.Kind >= HandIn && a.Kind <= Release || a.Kind == Propose || a.Kind == Attach
 	return ordered && a.Node == node && a.Epoch == epoch

@@ -2,21 +2,21 @@ package attach
 
 import "github.com/warrenmq/warren/broker/dispatch"
 
-// DefaultBacklog is how many bytes wait for one group on a node at most, if nobody says.
+// DefaultBacklog is the default limit on the bytes that wait for one group on a node.
 const DefaultBacklog = 64 << 20
 
-// pendingCost is what a batch counts for beside its bytes: it is what keeps batches of next to nothing from being many.
+// pendingCost is what a batch counts for in addition to its bytes. It limits the number of tiny batches.
 const pendingCost = 256
 
-// backlog is what waits on this node for a group, or is under way to it. Half of what may wait is shared by the sessions that
-// have something there: who has used up its share waits before it reads on, and while the half is used up everybody does. The
-// other half is for what goes beyond: the last batch of each, and those who cannot wait. Behind that there is nothing: while no
-// leader takes it, more is refused.
+// backlog is the bytes on this node that wait for a group or are in flight to it. Half of the limit is shared among the sessions that have
+// something pending. A session that has used up its share stops reading, and while the half is used up all sessions do. The other half
+// takes the overshoot: the last batch of each session, and senders that cannot wait. Beyond the limit, further messages are rejected while
+// there is no leader.
 type backlog struct {
 	limit     int
 	bytes     int
-	senders   int  // that have something here
-	unbounded bool // nobody is to wait
+	senders   int  // sessions with pending bytes
+	unbounded bool // no session is to wait
 	share     int  // of a session
 }
 
@@ -36,7 +36,7 @@ func (l *backlog) divide() {
 	}
 }
 
-// setUnbounded stops sessions from waiting for what is here, or has them wait again.
+// setUnbounded switches backpressure on sessions off, or on again.
 func (l *backlog) setUnbounded(unbounded bool) {
 	l.unbounded = unbounded
 	l.divide()
@@ -44,7 +44,7 @@ func (l *backlog) setUnbounded(unbounded bool) {
 
 func (l *backlog) full() bool { return l.bytes >= l.limit }
 
-// note adds to what a session has here, or takes from it.
+// note adds to a session's pending bytes; bytes may be negative.
 func (l *backlog) note(of *session, bytes int) {
 	before := of.waiting > 0
 	of.waiting += bytes

@@ -7,10 +7,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A frontend may know of a queue before the leader's node does: what it proposes waits until the leader's Catalog is as new.
-// It does not wait for ever: the leader's metadata may be cut off. Then the group is told how new the frontend's are, so that
-// what is for a queue that the leader does not know is not taken for something that came too late. For the same revision no
-// attachment waits twice. It says nothing about others: its node may not have noticed yet that etcd was restored, and counts anew.
+// A frontend may know of a queue before the leader's node does, so its proposals wait until the leader's Catalog is as new. The wait is
+// limited, because the leader may be partitioned from the metadata store. On timeout the group is told the frontend's revision, so that
+// messages for a queue unknown to the leader are not mistaken for messages to a deleted one. An attachment never waits twice for the same
+// revision. That waiver does not extend to other attachments: its node may not have noticed yet that etcd was restored and counts revisions
+// from scratch.
 
 // barrierTime is how long a batch waits at most.
 const barrierTime = 500 * time.Millisecond
@@ -22,12 +23,12 @@ type barrier struct {
 	revision int64
 }
 
-// mustWait keeps a batch back if it must wait, and tells whether it did.
+// mustWait holds a batch back if it must wait, and reports whether it did.
 func (s *Server) mustWait(from uint64, a *attachment, p Proposal, revision int64) bool {
 	if len(a.held) == 0 && p.Revision <= max(revision, a.waived) {
 		return false
 	}
-	if n := len(a.held); n == 0 || a.held[n-1].Revision < p.Revision { // else it goes with the one before
+	if n := len(a.held); n == 0 || a.held[n-1].Revision < p.Revision { // otherwise it shares the previous batch's barrier
 		s.last++
 		s.barriers[s.last] = barrier{from, a, p.Revision}
 		s.do(Action{Kind: Wait, Timer: Barrier, Number: s.last, After: barrierTime})
@@ -36,7 +37,7 @@ func (s *Server) mustWait(from uint64, a *attachment, p Proposal, revision int64
 	return true
 }
 
-// TimeOut is told that a batch has waited long enough.
+// TimeOut is called when a batch has waited for barrierTime.
 func (s *Server) TimeOut(number uint64) {
 	b, is := s.barriers[number]
 	delete(s.barriers, number)
@@ -48,13 +49,13 @@ func (s *Server) TimeOut(number uint64) {
 	s.release(b.node, b.of, b.revision)
 }
 
-// tell tells the group how new the metadata are that a node has. It goes with what comes behind it, or that does not go either.
+// proposeKnows reports a node's metadata revision to the group. If this proposal fails, those that follow it are dropped too.
 func (s *Server) tell(node uint64, a *attachment, revision int64) {
 	knows := queue.Encode(&queue.Knows{Revision: uint64(revision)})
 	s.do(Action{Kind: Propose, Node: node, Epoch: a.epoch, Batch: oplog.Batch{Data: knows}})
 }
 
-// release hands in the batches, in order, that wait for a revision or one before.
+// release submits, in order, the held batches that wait for the given revision or an earlier one.
 func (s *Server) release(node uint64, a *attachment, revision int64) {
 	for len(a.held) > 0 && a.held[0].Revision <= revision && s.attachments[node] == a {
 		p := a.held[0]
@@ -63,7 +64,7 @@ func (s *Server) release(node uint64, a *attachment, revision int64) {
 	}
 }
 
-// Advanced is told that the metadata of this node have a new revision.
+// Advanced is called when this node's metadata have a new revision.
 func (s *Server) Advanced(revision int64) {
 	for node, a := range s.attachments {
 		s.release(node, a, revision)

@@ -9,33 +9,33 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// breaker refuses what is new for a group that has had no leader for too long. It is known when there is one, so nothing is
-// tried and counted: the search for a leader starts the clock, the attachment stops it.
+// breaker is a circuit breaker that rejects new work for a group that has been leaderless for too long. The Client knows when there is a
+// leader, so it needs no probes or failure counts: the search for a leader starts the timer, and the attachment stops it.
 type breaker struct {
 	open  bool
-	runs  bool     // the clock
-	told  bool     // a message that nobody waits for was dropped, and the log says so
-	since Refusals // the count when it opened
+	runs  bool     // the timer is running
+	told  bool     // the drop of a message published without confirms has been logged
+	since Refusals // the counts when it opened
 	Refusals
 }
 
-// Refusals is what was refused on the way to a group.
+// Refusals counts what was rejected before it reached a group.
 type Refusals struct {
-	Leaderless uint64 // messages, for want of a leader
-	Full       uint64 // messages, because too many bytes waited
+	Leaderless uint64 // messages, because there was no leader
+	Full       uint64 // messages, because the backlog was full
 	Requests   uint64 // consumers, gets and the like
 }
 
-// News is what the log says of the way to a group.
+// News is a change in the route to a group that is to be logged.
 type News struct {
-	Refuses    bool     // what is new is refused from now on
-	Again      string   // or it is taken again, for this reason
-	Refused    Refusals // meanwhile
-	Dropped    queue.ID // or messages are dropped that were for this queue, and nobody hears of it
+	Refuses    bool     // new work is rejected from now on
+	Again      string   // or it is accepted again, for this reason
+	Refused    Refusals // while the breaker was open
+	Dropped    queue.ID // or messages for this queue are dropped without their publisher being notified
 	Leaderless bool     // because the group has no leader
 }
 
-// startPatience starts the clock, if it stands.
+// startPatience starts the breaker's timer, unless it is running or the breaker is open.
 func (c *Client) startPatience() {
 	if b := &c.breaker; !b.open && !b.runs {
 		b.runs = true
@@ -43,7 +43,7 @@ func (c *Client) startPatience() {
 	}
 }
 
-// closeBreaker stops the clock and closes the breaker, if it is open.
+// closeBreaker stops the timer and closes the breaker, if it is open.
 func (c *Client) closeBreaker(why string) {
 	b := &c.breaker
 	if b.runs {
@@ -60,7 +60,7 @@ func (c *Client) closeBreaker(why string) {
 	c.do(Action{Kind: Report, News: &News{Again: why, Refused: refused}})
 }
 
-// openBreaker opens the breaker: there has been no leader for too long. What was accepted stays; sessions need not wait for it.
+// openBreaker opens the breaker after too long without a leader. Accepted batches are kept, but sessions need not wait for them.
 func (c *Client) openBreaker() {
 	b := &c.breaker
 	if b.runs = false; b.open || c.ready || c.dead {
@@ -75,21 +75,21 @@ func (c *Client) openBreaker() {
 	}
 }
 
-// mayTake tells what of a batch is not refused: everything, or not its messages, or nothing new at all.
+// mayTake reports whether the messages and the requests of a batch are accepted.
 func (c *Client) mayTake(key queue.SessionKey) (messages, requests bool) {
 	switch {
-	case c.dead: // which is answered for
+	case c.dead: // the Client answers in the group's place
 		return true, true
 	case c.breaker.open:
 		return false, false
 	case !c.backlog.full():
 		return true, true
 	}
-	return c.ready && key.Node != queue.Forwarders, true // behind a leader, whoever can wait does
+	return c.ready && key.Node != queue.Forwarders, true // with a leader, senders that can wait get backpressure instead
 }
 
-// reject takes out of a batch what is refused, and gives what its session is told. Nothing is left if the error is
-// dispatch.ErrRefused, and everything but the messages if it is dispatch.ErrUnpublished.
+// reject removes the rejected commands from a batch, and returns the events for its session. With dispatch.ErrRefused nothing is left; with
+// dispatch.ErrUnpublished everything but the messages is.
 func (c *Client) reject(key queue.SessionKey, batch *oplog.Batch) (said []group.Event, err error) {
 	messages, requests := c.mayTake(key)
 	if messages && requests {
@@ -103,7 +103,7 @@ func (c *Client) reject(key queue.SessionKey, batch *oplog.Batch) (said []group.
 		return nil, fmt.Errorf("group %d: %w", c.Group, err)
 	}
 	c.count(&rejected)
-	if key.Node == queue.Forwarders { // who hears the error, and tries again
+	if key.Node == queue.Forwarders { // a forwarder gets the error, and retries
 		said = nil
 	}
 	if len(rest) > 0 && !requests && c.sessions[key] == nil {
@@ -121,7 +121,7 @@ func (c *Client) reject(key queue.SessionKey, batch *oplog.Batch) (said []group.
 	return said, nil
 }
 
-// count notes what was refused. The log tells once of messages that are dropped without anybody hearing so.
+// count counts what was rejected. Messages dropped without a nack are logged once.
 func (c *Client) count(rejected *queue.RejectedParts) {
 	b := &c.breaker
 	b.Requests += rejected.Requests
@@ -136,9 +136,10 @@ func (c *Client) count(rejected *queue.RejectedParts) {
 	}
 }
 
-// endUnknown answers the end of a session that the group has never heard of: nothing of it was ever accepted. knows tells that it has.
+// endUnknown answers the end of a session that the group has never seen, because none of its batches was accepted. knows reports that the
+// group does know one of the ended sessions.
 func (c *Client) endUnknown(key queue.SessionKey, data []byte) (said []group.Event, knows bool) {
-	_ = queue.Commands(data, func(command queue.Command) { // which RejectNew has read
+	_ = queue.Commands(data, func(command queue.Command) { // RejectNew has already parsed it
 		if down, is := command.(*queue.Down); is {
 			for range c.ends(down) {
 				knows = true

@@ -14,32 +14,32 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Options is what a Client is made for.
+// Options configures a Client.
 type Options struct {
 	Group, Node uint64
 	Owner       uint64        // the node that the group lives and dies with; 0: there is none
-	Patience    time.Duration // how long the group may have no leader until what is new is refused
+	Patience    time.Duration // how long the group may be leaderless before new work is rejected
 	Backlog     int           // how many bytes may wait for the group
 }
 
-// Client is the sessions of a node, as far as they use one group.
+// Client is the state of a node's sessions with respect to one group.
 type Client struct {
 	actions
 	Options
-	epoch     uint64             // of the newest attachment, asked for or made
-	leader    uint64             // that it is to
-	ready     bool               // it is made
-	asked     []queue.SessionKey // the sessions that it was asked for with, and the node's record
-	nodeDowns uint64             // how often the group had ended all sessions of this node, when it was made the last time
-	known     bool               // which was said
+	epoch     uint64             // of the newest attachment, requested or established
+	leader    uint64             // the node it is to
+	ready     bool               // it is established
+	asked     []queue.SessionKey // the sessions listed in its request, and the node's record
+	nodeDowns uint64             // how often the group had ended all sessions of this node, as of the last attachment
+	known     bool               // nodeDowns has been reported
 	sessions  map[queue.SessionKey]*session
-	proposed  uint64 // how many batches, of all sessions
+	proposed  uint64 // count of batches, of all sessions
 	search    search
 	breaker   breaker
 	backlog   backlog
-	held      []*session // with a batch that waits for others
+	held      []*session // sessions with a batch that waits for others
 	life      uint64     // of the owner; 0: not known
-	dead      bool       // the owner does not live
+	dead      bool       // the owner is not alive
 	closed    bool
 }
 
@@ -50,33 +50,33 @@ func NewClient(o Options) *Client {
 	return c
 }
 
-// ClientStatus is what others may know of a Client.
+// ClientStatus is the externally visible state of a Client.
 type ClientStatus struct {
 	Ready    bool   // it is attached
-	Leader   uint64 // to whom, or who is asked
+	Leader   uint64 // the node it is attached to, or is asking
 	Epoch    uint64
 	Sessions int
-	Refuses  bool // what is new: the group has had no leader for too long
+	Refuses  bool // new work is rejected: the group has been leaderless for too long
 	Waiting  int  // bytes of batches that are not applied
 	Refusals
 }
 
-// Status tells how things are.
+// Status returns the Client's current state.
 func (c *Client) Status() ClientStatus {
 	return ClientStatus{c.ready, c.leader, c.epoch, len(c.sessions), c.breaker.open, c.backlog.bytes, c.breaker.Refusals}
 }
 
-// Share is how many bytes one session may have under way to the group: see dispatch.Handle.
+// Share is how many bytes one session may have in flight to the group: see dispatch.Handle.
 func (c *Client) Share() int { return c.backlog.share }
 
-// Propose takes a batch of a session: it takes effect once, whoever leads. What bounds how many wait is the session's share of the
-// backlog, and while there is no leader the backlog itself. It gives what the session is to be told at once. remembers tells that groups
-// remember what they have refused.
+// Propose accepts a session's batch, which takes effect exactly once, whichever node leads. Pending batches are limited by the session's
+// share of the backlog and, while there is no leader, by the backlog itself. It returns the events to post to the session immediately.
+// remembers means that groups remember their refusals.
 func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err error) {
 	if c.closed {
 		return nil, oplog.ErrClosed
 	}
-	if b.From.Seq == 0 && c.ready { // nobody waits for it
+	if b.From.Seq == 0 && c.ready { // it expects no answer
 		c.handIn(&pending{batch: b})
 		return nil, nil
 	}
@@ -88,7 +88,7 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 	s := c.session(key)
 	s.renumber(&b)
 	if len(s.pending) == 0 && b.From.Seq > 0 && key.Node != queue.Forwarders {
-		s.last = max(s.last, b.From.Seq-1) // what came before is answered
+		s.last = max(s.last, b.From.Seq-1) // earlier batches are answered
 	}
 	if remembers {
 		s.tellHeard(&b)
@@ -100,13 +100,13 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 	return append(said, c.goOn(s)...), turned
 }
 
-// goOn does what can be done with a session's newest batch.
+// submitNewest submits, holds or answers a session's newest batch, depending on the Client's state.
 func (c *Client) goOn(s *session) (said []group.Event) {
 	switch {
 	case c.dead:
 		return s.groupLost(c.Group)
 	case s.unknown:
-		if c.ready { // what may be left of it
+		if c.ready { // ends whatever the group still has of the session
 			c.handIn(&pending{batch: oplog.Batch{Data: ending(s.key)}})
 		}
 		return c.forgotten(s)
@@ -124,7 +124,7 @@ func (c *Client) goOn(s *session) (said []group.Event) {
 	return nil
 }
 
-// inOrder returns all sessions in the order of their keys: the same history has the same outcome.
+// inOrder returns all sessions in key order, so that the same history has the same outcome.
 func (c *Client) inOrder() []*session {
 	return slices.SortedFunc(maps.Values(c.sessions), func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.key.Node, b.key.Node), cmp.Compare(a.key.Session, b.key.Session))
@@ -140,13 +140,13 @@ func (c *Client) session(key queue.SessionKey) *session {
 	return s
 }
 
-// handIn gives a batch to the leader.
+// handIn submits a batch to the leader.
 func (c *Client) handIn(p *pending) {
 	p.handed = true
 	c.do(Action{Kind: HandIn, Node: c.leader, Epoch: c.epoch, Number: p.place, Batch: p.batch})
 }
 
-// detach ends the attachment, and looks for a leader if somebody needs one.
+// detach ends the attachment, and searches for a leader if there are sessions.
 func (c *Client) detach() {
 	c.ready, c.leader, c.held = false, 0, nil
 	if len(c.sessions) > 0 {
@@ -154,7 +154,7 @@ func (c *Client) detach() {
 	}
 }
 
-// Receive lets in what the leader says to a session, and gives what is new of it. A leader on this node says it at once, under no epoch.
+// Receive takes the leader's events for a session, and returns those that are new. A leader on this node passes them directly, without an epoch.
 func (c *Client) Receive(from, epoch uint64, to queue.SessionKey, events []group.Event) []group.Event {
 	s := c.sessions[to]
 	if !c.ready || c.leader != from || from != c.Node && c.epoch != epoch || s == nil || s.stale || s.unknown {
@@ -177,8 +177,8 @@ func (c *Client) Receive(from, epoch uint64, to queue.SessionKey, events []group
 	return events
 }
 
-// Attached makes the attachment: everything that is not answered is handed in again, in order. last is the number of each session's last
-// batch that was applied. It tells whether the leader may go on.
+// Attached establishes the attachment and resubmits every unanswered batch, in order. last is the number of each session's last applied
+// batch. It reports whether the leader may proceed.
 func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 	if c.ready || c.closed || c.dead || c.leader != leader || c.epoch != epoch || len(last) != len(c.asked) {
 		return false
@@ -200,7 +200,7 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 		if s.unknown {
 			continue
 		}
-		number, asked := old[s.key] // 0 for those that came since the question
+		number, asked := old[s.key] // 0 for sessions that started after the request
 		if !c.refresh(s, number, asked) {
 			stale = true
 			continue
@@ -211,22 +211,22 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 			c.drop(s)
 		}
 	}
-	c.asProposed(first) // a connection publishes by one session, and asks and acknowledges by another: neither may overtake
+	c.asProposed(first) // a connection publishes on one session, and sends requests and acks on another: neither may overtake
 	for _, s := range gone {
-		s.leaving = s.leaving && !ended // else its end, and what is in one batch with it, may have come too late
+		s.leaving = s.leaving && !ended // otherwise its Down, and the rest of that batch, may have come too late
 		if c.tell(s, c.forgotten(s)); s.ended {
 			c.drop(s)
 		}
 	}
 	c.handInHeld()
-	if stale { // until the group has forgotten them
+	if stale { // retry until the group has forgotten them
 		c.detach()
 	}
 	return c.ready
 }
 
-// handInAgain goes on from what is not answered. It gives false for a session that the group no longer knows, or that it may have
-// known: what it has handed in may have been applied before all sessions of the node were ended, and must not be again.
+// handInAgain resubmits a session's unanswered batches. It returns false for a session that the group has forgotten or may have forgotten:
+// its batches may have been applied before all sessions of the node were ended, and must not be applied again.
 func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
 	forgotten := s.outdated || last < s.last || ended && last == 0 && slices.ContainsFunc(s.pending, func(p pending) bool { return p.handed && !p.applied })
 	switch {
@@ -234,11 +234,11 @@ func (c *Client) handInAgain(s *session, last uint64, ended bool) bool {
 		s.noteUnheard(last)
 		c.handInFrom(s, 0)
 		s.trim()
-	case c.Owner != 0: // the node has come back before anybody has seen that it was gone
+	case c.Owner != 0: // the owner restarted before its absence was noticed
 		c.tell(s, s.groupLost(c.Group))
 		s.stale = last > 0
 	default:
-		if last > 0 { // a group that has begun anew knows it as it was earlier
+		if last > 0 { // a group in a new era knows an earlier state of it
 			c.handIn(&pending{batch: oplog.Batch{Data: ending(s.key)}})
 		}
 		return false
@@ -252,10 +252,10 @@ func (c *Client) tell(s *session, events []group.Event) {
 	}
 }
 
-// takenLeast is how many bytes a session has taken when the leader is told.
+// takenLeast is how many bytes a session must consume before they are reported to the leader.
 const takenLeast = remoteWindow / 8
 
-// Took notes that bytes have reached a session. The leader is told once the session has room for more.
+// Took records that bytes have reached a session. They are reported to the leader once the session has capacity for more.
 func (c *Client) Took(to queue.SessionKey, bytes int) {
 	s := c.sessions[to]
 	if s == nil {
@@ -267,7 +267,7 @@ func (c *Client) Took(to queue.SessionKey, bytes int) {
 	}
 }
 
-// HasRoom is told that a session that was watched has room.
+// HasRoom is called when a watched session has capacity.
 func (c *Client) HasRoom(of queue.SessionKey) {
 	s := c.sessions[of]
 	if s == nil || !s.asking {
@@ -280,7 +280,7 @@ func (c *Client) HasRoom(of queue.SessionKey) {
 	}
 }
 
-// Close ends everything: nothing is proposed any more.
+// Close stops the Client: it proposes nothing further.
 func (c *Client) Close() {
 	c.closed = true
 	for timer := range Timers {
@@ -288,7 +288,7 @@ func (c *Client) Close() {
 	}
 }
 
-// String describes what is not settled.
+// String describes the Client's pending state.
 func (c *Client) String() string {
 	text := fmt.Sprintf("group %d, leader %d, epoch %d, ready %v", c.Group, c.leader, c.epoch, c.ready)
 	for _, s := range c.inOrder() {

@@ -9,11 +9,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// What ends a session (queue.Down) comes behind everything that the session has handed in, and not before that is known to be
-// applied: once the group has forgotten the session, it would take a batch that comes again for one that is new.
+// The command that ends a session (queue.Down) is submitted after all the session's other batches, and only once those are known to be
+// applied. After forgetting the session, the group would mistake a resubmitted batch for a new one.
 //
-// And a session that ends does not wait for a group that has had no leader for too long: it is told at once that it is not
-// known any more, and the Client goes on without it.
+// An ending session does not wait for a group that has been leaderless for too long: its end is answered immediately, and the Client
+// carries on without it.
 
 // ends returns the sessions that d ends.
 func (c *Client) ends(d *queue.Down) iter.Seq[*session] {
@@ -34,7 +34,8 @@ func (c *Client) ends(d *queue.Down) iter.Seq[*session] {
 	}
 }
 
-// silence is told that the group has forgotten sessions. What they have handed in since, such as that a client has read something, it does not answer.
+// completePending is called when the group has applied a Down. It marks the batches that those sessions have submitted since, such as
+// credit, as applied, because the group will not answer them.
 func (c *Client) silence(d *queue.Down) {
 	for s := range c.ends(d) {
 		for i := range s.pending {
@@ -48,7 +49,7 @@ func (c *Client) silence(d *queue.Down) {
 	}
 }
 
-// mustWait reports whether a batch must wait: it ends sessions of which something before it is not applied.
+// mustWait reports whether a batch must wait because it ends sessions that have earlier unapplied batches.
 func (c *Client) mustWait(of *session, p *pending) bool {
 	if p.down == nil {
 		return false
@@ -63,8 +64,8 @@ func (c *Client) mustWait(of *session, p *pending) bool {
 	return false
 }
 
-// forgotten returns what a session hears that the group does not know any more. Whom it was to end besides itself, and whom the group does know,
-// ends by a batch of its own: whoever leads, and behind everything that it has handed in.
+// forgotten returns the events for a session that the group has forgotten. Other sessions that it was about to end, and that the group
+// still knows, each get a Down of their own. That Down survives leader changes and follows all of its session's batches.
 func (c *Client) forgotten(s *session) []group.Event {
 	for i := range s.pending {
 		if s.pending[i].down == nil {
@@ -83,16 +84,16 @@ func (c *Client) end(s *session) {
 	s.newest++
 	from := oplog.Origin{Node: s.key.Node, Session: s.key.Session, Seq: s.newest - s.base}
 	c.proposed++
-	_ = s.note(oplog.Batch{From: from, Data: ending(s.key)}, c.proposed) // it can be read
+	_ = s.note(oplog.Batch{From: from, Data: ending(s.key)}, c.proposed) // it always parses
 	c.tell(s, c.goOn(s))
 }
 
-// ending is a batch that ends one session.
+// ending returns a batch that ends one session.
 func ending(key queue.SessionKey) []byte {
 	return queue.Encode(&queue.Down{Node: key.Node, First: key.Session, Last: key.Session})
 }
 
-// handInFrom hands in a session's batches from one on, up to one that must wait.
+// handInFrom submits a session's batches starting at from, up to the first that must wait.
 func (c *Client) handInFrom(s *session, from int) {
 	s.held = 0
 	for i := from; i < len(s.pending); i++ {
@@ -110,7 +111,7 @@ func (c *Client) handInFrom(s *session, from int) {
 	}
 }
 
-// handInHeld hands in what need not wait any more.
+// handInHeld submits the held batches that need not wait any more.
 func (c *Client) handInHeld() {
 	held := c.held
 	c.held = nil
@@ -121,8 +122,8 @@ func (c *Client) handInHeld() {
 	}
 }
 
-// Ended is told that a session has ended. What it has handed in still takes effect. Not so with a forwarder: the one that takes its
-// place sends everything that is still in the outbox.
+// Ended is called when a session has ended. Its submitted batches still take effect. A forwarder's need not: its successor sends everything
+// that is still in the outbox.
 func (c *Client) Ended(key queue.SessionKey) {
 	s := c.sessions[key]
 	if s == nil {
@@ -142,14 +143,14 @@ func (c *Client) drop(s *session) {
 	}
 }
 
-// answerEnds answers a session, or a channel, that ends: nobody waits for a group that has had no leader for too long.
+// answerEnds answers the pending Down and Leave requests, so that closing does not wait for a group that has been leaderless for too long.
 func (s *session) answerEnds(id uint64) (said []group.Event) {
 	for i := range s.pending {
 		p := &s.pending[i]
 		if len(p.requests) == 0 {
 			continue
 		}
-		_ = queue.Commands(p.batch.Data, func(command queue.Command) { // which were read when they came
+		_ = queue.Commands(p.batch.Data, func(command queue.Command) { // already parsed in Propose
 			switch command.(type) {
 			case *queue.Leave, *queue.Down:
 				said = append(said, s.answer(id, p, queue.RequestOf(command), queue.Done)...)
@@ -159,7 +160,7 @@ func (s *session) answerEnds(id uint64) (said []group.Event) {
 	return said
 }
 
-// answer answers a request that is pending, unless it has been.
+// answer answers a pending request, unless it is already answered.
 func (s *session) answer(id uint64, p *pending, request uint32, outcome queue.Outcome) []group.Event {
 	at := slices.Index(p.requests, request)
 	if at < 0 {
@@ -169,7 +170,7 @@ func (s *session) answer(id uint64, p *pending, request uint32, outcome queue.Ou
 	return []group.Event{{Effect: queue.Effect{Kind: queue.Answer, To: s.key, Request: request, Outcome: outcome}, Group: id}}
 }
 
-// refuseRequests takes the requests out of the batches that no leader was ever given, and answers them.
+// refuseRequests removes the requests from batches that were never submitted to a leader, and answers them.
 func (s *session) refuseRequests(id uint64, count *Refusals) (said []group.Event) {
 	for i := range s.pending {
 		p := &s.pending[i]

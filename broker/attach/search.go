@@ -8,39 +8,39 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Who is asked to be the leader and does not answer is asked again later. Nobody is asked without a pause: two that take each other for the
-// leader would be asked without end. Whoever begins to lead says so, and is asked at once.
+// A candidate that does not answer is retried later. Attempts are separated by a pause, because two nodes that each name the other as
+// leader would cause a busy loop. A new leader announces itself, and is asked immediately.
 const (
 	answerTime      = 250 * time.Millisecond
-	answerDoublings = 7 // each time that it runs out: an answer takes an entry, which may wait many seconds for saturated disks
+	answerDoublings = 7 // doubled on each timeout: an answer needs a log entry, which may take many seconds on saturated disks
 	askPause        = 20 * time.Millisecond
-	askTurns        = 50            // and after so many of them, or once the breaker is open,
-	restPause       = 10 * askPause // a longer one
+	askTurns        = 50            // after this many attempts, or once the breaker is open,
+	restPause       = 10 * askPause // this longer pause applies
 )
 
 // search is the search for a leader.
 type search struct {
 	on      bool
-	turn    int            // how often somebody was looked for
-	late    int            // how often no answer came in time
-	last    uint64         // who was asked last
-	hint    uint64         // who is said to lead; 0: nobody knows
-	resting bool           // nobody is asked until the pause is over
-	wanted  bool           // and then somebody is
+	turn    int            // attempts so far
+	late    int            // attempts that timed out
+	last    uint64         // the node asked last
+	hint    uint64         // the reported leader; 0: unknown
+	resting bool           // no attempt is made until the pause is over
+	wanted  bool           // an attempt is due after the pause
 	told    bool           // Client.Search is about to be called
 	number  [Timers]uint64 // of the newest timer of each kind
 }
 
 func (s *search) end() { s.on, s.wanted, s.turn, s.late, s.last = false, false, 0, 0, 0 }
 
-// Facts is what a Client has to know to find a leader.
+// Facts is what a Client needs to know to find a leader.
 type Facts struct {
 	Here    bool     // the group is led on this node
 	Members []uint64 // the nodes that hold it
-	Leader  uint64   // whom this node's member follows; 0: nobody, or there is none
+	Leader  uint64   // the leader that this node's member follows; 0: none, or there is no member here
 }
 
-// seek looks for the leader until the Client is attached to it.
+// seek searches for the leader until the Client is attached to it.
 func (c *Client) seek() {
 	if c.closed || c.dead {
 		return
@@ -52,7 +52,7 @@ func (c *Client) seek() {
 	}
 }
 
-// look has somebody asked as soon as that may be.
+// scheduleSearch requests the next attempt as soon as the pause allows.
 func (c *Client) look() {
 	s := &c.search
 	if !s.on {
@@ -64,7 +64,7 @@ func (c *Client) look() {
 	}
 }
 
-// Search asks somebody to be the leader.
+// Search asks the next candidate to attach this node.
 func (c *Client) Search(f Facts) {
 	s := &c.search
 	s.told, s.wanted = false, false
@@ -93,7 +93,7 @@ func (c *Client) Search(f Facts) {
 	c.wait(Answer, answerTime<<min(s.late, answerDoublings))
 }
 
-// candidate is who is asked next.
+// candidate returns the node to ask next.
 func (c *Client) candidate(f Facts) uint64 {
 	if c.search.hint != 0 && c.search.hint != c.Node {
 		return c.search.hint
@@ -102,7 +102,7 @@ func (c *Client) candidate(f Facts) uint64 {
 		return c.Node
 	}
 	others := slices.DeleteFunc(slices.Clone(f.Members), func(node uint64) bool { return node == c.Node })
-	if f.Leader != c.search.last && slices.Contains(others, f.Leader) { // any other may be frozen, and would be waited for
+	if f.Leader != c.search.last && slices.Contains(others, f.Leader) { // any other member may be frozen, which would cost a timeout
 		return f.Leader
 	}
 	if len(others) == 0 {
@@ -111,7 +111,7 @@ func (c *Client) candidate(f Facts) uint64 {
 	return others[c.search.turn%len(others)]
 }
 
-// resumptions is what a leader has to know of the sessions, and notes whom it was asked for with. The first is the node's record.
+// resumptions returns what a leader needs to know about the sessions, and records which ones the request lists. The first item is the node's record.
 func (c *Client) resumptions() []group.ResumingSession {
 	record := queue.SessionKey{Node: c.Node, Session: queue.NodeRecord}
 	list := append(make([]group.ResumingSession, 0, len(c.sessions)+1), group.ResumingSession{Key: record})
@@ -130,13 +130,13 @@ func (c *Client) wait(timer Timer, after time.Duration) {
 	c.do(Action{Kind: Wait, Timer: timer, Number: c.search.number[timer], After: after})
 }
 
-// stop stops a timer. One that is stopped too late counts for nothing.
+// stop stops a timer. If it has already fired, its timeout is ignored.
 func (c *Client) stop(timer Timer) {
 	c.search.number[timer]++
 	c.do(Action{Kind: Stop, Timer: timer})
 }
 
-// TimeOut is told that a timer has run out.
+// TimeOut is called when a timer has expired.
 func (c *Client) TimeOut(timer Timer, number uint64) {
 	if c.closed || c.search.number[timer] != number {
 		return
@@ -156,19 +156,19 @@ func (c *Client) TimeOut(timer Timer, number uint64) {
 	}
 }
 
-// Leads is told that a node begins to lead the group.
+// Leads is called when a node becomes the group's leader.
 func (c *Client) Leads(node uint64) {
 	if c.ready && c.leader == node {
 		return
 	}
 	c.search.hint, c.search.resting = node, false
-	if c.ready || c.leader != node { // what the one before says from now on is older than this
+	if c.ready || c.leader != node { // anything still to come from the previous leader is stale
 		c.detach()
 	}
 	c.look()
 }
 
-// LeadsNot is told that the group is led on this node no more.
+// LeadsNot is called when this node loses the group's leadership.
 func (c *Client) LeadsNot() {
 	if c.leader == c.Node {
 		c.search.hint = 0
@@ -176,21 +176,21 @@ func (c *Client) LeadsNot() {
 	}
 }
 
-// Refused is told that a node that was asked does not lead the group, or no longer, and who may.
+// Refused is called when a node that was asked does not lead the group, or has stopped leading it. hint is the node that may.
 func (c *Client) Refused(from, epoch, hint uint64) {
 	if epoch == c.epoch && from == c.leader {
 		c.again(hint)
 	}
 }
 
-// Lost is told that the way to a node is broken.
+// Lost is called when the connection to a node is broken.
 func (c *Client) Lost(node uint64) {
 	if c.leader == node {
 		c.again(0)
 	}
 }
 
-// Failed is told that something under an epoch could not be given to a node: nothing that comes behind it is.
+// Failed is called when something could not be sent to a node under an epoch. The actions that follow it are dropped too.
 func (c *Client) Failed(node, epoch uint64) {
 	c.forget(node, epoch)
 	if epoch == c.epoch {
@@ -198,7 +198,7 @@ func (c *Client) Failed(node, epoch uint64) {
 	}
 }
 
-// Renewed is told that the group has begun anew, in another era.
+// Renewed is called when the group has started a new era.
 func (c *Client) Renewed() {
 	for _, s := range c.sessions {
 		for _, con := range s.consumers {
@@ -208,7 +208,7 @@ func (c *Client) Renewed() {
 	c.again(0)
 }
 
-// again looks for another leader: first at the node hint, unless that is 0.
+// restartSearch searches for another leader, starting with the node hint unless that is 0.
 func (c *Client) again(hint uint64) {
 	c.search.hint = hint
 	c.detach()

@@ -9,37 +9,37 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Server is the sessions of other nodes that are attached to a group, as the node knows them that leads it.
+// Server is the leader's state for the sessions of other nodes that are attached to a group.
 type Server struct {
 	actions
 	node        uint64
 	leading     bool
-	asked       map[uint64]uint64           // the newest epoch that a node has asked for
+	asked       map[uint64]uint64           // the newest epoch that each node has requested
 	attachments map[uint64]*attachment      // by node
-	forwarders  map[queue.SessionKey]uint64 // the node of a forwarder whose key does not say it, if it is not this one
+	forwarders  map[queue.SessionKey]uint64 // the node of each remote forwarder whose key does not contain it
 	barriers    map[uint64]barrier          // waits for newer metadata, by number
-	last        uint64                      // of these
+	last        uint64                      // number of the newest barrier
 }
 
 // attachment is the attachment of a node.
 type attachment struct {
 	epoch    uint64
 	sessions map[queue.SessionKey]*remoteSession
-	held     []Proposal // that know more of the metadata than this node
-	waived   int64      // what knows of metadata up to this revision does not wait for them again
+	held     []Proposal // proposals from a newer metadata revision than this node has
+	waived   int64      // proposals up to this revision do not wait again
 }
 
 // remoteSession is a session of another node.
 type remoteSession struct {
 	proposed uint64 // number of its last batch
-	inFlight int    // bytes that it was sent and has not taken
-	waits    bool   // the group has more for it
+	inFlight int    // bytes sent to it and not yet consumed
+	waits    bool   // the group has more deliveries for it
 }
 
-// remoteWindow is how many bytes may be on their way to a session of another node.
+// remoteWindow is how many bytes may be in flight to a session of another node.
 const remoteWindow = 1 << 20
 
-// Proposal is a batch of a session elsewhere. Revision is that of the metadata that its node knew.
+// Proposal is a batch of a remote session. Revision is the metadata revision that its node had.
 type Proposal struct {
 	Epoch    uint64
 	Revision int64
@@ -56,7 +56,7 @@ func NewServer(node uint64) *Server {
 // Leading reports whether the group is led here.
 func (s *Server) Leading() bool { return s.leading }
 
-// Sessions is how many sessions of other nodes something is kept for.
+// Sessions returns the number of remote sessions that the Server keeps state for.
 func (s *Server) Sessions() (n int) {
 	for _, a := range s.attachments {
 		n += len(a.sessions)
@@ -64,14 +64,14 @@ func (s *Server) Sessions() (n int) {
 	return n
 }
 
-// Leads notes whether the group is led here. If it no longer is, everybody is told.
+// Leads records whether the group is led here. On losing the leadership, it notifies all nodes that asked to attach.
 func (s *Server) Leads(leading bool) {
 	if s.leading = leading; leading {
 		return
 	}
-	clear(s.forwarders) // who leads next hears from them anew
+	clear(s.forwarders) // the next leader learns of them again
 	clear(s.attachments)
-	for _, node := range slices.Sorted(maps.Keys(s.asked)) { // attached or not: nobody is left to wait for an answer
+	for _, node := range slices.Sorted(maps.Keys(s.asked)) { // attached or not, so that none is left waiting for an answer
 		s.refuse(node, s.asked[node])
 	}
 	clear(s.asked)
@@ -81,7 +81,8 @@ func (s *Server) refuse(node, epoch uint64) {
 	s.do(Action{Kind: Refuse, Node: node, Epoch: epoch})
 }
 
-// Ask is a node that asks this one to be the leader. first is its lowest session of this life; outlived tells whether this node has met the life before.
+// Ask handles a node's request to attach. first is the lowest session number of the node's current life; outlived reports whether this node
+// saw its previous life.
 func (s *Server) Ask(from, epoch, first uint64, outlived bool, sessions []group.ResumingSession) {
 	if !s.leading {
 		s.refuse(from, epoch)
@@ -95,8 +96,8 @@ func (s *Server) Ask(from, epoch, first uint64, outlived bool, sessions []group.
 	s.do(Action{Kind: Attach, Node: from, Epoch: epoch, Sessions: sessions})
 }
 
-// Attach makes the attachment that a node has asked for, once what its sessions have not seen can be said again. It tells whether that is
-// still wanted; then the node has to be told before anything else.
+// Attach establishes a requested attachment, once the events that its sessions missed can be resent. It reports whether the request is
+// still current; if so, the node must be notified before anything else is sent to it.
 func (s *Server) Attach(from, epoch uint64, sessions []group.ResumingSession, last []uint64) bool {
 	if s.asked[from] != epoch {
 		return false
@@ -118,11 +119,11 @@ func (s *Server) Attached(node, epoch uint64) bool {
 	return a != nil && a.epoch == epoch
 }
 
-// Propose takes a batch of a session elsewhere. revision is that of this node's metadata.
+// Propose accepts a batch of a remote session. revision is that of this node's metadata.
 func (s *Server) Propose(from uint64, p Proposal, revision int64) {
 	a := s.attachments[from]
 	if a == nil || a.epoch != p.Epoch {
-		s.refuse(from, p.Epoch) // it may not know yet that it has to ask again
+		s.refuse(from, p.Epoch) // it may not know yet that it must attach again
 		return
 	}
 	if s.mustWait(from, a, p, revision) {
@@ -134,7 +135,7 @@ func (s *Server) Propose(from uint64, p Proposal, revision int64) {
 	s.propose(from, a, p)
 }
 
-// propose hands a batch to the group.
+// propose submits a batch to the group.
 func (s *Server) propose(from uint64, a *attachment, p Proposal) {
 	key := queue.SessionKey{Node: p.Batch.From.Node, Session: p.Batch.From.Session}
 	if key.Node == queue.Forwarders { // its batches have no order, and nothing is delivered to it
@@ -147,7 +148,7 @@ func (s *Server) propose(from uint64, a *attachment, p Proposal) {
 			r = &remoteSession{}
 			a.sessions[key] = r
 		}
-		if p.Batch.From.Seq > r.proposed+1 { // one is missing: it has to ask again
+		if p.Batch.From.Seq > r.proposed+1 { // a batch is missing: the node must attach again
 			s.Failed(from, p.Epoch)
 			return
 		}
@@ -156,7 +157,7 @@ func (s *Server) propose(from uint64, a *attachment, p Proposal) {
 	s.do(Action{Kind: Propose, Node: from, Epoch: p.Epoch, Batch: p.Batch})
 }
 
-// Failed is told that the group has not taken something that a node has sent under an epoch: the node has to ask again.
+// Failed is called when the group has rejected something that a node sent under an epoch. The node must attach again.
 func (s *Server) Failed(from, epoch uint64) {
 	s.forget(from, epoch)
 	if s.Attached(from, epoch) {
@@ -165,7 +166,7 @@ func (s *Server) Failed(from, epoch uint64) {
 	s.refuse(from, epoch)
 }
 
-// drop forgets an attachment. Nothing is kept back for its sessions any more: what goes to them is lost.
+// drop forgets an attachment. Deliveries to its sessions are not held back any more, and are discarded.
 func (s *Server) drop(node uint64) {
 	a := s.attachments[node]
 	if a == nil {
@@ -195,7 +196,7 @@ func (s *Server) NodeOf(key queue.SessionKey) (node uint64, elsewhere bool) {
 	return node, node != 0 && node != s.node
 }
 
-// Send notes that bytes go to a session elsewhere, and gives the epoch that they go under; attached is false if they are lost.
+// Send records that bytes are sent to a remote session, and returns the epoch to send them under. If attached is false they are discarded.
 func (s *Server) Send(node uint64, to queue.SessionKey, bytes int) (epoch uint64, attached bool) {
 	a := s.attachments[node]
 	if a == nil {
@@ -207,14 +208,14 @@ func (s *Server) Send(node uint64, to queue.SessionKey, bytes int) (epoch uint64
 	return a.epoch, true
 }
 
-// Unsent is told that something did not get on its way to a node: its sessions miss it, and have to ask for it.
+// Unsent is called when something could not be sent to a node. Its sessions must attach again to receive it.
 func (s *Server) Unsent(node, epoch uint64) {
 	if s.Attached(node, epoch) {
 		s.drop(node)
 	}
 }
 
-// Room reports whether deliveries to a session elsewhere are welcome. If not, the group is woken once they are.
+// Room reports whether a remote session has capacity for deliveries. If not, the group is woken once it has.
 func (s *Server) Room(node uint64, to queue.SessionKey) bool {
 	if a := s.attachments[node]; a != nil {
 		if r := a.sessions[to]; r != nil && r.inFlight >= remoteWindow {
@@ -225,7 +226,7 @@ func (s *Server) Room(node uint64, to queue.SessionKey) bool {
 	return true
 }
 
-// Took notes that a session has taken bytes.
+// Took records that a session has consumed bytes.
 func (s *Server) Took(from, epoch uint64, of queue.SessionKey, bytes int) {
 	if !s.Attached(from, epoch) {
 		return
@@ -249,7 +250,7 @@ func (s *Server) Gone(from, epoch uint64, key queue.SessionKey) {
 	}
 }
 
-// NodeDown ends the attachment of a node that was taken for gone: if it lives, it has to begin anew.
+// NodeDown ends the attachment of a node that was presumed dead. If it is alive, it must attach again.
 func (s *Server) NodeDown(node uint64) {
 	delete(s.asked, node)
 	if a := s.attachments[node]; a != nil {
@@ -258,7 +259,7 @@ func (s *Server) NodeDown(node uint64) {
 	}
 }
 
-// Lost forgets a node that cannot be reached: what was on its way to it is not kept back any more.
+// Lost forgets an unreachable node. Deliveries to it are not held back any more.
 func (s *Server) Lost(node uint64) {
 	delete(s.asked, node)
 	s.drop(node)

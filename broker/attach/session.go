@@ -9,35 +9,35 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// session is a session of this node, as the Client of one group knows it.
+// session is the state that one group's Client keeps for a session of this node.
 type session struct {
 	key       queue.SessionKey
 	pending   []pending
 	last      uint64 // number of the last batch that was applied
-	doubted   uint64 // and of the last that the leader had applied at the attachment, see unheard.go
-	base      uint64 // number of the session's last batch before its numbers began anew, see transient.go
-	newest    uint64 // and of its last one
+	doubted   uint64 // the last that the leader had applied at the time of attaching, see unheard.go
+	base      uint64 // number of the session's last batch before its numbering restarted, see transient.go
+	newest    uint64 // number of its newest batch
 	stale     bool   // the group may know the session under its old numbers
-	outdated  bool   // it has had deliveries in an era before: their numbers may stand for other messages now
+	outdated  bool   // it had deliveries in an earlier era, whose numbers may now mean other messages
 	consumers map[uint32]*consumer
-	resume    []queue.Seen // consumers of which the leader is to say again what they lack
-	owed      int          // bytes that the leader was not told of yet, as taken
-	asking    bool         // the session is watched: it says when it has room
-	ended     bool         // the session has ended: it goes once nothing of it is pending
-	leaving   bool         // a leader was given its end: that the group forgets it is what it has asked for
-	unknown   bool         // the group has forgotten the session, which is told to end: nothing of it is handed in any more
+	resume    []queue.Seen // consumers whose missed deliveries the leader is to resend
+	owed      int          // consumed bytes not yet reported to the leader
+	asking    bool         // the session is watched, and reports when it has capacity
+	ended     bool         // the session has ended, and is dropped once nothing is pending
+	leaving   bool         // its Down was submitted to a leader, so it expects to be forgotten
+	unknown   bool         // the group has forgotten the session, which is told to end; none of its batches is submitted any more
 	held      uint64       // number of the batch that waits for others, see ending.go; 0: none does
-	down      *queue.Down  // it was applied just now, and was this session's
-	toldHeard bool         // the group remembers for it what it refuses
-	refused   bool         // it has heard of a refusal since it told the group what it has heard
+	down      *queue.Down  // a Down in this session's batch that was applied just now
+	toldHeard bool         // the group remembers refusals for this session
+	refused   bool         // it has received a refusal since its last queue.Heard
 	backlog   *backlog     // of the Client
-	waiting   int          // what of it is this session's
+	waiting   int          // this session's bytes in the backlog
 }
 
-// consumer is how far the deliveries to a consumer have come.
+// consumer tracks the deliveries to a consumer.
 type consumer struct {
 	seen uint64 // the last that reached the session
-	lost bool   // what comes next may have a gap before it: the leader is to say again
+	lost bool   // there may be a gap before the next delivery: the leader must resend
 }
 
 // pending is a batch that is not answered.
@@ -45,20 +45,20 @@ type pending struct {
 	batch    oplog.Batch
 	place    uint64 // among all batches of the Client
 	applied  bool
-	handed   bool              // some leader was given it
-	again    bool              // it was handed in more than once
+	handed   bool              // it was submitted to a leader
+	again    bool              // it was submitted more than once
 	requests []uint32          // without an answer
-	attaches map[uint32]uint32 // the consumer that begins, by request
-	detaches map[uint32]uint32 // the consumer that ends, by request
+	attaches map[uint32]uint32 // the consumer being attached, by request
+	detaches map[uint32]uint32 // the consumer being detached, by request
 	deletes  []uint32          // the requests that delete a queue
 	unheard  map[numbered]bool // messages whose answers may be lost, see unheard.go
 	down     *queue.Down       // it ends sessions
 	cost     int               // what it counts for in the backlog
 }
 
-// note keeps a batch until it is answered.
+// addPending keeps a batch until it is answered.
 func (s *session) note(b oplog.Batch, place uint64) error {
-	p := pending{batch: b, place: place, applied: b.From.Seq == 0, cost: len(b.Data) + pendingCost} // 0 is answered by nobody
+	p := pending{batch: b, place: place, applied: b.From.Seq == 0, cost: len(b.Data) + pendingCost} // batch number 0 is never answered
 	s.backlog.note(s, p.cost)
 	err := queue.Commands(b.Data, func(command queue.Command) {
 		request := queue.RequestOf(command)
@@ -85,8 +85,8 @@ func (s *session) note(b oplog.Batch, place uint64) error {
 	return err
 }
 
-// tellHeard says in front of a batch up to where its session has heard the answers, if the group has refused something: then it
-// need not remember that any longer. The first time it says that batches may come again.
+// tellHeard prepends a queue.Heard to a batch if the group has refused something, so that the group can forget the refusals that the
+// session has received. The first one announces that batches may be resubmitted.
 func (s *session) tellHeard(b *oplog.Batch) {
 	if s.toldHeard && !s.refused || b.From.Seq == 0 || s.key.Node == queue.Forwarders {
 		return
@@ -96,8 +96,7 @@ func (s *session) tellHeard(b *oplog.Batch) {
 	b.Data = append(queue.Encode(&queue.Heard{Seq: heard}), b.Data...)
 }
 
-// heard returns the number up to which the session has heard all answers. A batch whose messages wait for their queue is answered behind
-// later ones.
+// heard returns the batch number up to which the session has received all answers. A batch with parked messages is answered after later ones.
 func (s *session) heard() uint64 {
 	for i := range s.pending {
 		if p := &s.pending[i]; !p.applied {
@@ -126,8 +125,8 @@ func (s *session) consumer(id uint32) *consumer {
 	return con
 }
 
-// resumption returns what a new leader has to know of the session. Its consumers wait for what is said again. One whose Attach is
-// not answered is not among them: the client must hear first that it is there.
+// resumption returns what a new leader needs to know about the session, and makes its consumers wait for the resent deliveries. A consumer
+// whose Attach is unanswered is omitted: the client must first learn that it exists.
 func (s *session) resumption() group.ResumingSession {
 	coming := map[uint32]bool{}
 	list := group.ResumingSession{Key: s.key}
@@ -139,7 +138,7 @@ func (s *session) resumption() group.ResumingSession {
 		p.again = p.handed
 		for _, id := range p.attaches {
 			coming[id] = true
-			s.consumer(id).lost = p.handed // else nobody has told it anything
+			s.consumer(id).lost = p.handed // if never submitted, it has missed nothing
 		}
 	}
 	for id, con := range s.consumers {
@@ -151,7 +150,7 @@ func (s *session) resumption() group.ResumingSession {
 	return list
 }
 
-// take lets in what is new of a leader's events, and gives that.
+// filterEvents processes a leader's events, and returns those that are new.
 func (s *session) take(events []group.Event) []group.Event {
 	kept := events[:0]
 	for i := range events {
@@ -166,13 +165,13 @@ func (s *session) take(events []group.Event) []group.Event {
 	return kept
 }
 
-// saidAgain reports whether an event answers messages of a batch that was applied before.
+// isRepeatedAnswer reports whether an event answers messages of a batch that was already applied.
 func saidAgain(e *group.Event) bool {
 	return (e.Kind == queue.Confirm || e.Kind == queue.Refuse) && e.Redelivered
 }
 
-// awaits reports whether nobody has heard yet that the batch was applied that the first event is about: that it was comes behind
-// its answers. Handed in twice to one leader, a batch is answered twice.
+// awaits reports whether the session has not yet received Applied for the batch that the first event belongs to; Applied follows the
+// batch's answers. A batch that is submitted twice to one leader is answered twice.
 func (s *session) awaits(events []group.Event) bool {
 	at := slices.IndexFunc(events, func(e group.Event) bool { return e.Kind == queue.Applied })
 	return at < 0 || slices.ContainsFunc(s.pending, func(p pending) bool { return p.batch.From.Seq == events[at].Number && !p.applied })
@@ -193,7 +192,7 @@ func (s *session) takes(e *group.Event) bool {
 		con.seen, con.lost = e.Number-1, false
 		e.Ready += s.credit(e.Consumer)
 	case queue.Cancelled:
-		if (s.consumers[e.Consumer] == nil || s.detachesAgain(e.Consumer)) && e.Outcome != queue.TimedOut { // which may be about what was got
+		if (s.consumers[e.Consumer] == nil || s.detachesAgain(e.Consumer)) && e.Outcome != queue.TimedOut { // a timeout may concern a basic.get holder
 			return false
 		}
 		delete(s.consumers, e.Consumer)
@@ -209,8 +208,8 @@ func (s *session) takes(e *group.Event) bool {
 	return true
 }
 
-// detachesAgain reports whether the session itself has ended a consumer with a leader before, and waits for the answer. That this leader
-// does not know the consumer is no news then.
+// detachesAgain reports whether the session submitted a Detach for a consumer to an earlier leader, and still awaits the answer. It is then
+// expected that this leader does not know the consumer.
 func (s *session) detachesAgain(consumer uint32) bool {
 	for i := range s.pending {
 		for _, id := range s.pending[i].detaches {
@@ -222,7 +221,7 @@ func (s *session) detachesAgain(consumer uint32) bool {
 	return false
 }
 
-// delivered reports whether a delivery has something new, and cuts off what is not.
+// delivered reports whether a delivery contains new messages, and trims those already seen.
 func (s *session) delivered(e *group.Event) bool {
 	con, last := s.consumer(e.Consumer), e.Number+uint64(e.Count)-1
 	if con.lost || last <= con.seen {
@@ -242,7 +241,7 @@ func (s *session) delivered(e *group.Event) bool {
 	return true
 }
 
-// credit is what a consumer was given back in batches that are not applied.
+// credit returns the credit granted to a consumer in batches that are not applied yet.
 func (s *session) credit(consumer uint32) (bytes uint64) {
 	for i := range s.pending {
 		if s.pending[i].applied {
@@ -267,7 +266,7 @@ func (s *session) applied(number uint64) {
 	}
 }
 
-// answered notes an answer, and tells whether anybody waits for it.
+// answered records an answer, and reports whether its request was pending.
 func (s *session) answered(e *group.Event) bool {
 	for i := range s.pending {
 		p := &s.pending[i]
@@ -291,14 +290,14 @@ func (s *session) answered(e *group.Event) bool {
 	return false
 }
 
-// dropDeletion takes a deletion that is answered out of its batch, which may still be handed in again. The machine would try it anew, and
-// delete a queue of which the client has heard that it stays.
+// dropDeletion removes an answered Delete from its batch, which may still be resubmitted. The machine would retry it, and delete a queue
+// after the client was told that it stays.
 func (p *pending) dropDeletion(request uint32) {
-	rest, _ := queue.WithoutDeletion(p.batch.Data, request) // which was read when it came
+	rest, _ := queue.WithoutDeletion(p.batch.Data, request) // already parsed in Propose
 	p.keepOnly(rest)
 }
 
-// keepOnly replaces the commands of a batch. One without any keeps its number.
+// keepOnly replaces the commands of a batch. An emptied batch gets a no-op, so that it keeps its number.
 func (p *pending) keepOnly(rest []byte) {
 	if len(rest) == 0 {
 		rest = queue.Encode(&queue.Credit{})
@@ -306,7 +305,7 @@ func (p *pending) keepOnly(rest []byte) {
 	p.batch.Data = rest
 }
 
-// attached notes that a consumer is there. If that was said before, some of its deliveries may be lost.
+// attached records the answer to an Attach. If the Attach was resubmitted, some of the consumer's deliveries may have been lost.
 func (s *session) attached(id uint32, again bool, outcome queue.Outcome) {
 	switch {
 	case outcome != queue.Done:
@@ -340,8 +339,9 @@ func (s *session) drop() {
 	s.pending = nil
 }
 
-// forgotten answers everything for a session that the group no longer knows, from now on. Its end is all that is done: nobody may take a queue
-// for empty, or an acknowledgement for taken, because nobody was asked. Unless it has asked to be forgotten, it hears that it was.
+// forgotten answers all pending batches of a session that the group has forgotten, and marks it as unknown. Only its end is answered as
+// done: a client must not conclude that a queue is empty, or an ack applied, when the group was never asked. Unless the session asked to be
+// forgotten, it also gets queue.Forgotten.
 func (s *session) forgotten(id uint64) (events []group.Event) {
 	events = s.answerEnds(id)
 	for i := range s.pending {

@@ -8,11 +8,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A transient group has its queues on one node and loses them with it. Nobody answers any more what was handed in to it, so the
-// Client does: its queues are gone. Should the node come back, the group begins with nothing: it hears the sessions' batches
-// under numbers that begin anew. Should it have lived all the time, it has to forget the sessions first.
+// A transient group has its queues on one node and loses them with that node. The Client then answers the submitted batches itself, as for
+// queues that are gone. If the node comes back, the group starts empty, and the sessions' batch numbers restart. If the node was alive all
+// along, the group must forget the sessions first.
 
-// Lives is told which nodes live, and which life of each it is.
+// Lives is called with the live nodes and the current life of each.
 func (c *Client) Lives(nodes map[uint64]uint64) {
 	if c.Owner == 0 || c.Owner == c.Node || nodes == nil {
 		return
@@ -33,7 +33,7 @@ func (c *Client) Lives(nodes map[uint64]uint64) {
 	}
 }
 
-// groupLost answers everything that a session waits for, for a group that has died, and begins its numbers anew.
+// groupLost answers everything that a session has pending with a dead group, and restarts its batch numbers.
 func (s *session) groupLost(id uint64) (events []group.Event) {
 	add := func(e queue.Effect) {
 		e.To = s.key
@@ -69,7 +69,7 @@ func (s *session) groupLost(id uint64) (events []group.Event) {
 	return events
 }
 
-// Renew lets a session that the group has forgotten hand in batches again. Their numbers begin anew, as for a group that has died.
+// Renew lets a session that the group has forgotten submit batches again. Their numbers restart, as for a group that has died.
 func (c *Client) Renew(key queue.SessionKey) {
 	if s := c.sessions[key]; s != nil && s.unknown {
 		s.unknown, s.last, s.toldHeard = false, 0, false
@@ -77,7 +77,7 @@ func (c *Client) Renew(key queue.SessionKey) {
 	}
 }
 
-// renumber gives a batch the number that the group knows it under.
+// renumber translates a batch's number to the one that the group knows it under.
 func (s *session) renumber(b *oplog.Batch) {
 	if b.From.Seq != 0 && s.key.Node != queue.Forwarders {
 		s.newest = b.From.Seq
@@ -85,7 +85,7 @@ func (s *session) renumber(b *oplog.Batch) {
 	}
 }
 
-// refresh reports whether the group has forgotten what it knew of a session under its old numbers. If not, it is told to.
+// clearStale reports whether the group has forgotten the session's state under its old numbers. If not, it submits a Down.
 func (c *Client) refresh(s *session, last uint64, asked bool) bool {
 	if s.stale = s.stale && (last > 0 || !asked); !s.stale {
 		return true

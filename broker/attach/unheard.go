@@ -5,17 +5,17 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// A batch of which some messages wait for their queue is answered in parts, and queue.Applied comes with the last. If an attachment lies between
-// them, the first may be lost, and comes only when the batch is applied again. So a batch from before the attachment counts as applied only once
-// each of its messages has been answered since.
+// A batch with some parked messages is answered in parts, and queue.Applied comes with the last. If the node reattaches between the parts,
+// the first may be lost, and is repeated only when the batch is applied again. A batch from before the attachment therefore counts as
+// applied only once each of its messages has been answered since.
 
-// numbered is a message that is to be confirmed.
+// confirmKey identifies a message that is to be confirmed.
 type numbered struct {
 	channel uint16
 	number  uint64
 }
 
-// noteUnheard notes the messages of the batches that the leader has applied, up to last, and the session has not heard so.
+// noteUnheard records the messages of the batches up to last that the leader has applied without the session having received Applied.
 func (s *session) noteUnheard(last uint64) {
 	s.doubted = last
 	for i := range s.pending {
@@ -24,7 +24,7 @@ func (s *session) noteUnheard(last uint64) {
 			continue
 		}
 		p.unheard = map[numbered]bool{}
-		_ = queue.Publishes(p.batch.Data, func(channel uint16, number uint64, count uint32) { // which the machine has read
+		_ = queue.Publishes(p.batch.Data, func(channel uint16, number uint64, count uint32) { // the machine has already parsed it
 			for n := range uint64(count) {
 				p.unheard[numbered{channel, number + n}] = true
 			}
@@ -32,7 +32,7 @@ func (s *session) noteUnheard(last uint64) {
 	}
 }
 
-// hears takes the messages that an event answers off these notes, and tells whether any was there.
+// markAnswered removes the messages that an event answers from the unheard sets, and reports whether it found any.
 func (s *session) hears(e *group.Event) bool {
 	if e.Kind != queue.Confirm && e.Kind != queue.Refuse {
 		return false
@@ -50,7 +50,7 @@ func (s *session) hears(e *group.Event) bool {
 	return false
 }
 
-// lacksAnswers reports whether messages of a batch are still noted.
+// lacksAnswers reports whether a batch still has unheard messages.
 func (s *session) lacksAnswers(seq uint64) bool {
 	for i := 0; i < len(s.pending) && seq <= s.doubted; i++ {
 		if p := &s.pending[i]; p.batch.From.Seq == seq {

@@ -10,10 +10,10 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// ErrNoLeader is returned, wrapped, when nobody leads a group for too long.
+// ErrNoLeader is returned, wrapped, when a group has no leader for too long.
 var ErrNoLeader = errors.New("nobody leads the group")
 
-// Who is asked something about a group may not lead it any more, or be gone: others are asked until one answers.
+// The node that is asked may have lost the leadership or be down, so other members are tried until one answers.
 const (
 	askTime    = 5 * time.Second
 	answerTime = time.Second
@@ -59,7 +59,7 @@ func (l *Links) askOnce(ctx context.Context, node uint64, r peers.Request) ([]by
 	return l.Brokers.Ask(ctx, node, r)
 }
 
-// leaderOf is who most likely leads a group.
+// leaderOf returns the node to ask on a given attempt: alternately the likely leader and one of the members.
 func (l *Links) leaderOf(id uint64, turn int) uint64 {
 	if turn%2 == 0 {
 		if leader := l.LeaderOf(id); leader != 0 {
@@ -73,7 +73,7 @@ func (l *Links) leaderOf(id uint64, turn int) uint64 {
 	return members[turn%len(members)]
 }
 
-// LeaderOf returns the node that most likely leads a group, 0 if nobody knows.
+// LeaderOf returns the node that most likely leads a group, 0 if unknown.
 func (l *Links) LeaderOf(id uint64) uint64 {
 	w := l.known(id)
 	if w != nil && w.leading() {

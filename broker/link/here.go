@@ -10,9 +10,8 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// here is the way to a group that never leaves this node: its own transient groups, and all of them where there are no other nodes. There
-// is nothing to send, and no leader to look for. Where the group takes nothing because it is damaged, or could not even be opened,
-// whoever asks is answered in its place.
+// localHandle is the handle of a group that never leaves this node: the node's own transient groups, and all groups of a standalone broker.
+// It needs no network and no search for a leader. If the group is damaged or could not be opened, the handle answers in its place.
 type here struct {
 	*group.Group // nil: it could not be opened
 	id           uint64
@@ -24,7 +23,7 @@ func (l *Links) Stays(id uint64) bool {
 	return l.Brokers == nil || l.Owner != nil && l.Owner(id) == l.Node
 }
 
-// here returns the way to a group that stays.
+// here returns the handle of a group that stays on this node.
 func (l *Links) here(id uint64) (dispatch.Handle, error) {
 	opened := l.Local(id)
 	way := dispatch.Unshared{Group: &here{opened, id, l.Inboxes}}
@@ -37,7 +36,7 @@ func (l *Links) here(id uint64) (dispatch.Handle, error) {
 	return way, nil
 }
 
-// Propose hands a batch to the group.
+// Propose submits a batch to the group.
 func (h *here) Propose(b oplog.Batch) error {
 	if h.Group != nil {
 		if err := h.Group.Propose(b); !errors.Is(err, oplog.ErrDamaged) {
@@ -45,7 +44,7 @@ func (h *here) Propose(b oplog.Batch) error {
 		}
 	}
 	key := queue.SessionKey{Node: b.From.Node, Session: b.From.Session}
-	if key.Node == queue.Forwarders { // who hears the error, and tries again
+	if key.Node == queue.Forwarders { // a forwarder gets the error, and retries
 		return dispatch.ErrRefused
 	}
 	var said []group.Event
@@ -55,7 +54,7 @@ func (h *here) Propose(b oplog.Batch) error {
 	}
 	rest, _, err := queue.RejectNew(b.Data, true, true, say)
 	if err == nil {
-		err = queue.Commands(rest, func(c queue.Command) { // about what it knows of a session, which is nothing any more
+		err = queue.Commands(rest, func(c queue.Command) { // these concern the session's state in the group, which is gone
 			if request := queue.RequestOf(c); request != 0 {
 				say(queue.Effect{Kind: queue.Answer, Request: request})
 			}

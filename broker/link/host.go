@@ -6,8 +6,8 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// host is the way from a group that may be led here to the sessions of other nodes: it drives an attach.Server. What the group says to
-// them is sent by its own goroutine, behind the answer that has attached their node.
+// host connects a group that may be led here to the sessions of other nodes: it drives an attach.Server. The group's own goroutine sends
+// its events to them, after the reply that attached their node.
 type host struct {
 	turn
 	links    *Links
@@ -22,7 +22,7 @@ func newHost(l *Links, id uint64) *host {
 	return h
 }
 
-// step tells the server something, and carries out what it decides.
+// step calls the server, and carries out the resulting actions.
 func (h *host) step(something func(s *attach.Server)) {
 	h.mu.Lock()
 	something(h.server)
@@ -45,7 +45,7 @@ func (h *host) nodeOf(key queue.SessionKey) (node uint64, elsewhere bool) {
 	return h.server.NodeOf(key)
 }
 
-// pass sends events to a session of another node, and tells whether it is one.
+// pass sends events to a session if it is on another node, and reports whether it is.
 func (h *host) pass(to queue.SessionKey, events []group.Event) bool {
 	node, elsewhere := h.nodeOf(to)
 	if !elsewhere {
@@ -83,16 +83,16 @@ func (h *host) room(to queue.SessionKey) (room, elsewhere bool) {
 	return h.server.Room(node, to) && h.hasWay(node, to), true
 }
 
-// asked is a node that asks this one to be the leader.
+// asked handles a node's request to attach.
 func (h *host) asked(from uint64, m *attachMessage) {
-	if h.links.past(h.group, m.era) { // who leads it then is not for this node to say
+	if h.links.past(h.group, m.era) { // this node cannot name the leader of another era
 		h.links.sent(h.group, from, appendRefused(nil, h.group, m.epoch, 0))
 		return
 	}
 	h.step(func(s *attach.Server) { s.Ask(from, m.epoch, m.first, h.links.Met(from, m.first-1), m.sessions) })
 }
 
-// resume says again what some consumers of a session lack.
+// resume resends what some consumers of a session have missed.
 func (h *host) resume(from uint64, m *attachMessage) {
 	if local := h.links.Local(h.group); local != nil {
 		_ = local.Resume(m.sessions, func([]uint64) bool { // a closed log has no leader
@@ -103,7 +103,7 @@ func (h *host) resume(from uint64, m *attachMessage) {
 	}
 }
 
-// carry carries out an action, and tells whether that worked.
+// carry carries out an action, and reports whether it succeeded.
 func (h *host) carry(a *attach.Action) bool {
 	local := h.links.Local(h.group)
 	switch a.Kind {
@@ -124,7 +124,7 @@ func (h *host) carry(a *attach.Action) bool {
 	return true
 }
 
-// attach lets a node in, once what its sessions have not seen can be said again.
+// attach attaches a node, once the events that its sessions missed can be resent.
 func (h *host) attach(local *group.Group, node, epoch uint64, sessions []group.ResumingSession) bool {
 	return local.Attach(sessions, func(last []uint64) (wanted bool) {
 		h.step(func(s *attach.Server) { wanted = s.Attach(node, epoch, sessions, last) })

@@ -1,5 +1,5 @@
-// Package link carries out what the cores of package attach decide, between the sessions of a node and groups that may be led anywhere.
-// A route drives the side of the sessions, a host that of the leader; wire.go has what nodes say to each other.
+// Package link carries out the actions of the cores in package attach, between the sessions of a node and groups that may be led on any
+// node. A route drives the sessions' side, a host the leader's; wire.go has the messages between nodes.
 package link
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// DefaultPatience is how long a group may have no leader until what is new is refused, if nobody says.
+// DefaultPatience is the default for how long a group may be leaderless before new work is rejected.
 const DefaultPatience = 10 * time.Second
 
 // Env is what Links need of the broker. Its functions must not block.
@@ -31,55 +31,54 @@ type Env struct {
 	First   uint64         // number of the first session of this life of the node
 	Brokers *peers.Brokers // nil: there are no other nodes
 	Inboxes *group.Inboxes
-	// Local returns a group that has a member here, nil if it has none; Damage tells why it could not be opened, nil if there is none.
+	// Local returns a group that has a member here, nil if it has none. Damage returns why it could not be opened, nil if it is not damaged.
 	Local  func(id uint64) *group.Group
 	Damage func(id uint64) error
 	// Members returns the nodes that hold a group.
 	Members func(id uint64) []uint64
-	// Leader returns the node that is said to lead a group, 0 if nobody knows.
+	// Leader returns the reported leader of a group, 0 if unknown.
 	Leader func(id uint64) uint64
 	// Owner returns the node that a group lives and dies with, 0 if there is none. Nil: there never is.
 	Owner func(id uint64) uint64
-	// Era returns which era of a group is known of, and which one this node's part of it is of. Nil: there is only one.
+	// Era returns a group's era according to the metadata, and the era of this node's copy. Nil: there is only one.
 	Era func(id uint64) (known, here uint64)
-	// Revision returns up to which revision this node's groups were told everything, and Newest that of the newest thing in its Catalog.
+	// Revision returns the revision up to which this node's groups have been notified of all changes. Newest returns that of the newest
+	// item in its Catalog.
 	Revision, Newest func() int64
-	// Patience is how long a group may have no leader until what is new is refused. Backlog is how many bytes may wait for one
-	// group.
+	// Patience is how long a group may be leaderless before new work is rejected. Backlog is how many bytes may wait for one group.
 	Patience time.Duration
 	Backlog  int
-	// After calls do once a time has passed, unless it is stopped before. Nil: the machine's clock decides.
+	// After calls do after a delay, unless it is stopped first. Nil: the system clock is used.
 	After func(wait time.Duration, do func()) (stop func() bool)
 	// Describe names a queue for the log. Nil: by its number.
 	Describe func(id queue.ID) string
-	// Upgrade says which format is in force. Nil: the newest.
+	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
-	// Leads tells, on its goroutine, that a group begins or ceases to be led here.
+	// Leads is called on a group's goroutine when this node gains or loses its leadership.
 	Leads  func(g *group.Group, leading bool)
 	Logger zerolog.Logger
 }
 
-// Links is the ways between the sessions of a node and all groups. It is safe for concurrent use.
+// Links connects the sessions of a node to all groups. It is safe for concurrent use.
 type Links struct {
 	Env
 	ways atomic.Pointer[map[uint64]*way]
 
 	mu       sync.Mutex        // guards what follows, and changes of ways
-	lives    map[uint64]uint64 // the nodes that live, and which life of each it is; nil: nobody has said
+	lives    map[uint64]uint64 // the current life of each live node; nil: not reported yet
 	met      map[uint64]uint64 // the first life of each that this node has seen
-	running  context.Context   // until they are closed
+	running  context.Context   // cancelled by Close
 	stop     context.CancelFunc
 	searches sync.WaitGroup
 }
 
-// way is the way to one group, and from it if it is led here.
+// groupLink is the route to one group, and its host for when it is led here.
 type way struct {
 	*route
 	*host
 }
 
-// New makes Links. If there are other nodes, they stand at the gate of the inboxes from now on, and take what is theirs of what is said by
-// those.
+// New makes Links. In a cluster they install themselves as the gate of the inboxes, and register handlers for their messages from other nodes.
 func New(env Env) *Links {
 	if env.After == nil {
 		env.After = afterFunc
@@ -96,8 +95,8 @@ func New(env Env) *Links {
 	return l
 }
 
-// Handle implements dispatch.Groups. It gives the way to a group also if nobody is known to hold it: it may be new, and a queue in it may be
-// heard of first.
+// Handle implements dispatch.Groups. It returns a route even if no node is known to hold the group: the group may be new, and one of its
+// queues may become known first.
 func (l *Links) Handle(id uint64) (dispatch.Handle, error) {
 	if l.Stays(id) {
 		return l.here(id)
@@ -109,7 +108,7 @@ func (l *Links) Handle(id uint64) (dispatch.Handle, error) {
 	return w.route, nil
 }
 
-// way returns the way to a group, nil once the Links are closed.
+// way returns the link to a group and creates it if necessary; nil once the Links are closed.
 func (l *Links) way(id uint64) *way {
 	if w := l.known(id); w != nil {
 		return w
@@ -121,13 +120,13 @@ func (l *Links) way(id uint64) *way {
 		return w
 	}
 	w := &way{newRoute(l, id), newHost(l, id)}
-	w.client.Lives(l.lives) // nobody else has the client yet, which has nothing to do
+	w.client.Lives(l.lives) // the client is not shared yet, and this causes no actions
 	all[id] = w
 	l.ways.Store(&all)
 	return w
 }
 
-// known returns the way to a group that somebody has used, or nil.
+// known returns the link to a group if it has been created, or nil.
 func (l *Links) known(id uint64) *way { return (*l.ways.Load())[id] }
 
 func (l *Links) routes(do func(c *attach.Client)) {
@@ -191,12 +190,12 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 	})
 }
 
-// announce tells a node that a group is led here. Its sessions may be attached to a leader that is frozen, and would not ask.
+// announce notifies a node that a group is led here. Its sessions may be attached to a frozen leader, and would not ask by themselves.
 func (l *Links) announce(id, node uint64) {
 	l.sent(id, node, peers.AppendNumbers([]byte{kindLeads}, id))
 }
 
-// brief tells a node what it may have missed.
+// resyncNode sends a node the notices and announcements that it may have missed.
 func (l *Links) brief(node uint64) {
 	l.Brokers.Found(node)
 	for id, w := range *l.ways.Load() {
@@ -216,23 +215,23 @@ func (l *Links) NodeDown(id, node uint64) {
 	}
 }
 
-// Renew lets a session that groups have forgotten begin anew there: one that has no client, who could connect again.
+// Renew lets a session that groups have forgotten start again there. It is for sessions without a client that could reconnect.
 func (l *Links) Renew(key queue.SessionKey) { l.routes(func(c *attach.Client) { c.Renew(key) }) }
 
-// Lost tells that what was sent to or by a node may be missing from its end on.
+// Lost is called when the last messages sent to or by a node may have been lost.
 func (l *Links) Lost(node uint64) {
 	l.Brokers.Lost(node)
 	l.hosts(func(s *attach.Server) { s.Lost(node) })
 	l.routes(func(c *attach.Client) { c.Lost(node) })
 }
 
-// Found tells that a node can be reached, perhaps again.
+// Found is called when a node becomes reachable, possibly again.
 func (l *Links) Found(node uint64) {
 	l.sent(0, node, []byte{kindAgain})
 	l.brief(node)
 }
 
-// Lives tells which nodes live, and which life of each it is.
+// Lives is called with the live nodes and the current life of each.
 func (l *Links) Lives(nodes map[uint64]uint64) {
 	l.mu.Lock()
 	before := l.lives
@@ -244,14 +243,15 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 	}
 	l.mu.Unlock()
 	for node := range nodes {
-		if _, lived := before[node]; !lived && node != l.Node { // it was told nothing of late
+		if _, lived := before[node]; !lived && node != l.Node { // it has missed recent notices
 			l.brief(node)
 		}
 	}
 	l.routes(func(c *attach.Client) { c.Lives(nodes) })
 }
 
-// Met reports whether this node has seen a node alive that had a session of such a number: if it has gone since, the broker lived on without it.
+// Met reports whether this node has seen alive the life of a node that had the given session number. If that life has ended since, the
+// broker kept running without it.
 func (l *Links) Met(node, session uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,23 +259,23 @@ func (l *Links) Met(node, session uint64) bool {
 	return met && life <= session
 }
 
-// Advanced tells that this node's Catalog has a new revision.
+// Advanced is called when this node's Catalog has a new revision.
 func (l *Links) Advanced() { l.hosts(func(s *attach.Server) { s.Advanced(l.Revision()) }) }
 
-// Renewed tells that the metadata knows of another era of a group: who is attached to a leader of the one before looks for another.
+// Renewed is called when the metadata show a new era of a group. A route that is attached to a leader of the previous era searches for another.
 func (l *Links) Renewed(id uint64) {
 	if w := l.known(id); w != nil {
 		w.route.step((*attach.Client).Renewed)
 	}
 }
 
-// RouteStatus is the state of the way to a group.
+// RouteStatus is the state of the route to a group.
 type RouteStatus struct {
 	Group uint64
 	attach.ClientStatus
 }
 
-// RouteStatuses returns the state of all ways that sessions of this node use.
+// RouteStatuses returns the state of all routes that sessions of this node use.
 func (l *Links) RouteStatuses() (list []RouteStatus) {
 	ways := *l.ways.Load()
 	for _, id := range slices.Sorted(maps.Keys(ways)) {
@@ -300,11 +300,11 @@ func (l *Links) Close() {
 	l.searches.Wait()
 }
 
-// A group that has begun anew without members that were lost is another one to its sessions: those that were given up, and still
-// live, may lead what it was before, and know nothing of it yet. Who asks a leader to attach says which era of the group he knows,
-// and only one in the same lets him in.
+// A group that has started a new era without its lost members is a different group to its sessions. Abandoned members that are still alive
+// may lead the old era without knowing of the new one. A request to attach therefore names the era that the requester knows, and only a
+// leader of that era accepts it.
 
-// eras tells which era of a group the metadata knows of, and which one is led here.
+// eras returns a group's era according to the metadata, and the era that is led here.
 func (e *Env) eras(id uint64) (known, led uint64) {
 	if e.Era == nil {
 		return 0, 0
@@ -312,13 +312,13 @@ func (e *Env) eras(id uint64) (known, led uint64) {
 	return e.Era(id)
 }
 
-// past reports whether what is led here is of another era than the one that somebody knows.
+// eraDiffers reports whether the era that is led here differs from the one that a requester knows.
 func (e *Env) past(id, known uint64) bool {
 	_, led := e.eras(id)
 	return led != known
 }
 
-// sent sends something about a group to a node, and tells whether it is on its way.
+// trySend sends a message about a group to a node, and reports whether it was accepted for sending.
 func (l *Links) sent(id, node uint64, parts ...[]byte) bool {
 	err := l.Brokers.Lane.Send(node, parts...)
 	if err != nil {

@@ -8,21 +8,21 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Each session has a window, but a thousand windows together are more than a connection lets wait: it would be given up, and all of it sent again.
-// So a group has only so many bytes of deliveries waiting for the way to a node. The others stay in its log.
+// Each session has a window, but a thousand windows together exceed what a connection can queue: it would be dropped, and everything
+// resent. A group therefore limits the delivery bytes that are queued for the connection to a node. The rest stay in its log.
 const (
 	outflowMax  = 8 << 20
-	outflowStep = outflowMax / 4 // after so many it asks to be told when they have left
+	outflowStep = outflowMax / 4 // after this many bytes it asks to be notified when they have been sent
 )
 
-// outflow is the deliveries of a group that wait for the way to a node. Guarded by the host's lock.
+// outflow is a group's delivery bytes that are queued for the connection to a node. Guarded by the host's lock.
 type outflow struct {
 	bytes    int
-	unmarked int // the newest of these, of whose leaving nobody tells yet
+	unmarked int // the newest of these, for which no notification is requested yet
 	parked   map[queue.SessionKey]struct{}
 }
 
-// hasWay reports whether deliveries to a session of a node may be sent. If not, the group is told when. The lock is held.
+// hasOutflowRoom reports whether deliveries to a session of a node may be sent. If not, the group is notified once they may. The caller holds the lock.
 func (h *host) hasWay(node uint64, to queue.SessionKey) bool {
 	o := h.outflows[node]
 	if o == nil || o.bytes < outflowMax {
@@ -32,7 +32,7 @@ func (h *host) hasWay(node uint64, to queue.SessionKey) bool {
 	return false
 }
 
-// flowed counts bytes that were sent to a node.
+// countSent counts bytes that were queued for a node.
 func (h *host) flowed(node uint64, bytes int) {
 	lane, waits := h.links.Brokers.Lane.(peers.Queued)
 	if !waits || bytes == 0 {
@@ -55,7 +55,7 @@ func (h *host) flowed(node uint64, bytes int) {
 	lane.After(node, func() { h.left(o, marked) })
 }
 
-// left is told that bytes wait no more.
+// countFlushed is called when queued bytes have been sent.
 func (h *host) left(o *outflow, bytes int) {
 	var woken []queue.SessionKey
 	h.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// handle registers for what other nodes say of groups.
+// handle registers the handlers for other nodes' messages about groups.
 func (l *Links) handle() {
 	for kind, take := range map[byte]peers.Handler{
 		kindAttach: l.attach, kindResume: l.resume, kindAttached: l.attached, kindRefused: l.refused, kindPropose: l.propose, kindEvents: l.events,
@@ -70,7 +70,7 @@ func (l *Links) refused(from uint64, data []byte) error {
 	return nil
 }
 
-// propose takes a batch of a session elsewhere. This is the one time that it is read on its way to the log.
+// propose accepts a batch of a remote session. This is the only time it is parsed between the network and the log.
 func (l *Links) propose(from uint64, data []byte) error {
 	r := reader{&peers.Reader{Data: data}}
 	m := r.propose()
@@ -85,7 +85,7 @@ func (l *Links) propose(from uint64, data []byte) error {
 	return nil
 }
 
-// refuse tells a node that it is not attached to a group, and who leads it.
+// refuse notifies a node that it is not attached to a group, and of who leads it.
 func (l *Links) refuse(id, node, epoch uint64) {
 	l.sent(id, node, appendRefused(nil, id, epoch, l.Leader(id)))
 }
@@ -135,7 +135,7 @@ func (l *Links) gone(from uint64, data []byte) error {
 
 func (l *Links) again(from uint64, _ []byte) error {
 	l.routes(func(c *attach.Client) { c.Lost(from) })
-	l.Brokers.Found(from) // what it was told before its broker ran it has not heard
+	l.Brokers.Found(from) // it missed the notices sent before its broker was running
 	return nil
 }
 

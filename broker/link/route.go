@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// route is the way from the sessions of this node to one group: it drives an attach.Client.
+// route connects the sessions of this node to one group: it drives an attach.Client.
 type route struct {
 	turn
 	links  *Links
 	group  uint64
 	client *attach.Client
 	share  atomic.Int64
-	timers [attach.Timers]func() bool // which stop them; owner: who carries out
+	timers [attach.Timers]func() bool // their stop functions; owner: the goroutine that carries out actions
 }
 
 func newRoute(l *Links, id uint64) *route {
@@ -35,14 +35,14 @@ func newRoute(l *Links, id uint64) *route {
 	return r
 }
 
-// step tells the client something, and carries out what it decides.
+// step calls the client, and carries out the resulting actions.
 func (r *route) step(something func(c *attach.Client)) {
 	r.mu.Lock()
 	something(r.client)
 	r.end()
 }
 
-// end gives back the lock.
+// end publishes the share, releases the lock and carries out pending actions.
 func (r *route) end() {
 	r.share.Store(int64(r.client.Share()))
 	r.finish()
@@ -62,7 +62,7 @@ func (r *route) Propose(b oplog.Batch) error {
 	return err
 }
 
-// receive lets in what a leader says to a session, and gives what is new.
+// receive takes a leader's events for a session, and returns those that are new.
 func (r *route) receive(from, epoch uint64, to queue.SessionKey, events []group.Event) []group.Event {
 	r.mu.Lock()
 	events = r.client.Receive(from, epoch, to, events)
@@ -70,7 +70,7 @@ func (r *route) receive(from, epoch uint64, to queue.SessionKey, events []group.
 	return events
 }
 
-// taken notes that bytes have reached a session.
+// taken records that bytes have reached a session.
 func (r *route) taken(to queue.SessionKey, bytes int) {
 	if bytes > 0 {
 		r.step(func(c *attach.Client) { c.Took(to, bytes) })
@@ -97,7 +97,7 @@ func (r *route) close() {
 	r.rest()
 }
 
-// carry carries out an action, and tells whether that worked.
+// carry carries out an action, and reports whether it succeeded.
 func (r *route) carry(a *attach.Action) bool {
 	switch a.Kind {
 	case attach.HandIn:
@@ -109,7 +109,7 @@ func (r *route) carry(a *attach.Action) bool {
 	case attach.Taken:
 		return r.sent(a, appendTook(nil, r.group, a.Epoch, a.Session, a.Bytes))
 	case attach.Release:
-		r.sent(a, appendGone(nil, r.group, a.Epoch, a.Session)) // a way that is lost is forgotten there as a whole
+		r.sent(a, appendGone(nil, r.group, a.Epoch, a.Session)) // if the connection is lost, the leader drops the whole attachment
 	case attach.Search:
 		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group), Leader: r.links.Leader(r.group)}
 		r.step(func(c *attach.Client) { c.Search(facts) })
@@ -139,7 +139,7 @@ func (r *route) handIn(a *attach.Action) bool {
 	return local != nil && local.Propose(a.Batch) == nil
 }
 
-// ask asks a node to be the leader.
+// ask asks a candidate leader to attach this node.
 func (r *route) ask(a *attach.Action) bool {
 	r.links.Logger.Debug().Uint64("group", r.group).Uint64("node", a.Node).Uint64("epoch", a.Epoch).Msg("asking to be attached")
 	era, _ := r.links.eras(r.group)
@@ -150,7 +150,7 @@ func (r *route) ask(a *attach.Action) bool {
 	return local != nil && !r.links.past(r.group, era) && local.Attach(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil
 }
 
-// resume asks the leader for what some consumers lack.
+// resume asks the leader to resend what some consumers have missed.
 func (r *route) resume(a *attach.Action) bool {
 	if a.Node != r.links.Node {
 		return r.sent(a, appendAttach(nil, kindResume, &attachMessage{group: r.group, epoch: a.Epoch, sessions: a.Sessions}))
@@ -172,7 +172,7 @@ func (r *route) clock(a *attach.Action) {
 		return
 	}
 	after := r.links.After
-	if a.Timer != attach.Patience { // tests let only the time pass that people wait
+	if a.Timer != attach.Patience { // tests fake only the timer that users wait for
 		after = afterFunc
 	}
 	timer, number := a.Timer, a.Number
@@ -183,7 +183,7 @@ func afterFunc(wait time.Duration, do func()) (stop func() bool) {
 	return time.AfterFunc(wait, do).Stop
 }
 
-// report has the log say what has become of the group.
+// report logs a change in the group's availability.
 func (r *route) report(n *attach.News) {
 	log := r.links.Logger.With().Uint64("group", r.group).Logger()
 	switch {

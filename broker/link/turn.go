@@ -6,15 +6,16 @@ import (
 	"github.com/warrenmq/warren/broker/attach"
 )
 
-// turn drives a core. Whoever tells the core something also carries out what it decides, in order and without holding the lock; who comes
-// meanwhile leaves that to whoever is at it. So nothing is sent, encoded or proposed under a lock, and no goroutine is needed.
+// driver drives a core. The goroutine that calls the core also carries out the resulting actions, in order and without holding the lock. A
+// concurrent caller leaves its actions to the goroutine that is already doing so. Nothing is therefore sent, encoded or proposed under a
+// lock, and no extra goroutine is needed.
 type turn struct {
 	core core
-	do   func(a *attach.Action) bool // false: it has failed, and nothing that follows it may be done
+	do   func(a *attach.Action) bool // false: it failed, and the actions that depend on it must be skipped
 	mu   sync.Mutex                  // guards the core, and what follows
-	busy bool                        // somebody carries out
+	busy bool                        // a goroutine is carrying out actions
 	idle sync.Cond
-	todo []attach.Action // owner: who is busy
+	todo []attach.Action // owner: the goroutine that set busy
 }
 
 // core is an attach.Client or an attach.Server.
@@ -28,7 +29,7 @@ func (t *turn) init(c core, do func(a *attach.Action) bool) {
 	t.idle.L = &t.mu
 }
 
-// finish gives back the lock and carries out what the core has decided, unless somebody else is at it.
+// finish releases the lock and carries out the core's actions, unless another goroutine is already doing so.
 func (t *turn) finish() {
 	if t.busy {
 		t.mu.Unlock()
@@ -59,7 +60,7 @@ func (t *turn) carryOut() {
 	clear(t.todo)
 }
 
-// rest waits until nobody carries out anything any more.
+// rest waits until no goroutine is carrying out actions.
 func (t *turn) rest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,19 +9,19 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A message between nodes is a byte that says what it is, and then numbers and strings as package peers writes them:
+// A message between nodes is a type byte followed by numbers and strings in the encoding of package peers:
 //
-//	attach    group, epoch, first session; sessions: node, session, consumers: number, last delivery seen; the era of the group that
-//	          is known, unless it is the first
+//	attach    group, epoch, first session; sessions: node, session, consumers: number, last delivery seen; the group's era as the
+//	          sender knows it, unless it is the first
 //	resume    as attach
-//	attached  group, epoch; of each session the number of its last batch
-//	refused   group, epoch, who leads or 0
+//	attached  group, epoch; for each session the number of its last batch
+//	refused   group, epoch, the leader or 0
 //	propose   group, epoch, revision of the metadata, node, session, number, batch
 //	events    group, epoch, node, session; events
 //	took      group, epoch, node, session, bytes
-//	again     nothing: something sent before may be missing
-//	leads     group: who sends this leads it now
-//	gone      group, epoch, node, session, 0: nothing is to be kept for the session any more
+//	again     no fields: earlier messages may have been lost
+//	leads     group: the sender has become its leader
+//	gone      group, epoch, node, session, 0: the leader can drop its state for the session
 const (
 	kindAttach   = 1
 	kindResume   = 2
@@ -37,8 +37,8 @@ const (
 
 type attachMessage struct {
 	group, epoch uint64
-	first        uint64 // session of this life of the node
-	era          uint64 // of the group that is known
+	first        uint64 // the first session of the node's current life
+	era          uint64 // of the group, as the sender knows it
 	sessions     []group.ResumingSession
 }
 
@@ -81,7 +81,7 @@ func appendRefused(dst []byte, id, epoch, leader uint64) []byte {
 	return peers.AppendNumbers(append(dst, kindRefused), id, epoch, leader)
 }
 
-// proposeParts is a propose message, without a copy of the batch.
+// proposeParts encodes a propose message without copying the batch.
 func proposeParts(id, epoch, revision uint64, b *oplog.Batch) [][]byte {
 	head := peers.AppendNumbers(append(make([]byte, 0, 64), kindPropose), id, epoch, revision, b.From.Node, b.From.Session, b.From.Seq, uint64(len(b.Data)))
 	return [][]byte{head, b.Data}
@@ -95,10 +95,10 @@ func appendGone(dst []byte, id, epoch uint64, key queue.SessionKey) []byte {
 	return peers.AppendNumbers(append(dst, kindGone), id, epoch, key.Node, key.Session, 0)
 }
 
-// partLeast is how long records must be to be sent from where they lie: what is shorter is copied.
+// partLeast is the minimum size of records that are sent in place. Shorter ones are copied.
 const partLeast = 4 << 10
 
-// eventParts is an events message, without a copy of long records.
+// eventParts encodes an events message without copying long records.
 func eventParts(id, epoch uint64, to queue.SessionKey, events []group.Event) (parts [][]byte) {
 	room := 64
 	for i := range events {
@@ -121,7 +121,7 @@ func eventParts(id, epoch uint64, to queue.SessionKey, events []group.Event) (pa
 	return append(parts, dst[from:])
 }
 
-// eventRoom is more than most events take without their records.
+// eventRoom exceeds the encoded size of most events, without their records.
 const eventRoom = 48
 
 // Flags of an event.
@@ -131,7 +131,7 @@ const (
 	flagStream
 )
 
-// appendEvent appends all of an event but its records, which come next.
+// appendEvent appends an event except for its records, which must follow.
 func appendEvent(dst []byte, e *group.Event) []byte {
 	flags := byte(0)
 	if e.Redelivered {
@@ -207,11 +207,11 @@ func (r reader) event(m *eventsMessage) group.Event {
 	return e
 }
 
-// unreadable stands on the wire for queue.Unavailable, by which a group answers a Get of a message that it cannot read. Nodes of every version
-// drop a message that has that outcome, with all its events. No answer has this one otherwise.
+// unreadable is the wire value for queue.Unavailable, a group's answer to a Get whose message it cannot read. Nodes of every version drop a
+// message that contains Unavailable, with all its events. No other answer has the outcome TimedOut.
 const unreadable = queue.TimedOut
 
-// replaceOutcome changes the answers that have an outcome.
+// replaceOutcome replaces the outcome from with to in all answers.
 func replaceOutcome(events []group.Event, from, to queue.Outcome) {
 	for i := range events {
 		if e := &events[i]; e.Kind == queue.Answer && e.Outcome == from {
@@ -220,7 +220,7 @@ func replaceOutcome(events []group.Event, from, to queue.Outcome) {
 	}
 }
 
-// sound reports whether an event is one that a group sends, and has the records that it says it has.
+// validEvent reports whether an event is of a kind that groups send, and its records match its count and stride.
 func sound(e *group.Event) bool {
 	if e.Kind < queue.Deliver || e.Kind > queue.Active || e.Outcome > queue.TimedOut || e.Number+uint64(e.Count) < e.Number {
 		return false

@@ -1,15 +1,15 @@
 package peers
 
-// Nodes of the format before have two forms of requests, told apart by what is in them:
+// Nodes of the previous format use two forms of requests, whose kind follows from their content:
 //
 //	call      number, group; of a queue, 8 bytes: Counts; or 17 bytes: Release
 //	question  number; 1 and a name: Waits; 2 and JSON: Relay; or JSON: API
 //
-// They are written until no such node is left, and read for as long.
+// These forms are written and read as long as any such node is left.
 
 const countsSize, releaseSize = 8, 17
 
-// formerly writes a request in the form before.
+// encodeLegacy encodes a request in the previous format.
 func formerly(number uint64, r *Request) []byte {
 	switch r.Kind {
 	case Counts, Release:
@@ -20,7 +20,7 @@ func formerly(number uint64, r *Request) []byte {
 	return AppendBytes(AppendNumbers([]byte{sayQuestion}, number), r.Body)
 }
 
-// called takes a call.
+// called handles a legacy call.
 func (b *Brokers) called(from uint64, r *Reader) error {
 	number, id, body := r.Number(), r.Number(), r.Bytes()
 	if r.Bad || id == 0 {
@@ -36,7 +36,7 @@ func (b *Brokers) called(from uint64, r *Reader) error {
 	return nil
 }
 
-// questioned takes a question.
+// questioned handles a legacy question.
 func (b *Brokers) questioned(from uint64, r *Reader) error {
 	number, body := r.Number(), r.Bytes()
 	if r.Bad {

@@ -1,14 +1,14 @@
 package peers
 
-// Found tells that a node can be reached, perhaps again, or lives anew: it is told what all others know of this one.
+// Found is called when a node becomes reachable, possibly again, or has restarted. It sends that node this node's alarms and counts.
 func (b *Brokers) Found(node uint64) {
 	b.tellAlarms([]uint64{node})
 	b.telling.Lock()
 	defer b.telling.Unlock()
-	_ = b.Lane.Send(node, append([]byte{sayCounts}, b.Counts(true)...)) // else it is told when it is found
+	_ = b.Lane.Send(node, append([]byte{sayCounts}, b.Counts(true)...)) // on failure it is sent at the next Found
 }
 
-// TellAlarms tells the other nodes which alarms are raised here. Who does not hear of it is told when it is found.
+// TellAlarms sends this node's raised alarms to the other nodes. A node that misses them gets them at the next Found.
 func (b *Brokers) TellAlarms() { b.tellAlarms(b.Nodes()) }
 
 func (b *Brokers) tellAlarms(nodes []uint64) {
@@ -29,7 +29,7 @@ func (b *Brokers) alarmed(from uint64, r *Reader) error {
 	return nil
 }
 
-// TellCounts tells the other nodes which Counts have changed. A node that does not hear of it is told all when it is found.
+// TellCounts sends the Counts that have changed to the other nodes. A node that misses them gets all of them at the next Found.
 func (b *Brokers) TellCounts() {
 	b.telling.Lock()
 	defer b.telling.Unlock()
@@ -43,7 +43,7 @@ func (b *Brokers) TellCounts() {
 	}
 }
 
-// Reply sends a direct reply to the node that waits for it, and tells whether it is on its way. It may be lost, as any may.
+// Reply sends a direct reply to the node that waits for it, and reports whether it was accepted for sending. Like any direct reply, it may be lost.
 func (b *Brokers) Reply(node uint64, name, props, body []byte) bool {
 	return b.Lane.Send(node, AppendBytes(AppendBytes(AppendBytes([]byte{sayReply}, name), props), body)) == nil
 }

@@ -1,5 +1,5 @@
-// Package peers owns what the brokers of a cluster tell and ask each other beside the messages of queues: notices, and requests with a
-// kind and an answer. What else goes between nodes is received by whoever has registered for it with Brokers.Handle.
+// Package peers owns the traffic between the brokers of a cluster other than the messages of queues: notices, and requests with a kind and
+// an answer. Other messages between nodes go to the handlers registered with Brokers.Handle.
 package peers
 
 import (
@@ -13,38 +13,38 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Carrier takes messages to other nodes.
+// Carrier transports messages to other nodes.
 type Carrier interface {
-	// Send gives bytes away to another node, for its Receive: the parts of one message, none of which may change any more. It
-	// does not block. What is sent arrives in order or not at all; when something may be missing, Lost is told.
+	// Send sends one message, made of parts, to another node's Receive. The parts are handed over and must not be modified. It does not
+	// block. Messages arrive in order or not at all; Lost is called when some may be missing.
 	Send(node uint64, parts ...[]byte) error
 }
 
-// Queued is a Carrier in which messages may wait.
+// Queued is a Carrier in which messages may queue up.
 type Queued interface {
-	// After calls then once what was sent to a node so far has left, or is dropped: at once, or from another goroutine. It must not block.
+	// After calls then once everything sent to a node so far has left or been dropped: immediately, or from another goroutine. It must not block.
 	After(node uint64, then func())
 }
 
-// Env is what Brokers need of this one. Its functions must not block, but for those in Answers.
+// Env is what Brokers need of the local broker. Its functions must not block, except those in Answers.
 type Env struct {
 	Node  uint64
-	Lane  Carrier // what is said on it arrives in order with everything else
-	Aside Carrier // and here nothing waits behind it
-	// Nodes returns the other nodes that live.
+	Lane  Carrier // delivers in order with all other traffic
+	Aside Carrier // bypasses that order, so that nothing queues behind it
+	// Nodes returns the other live nodes.
 	Nodes func() []uint64
-	// Answers says who answers the requests of other nodes.
+	// Answers holds the handlers for other nodes' requests.
 	Answers map[Kind]Answerer
-	// Alarmed takes which alarms are raised on another node, Alarms gives those of this one.
+	// Alarmed receives the alarms raised on another node; Alarms returns those of this one.
 	Alarmed func(node uint64, alarms byte)
 	Alarms  func() byte
-	// Told takes how many connections and channels another node has, Counts gives those of this one: all, or what has changed
-	// since, nil if nothing has.
+	// Told receives another node's connection and channel counts. Counts returns this node's: all of them, or those changed since the last
+	// call, nil if none has.
 	Told   func(node uint64, counts []byte) error
 	Counts func(all bool) []byte
-	// Replied takes a direct reply for a channel of this node, by the name that was made up for it.
+	// Replied receives a direct reply for a channel of this node, addressed by its generated name.
 	Replied func(name, props, body []byte)
-	// Upgrade says which format is in force. Nil: the newest.
+	// Upgrade provides the format in force. Nil: the newest.
 	Upgrade format.Upgrade
 	Logger  zerolog.Logger
 }
@@ -53,8 +53,8 @@ type Env struct {
 type Brokers struct {
 	Env
 	handlers [256]Handler
-	telling  sync.Mutex   // of notices: what is told last is what is known last
-	looking  atomic.Int32 // how many requests of other nodes are being answered that take their time
+	telling  sync.Mutex   // serialises notices, so that the last one sent has the newest state
+	looking  atomic.Int32 // number of slow requests of other nodes being answered
 	ended    chan struct{}
 
 	mu       sync.Mutex // guards what follows
@@ -64,21 +64,21 @@ type Brokers struct {
 	answerer sync.WaitGroup
 }
 
-// Handler takes a message of another node, without its first byte. An error says that it is none.
+// Handler handles a message from another node, without its first byte. An error means that the message is malformed.
 type Handler func(from uint64, data []byte) error
 
-// ErrMessage is returned for something that is no message between nodes.
+// ErrMessage is returned for bytes that are not a valid message between nodes.
 var ErrMessage = errors.New("not a message between nodes")
 
-// The first byte of what Brokers themselves say. Others have other numbers; none is ever used for something else.
+// The type bytes of this package's messages. Other packages use other numbers; a number is never reused.
 const (
-	sayReply    = 10 // the name that waits for it, properties, body
-	sayCall     = 11 // see formers.go
-	sayAnswer   = 12 // number, 1 or 0 if the request cannot be answered, what is said
-	sayQuestion = 13 // see formers.go
+	sayReply    = 10 // the name it is addressed to, properties, body
+	sayCall     = 11 // see legacy.go
+	sayAnswer   = 12 // number, 1 or 0 if the request cannot be answered, the answer
+	sayQuestion = 13 // see legacy.go
 	sayAlarms   = 14 // a bit for each alarm that is raised on the sender
-	sayCounts   = 16 // how many connections and channels the sender has, to the end
-	sayRequest  = 17 // number, kind, group or 0, what is asked
+	sayCounts   = 16 // the sender's connection and channel counts, up to the end of the message
+	sayRequest  = 17 // number, kind, group or 0, body
 )
 
 // New makes Brokers.
@@ -94,10 +94,10 @@ func New(env Env) *Brokers {
 	return b
 }
 
-// Handle says who takes the messages that begin with a byte. It comes before anything is received.
+// Handle registers the handler for messages with a type byte. It must be called before anything is received.
 func (b *Brokers) Handle(first byte, h Handler) { b.handlers[first] = h }
 
-// Receive takes what another node's Carrier was given. The bytes are given away.
+// Receive handles a message sent through another node's Carrier. The bytes are handed over.
 func (b *Brokers) Receive(from uint64, data []byte) {
 	err := ErrMessage
 	if len(data) > 0 && b.handlers[data[0]] != nil {
@@ -108,7 +108,7 @@ func (b *Brokers) Receive(from uint64, data []byte) {
 	}
 }
 
-// Close ends what was asked, and waits for those who answer.
+// Close fails the pending requests, and waits for the running answerers.
 func (b *Brokers) Close() {
 	b.mu.Lock()
 	if !b.closed {

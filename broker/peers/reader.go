@@ -2,7 +2,7 @@ package peers
 
 import "encoding/binary"
 
-// Messages between nodes are numbers as varints, and strings with their length.
+// Messages between nodes consist of numbers as varints, and length-prefixed strings.
 
 // AppendNumbers appends numbers.
 func AppendNumbers(dst []byte, numbers ...uint64) []byte {
@@ -17,13 +17,13 @@ func AppendBytes(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// Reader takes what was appended off the front of Data; Bad is set, for good, once something was missing.
+// Reader decodes values from the front of Data. Bad is set permanently once the data is truncated.
 type Reader struct {
 	Data []byte
 	Bad  bool
 }
 
-// Number takes a number.
+// Number reads a number.
 func (r *Reader) Number() uint64 {
 	n, size := binary.Uvarint(r.Data)
 	if size <= 0 {
@@ -34,7 +34,7 @@ func (r *Reader) Number() uint64 {
 	return n
 }
 
-// Count takes the number of things that follow, each of some bytes at least.
+// Count reads the number of items that follow, each of at least least bytes.
 func (r *Reader) Count(least int) int {
 	n := r.Number()
 	if n > uint64(len(r.Data)/least) {
@@ -44,7 +44,7 @@ func (r *Reader) Count(least int) int {
 	return int(n)
 }
 
-// Byte takes a byte.
+// Byte reads a byte.
 func (r *Reader) Byte() byte {
 	if len(r.Data) == 0 {
 		r.Bad = true
@@ -55,7 +55,7 @@ func (r *Reader) Byte() byte {
 	return b
 }
 
-// Bytes takes a string. It is borrowed from Data.
+// Bytes reads a string. It is borrowed from Data.
 func (r *Reader) Bytes() []byte {
 	n := r.Count(1)
 	if n == 0 {

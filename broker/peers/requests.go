@@ -12,18 +12,18 @@ import (
 // ErrNoAnswer is returned, wrapped, when a node does not answer.
 var ErrNoAnswer = errors.New("the node does not answer")
 
-// Kind says what a request asks for. A number is never used for something else.
+// Kind is the type of a request. A number is never reused.
 type Kind byte
 
 // The requests.
 const (
-	Waits   Kind = iota + 1 // whether somebody waits for direct replies: the name; 1 or 0
+	Waits   Kind = iota + 1 // whether a channel waits for direct replies: the name; 1 or 0
 	Relay                   // an operator's request to another node
-	API                     // what one HTTP API asks another
-	Counts                  // of the leader of a group: how many messages and consumers a queue has
-	Release                 // of the leader of a group: whether it does without a member
-	Outbox                  // of the leader of a group, from format.V3 on: how far the outbox of a queue has come
-	Replay                  // of the leader of a group, from format.V3 on: that a new binding has been given the recent history of its exchange
+	API                     // a request between the HTTP APIs of two nodes
+	Counts                  // to a group's leader: how many messages and consumers a queue has
+	Release                 // to a group's leader: whether it can do without a member
+	Outbox                  // to a group's leader, from format.V3 on: the progress of a queue's outbox
+	Replay                  // to a group's leader, from format.V3 on: replay an exchange's recent history to a new binding
 )
 
 // Request is what one broker asks another.
@@ -35,16 +35,16 @@ type Request struct {
 
 // Answerer answers requests of a kind.
 type Answerer struct {
-	// Slow says that it takes its time: it runs on a goroutine of its own, if not too many do.
+	// Slow marks an answerer that may block. It runs on its own goroutine, up to slowMost at a time.
 	Slow bool
-	// Answer is to call done once, from any goroutine; ok is false if the request cannot be answered here.
+	// Answer must call done once, from any goroutine; ok is false if the request cannot be answered here.
 	Answer func(r Request, done func(said []byte, ok bool))
 }
 
-// slowMost is how many slow requests of other nodes are answered at a time. More are refused: who asks shows less.
+// slowMost is how many slow requests of other nodes are answered at a time. Further ones are refused, and the requester shows incomplete results.
 const slowMost = 32
 
-// request is one that is not answered yet.
+// request is a request that awaits its answer.
 type request struct {
 	node uint64
 	said chan answer
@@ -55,7 +55,7 @@ type answer struct {
 	ok   bool
 }
 
-// Ask asks a node and waits for what it says, until ctx ends or the connection does.
+// Ask sends a request to a node and waits for the answer, until ctx ends or the connection is lost.
 func (b *Brokers) Ask(ctx context.Context, node uint64, r Request) ([]byte, error) {
 	number, said := b.begin(node)
 	defer b.end(number, nil)
@@ -77,7 +77,7 @@ func (b *Brokers) Ask(ctx context.Context, node uint64, r Request) ([]byte, erro
 	}
 }
 
-// lane is where a request goes, and its answer. What a group is asked comes behind what it was told.
+// lane returns the carrier for a request and its answer. A request about a group must not overtake the commands sent to it.
 func (b *Brokers) lane(r *Request) Carrier {
 	if r.Group != 0 {
 		return b.Lane
@@ -85,7 +85,7 @@ func (b *Brokers) lane(r *Request) Carrier {
 	return b.Aside
 }
 
-// form writes a request as the others understand it.
+// form encodes a request in the format in force.
 func (b *Brokers) form(number uint64, r *Request) []byte {
 	if b.Upgrade.Format() < format.V3 {
 		return formerly(number, r)
@@ -111,7 +111,7 @@ func (b *Brokers) end(number uint64, a *answer) {
 	delete(b.open, number)
 }
 
-// Lost ends what was asked of a node that cannot be reached.
+// Lost fails the pending requests to a node that cannot be reached.
 func (b *Brokers) Lost(node uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,7 +154,7 @@ func (b *Brokers) reply(from, number uint64, r Request) {
 	})
 }
 
-// answer has a request answered, whoever asks.
+// answer passes a local or remote request to its Answerer.
 func (b *Brokers) answer(r Request, done func(said []byte, ok bool)) {
 	a, known := b.Answers[r.Kind]
 	switch {
@@ -167,7 +167,7 @@ func (b *Brokers) answer(r Request, done func(said []byte, ok bool)) {
 	}
 }
 
-// slowly runs something that takes its time, unless too much does already.
+// runSlow runs a slow answerer on its own goroutine. It returns false if too many are running, or after Close.
 func (b *Brokers) slowly(run func()) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
