@@ -1,10 +1,10 @@
-// Package browse owns looking into queues without taking anything out of them.
+// Package browse reads the messages of queues without removing them.
 //
-//  1. Parse reads what somebody looks for; nothing is everything.
-//  2. Search.Next asks the queue's group where its next messages lie, which is short work for the group, and reads them beside it.
-//  3. It visits those that match, and stops when the visitor has enough, or the time is over. End says where to go on.
+//  1. Parse reads a filter; an empty one matches everything.
+//  2. Search.Next asks the queue's group for the places of the next messages, which is cheap for the group, and reads them outside the group's goroutine.
+//  3. It visits those that match, and stops when the visitor has enough or the time is up. End is where to continue.
 //
-// Nothing is kept between two calls: whoever goes on hands in the place again, on whatever node.
+// No state is kept between two calls: the client passes the place again to continue, on any node.
 package browse
 
 import (
@@ -24,46 +24,46 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Message is a message of a queue as somebody sees it who looks for it. Its bytes are borrowed until the visitor returns.
+// Message is a message of a queue as a browser sees it. Its bytes are borrowed until the visitor returns.
 type Message struct {
-	queue.Stretch // of one
+	queue.Stretch // with a Count of 1
 	message.Message
-	CameMs int64 // when it came into the queue, in milliseconds since the epoch; 0: nobody knows
+	CameMs int64 // when it entered the queue, in milliseconds since the epoch; 0: unknown
 }
 
-// Search is a way through a queue, from its oldest message to its newest.
+// Search is a scan of a queue, from its oldest message to its newest.
 type Search struct {
 	Group *group.Group
-	// Follows tells that the group is not led here.
+	// Follows is set if the group is not led here.
 	Follows bool
 	Queue   queue.ID
 	Match   *Match // nil: everything
 	// Keys are of the queue's vhost. nil: it is not encrypted.
 	Keys *sealing.VHost
-	// Last is the entry of the newest message that is looked at. 0: there is no such bound.
+	// Last is the entry of the newest message to examine. 0: no limit.
 	Last uint64
-	// End is where to go on.
+	// End is where to continue.
 	End runs.Place
-	// Looked counts the messages that were looked at.
+	// Looked counts the messages that were examined.
 	Looked int64
-	// Done tells that there are no more.
+	// Done reports that there are no more messages.
 	Done bool
-	// Deleted tells that there are none because the queue is not there.
+	// Deleted reports that there are none because the queue does not exist.
 	Deleted bool
-	// Unread counts the messages that were passed over because they are damaged, or their key is missing. Why is about the first of them.
+	// Unread counts the messages that were skipped because they are damaged or their key is missing. Why is the error of the first.
 	Unread int64
 	Why    error
 
 	opener *sealing.Opener
-	picked *runs.Place // the only message that is looked at; nil: any
+	picked *runs.Place // the only message to examine; nil: any
 	missed runs.Place  // of the last message whose bytes were gone
 }
 
 // stretches is how many stretches a group is asked for at a time.
 const stretches = 1000
 
-// Next goes on until visit says no, the queue ends, or a message is behind it after the deadline. What has been visited is behind End. An error
-// means that the group does not answer.
+// Next continues until visit returns false, the queue ends, or a message is finished after the deadline. All visited messages are before
+// End. An error means that the group does not answer.
 func (s *Search) Next(ctx context.Context, nowMs int64, deadline time.Time, visit func(*Message) bool) error {
 	for going := true; going && !s.Done; {
 		v, err := s.view(ctx)
@@ -93,8 +93,8 @@ func (s *Search) view(ctx context.Context) (group.View, error) {
 	return v, err
 }
 
-// misses reports whether the group has to be asked again about a message whose bytes are gone: only it knows whether that has left the queue, or
-// lies elsewhere in a copy that was sent anew. One that is missed twice cannot be read.
+// misses reports whether the group must be asked again about a message whose bytes are gone. Only the group knows whether it has left the
+// queue, or is stored elsewhere in a replaced copy. A message that is missed twice is unreadable.
 func (s *Search) misses(at runs.Place, failed error) bool {
 	if !errors.Is(failed, oplog.ErrGone) || s.missed == at {
 		return false
@@ -103,7 +103,7 @@ func (s *Search) misses(at runs.Place, failed error) bool {
 	return true
 }
 
-// asked is what the group's copy says.
+// asked runs f on the group's machine: the leader's, or a follower's if Follows is set.
 func asked[T any](ctx context.Context, s *Search, f func(*queue.Set) T) (T, error) {
 	if s.Follows {
 		return group.AskedCopy(ctx, s.Group, f)
@@ -111,8 +111,7 @@ func asked[T any](ctx context.Context, s *Search, f func(*queue.Set) T) (T, erro
 	return group.Asked(ctx, s.Group, f)
 }
 
-// Pick visits single messages, that were named in the order of the queue, as Next does; without names it is Next. Those that lie before End are
-// passed over.
+// Pick is Next for individually named messages, whose names must be in queue order; without names it is Next. Messages before End are skipped.
 func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, names []string, visit func(*Message) bool) error {
 	if len(names) == 0 {
 		return s.Next(ctx, nowMs, deadline, visit)
@@ -139,7 +138,7 @@ func (s *Search) Pick(ctx context.Context, nowMs int64, deadline time.Time, name
 	return nil
 }
 
-// look visits a message if it can be read and matches, and tells whether to go on.
+// look visits a message if it is readable and matches, and reports whether to continue.
 func (s *Search) look(at *queue.Stretch, record []byte, timeMs int64, failed error, nowMs int64, visit func(*Message) bool) bool {
 	if s.Last != 0 && at.Index > s.Last || s.picked != nil && at.Place != *s.picked {
 		s.Done = true
@@ -161,10 +160,10 @@ func (s *Search) look(at *queue.Stretch, record []byte, timeMs int64, failed err
 	return !s.Match.takes(&m, nowMs) || visit(&m)
 }
 
-// Name writes a place for clients, who hand it back.
+// Name formats a place for clients, which pass it back.
 func Name(p runs.Place) string { return fmt.Sprintf("%d-%d", p.Index, p.Offset) }
 
-// PlaceOf reads what Name wrote.
+// PlaceOf parses the result of Name.
 func PlaceOf(name string) (p runs.Place, err error) {
 	index, offset, _ := strings.Cut(name, "-")
 	p.Index, err = strconv.ParseUint(index, 10, 64)
@@ -199,7 +198,7 @@ func (s *Search) seek(ctx context.Context, find func(*queue.Set) (runs.Place, bo
 	return err
 }
 
-// Skip passes over the next n messages without reading them.
+// Skip skips the next n messages without reading them.
 func (s *Search) Skip(ctx context.Context, n int64) error {
 	type page struct {
 		list []queue.Stretch

@@ -12,8 +12,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Heads tells the timestamps of the first messages of queues. What lies on the disk is read once, and remembered by its place. It is safe for
-// concurrent use.
+// Heads provides the timestamps of the first messages of queues. A message on disk is read once, and cached by its place. It is safe for concurrent use.
 type Heads struct {
 	known *lru.Cache[queue.ID, head]
 }
@@ -25,18 +24,19 @@ type head struct {
 }
 
 const (
-	headsKnown = 100_000 // queues whose first message is remembered; of others it is read again
+	headsKnown = 100_000 // queues whose first message is cached; for others it is read again
 	headsRead  = 200     // messages that one call reads from the disk at most
 )
 
-// NewHeads makes a Heads that knows nothing yet.
+// NewHeads makes an empty Heads.
 func NewHeads() *Heads {
 	known, _ := lru.New[queue.ID, head](headsKnown) // an error means that the size is wrong
 	return &Heads{known: known}
 }
 
-// Timestamps returns what publishers said when they made the first messages of queues of a group, in seconds since the epoch. A message counts until it
-// is settled. Queues are left out whose first message has no timestamp, or is one too many to be read from the disk: the next call goes on.
+// Timestamps returns the timestamp property of the first message of each given queue of a group, in seconds since the epoch. A message
+// counts until it is settled. A queue is omitted if its first message has no timestamp, or if the limit of disk reads is reached; the next
+// call continues with those.
 func (h *Heads) Timestamps(ctx context.Context, g *group.Group, ids []queue.ID) map[queue.ID]uint64 {
 	views, err := group.Asked(ctx, g, func(set *queue.Set) []group.View {
 		views := make([]group.View, len(ids))

@@ -8,20 +8,20 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Match is what somebody looks for: conditions that all have to hold. A nil Match takes everything.
+// Match is a filter: conditions that must all hold. A nil Match matches everything.
 type Match struct{ conditions []condition }
 
 // condition compares a field of a message with a value.
 type condition struct {
 	field  field
-	header string // of the field headers
+	header string // the name, for a headers.NAME field
 	by     operator
 	text   []byte
-	number float64 // of the text, if it is one
-	isText bool    // it is no number
+	number float64 // the text as a number, if it is one
+	isText bool    // the text is not a number
 }
 
-// value is what a message has in a field.
+// value is the value of a field in a message.
 type value struct {
 	text   []byte
 	number float64
@@ -36,7 +36,7 @@ const (
 	isNumber
 )
 
-// operator says how a field is compared with a value.
+// operator specifies how a field is compared with a value.
 type operator string
 
 const (
@@ -50,10 +50,10 @@ const (
 	atLeast  operator = ">="
 )
 
-// operators are all there are; the longer one of two that begin alike comes first.
+// operators lists all operators; one that is a prefix of another comes after it.
 var operators = []operator{unequal, lacks, atMost, atLeast, equal, contains, less, more}
 
-// field is what may be asked of a message: how it is found, and whether it is a number.
+// field is an attribute of a message that a condition can test: how it is extracted, and whether it is a number.
 type field struct {
 	name    string
 	numeric bool // it has no text
@@ -62,7 +62,7 @@ type field struct {
 
 const headersField = "headers."
 
-// fields are those with a name of their own.
+// fields lists the named fields, other than headers.
 var fields = []field{
 	{name: "routing_key", of: func(m *Message, _ int64) value { return text(m.RoutingKey, true) }},
 	{name: "exchange", of: func(m *Message, _ int64) value { return text(m.Exchange, true) }},
@@ -105,8 +105,8 @@ func number[N int | uint8 | uint32 | uint64 | int64 | float64](n N, there bool) 
 
 func truth(is bool) value { return value{text: strconv.AppendBool(nil, is), kind: isText} }
 
-// age is how long a message has been in its queue, in seconds. Where nobody has noted when it came, it counts from its last death, or from
-// when its publisher says that it was made.
+// age is how long a message has been in its queue, in seconds. If its arrival time is unknown, it counts from its last dead-lettering, or
+// else from its timestamp property.
 func age(m *Message, nowMs int64) value {
 	if m.CameMs != 0 {
 		return number(float64(nowMs-m.CameMs)/1000, true)
@@ -118,7 +118,7 @@ func age(m *Message, nowMs int64) value {
 	return number(float64(nowMs)/1000-float64(made), is)
 }
 
-// lastDeath is what the broker has noted of the newest death of a dead letter.
+// lastDeath returns the newest x-death entry of a dead letter.
 func lastDeath(m *Message) (protocol.RawTable, bool) {
 	headers, _ := protocol.Properties(m.Props).Headers()
 	deaths, _ := headers.Lookup("x-death")
@@ -129,7 +129,7 @@ func lastDeath(m *Message) (protocol.RawTable, bool) {
 	return nil, false
 }
 
-// Death is how a dead letter died last.
+// Death describes the latest dead-lettering of a message.
 type Death struct {
 	Queue, Reason string
 	TimeMs        int64 // since the epoch
@@ -157,7 +157,7 @@ func death(m *Message, key string) ([]byte, bool) {
 	return what.Bytes()
 }
 
-// header is what a message has under the name of a header.
+// header returns the value of a message's header.
 func header(m *Message, name string) value {
 	headers, _ := protocol.Properties(m.Props).Headers()
 	v, is := headers.Lookup(name)
@@ -196,7 +196,7 @@ func (x *Match) takes(m *Message, nowMs int64) bool {
 	return true
 }
 
-// holds compares. What a message does not have is unequal to everything, and neither less nor more.
+// holds evaluates the condition. An absent value is unequal to everything, and neither less nor greater.
 func (c *condition) holds(v *value) bool {
 	switch c.by {
 	case equal, unequal:

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds on what somebody may look for.
+// Limits on the size of a filter.
 const (
 	matchMax      = 4096 // bytes
 	conditionsMax = 32
@@ -25,10 +25,10 @@ const (
 //	condition = field operator value
 //	field     = one of fields | "headers." ( name | quoted )
 //	operator  = "=" | "!=" | "~" | "!~" | "<" | "<=" | ">" | ">="
-//	value     = quoted | what has no blanks in it
-//	quoted    = '"' text '"', in which a backslash takes away what the next character means
+//	value     = quoted | text without white space
+//	quoted    = '"' text '"', in which a backslash escapes the next character
 //
-// An error says where and what is wrong. Nothing is everything: nil.
+// An error names the position and the problem. An empty match yields nil, which matches everything.
 func Parse(match string) (*Match, error) {
 	if len(match) > matchMax {
 		return nil, fmt.Errorf("the match has %d bytes; %d are the most", len(match), matchMax)
@@ -74,7 +74,7 @@ func (p *parser) blanks() {
 	p.at = len(p.text) - len(rest)
 }
 
-// word takes what may be a name.
+// word reads a name or keyword.
 func (p *parser) word() string {
 	rest := p.text[p.at:]
 	end := strings.IndexFunc(rest, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`=!~<>"`, r) })
@@ -125,7 +125,7 @@ func fieldNames() string {
 	return strings.Join(names, ", ") + ", " + headersField + "NAME"
 }
 
-// value takes what the field is compared with, and sees whether that makes sense.
+// value reads the value that the field is compared with, and checks that it suits the field and operator.
 func (p *parser) value(c *condition) (err error) {
 	begins, text := p.at, ""
 	if strings.HasPrefix(p.text[p.at:], `"`) {

@@ -2,16 +2,16 @@ package dispatch
 
 import "github.com/warrenmq/warren/broker/queue"
 
-// Groups count what a session does for whoever pays for it. Each is told once who that is, in front of what it gets first, and of a message
-// that goes to several only the first is to count it.
+// Groups count a session's usage for the account that pays for it. Each group is told the account once, before the session's first command.
+// A message that goes to several groups is counted only by the first.
 
-// Pays says for whom it counts what the session does, as long as counts tells that anything is counted. It comes before the first batch.
+// Pays sets the account for the session's usage, which is counted while counts returns true. It must be called before the first batch.
 func (d *Door) Pays(account queue.Account, counts func() bool) { d.account, d.counts = account, counts }
 
-// Counting reports whether groups count.
+// Counting reports whether groups count usage.
 func (d *Door) Counting() bool { return d.counts != nil && d.counts() }
 
-// identify tells a group who pays.
+// identify sends the session's account to a group, once.
 func (d *Door) identify(l *Backend) {
 	if !l.identified && d.Counting() {
 		l.identified = true

@@ -9,25 +9,24 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// Backend is a backend group as a session of a frontend sees it, on whichever node the group is led. The whole system is described by two
-// verbs:
+// Backend is a backend group as a frontend's session sees it, on whichever node the group is led. Two verbs describe the whole system:
 //
-//	SendMessage     basic.publish: a message for queues of the group; the answer, queue.Confirm, says that it is kept, queue.Refuse
-//	                that it is not
+//	SendMessage     basic.publish: a message for queues of the group; the answer is queue.Confirm if it is stored, queue.Refuse
+//	                if it is not
 //	ReceiveMessage  basic.get: the next message of a queue; the answer is queue.Got, or queue.Answer if there is none
 //
-// Everything else is a command that stands beside them, and goes through Do: queue.Attach and queue.Detach for basic.consume and
-// basic.cancel, with queue.Deliver as the answers; queue.Settle, queue.Return and queue.Reject for acknowledgements; queue.Leave and queue.Down for
-// the end of a channel and of a connection.
+// All other commands go through Do: queue.Attach and queue.Detach for basic.consume and basic.cancel, with queue.Deliver as the answers;
+// queue.Settle, queue.Return and queue.Reject for acknowledgements; queue.Leave and queue.Down for the end of a channel and of a
+// connection.
 //
-// What is said is gathered, and handed in by Door.Flush at the end of a burst. Answers reach the session's group.Inbox.
+// Commands are gathered in a batch, which Door.Flush submits at the end of a burst. Answers arrive in the session's group.Inbox.
 type Backend struct {
 	group  uint64
 	handle Handle
-	flight *limits.Pool // of all sessions; nil: nobody counts it
-	local  bool         // its log is on this node: nobody keeps a batch to hand it in again
+	flight *limits.Pool // bytes in flight from all sessions; nil: not counted
+	local  bool         // its log is on this node: batches are not kept for resubmission
 	batch  queue.Batch
-	usual  int // bytes that the next batch may need
+	usual  int // expected size of the next batch
 	open   bool
 	seq    uint64
 	sizes  []int // of the batches seq-len(sizes)+1..seq, which are not applied yet; 0 if the session does not wait for one
@@ -35,15 +34,15 @@ type Backend struct {
 	behind []behind
 	told   int // the version of unsent that the group knows
 
-	deferrable int  // bytes of batch that nobody waits for
-	deferred   bool // nobody waited for the last batch
+	deferrable int  // bytes of batch that may be deferred
+	deferred   bool // the last batch was deferrable
 	early      int  // bytes of batch that may be applied ahead of the disk
-	unsynced   bool // the last batch may have been
-	identified bool // the group knows who pays
+	unsynced   bool // the last batch was allowed to be
+	identified bool // the group knows the session's account
 }
 
-// SendMessage gives the group a message for some of its queues. number is the channel's count of the message if it is to be confirmed,
-// else 0. The queues are borrowed until Flush, the message only until this returns.
+// SendMessage sends the group a message for some of its queues. number is the message's sequence number on its channel if it is to be
+// confirmed, otherwise 0. The queues are borrowed until Flush, the message only until this returns.
 func (b *Backend) SendMessage(channel uint16, number uint64, queues []queue.ID, m *message.Message) {
 	b.batch.Publish(channel, number, queues, m)
 }
@@ -51,19 +50,19 @@ func (b *Backend) SendMessage(channel uint16, number uint64, queues []queue.ID, 
 // ReceiveMessage asks the group for the next message of a queue.
 func (b *Backend) ReceiveMessage(next *queue.Get) { b.batch.Add(next) }
 
-// Do gives the group another command.
+// Do sends the group any other command.
 func (b *Backend) Do(c queue.Command) { b.batch.Add(c) }
 
-// DoAll gives the group the commands of a batch. They take effect as a whole.
+// DoAll sends the group the commands of a batch. They take effect atomically.
 func (b *Backend) DoAll(commands *queue.Batch) { b.batch.Append(commands) }
 
-// Lenience is what a log may do with a command beyond the usual. It may do so with a batch if all its commands allow it.
+// Lenience is the relaxations that a log may apply to a command. It may apply one to a batch if all its commands allow it.
 type Lenience struct {
 	Deferrable bool // see oplog.Batch
-	Early      bool // the same
+	Early      bool // see oplog.Batch
 }
 
-// DoLeniently is Do for a command that nobody waits for, or that need not wait for the disk.
+// DoLeniently is Do for a command that no client waits for, or that need not wait for the disk.
 func (b *Backend) DoLeniently(c queue.Command, allowed Lenience) {
 	before := b.batch.Len()
 	b.batch.Add(c)
@@ -75,10 +74,10 @@ func (b *Backend) DoLeniently(c queue.Command, allowed Lenience) {
 	}
 }
 
-// lendFrom is from which size batches are made in borrowed memory. A smaller one keeps its memory for the next, and is copied.
+// lendFrom is the size from which batches are built in scratch memory. A smaller batch is copied, and its buffer is reused.
 const lendFrom = 16 << 10
 
-// take empties the batch, and gives its bytes away. A log on this node copies them anyway, so it gets borrowed memory as it is.
+// take empties the batch and hands over its bytes. A log on this node copies them anyway, so it gets the scratch memory itself.
 func (b *Backend) take() (data []byte, borrowed bool) {
 	memory := b.batch.Bytes()
 	most := Window

@@ -13,12 +13,12 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// Handle is where batches for a group are handed in.
+// Handle is where batches for a group are submitted.
 type Handle interface {
-	// Propose takes a batch. After ErrRefused it has taken nothing, after ErrUnpublished all but the messages.
+	// Propose submits a batch. With ErrRefused nothing was accepted, with ErrUnpublished everything but the messages.
 	Propose(b oplog.Batch) error
-	// Share is how many bytes one session may have under way there before it waits: Window at most, or Unbounded if nobody is
-	// to wait. It may change.
+	// Share is how many bytes one session may have in flight to the group before it waits: at most Window, or Unbounded if no session is to
+	// wait. It may change.
 	Share() int
 }
 
@@ -26,7 +26,7 @@ type Handle interface {
 type Unshared struct {
 	// Group takes the batches.
 	Group interface{ Propose(b oplog.Batch) error }
-	// Flight is what all sessions together have under way there. Nil: nobody counts it, and each session has its whole Window.
+	// Flight is the bytes that all sessions together have in flight to the group. Nil: they are not counted, and each session has its whole Window.
 	Flight *limits.Pool
 }
 
@@ -36,50 +36,50 @@ func (w Unshared) Propose(b oplog.Batch) error { return w.Group.Propose(b) }
 // Share implements Handle.
 func (w Unshared) Share() int { return min(Window, w.Flight.Left()) }
 
-// ErrRefused is returned for a batch that a group does not get: nothing of it takes effect, ever, and those who wait for its
-// answers are told otherwise. Its number is free for the next.
+// ErrRefused is returned for a batch that does not reach its group. None of it ever takes effect, and those who wait for its answers are
+// answered separately. The next batch reuses its number.
 var ErrRefused = errors.New("the group takes nothing at the moment")
 
-// ErrUnpublished is returned for a batch of which a group does not get the messages. It does get the rest.
+// ErrUnpublished is returned for a batch whose messages do not reach the group. Its other commands do.
 var ErrUnpublished = errors.New("the group takes no messages at the moment")
 
 // Groups finds the groups. It is safe for concurrent use.
 type Groups interface {
-	// Handle returns the way to a group; an error names what is in the way.
+	// Handle returns the handle of a group, or an error that explains why there is none.
 	Handle(group uint64) (Handle, error)
 }
 
-// Door gathers the commands of one session for each group and hands them in, numbered, a burst at a time. It is owned by
-// one goroutine, but for Answered, LetGo, Await, Behind, Visited and Close.
+// Door gathers the commands of one session for each group, and submits them as numbered batches, one burst at a time. It is owned by one
+// goroutine, except for Answered, LetGo, Await, Behind, Visited and Close.
 type Door struct {
 	key    queue.SessionKey
 	groups Groups
 	links  map[uint64]*Backend
-	list   []*Backend // the same
+	list   []*Backend // the values of links
 	open   []*Backend // with commands in their batch
 	spread int        // of what was published into these: see queue.Batch.Spread
 	unsent unsent
 
 	account queue.Account // that pays
-	counts  func() bool   // groups count for it; nil: they do not
+	counts  func() bool   // reports whether groups count its usage; nil: they do not
 
 	mu     sync.Mutex // guards what follows
 	room   *sync.Cond
-	used   int // bytes handed in that are not applied yet, and that the session waits for
+	used   int // submitted bytes that are not applied yet, and that the session waits for
 	closed bool
 }
 
-// behind is what waits until a batch is applied.
+// appliedWaiter is a callback that waits until a batch is applied.
 type behind struct {
 	seq uint64
 	do  func(applied bool)
 }
 
-// Window is how many bytes a session may have under way before it waits: what bounds the batches that wait in the logs. Where
-// many sessions share a group, their shares of it are smaller.
+// Window is how many bytes a session may have in flight before it waits. It bounds the batches that queue up in the logs. When many
+// sessions share a group, their shares are smaller.
 const Window = 4 << 20
 
-// Unbounded is the Share of a group that has had no leader for too long: sessions do not wait for what it still takes.
+// Unbounded is the Share of a group that has been leaderless for too long: sessions do not wait for the batches that it still accepts.
 const Unbounded = math.MaxInt
 
 // NewDoor makes a door for a session.
@@ -92,7 +92,7 @@ func NewDoor(key queue.SessionKey, groups Groups) *Door {
 // Key is the session whose commands these are.
 func (d *Door) Key() queue.SessionKey { return d.key }
 
-// Backend returns the way to a group.
+// Backend returns the session's Backend for a group, with an open batch.
 func (d *Door) Backend(group uint64) (*Backend, error) {
 	if n := len(d.open); n > 0 && d.open[n-1].group == group && d.open[n-1].open {
 		return d.open[n-1], nil
@@ -107,7 +107,7 @@ func (d *Door) Backend(group uint64) (*Backend, error) {
 		if whole, is := handle.(Unshared); is {
 			l.flight, l.local = whole.Flight, true
 		}
-		d.mu.Lock() // Answered looks here too
+		d.mu.Lock() // Answered reads these too
 		d.links[group] = l
 		d.list = append(d.list, l)
 		d.mu.Unlock()
@@ -128,7 +128,7 @@ func (d *Door) begin(l *Backend) {
 	d.identify(l)
 }
 
-// Hasten says that somebody waits for all commands so far, those of DoLeniently too, to be on the disk. It takes effect with the next Flush.
+// Hasten declares that a client waits for all commands so far, including those of DoLeniently, to be on disk. It takes effect with the next Flush.
 func (d *Door) Hasten() {
 	for _, l := range d.list {
 		l.deferrable, l.early = 0, 0
@@ -142,20 +142,20 @@ func (d *Door) Hasten() {
 	}
 }
 
-// underWay reports whether the group has batches that are not applied.
+// hasUnapplied reports whether the group has batches that are not applied.
 func (d *Door) underWay(l *Backend) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(l.sizes) > 0
 }
 
-// spreadMost is how much the open batches may spread. A group does nothing else while it puts one into its queues.
+// spreadMost limits the Spread of the open batches. A group does nothing else while it puts a batch into its queues.
 const spreadMost = 256 << 10
 
-// Laden reports whether it is time to Flush and Wait, though the burst is not over: its messages are for very many queues.
+// Laden reports whether the caller should Flush and Wait before the burst ends, because its messages fan out to very many queues.
 func (d *Door) Laden() bool { return d.spread > spreadMost }
 
-// Flush hands in all open batches.
+// Flush submits all open batches.
 func (d *Door) Flush() error {
 	var failed error
 	for _, l := range d.open {
@@ -199,7 +199,7 @@ func (d *Door) handIn(l *Backend) error {
 	return err
 }
 
-// note counts bytes that are under way to a group from now on, or no more. The lock is held.
+// addInFlight adjusts the bytes in flight to a group; bytes may be negative. The caller holds the lock.
 func (d *Door) note(l *Backend, bytes int) {
 	d.used += bytes
 	l.used += bytes
@@ -208,7 +208,7 @@ func (d *Door) note(l *Backend, bytes int) {
 	}
 }
 
-// takeBack forgets the last batch, which was refused. It gives what waited for nothing else.
+// takeBack forgets the last batch, which was refused. It returns the waiters that waited only for that batch.
 func (d *Door) takeBack(l *Backend) (ready []behind) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -225,7 +225,7 @@ func (d *Door) takeBack(l *Backend) (ready []behind) {
 	return ready
 }
 
-// Wait blocks while too much is under way. It gives false once the door is closed.
+// Wait blocks while too many bytes are in flight. It returns false once the door is closed.
 func (d *Door) Wait() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -235,7 +235,7 @@ func (d *Door) Wait() bool {
 	return !d.closed
 }
 
-// crowded reports whether too much is under way, to all groups together or to one.
+// overWindow reports whether too many bytes are in flight, to all groups together or to one.
 func (d *Door) crowded() bool {
 	if d.used == 0 || d.used > Window {
 		return d.used > Window
@@ -248,7 +248,7 @@ func (d *Door) crowded() bool {
 	return false
 }
 
-// LetGo lets the session go on without what a group has not applied: nobody knows when it will be.
+// LetGo stops the session from waiting for a group's unapplied batches, since it is unknown when they will be applied.
 func (d *Door) LetGo(group uint64) {
 	d.mu.Lock()
 	l := d.links[group]
@@ -267,13 +267,13 @@ func (d *Door) LetGo(group uint64) {
 	}
 }
 
-// Await calls do once the group has applied all that was handed in to it so far: at once, or from the goroutine that calls Answered.
-// It does not wait for a group that has had no leader for too long: applied is false then. It may be called from any goroutine.
+// Await calls do once the group has applied everything submitted to it so far: immediately, or from the goroutine that calls Answered. It
+// does not wait for a group that has been leaderless for too long; applied is then false. It may be called from any goroutine.
 func (d *Door) Await(group uint64, do func(applied bool)) {
 	d.mu.Lock()
 	l := d.links[group]
 	applied := l == nil || len(l.sizes) == 0
-	if !applied && l.handle.Share() != Unbounded { // LetGo comes after the share has become so
+	if !applied && l.handle.Share() != Unbounded { // LetGo is called only after the share has become Unbounded
 		l.behind = append(l.behind, behind{l.seq, do})
 		d.mu.Unlock()
 		return
@@ -282,10 +282,10 @@ func (d *Door) Await(group uint64, do func(applied bool)) {
 	do(applied)
 }
 
-// Behind is Await for those who go on in either case.
+// Behind is Await for callers that continue in either case.
 func (d *Door) Behind(group uint64, do func()) { d.Await(group, func(bool) { do() }) }
 
-// Answered notes that a group has applied the session's batches up to seq.
+// Answered records that a group has applied the session's batches up to seq.
 func (d *Door) Answered(group, seq uint64) {
 	for _, b := range d.answered(group, seq) {
 		b.do(true)
@@ -314,14 +314,14 @@ func (d *Door) answered(group, seq uint64) (ready []behind) {
 	return ready
 }
 
-// Visited returns the groups that may hold something of the session. It may be called from any goroutine.
+// Visited returns the groups that may have state for the session. It may be called from any goroutine.
 func (d *Door) Visited() []uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Keys(d.links))
 }
 
-// Close ends all waiting. What is under way counts no more: nobody will tell when it is applied.
+// Close ends all waiting. Bytes in flight stop counting, since their application will not be reported.
 func (d *Door) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

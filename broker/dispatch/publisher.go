@@ -1,9 +1,9 @@
-// Package dispatch owns the way of commands to the groups, and is the single door for every publish, whoever makes it.
+// Package dispatch carries commands to the groups, and is the single door for every publish, whatever its source.
 //
-//  1. Publisher.Exchange finds the exchange and refuses whom it is not for.
-//  2. Publisher.Route gives the queues, from memory while neither key nor Catalog changed.
-//  3. Publisher.Publish appends the message once for each group to that group's open batch.
-//  4. Door.Flush hands the batches in at the end of a burst; Door.Wait holds the session back while too much is under way.
+//  1. Publisher.Exchange finds the exchange and checks that the publisher may use it.
+//  2. Publisher.Route returns the queues, from a cache while neither key nor Catalog has changed.
+//  3. Publisher.Publish appends the message once per group to that group's open batch.
+//  4. Door.Flush submits the batches at the end of a burst; Door.Wait blocks the session while too much is in flight.
 package dispatch
 
 import (
@@ -15,25 +15,25 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Publisher is one session's way to publish. owner: the session's reader
+// Publisher publishes for one session. owner: the session's reader
 type Publisher struct {
 	*Door
 	principal topology.Actor
 	vhost     string
-	Own       bool         // what the broker itself publishes may go to internal exchanges
-	Board     *stats.Board // takes the counts of exchanges, if it is not nil
-	Old       func() bool  // groups do not know queue.Unsent yet. Nil: they do
+	Own       bool         // the broker itself publishes, and may use internal exchanges
+	Board     *stats.Board // receives the exchanges' counts, if not nil
+	Old       func() bool  // reports that groups do not support queue.Unsent yet. Nil: they do
 	catalog   func() *topology.Catalog
 
-	seen   *topology.Catalog // what follows is true of it
+	seen   *topology.Catalog // the Catalog that the caches below are valid for
 	known  map[string]*known
 	last   *known
 	routes int
 
-	counted []*known // with something to show
+	counted []*known // exchanges with unflushed counts
 }
 
-// known is an exchange that may be published to.
+// cachedExchange is an exchange that may be published to, with its cached routes.
 type known struct {
 	*topology.Exchange
 	vhost   *topology.VHost
@@ -44,21 +44,21 @@ type known struct {
 	in, out uint64 // messages and copies since the last FlushCounts
 }
 
-// routesKept bounds the routes a session remembers; then it begins anew. A route counts once more for each routeQueues on it.
+// routesKept limits a session's route cache, which is cleared when full. A route counts once more for every routeQueues queues on it.
 const (
 	routesKept  = 4096
 	routeQueues = 64
 )
 
-// NewPublisher makes the way for a user in a vhost.
+// NewPublisher makes a Publisher for a user in a vhost.
 func NewPublisher(door *Door, principal topology.Actor, vhost string, catalog func() *topology.Catalog) *Publisher {
 	return &Publisher{Door: door, principal: principal, vhost: vhost, catalog: catalog}
 }
 
-// Forget has everything found out anew, for a principal whose rights have changed.
+// Forget invalidates the caches, for a principal whose permissions have changed.
 func (p *Publisher) Forget() { p.seen = nil }
 
-// Rest lets go of routes that are out of date, between two messages. They keep their whole Catalog alive, and the next message may be months away.
+// Rest releases outdated routes, between two messages. They keep their whole Catalog alive, and the next message may be months away.
 func (p *Publisher) Rest() {
 	if p.seen != p.catalog() {
 		p.seen, p.known, p.last = nil, nil, nil
@@ -96,8 +96,8 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 	return x, nil
 }
 
-// Route returns where a message with this key goes from the exchange that Exchange gave last, or refuses a key that the
-// user may not use there. key is borrowed, as are more and properties.
+// Route returns where a message with this key goes from the exchange that Exchange returned last, or rejects a key that the user may not
+// use there. key, more and properties are borrowed.
 func (p *Publisher) Route(key []byte, more []string, properties protocol.Properties) (*routing.Route, *protocol.Error) {
 	k := p.last
 	if len(more) == 0 {
@@ -152,8 +152,8 @@ func (p *Publisher) remember(k *known, key string, r *routing.Route) {
 	k.last, k.lastKey = r, key
 }
 
-// Publish appends a message to the open batch of every group on its route; each of them answers once. number is the channel's count of the
-// message, 0 if nobody waits. The message is borrowed only until it returns.
+// Publish appends a message to the open batch of every group on its route; each group answers once. number is the message's sequence number
+// on its channel, 0 if it needs no confirm. The message is borrowed only until Publish returns.
 func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *message.Message) error {
 	for i := range r.Groups {
 		g := &r.Groups[i]
@@ -164,7 +164,7 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 		if m.Flags&message.FlagProducer != 0 && (p.Old == nil || !p.Old()) {
 			p.tellUnsent(backend)
 		}
-		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first does
+		backend.batch.CountElsewhere(i > 0 && p.Counting()) // the first group counts it
 		before := backend.batch.Spread()
 		backend.SendMessage(channel, number, g.Queues, m)
 		p.spread += backend.batch.Spread() - before
@@ -172,10 +172,10 @@ func (p *Publisher) Publish(channel uint16, number uint64, r *routing.Route, m *
 	return nil
 }
 
-// Traced reports whether the vhost wants a copy of what is published to the exchange that Exchange gave last.
+// Traced reports whether the vhost traces messages published to the exchange that Exchange returned last.
 func (p *Publisher) Traced() bool { return p.last.vhost.Tracing }
 
-// Count notes a message that takes a route from the exchange that Exchange gave last.
+// Count counts a message that takes a route from the exchange that Exchange returned last.
 func (p *Publisher) Count(r *routing.Route) {
 	k := p.last
 	if k.in == 0 {
@@ -187,7 +187,7 @@ func (p *Publisher) Count(r *routing.Route) {
 	}
 }
 
-// FlushCounts shows what was counted since the last time.
+// FlushCounts adds the counts gathered since the last call to the Board.
 func (p *Publisher) FlushCounts() {
 	for _, k := range p.counted {
 		if k.shared == nil && p.Board != nil {

@@ -4,21 +4,21 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// A producer that numbers its messages may send again what was refused, behind later ones. A queue that has had the later ones
-// has to know that the earlier one never came to it, or takes it for a copy: so each group is told, in front of the next
-// message, what the session has refused without any group having heard of it.
+// A producer that numbers its messages may resend a refused one after later ones. A queue that has received the later ones must know that
+// the earlier one never arrived, or it would drop it as a duplicate. Before the next message, each group is therefore told which numbers
+// the session has rejected without any group seeing them.
 
-// unsent is the numbers that were refused.
+// unsent is the sequence numbers that were rejected.
 type unsent struct {
 	queue.Numbers
 	version int // how often they changed
 }
 
-// unsentMost is how many spans of numbers a session remembers. More are joined: what lies between them and was taken would be taken
-// again, and nothing is lost.
+// unsentMost is how many spans of numbers a session remembers. Beyond that, spans are merged: an accepted message between them is
+// duplicated if it is resent, but nothing is lost.
 const unsentMost = 64
 
-// Unsent notes that a numbered message was refused before it came to any group, or to one of them.
+// Unsent records that a numbered message was rejected before it reached one or all of its groups.
 func (d *Door) Unsent(sequence uint64) {
 	if d.unsent.Add(sequence) {
 		d.unsent.Limit(unsentMost)
@@ -26,13 +26,13 @@ func (d *Door) Unsent(sequence uint64) {
 	}
 }
 
-// unpublished notes the messages of a batch that was refused. The group does not know what the batch has told it.
+// unpublished records the messages of a refused batch. The queue.Unsent and queue.Identify in that batch must be sent again.
 func (d *Door) unpublished(l *Backend, data []byte) error {
 	l.told, l.identified = 0, false
 	return queue.Sequences(data, d.Unsent)
 }
 
-// tellUnsent tells a group, in front of a numbered message, what it does not know.
+// tellUnsent sends the rejected numbers to a group before a numbered message, if they have changed.
 func (d *Door) tellUnsent(l *Backend) {
 	if l.told != d.unsent.version {
 		l.told = d.unsent.version

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// death is one death of a message.
+// death is one dead-lettering of a message.
 type death struct {
 	queue    string
 	reason   queue.Reason
@@ -17,14 +17,14 @@ type death struct {
 	time     uint64   // seconds
 }
 
-// record notes a death in the message's headers and gives its history, the newest death first, and its properties. An
-// expiration is taken away, so that it does not strike again.
+// record adds the death to the message's headers, and returns the history, newest first, and the new properties. The expiration is removed,
+// so that the message does not expire again.
 func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte) {
 	properties := protocol.Properties(m.Props)
 	raw, _ := properties.Headers()
 	headers := slices.Grow(raw.Decode(), len(deathMarks))
 	history := protocol.Array(nil)
-	if m.Flags&message.FlagCounts != 0 { // else what it claims of deaths is not ours
+	if m.Flags&message.FlagCounts != 0 { // otherwise its x-death was not written by this broker
 		value, _ := headers.Get("x-death")
 		history, _ = value.(protocol.Array)
 	} else {
@@ -49,7 +49,7 @@ func (d *death) record(m *message.Message) (deaths protocol.Array, props []byte)
 	return deaths, props
 }
 
-// add puts the death in front: a new entry, or the one of the same queue and reason with its count raised.
+// add puts the death first in the history: as a new entry, or by incrementing the entry for the same queue and reason.
 func (d *death) add(history protocol.Array, expiration string, expires bool) protocol.Array {
 	for i, value := range history {
 		entry, _ := value.(protocol.Table)

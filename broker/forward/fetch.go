@@ -10,33 +10,34 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Thousands of queues may have dead letters at once, as when a policy gives them a time to live. So their outboxes take turns, and what
-// all of them have under way is bounded. Each may have as much as is left: letters for a group that does not answer leave room for others.
+// Thousands of queues may have dead letters at the same time, as when a policy sets a TTL on them. Their outboxes therefore take turns, and
+// their total bytes in flight are limited. Each may have as much in flight as is still free, so that letters for an unresponsive group
+// leave capacity for others.
 const (
 	loadMax    = 8 << 20 // bytes
-	letterCost = 256     // what a letter under way counts for beside its bytes
-	// loadPatience is after how long letters count no more, if they take all the room and none is answered for.
+	letterCost = 256     // what a letter in flight counts for in addition to its bytes
+	// loadPatience is the time after which letters stop counting, if they use all the capacity and none of them is answered.
 	loadPatience = time.Second
 )
 
-// load is what all outboxes have under way.
+// load is what all outboxes have in flight.
 type load struct {
 	bytes   int
-	round   uint64 // letters of earlier ones do not count
-	watched bool   // loadPatience is passing,
-	moved   bool   // and a letter was answered for meanwhile
+	round   uint64 // letters of earlier rounds do not count
+	watched bool   // the loadPatience timer is running,
+	moved   bool   // and a letter was answered since it started
 }
 
 func (l *load) left() int { return max(loadMax-l.bytes, 0) }
 
-// takeOff counts a letter as under way.
+// addToLoad counts a letter as in flight.
 func (f *Forwarder) takeOff(o *outbox, l *letter) {
 	l.round = f.load.round
 	o.bytes += l.bytes
 	f.load.bytes += l.bytes
 }
 
-// land counts it no more.
+// removeFromLoad stops counting a letter.
 func (f *Forwarder) land(o *outbox, l *letter) {
 	o.bytes -= l.bytes
 	if l.round == f.load.round {
@@ -46,7 +47,7 @@ func (f *Forwarder) land(o *outbox, l *letter) {
 	l.bytes = 0
 }
 
-// landAll counts no letter of an outbox any more.
+// removeAllFromLoad stops counting all letters of an outbox.
 func (f *Forwarder) landAll(o *outbox) {
 	for number, l := range o.flight {
 		f.land(o, &l)
@@ -54,7 +55,7 @@ func (f *Forwarder) landAll(o *outbox) {
 	}
 }
 
-// watchLoad lets loadPatience begin.
+// watchLoad starts the loadPatience timer.
 func (f *Forwarder) watchLoad() {
 	if !f.load.watched {
 		f.load.watched, f.load.moved = true, false
@@ -62,7 +63,7 @@ func (f *Forwarder) watchLoad() {
 	}
 }
 
-// endPatience is called when it has passed.
+// endPatience is called when the loadPatience timer fires.
 func (l *load) endPatience() {
 	if l.watched = false; !l.moved {
 		l.bytes = 0
@@ -70,13 +71,13 @@ func (l *load) endPatience() {
 	}
 }
 
-// request is the turn of an outbox.
+// request is an outbox's request for its next letters.
 type request struct {
 	queue queue.ID
 	of    *outbox
 	from  uint64          // number of the first letter
 	most  int             // bytes
-	again map[uint64]bool // only these, which are tried again; nil: all
+	again map[uint64]bool // only these, which are retried; nil: all
 }
 
 // batch is letters that were fetched from a queue's outbox.
@@ -85,26 +86,27 @@ type batch struct {
 	letters []fetched
 	bytes   int // that they count for
 	more    bool
-	again   map[uint64]bool // these were wanted, because they were refused before
+	again   map[uint64]bool // the letters requested for a retry
 	lost    bool            // another node leads the group
 }
 
 type fetched struct {
 	queue.DeadLetter
-	data []byte // the record; nil: it is damaged, and nobody has it
+	data []byte // the record; nil: it is damaged, and no member has it
 }
 
-// fetch asks the group for the next letters of a queue, unless enough are under way.
+// fetch requests the next letters of a queue, unless enough are in flight.
 func (f *Forwarder) fetch(id queue.ID) {
 	o := f.queues[id]
 	if o.fetching || !o.more || len(o.flight)+len(o.stuck) >= flightMax || o.bytes > min(o.share, f.load.left()) {
 		return
 	}
-	o.fetching, o.more = true, false // what comes meanwhile wakes it again
+	o.fetching, o.more = true, false // new letters will wake it again
 	f.line = append(f.line, request{queue: id, of: o, from: o.next, most: o.share - o.bytes})
 }
 
-// askGroup has the group collect letters for the first requests of the line, as many as there is room for. None gets more than half of that.
+// askGroup has the group collect letters for the first requests in line, as many as there is capacity for. No request gets more than half
+// of the remaining capacity.
 func (f *Forwarder) askGroup() {
 	if f.asking || len(f.line) == 0 {
 		return
@@ -136,7 +138,7 @@ func (f *Forwarder) sendAll(list []batch) {
 		return
 	}
 	for i := range list {
-		if r := &f.line[i]; f.queues[r.queue] == r.of { // else it was forgotten meanwhile, and begins with its first letter again
+		if r := &f.line[i]; f.queues[r.queue] == r.of { // otherwise it was forgotten meanwhile, and restarts at its first letter
 			f.send(r.of, &list[i])
 		}
 	}
@@ -144,8 +146,8 @@ func (f *Forwarder) sendAll(list []batch) {
 	f.line, f.asking = f.line[len(list):], false
 }
 
-// collect takes those letters out of the machine that are wanted, with their bytes, all but the last of at most so many, until the
-// round is over. It runs on the group's goroutine.
+// collect reads the requested letters and their bytes from the machine, until their size exceeds most or the round is over. It runs on the
+// group's goroutine.
 func (f *Forwarder) collect(s *queue.Set, r *request, most int, over func() bool) batch {
 	b := batch{again: r.again}
 	b.from, _ = s.Origin(r.queue)

@@ -1,14 +1,14 @@
 // Package forward owns messages that leave a queue for an exchange: dead letters.
 //
-// A queue's machine keeps its dead letters in an outbox until they are where they belong. The Forwarder of the group that
-// leads the queue publishes them, each marked with the queue and its number in the outbox (message.Letter): if it is sent
-// again, after a crash, a change of leader or a refusal, its target recognises it. So a dead letter is in its target exactly
-// once, without a transaction across groups.
+// A queue's machine keeps its dead letters in an outbox until they have reached their targets. The Forwarder on the group's leader
+// publishes them, each marked with its queue and outbox number (message.Letter). If a letter is sent again after a crash, a leader change
+// or a refusal, its target recognises the duplicate. A dead letter therefore reaches its target exactly once, without a transaction across
+// groups.
 //
-//  1. Wake tells that a queue has dead letters.
-//  2. The forwarder fetches some from the outbox, with their bytes, on the goroutine of the group.
-//  3. Each is rewritten (x-death and its relatives), routed on the newest Catalog, and proposed to every group on its route.
-//  4. When all of these have confirmed, the outbox is told to forget it.
+//  1. Wake reports that a queue has dead letters.
+//  2. The forwarder fetches some from the outbox, with their bytes, on the group's goroutine.
+//  3. Each is rewritten (x-death and related headers), routed by the newest Catalog, and proposed to every group on its route.
+//  4. When all of these have confirmed, the letter is removed from the outbox.
 package forward
 
 import (
@@ -32,8 +32,7 @@ type Env struct {
 	Groups  dispatch.Groups
 	Inboxes *group.Inboxes
 	Clock   func() int64 // milliseconds since the epoch
-	// Reply delivers a message to the channel of a vhost that waits for direct replies under its routing key, and tells whether one
-	// does.
+	// Reply delivers a message to the channel of a vhost that waits for direct replies under its routing key, and reports whether there is one.
 	Reply func(vhost string, m *message.Message) bool
 	Keys  *sealing.Keys // of encrypted vhosts; nil: there are none
 	// MayRoute reports whether the Catalog is the newest. Nil: it always is.
@@ -41,18 +40,18 @@ type Env struct {
 	Logger   zerolog.Logger
 }
 
-// Forwarder forwards for the queues of one group. owner: run, but for the inbox
+// Forwarder forwards for the queues of one group. owner: run, except for the inbox
 type Forwarder struct {
 	env       *Env
 	group     *group.Group
 	queues    map[queue.ID]*outbox
-	keys      map[queue.SessionKey]queue.ID // under which each outbox is answered
-	room      int                           // so many of these, and those that rest are forgotten
+	keys      map[queue.SessionKey]queue.ID // the keys under which the outboxes receive answers
+	room      int                           // at this many outboxes, the idle ones are evicted
 	number    uint64                        // of the last batch
 	pairs     *sealing.Pairs
-	failing   uint64    // the group that has last refused for another reason than that it has no room; 0: none has
+	failing   uint64    // the last group that failed with an error other than dispatch.ErrRefused; 0: none
 	line      []request // outboxes that want letters
-	asking    bool      // the group collects for the first of these
+	asking    bool      // the group is collecting for the first of these
 	load      load
 	unsettled []queue.ID // outboxes with letters that the machine may forget
 
@@ -63,53 +62,53 @@ type Forwarder struct {
 	events    []group.Event
 	retries   []queue.ID
 	impatient bool                // see loadPatience
-	refused   map[queue.ID]uint64 // a letter of each outbox that was refused, and has not arrived since
+	refused   map[queue.ID]uint64 // per outbox, a letter that was refused and has not arrived since
 	closed    bool
 }
 
-// outbox is what is under way from one queue.
+// outbox is the forwarding state of one queue.
 type outbox struct {
-	key      queue.SessionKey  // of what is published from it
+	key      queue.SessionKey  // the session key that it publishes under
 	next     uint64            // number of the first letter that was not fetched
-	fetching bool              // a fetch has been asked for
+	fetching bool              // a fetch has been requested
 	more     bool              // there is more than was fetched
-	flight   map[uint64]letter // that wait for confirms, by number
-	bytes    int               // of these, that it waits for
-	share    int               // how many bytes it may have under way, as the group said to which something went last
-	stuck    map[uint64]bool   // refused, to be tried again, by number
-	refused  uint64            // one that was, and has not arrived since. 0: there is none
-	waiting  bool              // a retry is due, or under way
-	tried    uint64            // number of the last letter that was tried again in this round
-	pace     pace              // of these rounds
-	done     []span            // confirmed, not told to the machine yet
-	back     []span            // moved by somebody, and their new queues are gone
+	flight   map[uint64]letter // letters that await confirms, by number
+	bytes    int               // bytes of those that count as in flight
+	share    int               // bytes it may have in flight, according to the groups it last sent to
+	stuck    map[uint64]bool   // refused letters to be retried, by number
+	refused  uint64            // a refused letter that has not arrived since. 0: none
+	waiting  bool              // a retry is scheduled or in progress
+	tried    uint64            // number of the last letter retried in this round
+	pace     pace              // of the retry rounds
+	done     []span            // confirmed, not yet reported to the machine
+	back     []span            // moved by a job, but their target queues are gone
 }
 
-// letter is one dead letter under way.
+// letter is one dead letter in flight.
 type letter struct {
-	groups  []uint64 // that have not answered: each may do so more than once
+	groups  []uint64 // those that have not answered; each may answer more than once
 	refused bool     // by some queue
-	keep    bool     // a refusal is no reason to forget it
-	back    bool     // it belongs where it was
-	bytes   int      // that count as under way
-	round   uint64   // of the load that they count in
-	share   int      // the smallest of the groups that it goes to
+	keep    bool     // it is retried if refused
+	back    bool     // it must go back to its queue
+	bytes   int      // counted as in flight
+	round   uint64   // the round of the load that they count in
+	share   int      // the smallest share among its target groups
 }
 
 // span is numbers first..last.
 type span struct{ first, last uint64 }
 
-// fetchMax is how many letters are fetched at once, flightMax how many may be under way for a queue. What is above its share of the
-// way to a group waits in the outbox, in order: what is refused comes behind what is not.
+// fetchMax is how many letters are fetched at a time, flightMax how many one queue may have in flight. Letters beyond the outbox's share of
+// a group's backlog wait in the outbox to keep their order: a refused letter would be overtaken by later ones.
 const (
 	fetchMax  = 256
 	flightMax = 2048
 )
 
-// shareFirst is the share of an outbox of which nothing went anywhere yet. Bytes.
+// shareFirst is the share, in bytes, of an outbox that has not sent anything yet.
 const shareFirst = 64 << 10
 
-// restingMax is how many outboxes of which nothing is under way are remembered, beside as many as have been busy.
+// idleMax is how many idle outboxes are kept, in addition to as many as were busy.
 const restingMax = 1024
 
 // New makes the forwarder of a group and starts it.
@@ -120,13 +119,13 @@ func New(env *Env, g *group.Group, run func(func())) *Forwarder {
 	return f
 }
 
-// Of tells whose forwarder it is.
+// Of reports whether f is the forwarder of g.
 func (f *Forwarder) Of(g *group.Group) bool { return f.group == g }
 
-// Wake tells that a queue has dead letters. It does not wait.
+// Wake notifies the forwarder that a queue has dead letters. It does not block.
 func (f *Forwarder) Wake(id queue.ID) { f.tell(func() { f.woken = append(f.woken, id) }) }
 
-// tell changes the inbox, and has run look at it.
+// updateInbox changes the inbox and wakes run.
 func (f *Forwarder) tell(change func()) {
 	f.mu.Lock()
 	change()
@@ -150,18 +149,18 @@ func (f *Forwarder) Post(events []group.Event) {
 // Room implements group.Inbox: nothing is delivered to a forwarder.
 func (f *Forwarder) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// Close ends the forwarder; what is under way stays in its outbox.
+// Close stops the forwarder; letters in flight stay in their outboxes.
 func (f *Forwarder) Close() { f.tell(func() { f.closed = true }) }
 
 func (f *Forwarder) run() {
 	for f.pass() {
 	}
-	for id := range f.queues { // so that nobody finds the forwarder any more
+	for id := range f.queues { // unregisters the forwarder's inboxes
 		f.forget(id)
 	}
 }
 
-// pass waits for something in the inbox, and does it. It gives false once the forwarder is closed.
+// pass waits for work in the inbox and processes it. It returns false once the forwarder is closed.
 func (f *Forwarder) pass() bool {
 	f.mu.Lock()
 	for len(f.woken)+len(f.letters)+len(f.events)+len(f.retries) == 0 && !f.impatient && !f.closed {
@@ -192,7 +191,7 @@ func (f *Forwarder) pass() bool {
 	return true
 }
 
-// forget ends what is under way from a queue.
+// forget drops the forwarding state of a queue.
 func (f *Forwarder) forget(id queue.ID) {
 	key := f.queues[id].key
 	f.landAll(f.queues[id])
@@ -214,8 +213,8 @@ func (f *Forwarder) outbox(id queue.ID) *outbox {
 	return o
 }
 
-// forgetResting forgets the outboxes of which nothing is under way: their queues may be long gone. What they send later
-// begins with what is in the outbox then.
+// evictIdle forgets the outboxes that have nothing in flight, since their queues may be long gone. An evicted outbox restarts with whatever
+// it holds when it is next woken.
 func (f *Forwarder) forgetResting() {
 	for id, o := range f.queues {
 		if !o.fetching && !o.more && !o.waiting && len(o.flight)+len(o.stuck)+len(o.done)+len(o.back) == 0 {
@@ -227,7 +226,7 @@ func (f *Forwarder) forgetResting() {
 
 // send publishes what was fetched.
 func (f *Forwarder) send(o *outbox, b *batch) {
-	if b.lost { // whoever leads begins anew, and what has arrived will be recognised
+	if b.lost { // the new leader starts from scratch, and targets recognise duplicates
 		f.forget(b.from.ID)
 		return
 	}
@@ -245,7 +244,7 @@ func (f *Forwarder) send(o *outbox, b *batch) {
 		f.begin(o, &b.from, l)
 	}
 	if b.more && len(b.letters) == 0 {
-		return // something cannot be read: the next wake-up tries again
+		return // a letter cannot be read: the next wake-up retries
 	}
 	f.fetch(b.from.ID)
 }
@@ -256,7 +255,7 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 		f.finish(from.ID, o, l.Number, letter{})
 		return
 	}
-	if f.env.MayRoute != nil && !f.env.MayRoute() { // a queue may be missing that is meant to have it
+	if f.env.MayRoute != nil && !f.env.MayRoute() { // a stale Catalog may lack a target queue
 		f.finish(from.ID, o, l.Number, letter{refused: true, keep: true})
 		return
 	}
@@ -274,7 +273,7 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 	f.finish(from.ID, o, l.Number, sent)
 }
 
-// answered counts a confirm or a refusal. Where a group has had no leader for too long, nobody waits for what is under way.
+// answered counts a confirm or a refusal. If a group has been leaderless for too long, the outbox's letters stop counting as in flight.
 func (f *Forwarder) answered(e *group.Event) {
 	id := f.keys[e.To]
 	o := f.queues[id]
@@ -302,7 +301,7 @@ func (f *Forwarder) answered(e *group.Event) {
 	f.fetch(id)
 }
 
-// finish forgets a letter that is where it belongs, or nowhere to go; one that has to arrive is tried again.
+// finish settles a letter that has arrived or has no target. A refused letter that must arrive is retried.
 func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 	if l.refused && l.keep {
 		f.later(id, o, number)
@@ -331,7 +330,7 @@ func joined(spans []span, number uint64) []span {
 	return append(spans, span{number, number})
 }
 
-// settle tells the machine which letters it may forget.
+// settle reports to the machine which letters it can drop or must take back.
 func (f *Forwarder) settle() {
 	var b queue.Batch
 	for _, id := range f.unsettled {

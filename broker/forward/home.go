@@ -12,15 +12,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Home is where a dead letter was before it died first.
+// Home is where a dead letter was before it was first dead-lettered.
 type Home struct {
 	Queue    string // in which it died
 	Exchange string // that it came through
 	Key      string // with which it was published
 }
 
-// HomeOf reads a message's home out of its headers. ok is false if it has not died, or if its publisher has made up a home that no message
-// can have.
+// HomeOf reads a message's home from its headers. ok is false if it was never dead-lettered, or if its publisher has forged an impossible home.
 func HomeOf(m *message.Message) (h Home, ok bool) {
 	headers, _ := protocol.Properties(m.Props).Headers()
 	text := func(name string) string {
@@ -48,13 +47,13 @@ func HomeOf(m *message.Message) (h Home, ok bool) {
 	return h, h.Queue != "" && max(len(h.Exchange), len(h.Key)) <= math.MaxUint8
 }
 
-// deathMarks are the headers that say what became of a message.
+// deathMarks are the headers that record a message's dead-lettering and delivery history.
 var deathMarks = []string{
 	"x-death", "x-first-death-reason", "x-first-death-queue", "x-first-death-exchange", "x-last-death-reason", "x-last-death-queue",
 	"x-last-death-exchange", "x-delivery-count",
 }
 
-// Revive makes a dead letter what it was before it died, but for its expiration.
+// Revive restores a dead letter to its state before dead-lettering, except for its expiration.
 func Revive(m *message.Message) {
 	if h, died := HomeOf(m); died {
 		m.Exchange, m.RoutingKey = []byte(h.Exchange), []byte(h.Key)
@@ -63,14 +62,14 @@ func Revive(m *message.Message) {
 	properties := protocol.Properties(m.Props)
 	if raw, has := properties.Headers(); has {
 		headers := drop(raw.Decode(), deathMarks...)
-		m.Props = protocol.AppendWithHeaders(nil, properties, headers.Raw()) // without any, the property goes
+		m.Props = protocol.AppendWithHeaders(nil, properties, headers.Raw()) // if none is left, the property is removed
 	}
 	if _, expires := protocol.Properties(m.Props).Expiration(); expires {
 		m.Props = protocol.AppendWithout(nil, protocol.Properties(m.Props), protocol.FlagExpiration)
 	}
 }
 
-// move hands what somebody moves to its new queues. If none of them is left, or only the history of an exchange, the message comes back.
+// move proposes a job's message to its new queues. If none of them is left, or only an exchange's history queue, the message goes back to its queue.
 func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Message, l *fetched) letter {
 	route, vhost := &routing.Route{Unroutable: true}, from.VHost
 	for _, id := range l.To.Queues {
@@ -93,7 +92,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 		return letter{back: true}
 	}
 	p, err := f.pairs.Of(vhost)
-	if err != nil { // sealing.Keys.Watch tells the log
+	if err != nil { // sealing.Keys.Watch logs it
 		return letter{refused: true, keep: true}
 	}
 	m.Sealer = p.Sealer

@@ -15,11 +15,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// inherited is what a dead letter keeps of what was said of the message: all that it still has in its properties.
+// inherited is the flags that a dead letter keeps from the message: all those that still match its properties.
 const inherited = message.FlagPersistent | message.FlagHighest | message.FlagDedup | message.FlagFilter | message.FlagRekeyed
 
-// publish rewrites a dead letter, routes it, and proposes it to every group on its route. Those of a queue that was deleted need not
-// arrive: where nobody takes them, they would be tried for ever.
+// publish rewrites a dead letter, routes it, and proposes it to every group on its route. The letters of a deleted queue need not arrive:
+// if no target accepts them, they would be retried for ever.
 func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	sent := letter{keep: from.Config.AtLeastOnce && !from.Ended}
 	var m message.Message
@@ -33,7 +33,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	if l.Reason == queue.Due {
 		return f.release(c, from, &m, l.Number)
 	}
-	if !from.Config.DeadLetter { // it was taken away, and before format.V3 nobody remembers it
+	if !from.Config.DeadLetter { // the exchange was unset, and formats before format.V3 do not remember it
 		return letter{}
 	}
 	d := death{
@@ -48,7 +48,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	}
 	replied := from.Config.DeadLetterExchange == "" && f.env.Reply(from.VHost, &message.Message{RoutingKey: key, Props: props, Body: m.Body, Sealer: m.Sealer})
 	if route.Empty() {
-		sent.refused = !replied // which counts only for a letter that has to arrive
+		sent.refused = !replied // this matters only for a letter that must arrive
 		return sent
 	}
 	copied := message.Message{
@@ -71,7 +71,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	return f.propose(route, &copied, from, l.Number, sent)
 }
 
-// propose hands a letter to every group on its route, each in a batch of its own.
+// propose submits a letter to every group on its route, in a separate batch for each.
 func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
 	route.Hold(m)
 	m.Flags |= message.FlagLetter
@@ -87,7 +87,7 @@ func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queu
 		if err == nil {
 			err = to.Propose(oplog.Batch{From: origin, Data: b.Bytes()})
 		}
-		if err != nil { // which passes: it stays where it is until then
+		if err != nil { // temporary: the letter stays in the outbox until then
 			f.notTaken(err, g.Group)
 			sent.refused, sent.keep = true, true
 			continue
@@ -100,7 +100,7 @@ func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queu
 	return sent
 }
 
-// notTaken tells why a group takes nothing, once until another one does not.
+// notTaken logs why a group accepts nothing, once until a different group fails.
 func (f *Forwarder) notTaken(err error, group uint64) {
 	if errors.Is(err, dispatch.ErrRefused) || f.failing == group {
 		return
@@ -109,8 +109,8 @@ func (f *Forwarder) notTaken(err error, group uint64) {
 	f.env.Logger.Warn().Err(err).Uint64("group", group).Msg("dead letters are not taken, and wait in their outbox")
 }
 
-// route finds where a dead letter goes: the dead-letter exchange, by the key it is given or else by all keys it was
-// published with. If a cycle leads through a deduplicating exchange, that does not hold the letter: it would release it into the cycle.
+// route finds where a dead letter goes: through the dead-letter exchange, by the configured key or else by all keys it was published with.
+// If a cycle leads through a deduplicating exchange, that exchange does not hold the letter, since it would release it into the cycle.
 func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Message, props []byte, deaths protocol.Array) *routing.Route {
 	v := c.VHost(from.VHost)
 	x := v.Exchange(from.Config.DeadLetterExchange)
@@ -133,7 +133,7 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	return route
 }
 
-// publicKeys are the routing keys that everybody may see: the message's own and CC, unless a queue has given it one key for all.
+// publicKeys returns the routing keys that clients may see: the message's own and CC, unless a queue has replaced them with a single key.
 func publicKeys(m *message.Message) []string {
 	if m.Flags&message.FlagRekeyed != 0 {
 		return []string{string(m.RoutingKey)}
@@ -141,8 +141,8 @@ func publicKeys(m *message.Message) []string {
 	return routing.Keys(m.RoutingKey, m.Props, "CC")
 }
 
-// withoutCycles takes the queues off a route to which the message would return without anybody having rejected it on the
-// way. The memory of an exchange is none of them, though it may have the name of one. cut tells that there were any.
+// withoutCycles removes the queues from a route to which the message would return without a client having rejected it in between. The
+// hidden queue of an exchange is never removed, though it may have the same name as such a queue. cut reports whether any was removed.
 func withoutCycles(c *topology.Catalog, route *routing.Route, deaths protocol.Array) (kept *routing.Route, cut bool) {
 	cycle := map[string]bool{}
 	for _, value := range deaths {

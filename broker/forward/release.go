@@ -13,9 +13,9 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// release publishes what the memory of an exchange has let go to the exchange's bindings. A delay that is over is turned
-// negative, so that no other exchange delays the message again. What a full queue refuses behind a deduplicating exchange is tried again: its
-// publisher has a confirm, and its key would drop a second try.
+// release publishes a message that an exchange's relay has released to that exchange's bindings. An elapsed delay is negated, so that no
+// other exchange delays the message again. A message from a deduplicating exchange is retried if a full queue rejects it: its publisher has
+// a confirm, and a second publish would be dropped as a duplicate.
 func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.Message, number uint64) letter {
 	m.Flags &^= message.FlagDelay | message.FlagProducer | message.FlagLetter
 	if !from.Config.Dedup {
@@ -30,14 +30,14 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 	return f.propose(route, m, from, number, letter{keep: from.Config.Dedup})
 }
 
-// find routes a message as it is. released is the exchange that does not hold it again.
+// find routes a message unchanged. released names the exchange that must not hold it again.
 func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string) *routing.Route {
 	want := routing.NewMessage(string(m.RoutingKey), m.Props)
 	want.More, want.Released = append(publicKeys(m)[1:], m.HiddenKeys()...), released
 	return routing.Find(v, x, want)
 }
 
-// spent returns the properties with their x-delay turned negative.
+// negateDelay returns the properties with their x-delay negated.
 func spent(props []byte) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()
@@ -48,8 +48,8 @@ func spent(props []byte) []byte {
 	return protocol.AppendWithHeaders(nil, properties, set(headers.Decode(), "x-delay", -int64(ms)).Raw())
 }
 
-// Replay gives the destination of a new binding the messages that its exchange remembers, with further flags. It runs on the goroutine of g,
-// which holds them in s. They go through a door, so that they outlast a change of their queues' leaders.
+// Replay sends the messages in an exchange's recent history to the destination of a new binding, with additional flags. It runs on the
+// goroutine of g, which holds them in s. They go through a door, so that they survive a leader change of the target queues.
 func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16, door *dispatch.Door) {
 	p, err := env.Keys.Pairs().Of(x.VHost)
 	if err != nil {
@@ -73,7 +73,7 @@ func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *top
 	})
 }
 
-// deliver gives one message to the destination of a binding.
+// deliver sends one message to the destination of a binding.
 func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Door) {
 	m.Flags &^= message.FlagProducer | message.FlagLetter
 	v := env.Catalog().VHost(e.VHost)
@@ -92,7 +92,7 @@ func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Doo
 			backend.SendMessage(1, 0, to.Queues, m)
 			err = door.Flush()
 		}
-		if err != nil && !errors.Is(err, dispatch.ErrRefused) { // which is counted
+		if err != nil && !errors.Is(err, dispatch.ErrRefused) { // refusals are counted elsewhere
 			env.Logger.Warn().Err(err).Str("destination", e.Destination).Msg("a remembered message was not taken")
 		}
 	}

@@ -7,17 +7,18 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Refused letters wait retryPause. A target that is full takes only as much as it holds in each round of tries, however fast its
-// consumers are. So the pause halves, retryHalvings times at most, while a round places retryGain letters; it doubles while tries are wasted.
+// Refused letters wait for retryPause. In each retry round a full target accepts only as much as it can hold, however fast its consumers
+// are. The pause therefore halves, at most retryHalvings times, while a round places retryGain letters, and doubles again while retries are
+// wasted.
 const (
 	retryPause    = time.Second
 	retryHalvings = 6
 	retryGain     = flightMax / 4
 )
 
-// pace is how often the letters of an outbox are tried again.
+// pace controls how often the letters of an outbox are retried.
 type pace struct {
-	placed   int // letters since the last pause
+	placed   int // letters placed since the last pause
 	halvings int
 }
 
@@ -32,7 +33,7 @@ func (p *pace) next() time.Duration {
 	return retryPause >> p.halvings
 }
 
-// later puts a refused letter aside for a while.
+// scheduleRetry sets a refused letter aside for the next retry round.
 func (f *Forwarder) later(id queue.ID, o *outbox, number uint64) {
 	o.stuck[number] = true
 	if o.refused == 0 {
@@ -43,7 +44,7 @@ func (f *Forwarder) later(id queue.ID, o *outbox, number uint64) {
 	}
 }
 
-// noteRefused keeps for others which letter of an outbox was refused.
+// noteRefused records which letter of an outbox was refused, for Refused to report.
 func (f *Forwarder) noteRefused(id queue.ID, o *outbox, number uint64) {
 	if o.refused == number {
 		return
@@ -58,33 +59,32 @@ func (f *Forwarder) noteRefused(id queue.ID, o *outbox, number uint64) {
 	}
 }
 
-// Refused returns a letter of a queue's outbox that was refused and is tried again and again, 0 if there is none.
+// Refused returns the number of a refused letter in a queue's outbox that is still being retried, 0 if there is none.
 func (f *Forwarder) Refused(id queue.ID) (number uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.refused[id]
 }
 
-// pause begins a round of tries, in a while.
+// pause schedules the next retry round.
 func (f *Forwarder) pause(id queue.ID, o *outbox) {
 	o.waiting, o.tried = true, 0
 	time.AfterFunc(o.pace.next(), func() { f.tell(func() { f.retries = append(f.retries, id) }) })
 }
 
-// fetchStuck fetches some of the letters that were put aside, in the order of their numbers.
+// fetchStuck requests some of the letters that were set aside, in number order.
 func (f *Forwarder) fetchStuck(id queue.ID) {
 	o := f.outbox(id)
 	f.line = append(f.line, request{queue: id, of: o, from: o.tried + 1, most: loadMax, again: maps.Clone(o.stuck)})
 }
 
-// sendAgain publishes letters that were refused, and goes on with the next of them. What was wanted and is not there has left
-// the outbox: it was purged.
+// sendAgain republishes refused letters, and requests the next ones. A requested letter that is missing has been purged from the outbox.
 func (f *Forwarder) sendAgain(o *outbox, b *batch) {
 	last := uint64(queue.Everything)
 	if n := len(b.letters); b.more && n > 0 {
 		last = b.letters[n-1].Number
 	} else if b.more {
-		last = o.tried // nothing could be read: the next round tries again
+		last = o.tried // nothing could be read: the next round retries
 	}
 	for number := range b.again {
 		if number > o.tried && number <= last {

@@ -9,14 +9,14 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// open reads a letter. In an encrypted vhost it is sealed anew when it is published: its headers change. If the keys cannot be had, it waits in its
-// outbox.
+// open parses a letter. In an encrypted vhost it is sealed again on publishing, because its headers change. If the keys are unavailable, it
+// waits in its outbox.
 func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (opened, waits bool) {
 	if from.Ended && keyIsGone(f.env.Catalog().VHost(from.VHost), l.data) {
 		return false, false
 	}
 	p, err := f.pairs.Of(from.VHost)
-	if err != nil { // sealing.Keys.Watch tells the log, once for all letters
+	if err != nil { // sealing.Keys.Watch logs it, once for all letters
 		return false, true
 	}
 	if err := p.Parse(l.data, uint64(from.ID), m); err != nil {
@@ -27,7 +27,7 @@ func (f *Forwarder) open(from *queue.Origin, l *fetched, m *message.Message) (op
 	return true, false
 }
 
-// keyIsGone reports whether a record of a deleted queue was sealed in a vhost that is deleted too. v has its name now, or is nil.
+// keyIsGone reports whether a record of a deleted queue was sealed in a vhost that is deleted too. v is the vhost that has that name now, or nil.
 func keyIsGone(v *topology.VHost, record []byte) bool {
 	var h message.Head
 	if message.ParseHead(record, &h) != nil || h.Flags&message.FlagSealed == 0 {

@@ -1,12 +1,11 @@
-// Package jobs owns the work of moving messages that somebody has asked for.
+// Package jobs carries out requests to move messages.
 //
-// A job is part of its queue's state: how far it has come, and what it has moved, survives whatever happens to this node.
+// A job is part of its queue's state, so its progress and the moved messages survive whatever happens to this node.
 //
-//  1. Wake tells that a queue whose group is led here has a job that can go on.
-//  2. A worker looks at some messages from where the job is, and finds where each that matches is to go.
-//  3. It proposes one queue.Move for all of them. The machine takes them into the queue's outbox, and the forwarder brings them to their new
-//     queues.
-//  4. It goes on until the job is done, or enough is under way: then it is woken again.
+//  1. Wake reports that a queue whose group is led here has a job that can proceed.
+//  2. A worker examines some messages from the job's position on, and finds the target of each one that matches.
+//  3. It proposes one queue.Move for all of them. The machine puts them into the queue's outbox, and the forwarder delivers them to their new queues.
+//  4. It continues until the job is done or enough messages are in flight; in that case it is woken again later.
 package jobs
 
 import (
@@ -34,7 +33,7 @@ type Env struct {
 	Logger   zerolog.Logger
 }
 
-// Workers are those who work on the jobs of this node's queues, one for each queue that has any.
+// Workers run the jobs of this node's queues, with one worker for each queue that has any.
 type Workers struct {
 	env     *Env
 	ctx     context.Context
@@ -42,27 +41,27 @@ type Workers struct {
 	running sync.WaitGroup
 
 	mu   sync.Mutex   // guards what follows
-	busy map[key]bool // whether the worker was woken since it last looked
+	busy map[key]bool // whether the worker was woken since it last checked
 	over bool
 }
 
-// key names a queue on a group that was opened once.
+// key identifies a queue in one opened instance of a group.
 type key struct {
 	group *group.Group
 	queue queue.ID
 }
 
-// pause is how long a worker waits after something went wrong.
+// pause is how long a worker waits after an error.
 const pause = time.Second
 
-// New makes workers, of whom none works yet.
+// New makes Workers with no worker running yet.
 func New(env *Env) *Workers {
 	w := &Workers{env: env, busy: map[key]bool{}}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w
 }
 
-// Wake tells that a queue has a job that can go on. It does not wait.
+// Wake reports that a queue has a job that can proceed. It does not block.
 func (w *Workers) Wake(g *group.Group, id queue.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,7 +74,7 @@ func (w *Workers) Wake(g *group.Group, id queue.ID) {
 	}
 }
 
-// Close ends all workers. Their jobs go on when the queues are led again.
+// Close stops all workers. Their jobs resume when the queues have a leader again.
 func (w *Workers) Close() {
 	w.mu.Lock()
 	w.over = true
@@ -103,7 +102,7 @@ func (w *Workers) work(at key) {
 	}
 }
 
-// rest reports whether a worker has nothing more to do: it was not woken meanwhile.
+// rest reports whether a worker can exit, because it was not woken in the meantime.
 func (w *Workers) rest(at key) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,22 +13,22 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// router finds where messages go, and writes it into a step.
+// router finds the targets of messages, and records them in a step.
 type router struct {
 	catalog *topology.Catalog
 	rates   *limits.Rates
 	task    *Task
 	from    *queue.Origin
 	move    *queue.Move
-	targets map[string]uint32 // those in move, by what they are
+	targets map[string]uint32 // indexes into move.Targets, by their text form
 	taken   int
-	why     queue.Stay        // of the last message that route found no place for
+	why     queue.Stay        // why the last message could not be routed
 	behind  []*topology.Queue // limited queues that the last message reaches after a delay
 }
 
 func (r *router) full() bool { return r.taken >= stepMost }
 
-// take adds a message to the step. One that somebody has in his hands, or that has nowhere to go, stays.
+// take adds a message to the step. A message that is not ready, or has no target, stays in its queue.
 func (r *router) take(m *browse.Message) bool {
 	if m.State != queue.StateReady {
 		r.move.Stayed[queue.StayHeld]++
@@ -52,7 +52,7 @@ func (r *router) take(m *browse.Message) bool {
 	return !r.full()
 }
 
-// route finds where a message goes; ok is false if that is nowhere, or not for whoever asked.
+// route finds a message's target; ok is false if there is none, or the requester may not use it.
 func (r *router) route(m *browse.Message) (to queue.Target, ok bool) {
 	t := &r.task.To
 	v := r.catalog.VHost(cmp.Or(t.VHost, r.from.VHost))
@@ -100,7 +100,7 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 		return false
 	}
 	want := routing.NewMessage(key, m.Props)
-	want.Through = true // a deduplicating exchange would drop what has come through it before
+	want.Through = true // a deduplicating exchange would drop messages that have passed it before
 	route := routing.Find(v, x, want)
 	to.Queues = queuesOf(route)
 	if route.Delays {
@@ -120,8 +120,8 @@ func queuesOf(route *routing.Route) (list []queue.ID) {
 	return list
 }
 
-// withinLimits reports whether a message could be published where it is to go. One that only changes its queue within the vhost takes no more
-// room, and so no quota holds it: dead letters that fill a vhost can be retried.
+// withinLimits reports whether the limits allow publishing a message to its target. A message that only changes queues within its vhost
+// takes no extra space, so quotas do not apply: dead letters that fill a vhost can be retried.
 func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
 	if len(to.Queues) == 0 {
 		return true
@@ -143,12 +143,12 @@ func (r *router) withinLimits(m *browse.Message, to *queue.Target) bool {
 	return sizes.Refuse(uint64(len(arrives.Body)), arrives.Props) == nil || r.forbid()
 }
 
-// may reports whether whoever asked may do something with a queue or exchange, now.
+// may reports whether the requester currently has a permission on a queue or exchange.
 func (r *router) may(o topology.Operation, v *topology.VHost, name string) bool {
 	return r.allow(v != nil && v.Permission(r.task.User).Permits(o, name))
 }
 
-// mayUseKey reports whether whoever asked may publish to an exchange with a routing key, now.
+// mayUseKey reports whether the requester may currently publish to an exchange with a routing key.
 func (r *router) mayUseKey(v *topology.VHost, x *topology.Exchange, key string) bool {
 	p := v.TopicPermission(r.task.User, x.Name)
 	return r.allow(x.Type != "topic" || p == nil || p.Permits(topology.Write, key))
@@ -156,7 +156,7 @@ func (r *router) mayUseKey(v *topology.VHost, x *topology.Exchange, key string) 
 
 func (r *router) allow(may bool) bool { return may || r.task.Checked || r.forbid() }
 
-// forbid notes why the message stays, and gives false.
+// forbid records that the message stays because its move is forbidden, and returns false.
 func (r *router) forbid() bool {
 	r.why = queue.StayForbidden
 	return false

@@ -12,21 +12,21 @@ import (
 	"github.com/warrenmq/warren/broker/queue/runs"
 )
 
-// Bounds on one step: so many messages are moved at most, and it looks for so long.
+// Limits on one step: the number of messages moved, and the time spent searching.
 const (
 	stepMost = 1000
 	stepTime = 200 * time.Millisecond
 )
 
-// order is what a worker has to do next.
+// stepInput is the machine's state that a worker needs for its next step.
 type order struct {
 	job     queue.Job
 	origin  queue.Origin
-	can     bool // there is something
+	can     bool // the job can proceed
 	leading bool
 }
 
-// step takes a job one step further. more tells whether another may follow at once.
+// step advances a job by one step. more reports whether another may follow immediately.
 func (w *Workers) step(at key) (more bool, err error) {
 	o, err := group.Asked(w.ctx, at.group, func(s *queue.Set) (o order) {
 		o.job, o.can = s.NextJob(at.queue)
@@ -35,7 +35,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 		return o
 	})
 	if err != nil || !o.can || !o.leading {
-		return false, err // who leads is told of it
+		return false, err // the leader is notified of the job
 	}
 	move := &queue.Move{Queue: at.queue, Job: o.job.Number, From: o.job.At}
 	var task Task
@@ -48,7 +48,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	}
 	keys, err := w.env.Keys.VHost(w.ctx, o.origin.VHost)
 	if err != nil {
-		return true, err // it waits
+		return true, err // retried after a pause
 	}
 	if w.env.MayRoute != nil && !w.env.MayRoute() {
 		return true, errors.New("the node does not know whether its metadata are the newest")
@@ -59,7 +59,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	if err != nil && search.End == o.job.At && !search.Done {
 		return true, err
 	}
-	if search.Unread > 0 { // nobody can say where they are to go
+	if search.Unread > 0 { // their targets cannot be determined
 		move.Stayed[queue.StayNowhere] += search.Unread
 		w.env.Logger.Error().Err(search.Why).Str("queue", o.origin.Name).Uint64("job", o.job.Number).Int64("messages", search.Unread).
 			Msg("a job leaves messages that cannot be read")
@@ -72,7 +72,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 	return true, at.group.Carry(w.ctx, &b, o.over(at.queue))
 }
 
-// over reports whether the job is no longer where it was.
+// over returns a function that reports whether the job has advanced or stopped running.
 func (o *order) over(id queue.ID) func(*queue.Set) bool {
 	return func(s *queue.Set) bool {
 		for _, j := range s.Jobs(id) {
@@ -84,7 +84,7 @@ func (o *order) over(id queue.ID) func(*queue.Set) bool {
 	}
 }
 
-// giveUp cancels a job that nobody can do.
+// giveUp cancels a job that cannot be carried out.
 func (w *Workers) giveUp(at key, o *order, why error) (bool, error) {
 	w.env.Logger.Error().Err(why).Str("queue", o.origin.Name).Uint64("job", o.job.Number).Msg("a job is cancelled")
 	var b queue.Batch

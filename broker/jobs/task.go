@@ -9,34 +9,34 @@ import (
 	"github.com/warrenmq/warren/broker/browse"
 )
 
-// Task is what somebody wants to be moved, and where to. Its JSON stands in the queue's state: names stay.
+// Task describes which messages to move, and where to. Its JSON is stored in the queue's state, so the field names must not change.
 type Task struct {
-	User     string   `json:"user"`               // who asked
-	Checked  bool     `json:"checked,omitempty"`  // the Catalog does not have the user's rights: they were checked when the job began
-	Match    string   `json:"match,omitempty"`    // as browse.Parse reads it; nothing is everything
-	Messages []string `json:"messages,omitempty"` // these alone, by their names, in the order of the queue
+	User     string   `json:"user"`               // the requester
+	Checked  bool     `json:"checked,omitempty"`  // the user's permissions are not in the Catalog: they were checked when the job began
+	Match    string   `json:"match,omitempty"`    // in the syntax of browse.Parse; empty matches everything
+	Messages []string `json:"messages,omitempty"` // only these, by name, in queue order
 	To       To       `json:"to"`
-	Mark     string   `json:"mark"` // that nobody else has, by which whoever asked finds the job
+	Mark     string   `json:"mark"` // a unique value by which the requester finds the job
 }
 
 // To is where messages go.
 type To struct {
-	Word       string // origin, exchange or nowhere; "" if it is one of the following
+	Word       string // origin, exchange or nowhere; "" if the fields below apply
 	VHost      string // default: that of the queue
 	Queue      string
 	Exchange   string
-	ByExchange bool    // Exchange is meant, which may be ""
+	ByExchange bool    // the target is Exchange, which may be ""
 	RoutingKey *string // nil: the message's own
 }
 
 // Words for To.
 const (
-	Origin   = "origin"   // the queue in which a dead letter died first
-	Exchange = "exchange" // the exchange that it had come through, and from there to whoever is bound to it now
+	Origin   = "origin"   // the queue from which it was first dead-lettered
+	Exchange = "exchange" // the exchange it originally came through, with its current bindings
 	Nowhere  = "nowhere"  // the messages are deleted
 )
 
-// place is a To that is no word.
+// place is the JSON form of a To without a Word.
 type place struct {
 	VHost      string  `json:"vhost,omitempty"`
 	Queue      *string `json:"queue,omitempty"`
@@ -85,7 +85,7 @@ func (t To) MarshalJSON() ([]byte, error) {
 // MessagesMax is how many messages can be named in one task.
 const MessagesMax = 10_000
 
-// Check tells what is wrong with a task.
+// Check validates a task.
 func (t *Task) Check() error {
 	if t.To == (To{}) {
 		return errTo
