@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// applier runs the machine of a group. owner: run, but for the inbox
+// applier runs the machine of a group. owner: run, except for the inbox
 type applier struct {
 	member   *member
 	machine  oplog.Machine
@@ -35,7 +35,7 @@ type applier struct {
 	stopped bool
 }
 
-// task is committed entries, or something to be done between entries.
+// task is committed entries to apply, or a function to run between entries.
 type task struct {
 	entries   []*raftpb.Entry
 	responses []*raftpb.Message
@@ -53,7 +53,7 @@ func newApplier(m *member, machine oplog.Machine) *applier {
 	return a
 }
 
-// stand notes that the machine's state is that of a snapshot.
+// startFrom records that the machine's state is that of a snapshot.
 func (a *applier) stand(head *entries.Head) {
 	a.head, a.since = head, 0
 	a.index, a.term, a.time = head.Index, head.Term, head.Time
@@ -62,14 +62,14 @@ func (a *applier) stand(head *entries.Head) {
 	a.progress.applied.Store(head.Index)
 }
 
-// reckon counts what lives after a restart.
+// recountLive rebuilds the account of live bytes after a snapshot was restored.
 func (a *applier) reckon(head *entries.Head) {
 	a.segments.Restore(head.Segments)
 	a.machine.Live(0, ^uint64(0), func(s oplog.Span) { a.segments.Account(s.Index, int64(s.Length)) })
 	a.report()
 }
 
-// push hands in committed entries; responses are for raft once they have been applied.
+// push submits committed entries; responses go to raft once they have been applied.
 func (a *applier) push(list []*raftpb.Entry, responses []*raftpb.Message) {
 	if n := len(list); n > 0 {
 		a.progress.committed.Store(list[n-1].GetIndex())
@@ -88,7 +88,7 @@ func (a *applier) add(t task) {
 	a.member.host.nudge()
 }
 
-// lastSnapshot takes a snapshot behind the tasks that there are, and waits for it.
+// lastSnapshot takes a snapshot after the queued tasks, and waits for it.
 func (a *applier) lastSnapshot() {
 	done := make(chan struct{})
 	a.add(task{do: func() {
@@ -98,8 +98,8 @@ func (a *applier) lastSnapshot() {
 	<-done
 }
 
-// stop returns when the applier has done its tasks, and ended. Until then it may remove entries and write snapshots, at keys that are
-// the next member's once the group is dropped or opened again.
+// stop returns when the applier has finished its tasks and ended. Until then it may remove entries and write snapshots, at keys that the
+// next member uses once the group is dropped or reopened.
 func (a *applier) stop() {
 	a.mu.Lock()
 	a.stopped = true
@@ -123,7 +123,7 @@ func (a *applier) run() {
 	}
 }
 
-// pass carries out what is in the inbox, and tells whether there was something.
+// pass carries out the tasks in the inbox, and reports whether there were any.
 func (a *applier) pass(tasks *[]task) bool {
 	a.mu.Lock()
 	*tasks, a.tasks = a.tasks, (*tasks)[:0]
@@ -156,7 +156,7 @@ func (a *applier) carryOut(t *task) {
 	}
 }
 
-// apply runs the machine on committed entries and gives their bytes.
+// apply runs the machine on committed entries and returns their size in bytes.
 func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 	a.list, a.batches = a.list[:0], a.batches[:0]
 	for _, e := range committed {
@@ -165,7 +165,7 @@ func (a *applier) apply(committed []*raftpb.Entry) (bytes int64) {
 		a.segments.Add(a.index, len(data))
 		a.reconfigure(e)
 		if e.GetType() != raftpb.EntryNormal || len(data) == 0 {
-			continue // a new leader's first entry says nothing
+			continue // a new leader's first entry is empty
 		}
 		before := len(a.batches)
 		parsed, err := oplog.ParseEntry(a.index, data, a.batches)

@@ -9,8 +9,8 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// reader reads entries from the disk for somebody who looks at much, and past the memory, which is for what is about to be delivered. It
-// keeps the entry that it read last.
+// reader returns a Reader for bulk reads from the disk. It bypasses the cache, which is for messages about to be delivered, and keeps only
+// the entry that it read last.
 func (a *applier) reader() oplog.Reader {
 	from, group := a.entries, a.member.group
 	var index uint64
@@ -18,7 +18,7 @@ func (a *applier) reader() oplog.Reader {
 	return func(s oplog.Span) ([]byte, int64, error) {
 		if s.Index != index {
 			b, err := from.Bytes(s.Index)
-			if errors.Is(err, pebble.ErrNotFound) { // nobody needs it any more
+			if errors.Is(err, pebble.ErrNotFound) { // already freed
 				err = oplog.ErrGone
 			}
 			if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// cache is the entries of a group that were applied or read last. An entry that is too large to stay would be read anew for every few
-// messages, so of such a one it keeps excerpts: what was asked for, and what follows. owner: applier
+// cache holds the most recently applied or read entries of a group. An entry that is too large to stay would be read again for every few
+// messages, so the cache keeps excerpts of it: the requested span and what follows. owner: applier
 type cache struct {
 	held  *lru.LRU[cacheKey, oplog.Bytes]
 	bytes int
@@ -19,13 +19,13 @@ type cache struct {
 // cacheKey names an entry, or an excerpt of it.
 type cacheKey struct {
 	index   uint64
-	excerpt uint32 // 0: the whole entry; else where it begins, in units of cache.ahead, from 1
+	excerpt uint32 // 0: the whole entry; otherwise its start, in units of cache.ahead, from 1
 }
 
 const (
 	// cacheEntries bounds the number of entries that a group keeps in memory.
 	cacheEntries = 1 << 13
-	// aheadLeast is the least that an excerpt has behind what was asked for.
+	// aheadLeast is the minimum read-ahead of an excerpt.
 	aheadLeast = 64 << 10
 )
 
@@ -39,7 +39,7 @@ func newCache(share func() int64) *cache {
 	return c
 }
 
-// ahead is how many bytes an excerpt has behind what was asked for.
+// ahead returns the read-ahead: how many bytes an excerpt holds after the requested span.
 func (c *cache) ahead() uint32 { return uint32(min(max(c.share()/4, aheadLeast), 1<<30)) }
 
 func (c *cache) add(key cacheKey, b oplog.Bytes) {
@@ -51,7 +51,7 @@ func (c *cache) add(key cacheKey, b oplog.Bytes) {
 	}
 }
 
-// addRead keeps an entry that was read from the disk for a span of it.
+// addRead caches an entry that was read from the disk for the span s, or an excerpt of it.
 func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
 	ahead := c.ahead()
 	if length := int64(s.Length) + int64(ahead); int64(b.Size()) > 2*length {
@@ -61,7 +61,7 @@ func (c *cache) addRead(s oplog.Span, b oplog.Bytes) {
 	c.add(cacheKey{index: s.Index}, b)
 }
 
-// read returns a span if it is here.
+// read returns a span if it is cached.
 func (c *cache) read(s oplog.Span) ([]byte, bool) {
 	if data, ok := c.readIn(0, s); ok {
 		return data, true
@@ -82,7 +82,7 @@ func (c *cache) readIn(excerpt uint32, s oplog.Span) ([]byte, bool) {
 	return data, err == nil
 }
 
-// forget drops what it has of the entries from..to.
+// forget evicts the entries from..to.
 func (c *cache) forget(from, to uint64) {
 	for _, key := range c.held.Keys() {
 		if from <= key.index && key.index <= to {
@@ -91,7 +91,7 @@ func (c *cache) forget(from, to uint64) {
 	}
 }
 
-// forgetDead drops the oldest entries as long as nothing of them lives: where consumers keep up, little is left.
+// forgetDead evicts the oldest entries for as long as they have no live bytes. If consumers keep up, little stays cached.
 func (c *cache) forgetDead(needs func(index uint64) bool) {
 	for key, _, any := c.held.GetOldest(); any && !needs(key.index); key, _, any = c.held.GetOldest() {
 		c.held.RemoveOldest()

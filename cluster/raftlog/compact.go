@@ -12,55 +12,55 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A log is compacted behind a snapshot that is on the disk: entries of which nothing lives are removed in ranges, and where
-// too much is dead beside what lives, the sparsest stretches of the log are packed: what lives of them is copied together,
-// at its old addresses. So a straggler pins nothing, and no queue's backlog stands in the way of another's space.
+// A log is compacted up to a snapshot that is on the disk. Entries without live bytes are removed in ranges. If there are too many dead
+// bytes relative to the live ones, the sparsest segments are packed: their live bytes are copied together, and keep their addresses. So a
+// straggler pins nothing, and one queue's backlog does not keep another's space from being freed.
 //
 // Entries that no snapshot covers are left alone: after a crash they are applied again, and must be whole.
 const (
-	// packLeast and packMost bound how much is copied between two tasks of the applier. Each round asks the whole machine what lives, so it
-	// is as large as the machine's state.
+	// packLeast and packMost bound how much is copied between two tasks of the applier. Each round walks the whole machine for live spans,
+	// so between these bounds a round is as large as the machine's state.
 	packLeast = 512 << 10
 	packMost  = 4 << 20
-	// stateShare: a state is not written again before the log has grown by so many times its size.
+	// stateShare: a state is not written again before the log has grown by this many times its size.
 	stateShare = 4
-	// sinceMax bounds, in Options.SnapshotBytes, how much log there may be behind a snapshot: it is replayed at a start.
+	// sinceMax bounds the log after the newest snapshot, in units of Options.SnapshotBytes: it is replayed at a start.
 	sinceMax = 16
-	// liveShare: dead bytes are tolerated up to this part of the live ones.
+	// liveShare: dead bytes are tolerated up to 1/liveShare of the live ones.
 	liveShare = 12
-	// A member that is alone takes a snapshot already after cheapBytes of log, if that is cheapShare times its size: entries that are removed
-	// so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are large, and a
-	// snapshot waits for cheapMs or cheapMost bytes: more of them would cost more than they save.
+	// A sole member takes a snapshot after only cheapBytes of log, if that is at least cheapShare times the snapshot's size: entries that
+	// are removed so soon never leave the memtable. With other members they would have to be kept anyway. At high rates memtables are
+	// large, and a snapshot waits for cheapMs or cheapMost bytes, because more frequent ones would cost more than they save.
 	cheapBytes = 1 << 20
 	cheapMost  = 4 << 20
 	cheapMs    = 50
 	cheapShare = 32
-	// segmentSize is about what a segment takes in a snapshot.
+	// segmentSize is the approximate size of a segment in a snapshot.
 	segmentSize = 24
 )
 
-// compaction is what the applier knows of snapshots and of what they free. owner: the applier's goroutine
+// compaction is the applier's state for snapshots and log compaction. owner: the applier's goroutine
 type compaction struct {
 	head    *entries.Head     // newest snapshot
 	since   int64             // bytes applied since
 	state   int64             // size of its state
 	spared  int64             // dead bytes that the last compaction left
-	writing bool              // a snapshot is on its way to the disk
-	packing bool              // and what it covers is being packed
+	writing bool              // a snapshot is being written
+	packing bool              // the entries it covers are being packed
 	sparse  []entries.Segment // to be packed, in order
-	short   bool              // the disk is short of space: the next compaction spares little
-	bare    bool              // the last one was such, and came to its end
+	short   bool              // the disk is short of space: the next compaction leaves few dead bytes
+	bare    bool              // the last compaction ran with short set, and completed
 	ending  bool
-	// installing: what another member has sent is about to take the place of all this.
+	// installing is set while a snapshot from another member is about to replace this state.
 	installing bool
 	base       uint64 // where the log began
 	marks      []mark
 	total      int64 // bytes applied since the log was opened
-	// reported is what the host was told that the group's entries take. It outlives the applier, as they do.
+	// reported is the size of the group's entries as last reported to the host. Like the entries, it outlives the applier.
 	reported *atomic.Int64
 }
 
-// snapshotDue reports whether a snapshot is worth its writing: because there is much to be replayed, or to be freed.
+// snapshotDue reports whether a snapshot is worth writing, because there is much to replay or to free.
 func (a *applier) snapshotDue() bool {
 	if a.writing || a.packing || a.installing {
 		return false
@@ -83,19 +83,18 @@ func (a *applier) slack() int64 {
 	return a.member.host.garbageShare() + a.segments.Live/liveShare
 }
 
-// FreeSpace has all groups give back the space that they would otherwise leave for later. It is to be called again and again while the disk is
-// short of space, and does not wait.
+// FreeSpace makes all groups free the space that they would otherwise free later. Call it repeatedly while the disk is short of space. It does not block.
 func (h *Host) FreeSpace() {
 	h.mu.Lock()
 	members := slices.Collect(maps.Values(h.open))
 	h.mu.Unlock()
 	for _, m := range members {
-		_ = m.Do(m.applier.freeSpace) // unless it is being closed
+		_ = m.Do(m.applier.freeSpace) // fails only if it is being closed
 	}
 	h.Store.FreeSpace()
 }
 
-// freeSpace compacts, if that frees more than its snapshot takes.
+// freeSpace compacts if that frees more than the snapshot takes.
 func (a *applier) freeSpace() {
 	dead := a.segments.Dead()
 	if a.bare {
@@ -145,27 +144,27 @@ func (a *applier) snapshot(done func()) {
 	})
 }
 
-// renewSnapshot has the next entry bring a snapshot, and proposes an empty one: the group may be idle, and no snapshot is written in place of
-// one of the same entry. From any goroutine.
+// renewSnapshot forces a snapshot after the next entry, and proposes an empty entry: the group may be idle, and a snapshot is never
+// rewritten at the same index. From any goroutine.
 func (m *member) renewSnapshot() {
 	m.applier.do(func() { m.applier.since = sinceMax * m.host.SnapshotBytes })
 	m.worker.call(func() {
-		if !m.closed && m.leading && m.raft.Propose(nil) == nil { // else the entry of a new leader will do
+		if !m.closed && m.leading && m.raft.Propose(nil) == nil { // otherwise a new leader's first entry will do
 			m.worker.goRoundFor(m)
 		}
 	})
 }
 
-// snapshotWanted takes a snapshot for a member that lacks what the newest does not have; raft asks again.
+// snapshotWanted takes a snapshot for a follower that cannot use the newest one. Raft asks for it again.
 func (a *applier) snapshotWanted() {
 	if !a.writing && !a.packing {
 		a.snapshot(nil)
 	}
 }
 
-// snapshotWritten notes a snapshot that is on the disk, and lets the applier compact what nobody lacks. owner: worker
+// snapshotWritten records that a snapshot is on the disk, and lets the applier compact the entries that no member lacks. owner: worker
 func (m *member) snapshotWritten(head *entries.Head, held hold) {
-	if !m.closed && m.raft.BasicStatus().Applied < head.Index { // raft hears of that later in this pass; until then a campaign reads these entries
+	if !m.closed && m.raft.BasicStatus().Applied < head.Index { // raft learns that later in this pass; until then a campaign reads these entries
 		m.worker.call(func() { m.snapshotWritten(head, held) })
 		return
 	}
@@ -180,9 +179,9 @@ func (m *member) snapshotWritten(head *entries.Head, held hold) {
 			upTo = 0
 		}
 	}
-	a.do(func() { // raft no longer looks at what is behind it
+	a.do(func() { // raft has stopped reading the compacted entries
 		if a.head != head {
-			return // another member's has taken its place
+			return // replaced by a snapshot from another member
 		}
 		a.writing = false
 		if !a.installing {
@@ -191,7 +190,7 @@ func (m *member) snapshotWritten(head *entries.Head, held hold) {
 	})
 }
 
-// counter counts what is written through it.
+// counter counts the bytes written through it.
 type counter struct {
 	w io.Writer
 	n int64
@@ -202,7 +201,7 @@ func (c *counter) Write(p []byte) (int, error) {
 	return c.w.Write(p)
 }
 
-// compact removes the entries up to index of which nothing lives, and begins to pack the sparse ones.
+// compact removes the entries up to index that have no live bytes, and begins to pack the sparse ones.
 func (a *applier) compact(index uint64) {
 	if dead := a.segments.Free(index); len(dead) > 0 {
 		b := a.entries.NewBatch()
@@ -216,7 +215,7 @@ func (a *applier) compact(index uint64) {
 	a.pack(index, a.entries)
 }
 
-// pack does a round, and comes back for the next behind what else waits. It ends early where the disk has no room for the copies.
+// pack does one round, and queues the next after the waiting tasks. It ends early if the disk has no space for the copies.
 func (a *applier) pack(index uint64, in *entries.Store) {
 	if a.entries != in {
 		return
@@ -243,7 +242,7 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	a.do(func() { a.pack(index, in) })
 }
 
-// packEach packs segments one by one, and leaves those as they are of which something cannot be read.
+// packEach packs segments one by one, and skips those that cannot be read completely.
 func (a *applier) packEach(round []entries.Segment) {
 	for i := range round {
 		if err := a.packAll(round[i : i+1]); err != nil {
@@ -252,18 +251,18 @@ func (a *applier) packEach(round []entries.Segment) {
 	}
 }
 
-// reclaim lets the store give back the space of what was removed.
+// reclaim asks the store to reclaim the space of removed entries.
 func (a *applier) reclaim() {
 	a.report()
 	a.member.host.Store.Reclaim(a.member.host.HeldBytes())
 }
 
-// report tells the host what the group's entries take. What it does not know of, the store takes for garbage, and compacts in vain.
+// report updates the host's figure for the size of the group's entries. The store would treat unreported bytes as garbage, and compact in vain.
 func (a *applier) report() {
 	a.member.host.held.Add(a.segments.Bytes - a.reported.Swap(a.segments.Bytes))
 }
 
-// heldBy returns a group's part of held.
+// heldBy returns a group's share of Host.held.
 func (h *Host) heldBy(group uint64) *atomic.Int64 {
 	part, _ := h.parts.LoadOrStore(group, new(atomic.Int64))
 	return part.(*atomic.Int64)
@@ -295,7 +294,7 @@ func (a *applier) packAll(round []entries.Segment) error {
 	return nil
 }
 
-// SegmentsOf gives a copy of the account of an open group, for tests and figures; done is called on the group's goroutine.
+// SegmentsOf passes a copy of an open group's segments to done, on the group's goroutine. It is for tests and statistics.
 func (h *Host) SegmentsOf(group uint64, done func(list []entries.Segment, bytes, live int64)) bool {
 	h.mu.Lock()
 	m := h.open[group]

@@ -15,11 +15,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Members change one at a time, through the log: first a learner, which gets everything and has no vote; when it has nearly
-// all, a voter. The configuration counts from the moment at which the change is applied; the applier computes it for its
-// snapshots, raft is told by the worker, and both come to the same.
+// Members change one at a time, through the log. A new member starts as a learner, which receives everything and has no vote, and becomes a
+// voter when it has nearly caught up. A configuration takes effect when its change is applied. The applier computes it for its snapshots,
+// the worker passes the change to raft, and both reach the same result.
 
-// confChange is a change of members that was applied.
+// confChange is a membership change that was applied.
 type confChange struct {
 	index  uint64
 	change *raftpb.ConfChange
@@ -28,11 +28,11 @@ type confChange struct {
 const (
 	// promoteLag is how many committed entries a learner may lack when it becomes a voter.
 	promoteLag = 256
-	// awaitTicks is after how long a change that was proposed and not applied is given up: it got lost with a leader.
+	// awaitTicks is the timeout for a proposed change to be applied. After it, the change is assumed lost with a leader.
 	awaitTicks = 2 * electionTicks
 )
 
-// reconfigure notes what an entry changes in the group's configuration. owner: the applier's goroutine
+// reconfigure applies an entry to the group's configuration, if it is a membership change. owner: the applier's goroutine
 func (a *applier) reconfigure(e *raftpb.Entry) {
 	if e.GetType() != raftpb.EntryConfChange || len(e.GetData()) == 0 {
 		return
@@ -49,7 +49,7 @@ func (a *applier) reconfigure(e *raftpb.Entry) {
 	a.changes = append(a.changes, confChange{a.index, cc})
 }
 
-// changed returns a configuration after a change.
+// confAfter returns the configuration after a change.
 func changed(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*raftpb.ConfState, error) {
 	c := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: index}
 	var err error
@@ -62,7 +62,7 @@ func changed(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*raft
 	return c.Tracker.ConfState(), nil
 }
 
-// confBytes is the configuration as a snapshot keeps it.
+// confBytes returns the configuration encoded for a snapshot.
 func (a *applier) confBytes() []byte {
 	data, err := proto.Marshal(a.conf)
 	if err != nil {
@@ -71,7 +71,7 @@ func (a *applier) confBytes() []byte {
 	return data
 }
 
-// change tells raft of changes that were applied, but for those that a snapshot had brought already.
+// applyConfChanges passes applied changes to raft, except those that a snapshot already included.
 func (m *member) change(list []confChange) {
 	for _, c := range list {
 		if c.index <= m.log.confIndex {
@@ -90,16 +90,16 @@ func (m *member) change(list []confChange) {
 	}
 }
 
-// removed reports whether the log is proof that the group does without this member. A later change in it may have added the member again. And a removal
-// that it has not heard from a leader may be known to nobody else: it has committed that itself, perhaps before a restart. In both cases it
-// has to ask (askIfMember).
+// removed reports whether the log proves that this member was removed from the group. It does not if a later change in the log may have
+// added the member again. Nor does it if the member did not learn of the removal from a leader: it then committed the removal itself,
+// possibly before a restart, and may be the only node that knows. In both cases it has to ask (askIfMember).
 func (m *member) removed() bool {
 	return m.changeTold && !isMember(m.log.conf, m.host.Node) && m.log.lastChange <= m.log.confIndex
 }
 
-// Reach tells which nodes should be a group's voters; nil: those that are. Every member is to be told: whoever leads goes
-// there, one step at a time, and no step is taken that could leave the group without a majority that answers. What was told
-// is forgotten when the log is closed.
+// Reach sets the nodes that should be a group's voters; nil: keep the current ones. Call it on every member. The leader moves towards that
+// set one step at a time, and takes no step that could leave the group without a responsive majority. The setting is forgotten when the log
+// is closed.
 func (h *Host) Reach(group uint64, wish []uint64) error {
 	m, err := h.member(group)
 	if err == nil {
@@ -109,8 +109,7 @@ func (h *Host) Reach(group uint64, wish []uint64) error {
 	return err
 }
 
-// Transfer hands the leadership of a group over, if this node has it and the other is a voter that can be reached. It does
-// not wait; Status tells.
+// Transfer transfers the leadership of a group, if this node leads and the target is a reachable voter. It does not block; Status shows the result.
 func (h *Host) Transfer(group, to uint64) error {
 	m, err := h.member(group)
 	if err != nil {
@@ -128,7 +127,7 @@ func (h *Host) Transfer(group, to uint64) error {
 	return nil
 }
 
-// Members tells of a group that is open here: who votes, who learns, and who leads as far as is known, or 0.
+// Members returns the voters, learners and leader (0: unknown) of a group that is open here.
 func (h *Host) Members(group uint64) (voters, learners []uint64, leader uint64) {
 	m, err := h.member(group)
 	if err != nil {
@@ -149,7 +148,7 @@ func (h *Host) member(group uint64) (*member, error) {
 	return nil, fmt.Errorf("group %d is not open", group)
 }
 
-// reach takes the next step of a leader towards the voters that are wished for, if one is due. owner: worker
+// reachVoters proposes the leader's next step towards wantVoters, if one is due. owner: worker
 func (m *member) reach() {
 	now := m.worker.ticks
 	if !m.told || m.awaiting > now {
@@ -168,16 +167,16 @@ func (m *member) reach() {
 	m.logger.Info().Uint64("node", node).Stringer("change", kind).Msg("a change of the group's members was proposed")
 }
 
-// step decides what to do next: in this order, whoever is missing learns, whoever has learned votes, who should not learn
-// goes, and once all who should vote do, so do those who should not. A learner needs all changes of members to become a voter: without the one that
-// added it, it may count as having left (removed).
+// nextConfChange picks the next membership change, in this order: add a missing node as a learner; promote a learner that has caught up, or
+// remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A learner must have all membership changes before it
+// is promoted: without the one that added it, it may consider itself removed (see removed).
 func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
 	for _, id := range m.wish {
 		if isMember(conf, id) {
 			continue
 		}
-		if m.log.compacted.index == 0 { // from before there were several members: it could not be told who they are
+		if m.log.compacted.index == 0 { // the log began with one member: the learner needs a snapshot to learn the members
 			m.applier.do(m.applier.snapshotWanted)
 			return 0, 0, false
 		}
@@ -196,7 +195,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	}
 	for _, id := range m.wish {
 		if !slices.Contains(conf.Voters, id) {
-			return 0, 0, false // it is still learning
+			return 0, 0, false // still a learner
 		}
 	}
 	for _, id := range conf.Voters {
@@ -212,8 +211,8 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	return 0, 0, false
 }
 
-// removableFirst returns a silent voter that is to go, if one more vote would raise the majority. It goes before a learner is promoted: else the
-// group would need that learner, which has just been sent everything and may be the next to fail.
+// removableFirst returns a silent voter that is to be removed, if one more voter would raise the quorum. It is removed before a learner is
+// promoted. Otherwise the quorum would depend on that learner, which has just been sent everything and may be the next to fail.
 func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64, is bool) {
 	voters := m.log.conf.Voters
 	at := slices.IndexFunc(voters, func(id uint64) bool {
@@ -225,10 +224,10 @@ func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64,
 	return voters[at], true
 }
 
-// progress is what the leader knows of the members.
+// progress returns the leader's view of each member.
 func (m *member) progress() map[uint64]tracker.Progress { return m.raft.Status().Progress }
 
-// canDoWithout reports whether a majority of the other voters was heard of late.
+// canDoWithout reports whether a majority of the voters other than node was recently active.
 func (m *member) canDoWithout(node uint64, known map[uint64]tracker.Progress) bool {
 	active, others := 0, 0
 	for _, id := range m.log.conf.Voters {
@@ -243,29 +242,30 @@ func (m *member) canDoWithout(node uint64, known map[uint64]tracker.Progress) bo
 	return active > others/2
 }
 
-// handTicks is how long a handover may take. Nothing is proposed meanwhile, and who was just made a voter may not know it yet.
+// transferTicks is how long a leadership transfer may take. Nothing is proposed meanwhile, and a member that was just promoted may not know
+// yet that it votes.
 const handTicks = 4
 
-// giveUpHanding ends a handover that takes too long: the leader goes on.
+// abortSlowTransfer aborts a leadership transfer that takes too long, so the leader carries on.
 func (m *member) giveUpHanding() {
 	if m.raft.BasicStatus().LeadTransferee == 0 {
 		m.handing = 0
 		return
 	}
 	if m.handing++; m.handing > handTicks {
-		m.raft.TransferLeader(m.host.Node) // which takes the other one back
+		m.raft.TransferLeader(m.host.Node) // a transfer to itself aborts the pending one
 	}
 }
 
-// yield hands leadership over to the one of the voters among the given ones (nil: any) that has the most, unless that is
-// under way. One that is giving up its copy gets it only from a damaged leader, and if there is no other.
+// handOver transfers leadership to the most up-to-date voter in among (nil: any), unless a transfer is in progress. A member that is giving
+// up its copy is chosen only by a damaged leader, and only if there is no other.
 func (m *member) yield(among []uint64) {
 	if m.raft.BasicStatus().LeadTransferee != 0 {
 		return
 	}
 	known := m.progress()
 	able := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(id uint64) bool {
-		silent := !known[id].RecentActive || m.worker.ticks > m.heard[id]+electionTicks // each handover puts off raft's own check
+		silent := !known[id].RecentActive || m.worker.ticks > m.heard[id]+electionTicks // each transfer postpones raft's own check
 		return id == m.host.Node || known[id].IsLearner || silent || among != nil && !slices.Contains(among, id)
 	})
 	if staying := slices.DeleteFunc(slices.Clone(able), func(id uint64) bool { return m.leaves[id] > m.worker.ticks }); len(staying) > 0 || !m.unfit() {

@@ -7,19 +7,19 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// crowd makes the rounds of a worker larger while many sessions use its groups. Go runs a goroutine that is woken ahead of those that wait, so the
-// batch of one session would be a round by itself though others are about to add theirs; and each round costs its consumers a write.
-// owner: worker
+// coalescer makes a worker's rounds larger while many sessions use its groups. Go runs a newly woken goroutine ahead of those that are
+// already runnable, so one session's batch would form a round by itself although others are about to add theirs. Each round costs its
+// consumers a write. owner: worker
 type crowd struct {
-	recent [4]uint64 // sessions that had batches: with no more than these, nobody is worth waiting for
-	next   int       // place in recent
-	rounds int       // for which it is still a crowd
+	recent [4]uint64 // recent sessions: with no more than these, yielding gains nothing
+	next   int       // next slot in recent
+	rounds int       // remaining rounds in which to yield
 }
 
-// crowdRounds is how many rounds a crowd lasts behind the last session that was new.
+// coalesceRounds is for how many rounds the worker yields after it has seen a session that is not in recent.
 const crowdRounds = 16
 
-// note takes the batches of a round.
+// note records the sessions of a round's batches.
 func (c *crowd) note(batches []oplog.Batch) {
 	for i := range batches {
 		if session := batches[i].From.Session; !slices.Contains(c.recent[:], session) {
@@ -28,7 +28,7 @@ func (c *crowd) note(batches []oplog.Batch) {
 	}
 }
 
-// yield comes before a round. In a crowd it lets the goroutines that are ready run first, and gives true.
+// yield is called before a round. While many sessions are active, it lets runnable goroutines go first, and returns true.
 func (c *crowd) yield() bool {
 	if c.rounds == 0 {
 		return false

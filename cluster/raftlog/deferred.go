@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// deferTime is how long deferrable batches wait for a sync that they can share: so long at least, and twice as long at most.
+// deferTime is how long deferrable batches wait for a sync that they can share: at least this long, and at most twice as long.
 const deferTime = 5 * time.Millisecond
 
-// deferred is the members of a worker that have only deferrable batches waiting, or early entries that are not synced. The worker takes them along with the next sync of
-// any member; if none comes, a timer hands them in. The timer is not stopped and set for each batch, because that wakes a thread.
+// deferred holds a worker's members that have only deferrable batches waiting, or unsynced early entries. The worker includes them in the
+// next sync of any member; if none comes, a timer submits them. The timer is not reset for each batch, because that wakes a thread.
 type deferred struct {
 	mu      sync.Mutex
 	members []*member
 	timed   bool // the timer runs
-	taken   bool // the members that it was set for were taken since
+	taken   bool // the members that it was set for have been taken since
 }
 
-// add notes a member that waits for a sync.
+// add registers a member that waits for a sync.
 func (d *deferred) add(m *member) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -27,7 +27,7 @@ func (d *deferred) add(m *member) {
 	}
 }
 
-// take returns the members that wait.
+// take removes and returns the waiting members.
 func (d *deferred) take() []*member {
 	d.mu.Lock()
 	defer d.mu.Unlock()

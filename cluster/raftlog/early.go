@@ -9,16 +9,16 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// early is what a member knows of entries that are applied before they are on the disk (oplog.Batch.Early). They are written without a sync, and
-// raft hears that they are stable as soon as the writes before them are. Since all writes go through one write-ahead log, any later sync covers them,
-// and a crash takes back only the end of the log. No other node can have seen that. owner: worker, but for overdue
+// early tracks a member's entries that are applied before they are on the disk (oplog.Batch.Early). They are written without a sync, and
+// reported to raft as stable as soon as the writes before them are. All writes go through one write-ahead log, so any later sync covers
+// them, and a crash loses only the end of the log, which no other node can have seen. owner: worker, except for overdue
 type early struct {
-	proposed int         // entries of this kind that raft has not handed back yet
+	proposed int         // early entries that raft has not yet returned for writing
 	unsynced bool        // some are written, and no sync has followed
 	overdue  atomic.Bool // they have waited long enough for one
 }
 
-// noteEarly looks at the batches of an entry that was proposed.
+// noteEarly counts a proposed entry if all its batches are early and the node has no peers.
 func (m *member) noteEarly(batches []oplog.Batch) {
 	if m.host.Network == nil && m.log.alone(m.host.Node) && !slices.ContainsFunc(batches, func(b oplog.Batch) bool { return !b.Early }) {
 		m.early.proposed++
@@ -32,7 +32,7 @@ func (m *member) takeEarly(message *raftpb.Message) bool {
 	return proposed > 0 && proposed == len(message.GetEntries())
 }
 
-// appendEarly writes entries that ride with the next sync.
+// appendEarly writes entries without a sync. They reach the disk with the next one.
 func (m *member) appendEarly(r *round, list []*raftpb.Entry) {
 	m.appendEntries(r.write(m), list)
 	if !m.early.unsynced && !r.synced {
@@ -42,7 +42,7 @@ func (m *member) appendEarly(r *round, list []*raftpb.Entry) {
 	}
 }
 
-// syncEarly asks for a sync if none has come by itself. A sync needs something to write, and the hard state will do.
+// syncEarly requests a sync for overdue early entries. A sync needs something to write, so it writes the hard state.
 func (m *member) syncEarly(r *round) {
 	if m.early.unsynced && m.early.overdue.Load() {
 		m.early.unsynced, r.synced = false, true

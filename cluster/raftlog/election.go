@@ -9,21 +9,21 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Raft's timeouts are drawn by chance, up to twice electionTicks, and two members that draw alike split the vote. So that a group is not
-// without a leader for so long, its members campaign in turns, by their numbers. Raft's own timeouts stay, for when that fails.
+// Raft's election timeouts are random, up to twice electionTicks, and two members with the same timeout split the vote. To shorten the time
+// without a leader, members campaign in turn, ordered by node id. Raft's own timeouts remain as a fallback.
 const (
 	// After the connection to the leader is lost, the first member waits until the others have noticed too.
 	lostFirst = 20 * time.Millisecond
 	lostTurn  = 60 * time.Millisecond
-	// After the leader has fallen silent, the first member waits until the others no longer refuse their votes.
+	// After the leader has fallen silent, the first member waits until the others are willing to grant their votes.
 	silentFirstTicks = electionTicks + 2
 	silentTurnTicks  = 2
-	// After an election that has given no leader, the first member tries again: the others may have heard the leader for longer than it has.
+	// After an election without a winner, the first member tries again: the others may have heard from the leader more recently than it has.
 	retryTicks = 2
 	retriesMax = 2
 )
 
-// lostTicks is for how long messages of a leader that cannot be reached count as its last words: they may have waited in a buffer.
+// lostTicks is for how long messages from an unreachable leader are treated as stale: they may have waited in a buffer.
 const lostTicks = 4
 
 // followed is the last leader that a member has known, or the candidate that it has voted for since.
@@ -32,7 +32,7 @@ type followed struct {
 	lostUntil  uint64 // tick
 }
 
-// noteFollowed brings that up to date.
+// noteFollowed updates m.followed, and returns raft's status.
 func (m *member) noteFollowed() raft.BasicStatus {
 	now := m.raft.BasicStatus()
 	node := now.Lead
@@ -45,7 +45,7 @@ func (m *member) noteFollowed() raft.BasicStatus {
 	return now
 }
 
-// turn is how many voters campaign before this one when a leader is gone.
+// turn returns how many voters campaign before this one when the leader is gone.
 func (m *member) turn(leader uint64) (before int) {
 	for _, id := range m.log.conf.Voters {
 		if id != leader && id < m.host.Node {
@@ -56,7 +56,7 @@ func (m *member) turn(leader uint64) (before int) {
 }
 
 // watchLeader campaigns when it is this member's turn after the leader has fallen silent, or after an election has failed. It is called at
-// each tick. A member whose disk is unfit lets its turn pass.
+// each tick. A member whose disk is unfit skips its turn.
 func (m *member) watchLeader() {
 	moves := m.electionTick()
 	if moves {
@@ -73,11 +73,12 @@ func (m *member) watchLeader() {
 	}
 }
 
-// lastResortTicks is how long a damaged member leaves it to the others to elect a leader.
+// lastResortTicks is how long a damaged member waits for the others to elect a leader.
 const lastResortTicks = 4 * electionTicks
 
-// watchDamaged is the tick of a damaged member that does not lead. Raft's clock stands still for it, so that it does not campaign. If nobody
-// else is elected it campaigns after all: its log may be the longest, and the others can lead once it has sent them that.
+// watchDamaged is the tick of a damaged member that does not lead. Raft is not ticked, so that the member does not campaign. If no other
+// member is elected, it campaigns as a last resort: its log may be the longest, and the others can lead once it has replicated that log to
+// them.
 func (m *member) watchDamaged() {
 	now := m.raft.BasicStatus()
 	if now.Lead != raft.None {
@@ -87,20 +88,20 @@ func (m *member) watchDamaged() {
 	if !m.electionTick() || now.Lead != raft.None {
 		return
 	}
-	// Raft reads what is committed and not applied before it campaigns, and panics if it cannot.
+	// Before it campaigns, raft reads the committed entries that are not applied yet, and panics if it cannot.
 	if m.retry.ticks++; m.retry.ticks%lastResortTicks == 0 && now.Applied == now.GetCommit() && slices.Contains(m.log.conf.Voters, m.host.Node) {
 		m.campaign()
 	}
 }
 
-// retry is how long a member has been without a leader.
+// retry tracks how long a member has been without a leader.
 type retry struct {
 	term         uint64
 	ticks, tries int
 }
 
-// retryDue lets a tick pass for a member that neither has a leader nor waits for a candidate that it has voted for. Each try doubles the
-// time until the next: an election may only be slow.
+// retryDue counts a tick, and reports whether to campaign again. It applies to a member that has no leader and is not waiting for a
+// candidate that it voted for. Each attempt doubles the time until the next, because an election may only be slow.
 func (m *member) retryDue(now *raft.BasicStatus) bool {
 	r := &m.retry
 	if now.Lead != raft.None {
@@ -118,8 +119,8 @@ func (m *member) retryDue(now *raft.BasicStatus) bool {
 	return true
 }
 
-// watchFollowers has a leader step down that has not heard a majority for as long as its followers would wait for it. Raft looks
-// only once in an election's time, and has no call for this: its clock is moved on.
+// watchFollowers makes a leader step down if it has not heard from a majority for as long as its followers would wait for it. Raft checks
+// the quorum only once per election timeout, and has no call to force the check, so its clock is advanced.
 func (m *member) watchFollowers() {
 	heard := 0
 	for _, id := range m.log.conf.Voters {
@@ -135,14 +136,14 @@ func (m *member) watchFollowers() {
 	}
 }
 
-// lost forgets a leader that cannot be reached, and campaigns unless somebody else does first. A leader no longer assumes
-// that what it has sent has arrived.
+// lost handles a node that has become unreachable. If it was the leader, the member forgets it, and campaigns unless another member does
+// first. A leader stops assuming that what it sent to the node has arrived.
 func (m *member) lost(node uint64) {
 	m.serves[node], m.changed = false, true
 	if m.leading {
 		m.raft.ReportUnreachable(node)
 		if m.raft.BasicStatus().LeadTransferee == node {
-			m.raft.TransferLeader(m.host.Node) // which takes the handover back
+			m.raft.TransferLeader(m.host.Node) // aborts the transfer
 			m.worker.goRoundFor(m)
 		}
 		return
@@ -158,7 +159,7 @@ func (m *member) lost(node uint64) {
 	}
 }
 
-// campaignAfter campaigns after a while, unless there is a leader or a newer election by then.
+// campaignAfter campaigns after a delay, unless there is a leader or a newer election by then.
 func (m *member) campaignAfter(wait time.Duration) {
 	term := m.raft.BasicStatus().GetTerm()
 	m.host.soon(wait, func() {
@@ -167,7 +168,7 @@ func (m *member) campaignAfter(wait time.Duration) {
 				return
 			}
 			if now := m.raft.BasicStatus(); now.Lead != raft.None || now.GetTerm() > term && now.GetVote() != raft.None {
-				return // another leads, or is being elected
+				return // another member leads, or is being elected
 			}
 			m.campaign()
 			m.worker.goRoundFor(m)
@@ -175,11 +176,11 @@ func (m *member) campaignAfter(wait time.Duration) {
 	})
 }
 
-// meetCandidate is called before raft hears a request for a vote. If two are candidates in the same term, the one with the longer log or
-// the lower number tries again at once.
+// onVoteRequest is called before raft receives a vote request. If two members are candidates in the same term, the one with the more
+// up-to-date log, or else the lower id, retries almost immediately.
 func (m *member) meetCandidate(request *raftpb.Message) {
 	now := m.raft.BasicStatus()
-	if now.Lead == request.GetFrom() && request.GetTerm() > now.GetTerm() { // it leads no more, and would be refused for its own sake
+	if now.Lead == request.GetFrom() && request.GetTerm() > now.GetTerm() { // the old leader campaigns, and its own lease would block the vote
 		m.forgetLeader()
 	}
 	split := request.GetType() == raftpb.MsgVote && now.RaftState == raft.StateCandidate && request.GetTerm() == now.GetTerm()
@@ -188,7 +189,7 @@ func (m *member) meetCandidate(request *raftpb.Message) {
 	}
 }
 
-// forgetLost forgets a leader that was lost a moment ago. Until then the member refuses its vote to others.
+// forgetLost forgets a leader that has just become unreachable. While the member knows a leader, it refuses its vote to others.
 func (m *member) forgetLost() {
 	if m.worker.ticks < m.followed.lostUntil && m.raft.BasicStatus().Lead == m.followed.node {
 		m.forgetLeader()

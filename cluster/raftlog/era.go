@@ -14,11 +14,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// A group that has lost most of its members for good begins anew: with what one node still has, or with nothing. That is
-// another era of the group. To raft it is another group under the same number: members hear only those of their own era, so one
-// that was given up and comes back neither votes nor leads, and what it has is dropped as soon as it knows of the era.
+// A group that has permanently lost most of its members starts a new era, either with the copy that one node still has, or empty. To raft
+// it is a different group with the same number. Members accept messages only from their own era, so an abandoned member that comes back
+// neither votes nor leads, and its copy is dropped as soon as it learns of the new era.
 
-// address says what a message between members is of: the number of the group, and, from eraShift on, its era.
+// address identifies the group of a message between members: the group's number in the low bits, and its era from bit eraShift on.
 type address uint64
 
 const eraShift = 48
@@ -28,12 +28,12 @@ func (a address) era() uint64   { return uint64(a) >> eraShift }
 
 func (m *member) address() address { return address(m.era<<eraShift | m.group) }
 
-// errNothingKept is returned where a node is to keep what it has of a group, and has nothing.
+// errNothingKept is returned when a node is to keep its copy of a group for a new era, but has none.
 var errNothingKept = fmt.Errorf("%w: the group is to go on with what this node has, and that is nothing", oplog.ErrDamaged)
 
-// Advance makes what this node has of a group, which must not be open, part of an era. Where that is so already, it does
-// nothing. Otherwise it keeps all that is in the log, committed or not, and makes this node the only member; or, if it is not to
-// be kept, drops all, as Drop does: then the group begins with the first members if there are any, or the node joins it.
+// Advance moves this node's copy of a group, which must not be open, into an era. It does nothing if the copy is already in that era. With
+// keep, it keeps the whole log, committed or not, and makes this node the only member. Without keep, it drops the copy, as Drop does; the
+// group then begins with the members first, or, if there are none, the node joins it.
 func (h *Host) Advance(group, era uint64, keep bool, first []uint64) (advanced bool, err error) {
 	if _, err := h.member(group); err == nil {
 		return false, fmt.Errorf("group %d is open", group)
@@ -67,8 +67,8 @@ func (h *Host) Advance(group, era uint64, keep bool, first []uint64) (advanced b
 	return true, nil
 }
 
-// Alone makes a node the only member of a group that a directory has, and that is not open, with all that is in its log: it is a copy, which the
-// others do not know of. Its era is the first.
+// Alone makes a node the only member of a stored group that is not open, keeps the whole log, and resets the era to the first. It is for a
+// copied directory that the other members do not know of.
 func Alone(s *store.Store, group, node uint64) error {
 	h := &Host{Options: Options{Node: node, Store: s}}
 	log := entries.New(s, group)
@@ -81,8 +81,8 @@ func Alone(s *store.Store, group, node uint64) error {
 	return nil
 }
 
-// keep adds to a batch what makes this node the only member, behind all that is in its log. Nobody else has a vote on that, so
-// all of it is committed.
+// keep adds to a batch the entries that make this node the only member, after the end of its log. No other member has a vote on that, so
+// the whole log is marked as committed.
 func (h *Host) keep(s *entries.Store, b *pebble.Batch) error {
 	l, err := openLog(s, nil)
 	if err != nil {
@@ -125,7 +125,7 @@ func (l *raftLog) newestConf() (*raftpb.ConfState, error) {
 	return conf, errors.Join(err, failed)
 }
 
-// toBeAlone returns the changes, one member at a time, that leave a node as the only one.
+// toBeAlone returns the changes, one member at a time, that leave node as the only member.
 func toBeAlone(conf *raftpb.ConfState, node uint64) (list []*raftpb.ConfChange) {
 	if !slices.Contains(conf.Voters, node) {
 		list = append(list, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &node})
@@ -138,7 +138,7 @@ func toBeAlone(conf *raftpb.ConfState, node uint64) (list []*raftpb.ConfChange) 
 	return list
 }
 
-// Era is which era of a group is open here; 0 is the first.
+// Era returns the era of a group that is open here; 0 is the first.
 func (h *Host) Era(group uint64) uint64 {
 	if m, err := h.member(group); err == nil {
 		return m.era

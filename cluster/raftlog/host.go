@@ -1,13 +1,12 @@
 // Package raftlog owns the logs of groups: oplog.Host over raft and Pebble.
 //
-// A group has one or more members; one member is the same code without peers. All groups of a node run on a few workers,
-// and all that are dirty at the same moment share one synced write.
+// A group has one or more members; a single member runs the same code without peers. All groups of a node run on a few workers, and all
+// that are dirty at the same moment share one synced write.
 //
-//  1. Open restores the machine from the newest snapshot and starts the raft node. A group of one elects itself at once.
-//  2. Propose queues a batch and wakes the group's worker, which merges what waits into entries and proposes them.
-//  3. The worker writes what raft wants written, for all its dirty groups in one batch. When that is on the disk, raft
-//     hears of it and commits.
-//  4. The group's applier runs the machine on the committed entries, keeps account of what lives, and takes snapshots.
+//  1. Open restores the machine from the newest snapshot and starts the raft node. A group of one elects itself immediately.
+//  2. Propose queues a batch and wakes the group's worker, which merges the waiting batches into entries and proposes them.
+//  3. The worker writes what raft wants written, for all its dirty groups in one batch. When that is on the disk, raft is notified and commits.
+//  4. The group's applier runs the machine on the committed entries, tracks the live bytes, and takes snapshots.
 package raftlog
 
 import (
@@ -28,33 +27,31 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Options are what a Host is told.
+// Options configure a Host.
 type Options struct {
 	Node  uint64 // id of this node, its member id in every group
 	Store *store.Store
 	Clock func() int64 // milliseconds since the epoch
 	Fatal func(error)  // ends the process
-	// Forgot is told that what is stored is an old copy, which must not be used any more. Default: Fatal.
+	// Forgot is called when the stored data turns out to be a stale copy, which must not be used any more. Default: Fatal.
 	Forgot func(error)
 	Logger zerolog.Logger
 	// Network reaches the other members of groups; nil: every group has this node alone.
 	Network Network
-	// Serving reports whether this node takes sessions of other nodes. Default: always.
+	// Serving reports whether this node accepts sessions of other nodes. Default: always.
 	Serving func() bool
 	// Workers is how many goroutines run the groups. Default 1.
 	Workers int
-	// SnapshotBytes is after how many bytes of log a snapshot is taken, at least. Default 16 MiB.
+	// SnapshotBytes is the minimum growth of the log between regular snapshots. Default 16 MiB.
 	SnapshotBytes int64
-	// GarbageBytes is how many bytes of the log nobody needs may lie on the disk, of all groups together and beside a part
-	// of what is needed. Default 96 MiB.
+	// GarbageBytes is how many dead bytes the logs of all groups together may keep on the disk, in addition to a fraction of the live
+	// bytes. Default 96 MiB.
 	GarbageBytes int64
-	// PartBytes is how many bytes of a snapshot are written at once. Default 1 MiB.
+	// PartBytes is how many bytes of a snapshot are written at a time. Default 1 MiB.
 	PartBytes int
-	// CacheBytes is how many bytes of the newest and the last read entries are kept in memory, of all groups together.
-	// Default 16 MiB.
+	// CacheBytes is the memory for the newest and the most recently read entries, of all groups together. Default 16 MiB.
 	CacheBytes int64
-	// FlightBytes is how many bytes of a group may be proposed and not yet applied; then batches wait and grow. Default
-	// 16 MiB.
+	// FlightBytes is how many bytes of a group may be proposed and not yet applied; beyond that, batches wait and accumulate. Default 16 MiB.
 	FlightBytes int64
 }
 
@@ -65,20 +62,20 @@ type Host struct {
 	running sync.WaitGroup
 	closed  chan struct{}
 
-	opening sync.Mutex // one group at a time. Reading one takes long, and messages for the others must not wait for it
+	opening sync.Mutex // serialises Open and Drop; separate from mu because they are slow, and messages must not wait
 
 	mu        sync.Mutex
 	open      map[uint64]*member
-	streams   map[uint64][]sending // that wait, of nodes that one is on its way to
-	receiving map[uint64]bool      // groups
-	left      map[uint64]bool      // closed groups that had this node no more at their end
+	streams   map[uint64][]sending // queued snapshots, by node that one is being sent to
+	receiving map[uint64]bool      // groups that are receiving a snapshot
+	left      map[uint64]bool      // closed groups that had removed this node when they closed
 	ended     bool
 	many      atomic.Int64 // open groups
 
-	driven func()                      // a test drives workers, appliers and ticks: this tells it that something waits
-	soon   func(time.Duration, func()) // runs something after a while
+	driven func()                      // set if a test drives workers, appliers and ticks: signals pending work
+	soon   func(time.Duration, func()) // runs a function after a delay
 
-	held  atomic.Int64 // bytes of the entries of all groups, as far as they were reported
+	held  atomic.Int64 // size of the entries of all groups, as reported
 	parts sync.Map     // of held, by group: see heldBy
 }
 
@@ -94,7 +91,7 @@ func NewHost(o Options) *Host {
 	return h
 }
 
-// newHost makes a host of which nothing runs yet.
+// newHost creates a host without starting its goroutines.
 func newHost(o Options) *Host {
 	o.Workers, o.SnapshotBytes, o.GarbageBytes = cmp.Or(o.Workers, 1), cmp.Or(o.SnapshotBytes, 16<<20), cmp.Or(o.GarbageBytes, 96<<20)
 	o.CacheBytes, o.FlightBytes = cmp.Or(o.CacheBytes, 16<<20), cmp.Or(o.FlightBytes, 16<<20)
@@ -120,15 +117,15 @@ func (h *Host) start(label string, id uint64, f func()) {
 	h.running.Go(func() { pprof.Do(context.Background(), labels, func(context.Context) { f() }) })
 }
 
-// nudge tells a test that drives the host that it may go on.
+// nudge signals pending work to a test that drives the host.
 func (h *Host) nudge() {
 	if h.driven != nil {
 		h.driven()
 	}
 }
 
-// Open opens the log of a group and starts to drive its machine, as oplog.Host says. The error is oplog.ErrDamaged if what is stored of the
-// group is not what was written: then this group cannot be opened, and others can.
+// Open opens the log of a group and starts to drive its machine, as described in oplog.Host. The error is oplog.ErrDamaged if the group's
+// stored data is damaged; other groups can still be opened.
 func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplog.Log, error) {
 	h.opening.Lock()
 	defer h.opening.Unlock()
@@ -150,8 +147,8 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 	return m, nil
 }
 
-// Has reports whether the disk has a member of a group that knows the others: not one that was dropped, or that was never sent anything.
-// What cannot be read counts.
+// Has reports whether the disk holds a copy of a group that knows its members: not one that was dropped, or that never received anything.
+// An unreadable copy counts as present.
 func (h *Host) Has(group uint64) bool {
 	s := entries.New(h.Store, group)
 	_, snapshot, unreadHead := s.SnapshotHead()
@@ -159,9 +156,9 @@ func (h *Host) Has(group uint64) bool {
 	return snapshot || len(how.Voters) > 0 || unreadHead != nil || unreadBeginning != nil
 }
 
-// Drop removes everything of a group that is not open from the disk, but for the promises it gave (entries.Store.DropTo). It
-// is for what is left of a member that the group no longer has: one that it has would be missed. Term is above 0 afterwards, also
-// if the member has promised nothing.
+// Drop removes a group that is not open from the disk, except for its era, term and vote (entries.Store.DropTo). It is only for a member
+// that the group has removed: the group would rely on the data of a current one. Term is above 0 afterwards, even if the member never
+// stored a term.
 func (h *Host) Drop(group uint64) error {
 	h.opening.Lock()
 	defer h.opening.Unlock()
@@ -195,7 +192,7 @@ func (h *Host) garbageShare() int64 { return h.GarbageBytes / max(h.many.Load(),
 // cacheShare is how many bytes of entries one group may keep in memory.
 func (h *Host) cacheShare() int64 { return h.CacheBytes / max(h.many.Load(), 1) }
 
-// Close stops the workers. The logs must be closed before.
+// Close stops the workers. The logs must be closed first.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	h.ended = true

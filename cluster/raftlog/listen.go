@@ -9,15 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// msgNoMember tells another node that the group has it no more. A member that was away when it was removed would not hear of
-// it: nobody sends it anything, and what it asks is not answered. The type is one that raft sends to no other node.
+// msgNoMember notifies another node that it was removed from the group. A member that was away during its removal would not learn of it
+// otherwise: it is sent nothing, and its requests are not answered. It reuses a type that raft never sends to another node.
 const msgNoMember = raftpb.MsgUnreachable
 
-// msgStillMember asks a leader whether the group has the sender, and is answered only with msgNoMember. Raft sends its type to no other node
-// either, and refuses it in versions that do not know the question.
+// msgStillMember asks a leader whether the sender is still a member; the only answer is msgNoMember. It also reuses a type that raft never
+// sends to another node, so in versions that do not know the question raft rejects it.
 const msgStillMember = raftpb.MsgSnapStatus
 
-// listens reports whether a message from another node is for raft. owner: worker
+// admits inspects an incoming message, and reports whether to pass it to raft. owner: worker
 func (m *member) listens(r *round, message *raftpb.Message) bool {
 	from := message.GetFrom()
 	if raft.IsLocalMsgTarget(from) {
@@ -43,9 +43,9 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		return false
 	case raftpb.MsgPreVote, raftpb.MsgVote:
 		if m.log.blank() {
-			return false // what an earlier member of that number had promised is not known to this one
+			return false // it does not know the votes of an earlier member with its id
 		}
-		if message.GetIndex() <= m.raft.BasicStatus().Applied { // else the candidate may have been added by entries that are not applied here
+		if message.GetIndex() <= m.raft.BasicStatus().Applied { // otherwise entries not yet applied here may have added the candidate
 			m.tellStranger(r, from)
 		}
 		if isMember(m.log.conf, from) {
@@ -62,7 +62,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		if started := !message.GetReject(); started != m.serves[from] {
 			m.serves[from], m.changed = started, true
 		}
-		// Raft answers each with entries, read from the disk if the member is behind. One that was frozen sends hundreds at once.
+		// Raft answers each heartbeat response with entries, read from the disk if the member lags. A member that was frozen sends hundreds in a burst.
 		if m.nextBeat[from] > m.worker.ticks {
 			return false
 		}
@@ -72,7 +72,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		if message.GetTerm() >= m.log.hard.Term {
 			m.time.hear(int64(message.GetRejectHint()))
 		}
-		if m.log.blank() { // nor has it what the leader may think that it has
+		if m.log.blank() { // it lacks entries that the leader may think it has
 			message.Commit = proto.Uint64(min(message.GetCommit(), m.log.last))
 		} else if message.GetCommit() > m.log.last {
 			m.forgot(from, message.GetCommit())
@@ -82,9 +82,10 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	return true
 }
 
-// mayFill reports whether raft is to hear that a member has nothing, and so sends it a snapshot. Not while a change of members is not applied here:
-// the member may have dropped its copy for that (see outdated). Nor if it is a learner that has dropped what it had acknowledged, before it knew
-// that it was added again: raft would never send it that again, so it is removed, and joins anew.
+// maySendSnapshot reports whether raft may learn that a member's log is empty, which makes it send a snapshot. It may not while a
+// membership change is unapplied here: the member may have dropped its copy because of that change (see outdated). Nor if the member is a
+// learner that dropped acknowledged entries before it knew that it was added again. Raft would never resend those entries, so the learner
+// is removed, and joins again.
 func (m *member) mayFill(node uint64) bool {
 	if pr := m.progress()[node]; m.told && pr.IsLearner && pr.Match > 0 {
 		m.release(node, true)
@@ -93,16 +94,16 @@ func (m *member) mayFill(node uint64) bool {
 	return m.raft.BasicStatus().Applied >= min(m.log.lastChange, m.log.last)
 }
 
-// forgot is for a leader that knows this member to have entries which it has not: what is stored here is an old copy. It takes no
-// part in anything any more.
+// reportStaleCopy is called when a leader knows this member to have entries that it lacks: the stored data is a stale copy. The member
+// stops taking part in the group.
 func (m *member) forgot(leader, index uint64) {
 	m.forgetful, m.dismissed = true, true
 	m.host.Forgot(fmt.Errorf("group %d: node %d knows that this one has had entry %d, and its log ends with %d: what is stored here is an old copy",
 		m.group, leader, index, m.log.last))
 }
 
-// askIfMember asks the nodes that are to have the group, if this one is not among them and hears no leader. Campaigning would not tell it: it may
-// have no vote, or know only of members that have gone too.
+// askIfMember asks the nodes in wantVoters whether this node is still a member, if it is not among them and hears from no leader.
+// Campaigning would not reveal its removal: it may have no vote, or know only members that have left too.
 func (m *member) askIfMember(r *round) {
 	if m.leading || m.view.Load().Left || len(m.wish) == 0 || slices.Contains(m.wish, m.host.Node) {
 		return
@@ -118,7 +119,7 @@ func (m *member) askIfMember(r *round) {
 	}
 }
 
-// tellStranger answers a node that is no member, if a leader is known, who has it so.
+// notifyNonMember sends msgNoMember to a node that is not in the configuration, provided that this node is a member and knows a leader.
 func (m *member) tellStranger(r *round, node uint64) {
 	now := m.raft.BasicStatus()
 	if isMember(m.log.conf, node) || !isMember(m.log.conf, m.host.Node) || now.Lead == raft.None {
@@ -127,8 +128,7 @@ func (m *member) tellStranger(r *round, node uint64) {
 	r.send(m, &raftpb.Message{Type: msgNoMember.Enum(), From: &m.host.Node, To: &node, Term: proto.Uint64(now.GetTerm())})
 }
 
-// dismiss notes that the group has this node no more: it does not seek to lead again. Should a leader send it something, it
-// is a member again.
+// dismiss records that the group has removed this node, so it stops campaigning. If a leader sends it something, it is a member again.
 func (m *member) dismiss(term uint64) {
 	now := m.raft.BasicStatus()
 	if now.Lead != raft.None || term < now.GetTerm() || m.removed() {

@@ -14,44 +14,44 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// raftLog is the log as raft reads it: what is behind the newest snapshot, and what of the rest other members may still
-// lack; the newest part of it from memory. owner: worker, but for removal
+// raftLog is the log as raft reads it: the entries after the newest snapshot, and older ones that other members may still lack. The newest
+// entries are served from memory. owner: worker, except for removal
 type raftLog struct {
 	entries    *entries.Store
 	hard       entries.HardState
 	hardOwed   bool // hard is not written yet
 	conf       *raftpb.ConfState
-	confIndex  uint64                       // up to here conf has all changes
+	confIndex  uint64                       // conf has all changes up to this index
 	removal    atomic.Uint64                // index of the newest of these that removes a member: see outdated
 	head       *entries.Head                // newest snapshot
-	base       uint64                       // the log begins behind it
-	compacted  struct{ index, term uint64 } // entries up to here can no longer be had
+	base       uint64                       // the log begins after this index
+	compacted  struct{ index, term uint64 } // entries up to here are unavailable to raft
 	last       uint64
 	lastTerm   uint64
-	lastChange uint64          // no entry behind this one changes the members
+	lastChange uint64          // no later entry changes the members
 	time       int64           // of the newest entry when the log was opened
 	recent     []*raftpb.Entry // last-len(recent)+1 .. last
 	bytes      int             // of recent
-	handed     uint64          // up to here raft has handed the entries on to be applied
+	handed     uint64          // raft has passed the entries up to here on to be applied
 	read       uint64          // bytes of entries that were read from the disk
-	wanted     bool            // raft asked for a snapshot, and there was none to give
+	wanted     bool            // raft asked for a snapshot, and none was usable
 	unreadable uint64          // the last entry that was found damaged
-	damaged    func(error)     // is told of that
+	damaged    func(error)     // is called for such damage
 }
 
-// recentBytes is how much of the log is kept in memory for raft, beside what it has not handed on yet: of that there is no
-// more than is under way at a time (Options.FlightBytes), and read back it would be copied once more.
+// recentBytes is how much of the log is kept in memory for raft. Entries that raft has not yet passed on to be applied are kept in
+// addition: Options.FlightBytes bounds them, and reading them back would cost another copy.
 const recentBytes = 1 << 20
 
-// recentEntries bounds the same in entries: a short one takes several times its length.
+// recentEntries bounds the same by count, because a short entry takes several times its length in memory.
 const recentEntries = 2048
 
-// The log of a group that begins with several members begins behind an entry of this term, which nobody wrote (entries.Beginning.Base): so
-// a member that joins later never finds its leader's log complete, and always begins with a snapshot, which says who the members are.
+// The log of a group that begins with several members begins after a virtual entry of this term (entries.Beginning.Base). So a member that
+// joins later never finds its leader's log complete, and always begins with a snapshot, which lists the members.
 const firstTerm = 1
 
-// openLog reads a member's log. A group that nothing is known of begins with members as voters; without any, this node joins
-// one that others have begun.
+// openLog reads a member's log. A group without stored data begins with members as voters; without members, this node joins a group that
+// others have begun.
 func openLog(s *entries.Store, members []uint64) (*raftLog, error) {
 	l := &raftLog{}
 	head, exists, err := s.SnapshotHead()
@@ -88,7 +88,7 @@ func openLog(s *entries.Store, members []uint64) (*raftLog, error) {
 	return l, nil
 }
 
-// begin finds out how the group began, or decides it, once and for all.
+// begin reads how the group began or, the first time, records it permanently.
 func (l *raftLog) begin(members []uint64) error {
 	how, known, err := l.entries.Beginning()
 	if err != nil {
@@ -98,7 +98,7 @@ func (l *raftLog) begin(members []uint64) error {
 		how = entries.Beginning{Voters: members}
 		b := l.entries.NewBatch()
 		l.entries.SetBeginning(b, how)
-		l.entries.WriteLazily(b) // whatever follows from it is written behind it
+		l.entries.WriteLazily(b) // whatever depends on it is written later
 	}
 	l.conf = raftpb.EnsureConfState(&raftpb.ConfState{Voters: how.Voters})
 	if base := how.Base(); base > 0 {
@@ -117,8 +117,8 @@ func parseConf(data []byte) (*raftpb.ConfState, error) {
 	return raftpb.EnsureConfState(conf), nil
 }
 
-// check reads what will be applied again: damage is found before the group takes part in anything. It learns the time of
-// the newest entry.
+// check reads the entries that will be replayed, so that damage is found before the member takes part in the group. It also records the
+// time of the newest entry.
 func (l *raftLog) check() error {
 	next := l.compacted.index + 1
 	err := l.entries.Range(next, l.last+1, func(e entries.Entry) bool {
@@ -134,10 +134,10 @@ func (l *raftLog) check() error {
 	return err
 }
 
-// blank reports whether nothing has come yet to a member that joins.
+// blank reports whether this is a joining member that has received nothing yet.
 func (l *raftLog) blank() bool { return len(l.conf.Voters) == 0 }
 
-// decides reports whether node is the only voter.
+// soleVoter reports whether node is the only voter.
 func (l *raftLog) decides(node uint64) bool {
 	return len(l.conf.Voters) == 1 && l.conf.Voters[0] == node
 }
@@ -145,7 +145,7 @@ func (l *raftLog) decides(node uint64) bool {
 // alone reports whether node is the only member.
 func (l *raftLog) alone(node uint64) bool { return l.decides(node) && len(l.conf.Learners) == 0 }
 
-// append adds entries, in place of those they contradict.
+// append adds entries, replacing those that conflict with them.
 func (l *raftLog) append(list []*raftpb.Entry) {
 	first := list[0].GetIndex()
 	for n := len(l.recent); n > 0 && l.recent[n-1].GetIndex() >= first; n-- {
@@ -173,7 +173,7 @@ func (l *raftLog) append(list []*raftpb.Entry) {
 	l.recent = l.recent[drop:]
 }
 
-// compact forgets what a snapshot covers, up to an index of which raft needs no more.
+// compact makes the entries up to index unavailable to raft. A snapshot must cover them.
 func (l *raftLog) compact(index uint64) error {
 	if index <= l.compacted.index {
 		return nil
@@ -185,7 +185,7 @@ func (l *raftLog) compact(index uint64) error {
 	return err
 }
 
-// replace begins anew behind a snapshot that another member has sent.
+// replace restarts the log after a snapshot from another member.
 func (l *raftLog) replace(s *entries.Store, head *entries.Head, conf *raftpb.ConfState) {
 	l.entries, l.head, l.conf, l.confIndex = s, head, conf, head.Index
 	l.compacted.index, l.compacted.term = head.Index, head.Term
@@ -198,7 +198,7 @@ func (l *raftLog) recentFirst() uint64 { return l.last + 1 - uint64(len(l.recent
 // InitialState implements raft.Storage.
 func (l *raftLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	hard := &raftpb.HardState{Term: &l.hard.Term, Vote: &l.hard.Vote, Commit: &l.hard.Commit}
-	if l.hard.Commit < l.compacted.index { // commits ride lazily, snapshots do not
+	if l.hard.Commit < l.compacted.index { // the commit index is written lazily, a snapshot is synced
 		hard.Commit = &l.compacted.index
 	}
 	return proto.Clone(hard).(*raftpb.HardState), l.conf, nil
@@ -266,8 +266,8 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 	return e.Term, l.missing(i, err)
 }
 
-// missing gives what raft is told of an entry that cannot be read. It panics at any error but its own. An entry that has been applied is only needed for
-// members that are behind: they are sent a snapshot, as if it were compacted.
+// readError returns the error to give raft for an entry that cannot be read. Raft panics on any error but its own. An applied entry is
+// needed only for lagging members, so it is reported as compacted, and they are sent a snapshot.
 func (l *raftLog) missing(index uint64, err error) error {
 	if !errors.Is(err, entries.ErrDamaged) || index > l.handed {
 		return err
@@ -283,8 +283,8 @@ func (l *raftLog) LastIndex() (uint64, error) { return l.last, nil }
 // FirstIndex implements raft.Storage.
 func (l *raftLog) FirstIndex() (uint64, error) { return l.compacted.index + 1, nil }
 
-// Snapshot implements raft.Storage. It gives what describes the newest snapshot; the rest is sent beside raft's messages.
-// One that does not know all of today's members is not sent: who joins has to find itself in it.
+// Snapshot implements raft.Storage. It returns only the metadata of the newest snapshot; the data is streamed separately from raft's
+// messages. A snapshot that lacks a current member is not used, because a joining member has to find itself in it.
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	if l.head == nil || l.head.Index < l.unreadable || l.outdated(l.head) {
 		l.wanted = true
@@ -303,11 +303,11 @@ func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	return snapshot, nil
 }
 
-// outdated reports whether a member was removed since a snapshot was taken. Then it must not be sent: that member may have dropped its
-// copy, and would take up its old place without the entries that it has acknowledged in it. From any goroutine.
+// outdated reports whether a member was removed since a snapshot was taken. Such a snapshot must not be sent: that member may have dropped
+// its copy, and would resume its old role without the entries that it acknowledged in that role. From any goroutine.
 func (l *raftLog) outdated(head *entries.Head) bool { return head.Index < l.removal.Load() }
 
-// describe returns a snapshot's head in raft's words.
+// describe converts a snapshot's head to raft's types.
 func describe(head *entries.Head) (*raftpb.Snapshot, *raftpb.ConfState, error) {
 	conf, err := parseConf(head.Conf)
 	if err != nil {

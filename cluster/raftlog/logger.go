@@ -6,7 +6,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// raftLogger passes raft's log on: what raft calls info is detail here.
+// raftLogger forwards raft's log. Raft's info level becomes debug.
 type raftLogger struct{ zerolog.Logger }
 
 // The methods of raft.Logger.

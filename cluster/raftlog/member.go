@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// entryMax is how large an entry becomes by merging batches.
+	// entryMax is the size up to which batches are merged into one entry.
 	entryMax = 256 << 10
-	// proposeMax is how much is proposed in one round: the disk has work while the next is made, and its memory serves again.
+	// proposeMax is how much is proposed in one round, so that the disk has work while the next round is built, and the memory is reused.
 	proposeMax = 512 << 10
-	// sendLeast and sendMax bound how many bytes of entries may be on their way to a member before it answers. Between them it is twice Options.FlightBytes:
-	// the member has them in its memory. The transport gives up a connection on which much more waits.
+	// sendLeast and sendMax bound the bytes of unacknowledged entries in flight to a member. Between these bounds the limit is twice
+	// Options.FlightBytes, since the member holds them in memory. The transport drops a connection on which much more is queued.
 	sendLeast = 2 << 20
 	sendMax   = 32 << 20
 	// applyMax is how much the applier is given at a time.
@@ -29,7 +29,7 @@ const (
 	heartbeatTicks = 2
 )
 
-// member is this node's member of a group. owner: worker, but for Propose, Read, Account, Do and Close
+// member is this node's member of a group. owner: worker, except for Propose, Read, Account, Do and Close
 type member struct {
 	host    *Host
 	worker  *worker
@@ -49,42 +49,42 @@ type member struct {
 	retry      retry
 	patience   patience
 	leading    bool
-	handing    int    // ticks since it began to hand over, and nobody has taken it
+	handing    int    // ticks since the pending leadership transfer began
 	term       uint64 // in which it leads
 	told       bool   // the machine knows that it leads
-	since      uint64 // at which tick it began to lead, or ended
+	since      uint64 // tick at which it became leader, or stepped down
 	time       logTime
 	probe      probe
-	trail      uint64            // entries up to here may be gone from members that do not lead
-	incoming   *incoming         // was offered to raft
-	wish       []uint64          // who should be voters; nil: nobody has said
-	awaiting   uint64            // the tick at which a change of members is proposed anew; 0: none is under way
-	holds      int               // commits of changes of members that are not synced: see hold
-	held       []*raftpb.Message // wait for these
-	changeTold bool              // another member led when the newest change of members was applied
-	dismissed  bool              // others say that this node is no member any more
-	forgetful  bool              // it does not have what it has promised
-	fullUntil  uint64            // tick until which entries are left out for lack of room; 0: none were
-	heard      map[uint64]uint64 // at which tick other members were last heard
-	serves     map[uint64]bool   // which of them have answered a heartbeat as members that have started, see worker.starting
-	nextBeat   map[uint64]uint64 // from which tick on their next answer to a heartbeat counts
-	sentFrom   map[uint64]uint64 // by node: the first of the entries that it was sent last
-	excused    map[uint64]uint64 // until which tick members may close that the group would do without
-	leaves     map[uint64]uint64 // until which tick members count as such that give up their copies
-	changed    bool              // since view was made
+	trail      uint64            // followers may have compacted the entries up to here
+	incoming   *incoming         // the snapshot that was offered to raft
+	wish       []uint64          // target set of voters; nil: not set
+	awaiting   uint64            // tick at which the pending membership change times out; 0: none
+	holds      int               // unsynced commits of membership changes: see holdMessages
+	held       []*raftpb.Message // messages that wait for these
+	changeTold bool              // another member led when the newest membership change was applied
+	dismissed  bool              // other members report that this node was removed
+	forgetful  bool              // it lacks entries that it has acknowledged
+	fullUntil  uint64            // tick until which entries are dropped for lack of disk space; 0: none were
+	heard      map[uint64]uint64 // by node: tick of its last message
+	serves     map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting
+	nextBeat   map[uint64]uint64 // by node: tick from which its next heartbeat response is passed to raft
+	sentFrom   map[uint64]uint64 // by node: first index of the entries last sent to it
+	excused    map[uint64]uint64 // by node: tick until which a released member may close
+	leaves     map[uint64]uint64 // by node: tick until which it counts as giving up its copy
+	changed    bool              // since view was published
 	view       atomic.Pointer[Status]
-	gone       chan struct{} // closed when the member is
+	gone       chan struct{} // closed when the member is closed
 
 	mu        sync.Mutex // guards what follows
 	waiting   []oplog.Batch
-	due       bool  // batches wait that may not be deferred, or no longer
-	flight    int64 // bytes proposed that are not committed
+	due       bool  // some waiting batches must not be deferred (any longer)
+	flight    int64 // bytes proposed and not yet applied
 	closing   bool
 	following bool   // another member leads, or none
 	elected   uint64 // the last term in which it led; 0: none
-	untold    uint64 // the term in which it leads, and its machine does not know yet; 0: it knows
-	refuses   error  // why nothing is proposed any more
-	flaw      error  // damage that the group goes on with
+	untold    uint64 // term in which it leads, until the machine is notified; then 0
+	refuses   error  // why proposals are rejected
+	flaw      error  // damage despite which the group keeps serving
 }
 
 // openMember restores a member from the disk.
@@ -127,12 +127,12 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	if err != nil {
 		return nil, err
 	}
-	m.look() // whoever finds damage asks at once who else has the group
+	m.look() // damaged needs the voters immediately
 	m.changed = true
 	return m, nil
 }
 
-// begin is the first thing the worker does with a member: one that is alone leads without asking anybody.
+// begin is the worker's first action for a member. A sole voter elects itself.
 func (m *member) begin() {
 	m.worker.members[m.group] = m
 	if m.log.decides(m.host.Node) {
@@ -141,16 +141,16 @@ func (m *member) begin() {
 	m.worker.goRoundFor(m)
 }
 
-// leadAlone lets a member lead that has become the only one by what its log says, as in a copy of a cluster's: where there are no other nodes, no
-// time passes that would have it seek to lead.
+// leadAlone elects a member that its log has made the only voter, as in a copy of a cluster's directory. Without a network there are no
+// ticks, so no election timeout would fire.
 func (m *member) leadAlone() {
 	if m.host.Network == nil && !m.leading && m.log.decides(m.host.Node) {
 		m.campaign()
 	}
 }
 
-// damaged is told that what is stored of the group is not what was written. Where others have it too, this member refuses what is
-// proposed: they lead, and send it everything anew. Where nobody has, only what is damaged is lost, and the group goes on.
+// damaged is called when the group's stored data is damaged. If other members have the data, this member rejects proposals: another one
+// leads, and sends it a new copy. If it is the only voter, only the damaged data is lost, and the group keeps serving.
 func (m *member) damaged(err error) {
 	if err = damage(err); !errors.Is(err, oplog.ErrDamaged) {
 		return
@@ -170,14 +170,14 @@ func (m *member) damaged(err error) {
 	m.mu.Unlock()
 	switch {
 	case first && alone:
-		m.renewSnapshot() // it may be the snapshot
+		m.renewSnapshot() // the snapshot may be what is damaged
 		m.logger.Error().Err(err).Msg("some of what is stored of the group is damaged, and nobody else has it: the group goes on without")
 	case first:
 		m.logger.Error().Err(err).Msg("the group refuses: what is stored of it is damaged")
 	}
 }
 
-// damage gives an error about stored bytes the name that the contract of logs has for it.
+// damage wraps an entries.ErrDamaged in oplog.ErrDamaged, as the oplog contract requires.
 func damage(err error) error {
 	if errors.Is(err, entries.ErrDamaged) && !errors.Is(err, oplog.ErrDamaged) {
 		return fmt.Errorf("%w: %w", oplog.ErrDamaged, err)
@@ -227,8 +227,8 @@ func (m *member) Do(f func()) error {
 	return nil
 }
 
-// endIfDrained lets Close go on once all that was taken has been applied. A group with peers does not wait for these: what it
-// has proposed they may commit without it.
+// endIfDrained lets Close continue once all accepted batches have been applied. A group with other voters does not wait: they can commit
+// this member's proposals without it.
 func (m *member) endIfDrained() {
 	if m.drained == nil {
 		return
@@ -243,7 +243,7 @@ func (m *member) endIfDrained() {
 	m.drained = nil
 }
 
-// Close implements oplog.Log: it applies what is under way, takes a snapshot, and stops. Nothing of the group is written afterwards.
+// Close implements oplog.Log: it applies what is in flight, takes a snapshot, and stops. Nothing of the group is written afterwards.
 func (m *member) Close() error {
 	m.mu.Lock()
 	closed := m.closing
@@ -266,7 +266,7 @@ func (m *member) Close() error {
 		close(done)
 	})
 	<-done
-	m.applier.stop() // the worker gives it no more entries
+	m.applier.stop() // the worker sends it no more entries
 	m.host.forget(m.group, m.view.Load().Left)
 	return nil
 }

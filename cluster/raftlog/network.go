@@ -10,24 +10,25 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Network carries what members of different nodes have to say to each other.
+// Network carries the messages between members on different nodes.
 type Network interface {
-	// Send gives bytes away, for Receive of another node's Host, which only borrows them. It does not block; what it loses raft
-	// sends again. What is urgent is short, and should not wait behind the rest.
+	// Send sends data, which is handed over, to Receive of another node's Host, which only borrows it. It does not block, and may lose
+	// data: raft resends. Urgent data is short, and should not queue behind the rest.
 	Send(to uint64, data []byte, urgent bool)
-	// Stream lets something long be written, for ReceiveStream of another node's Host, and waits for what that returns. It must
-	// return, with an error, when the connection is lost or the network is closed; a Host is closed behind its Network.
+	// Stream sends what write produces to ReceiveStream of another node's Host, and waits for its result. It must return with an error when
+	// the connection is lost or the network is closed; a Host is closed after its Network.
 	Stream(to uint64, write func(io.Writer) error) error
 }
 
-// tickEvery is the unit of elections and heartbeats.
+// tickEvery is the time unit of elections and heartbeats.
 const tickEvery = 50 * time.Millisecond
 
-// outbox is what a round has to send to other nodes, in pieces: of each message its address 8 bytes, the length 4 bytes,
-// and the message. Short ones share a piece. All but entries is urgent: these may fill a link for longer than an election's time.
+// outbox holds a round's messages for other nodes, in pieces. Each message is encoded as its address (8 bytes), its length (4 bytes) and
+// its bytes. Short messages share a piece. Everything but entries is urgent, because entries may saturate a link for longer than an
+// election timeout.
 type outbox struct{ urgent, rest map[uint64][][]byte } // by node
 
-// pieceLeast is the room in a piece.
+// pieceLeast is the minimum capacity of a piece.
 const pieceLeast = 4 << 10
 
 func (o *outbox) add(of address, message *raftpb.Message) {
@@ -67,8 +68,8 @@ func (o *outbox) send(network Network) {
 	}
 }
 
-// omitRepeated takes the entries out of a long probe that had them the last time. Raft repeats it for each answer to a heartbeat, and those overtake the entries.
-// If these were lost, the empty probe is answered too, and they are sent again.
+// omitRepeated strips the entries from a large probe if the previous probe carried them. Raft repeats a probe for each heartbeat response,
+// and heartbeats overtake the entries. If the entries were lost, the empty probe is still answered, and they are sent again.
 func (m *member) omitRepeated(message *raftpb.Message) {
 	if len(message.GetEntries()) == 0 {
 		return
@@ -80,7 +81,8 @@ func (m *member) omitRepeated(message *raftpb.Message) {
 	m.sentFrom[to] = first
 }
 
-// Receive takes what another node's Network was given, and keeps none of it. What is no message, or of a group that is not here, is dropped.
+// Receive takes the data that another node passed to Network.Send, and does not retain it. Malformed messages, and those for groups that
+// are not open here, are dropped.
 func (h *Host) Receive(from uint64, data []byte) {
 	var steps []step
 	for len(data) >= 12 {
@@ -114,7 +116,7 @@ func (h *Host) Receive(from uint64, data []byte) {
 	}
 }
 
-// Lost tells that a node cannot be reached any more. Members that followed one there look for another leader soon.
+// Lost notifies the host that a node has become unreachable. Members whose leader was on that node soon start an election.
 func (h *Host) Lost(node uint64) {
 	for _, w := range h.workers {
 		w.call(func() {
@@ -125,7 +127,7 @@ func (h *Host) Lost(node uint64) {
 	}
 }
 
-// tick lets a tick pass for all members that are not alone, and for the disk as many as have passed.
+// tick advances all members by one tick, except sole members that lead, and the disk watch by passed ticks.
 func (w *worker) tick(passed uint64) {
 	w.ticks++
 	w.disk.tick(passed)
@@ -155,7 +157,7 @@ func (w *worker) tick(passed uint64) {
 	}
 }
 
-// tick lets a tick pass.
+// tick advances the member by one tick.
 func (m *member) tick() {
 	m.applier.reads.tick()
 	switch {
@@ -171,7 +173,7 @@ func (m *member) tick() {
 		m.watchLeader()
 	}
 	m.giveUpHanding()
-	if m.leading && (m.unfit() || !isMember(m.log.conf, m.host.Node)) { // or it was elected with its own removal in its log
+	if m.leading && (m.unfit() || !isMember(m.log.conf, m.host.Node)) { // it may have been elected with its own removal in its log
 		m.yield(nil)
 	} else if m.leading {
 		m.yieldToQuicker()
@@ -196,8 +198,8 @@ func (h *Host) drive() {
 	}
 }
 
-// offerTicks has all workers tick, so long after the last time. A process that was frozen counts like a disk that has stalled: if it does so again
-// and again, and were given the lead back in between, each time would cost an election.
+// offerTicks ticks all workers; after is the time since the previous tick. A process that was frozen is treated like a stalled disk: if it
+// froze repeatedly and got the leadership back in between, each freeze would cost an election.
 func (h *Host) offerTicks(after time.Duration) {
 	for _, w := range h.workers {
 		if after >= stallTicks*tickEvery {

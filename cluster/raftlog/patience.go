@@ -2,22 +2,22 @@ package raftlog
 
 import "go.etcd.io/raft/v3"
 
-// A vote counts when it is on the voter's disk. Where that takes longer than an election's time, each election would be given up for the next
-// before it ends. So the clock by which a member campaigns slows down: with the lag of its own disk, which also lets quicker members go first, and
-// with every election that gives no leader, because it does not know how slow the others are.
+// A vote counts only when it is on the voter's disk. If that takes longer than an election timeout, each election would be abandoned for
+// the next before it ends. So a member's election clock slows down. It does so with the lag of the member's own disk, which also lets
+// faster members campaign first, and with every failed election, because the member does not know how slow the others are.
 const (
-	hastyElections = 1 + retriesMax // so many fail before that counts
-	doublingsMax   = 4              // the clock is never slower than by so many doublings
+	hastyElections = 1 + retriesMax // this many elections may fail before the backoff starts
+	doublingsMax   = 4              // the clock slows by at most this many doublings
 )
 
-// patience is a member's clock for elections.
+// electionClock is a member's clock for elections.
 type patience struct {
 	term      uint64
-	elections int    // that have begun since there was a leader
-	waited    uint64 // ticks since the clock moved
+	elections int    // begun since there was last a leader
+	waited    uint64 // ticks since the clock advanced
 }
 
-// electionTick lets a tick pass for a member that does not lead, and tells whether its clock for elections moves.
+// electionTick counts a tick for a member that does not lead, and reports whether its election clock advances.
 func (m *member) electionTick() bool {
 	p, now := &m.patience, m.raft.BasicStatus()
 	if now.Lead != raft.None {
@@ -35,7 +35,8 @@ func (m *member) electionTick() bool {
 	return true
 }
 
-// forgetSilentLeader is for members for which raft's clock is slow or stands still. They would vote for nobody while they count on that leader.
+// forgetSilentLeader forgets a leader that has been silent for an election timeout. It is for members whose raft clock is slowed or
+// stopped: they would refuse all votes while they still know that leader.
 func (m *member) forgetSilentLeader() {
 	if leader := m.raft.BasicStatus().Lead; leader != raft.None && m.worker.ticks >= m.heard[leader]+electionTicks {
 		m.forgetLeader()

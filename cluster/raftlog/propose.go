@@ -29,7 +29,7 @@ func (m *member) Propose(b oplog.Batch) error {
 	return nil
 }
 
-// makeDue lets deferred batches wait no longer, and tells whether there are any batches.
+// makeDue ends the deferral of waiting batches, and reports whether any batches wait.
 func (m *member) makeDue() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -37,7 +37,7 @@ func (m *member) makeDue() bool {
 	return m.due
 }
 
-// propose merges what waits into entries, as long as not too much is under way.
+// propose merges waiting batches into entries and proposes them, unless too much is in flight.
 func (m *member) propose() {
 	if !m.leading {
 		return
@@ -63,14 +63,14 @@ func (m *member) propose() {
 	}
 }
 
-// proposeEntry makes one entry of batches. Raft copies what it is given, so the memory serves again at once.
+// proposeEntry proposes batches as one entry. Raft copies the data, so the buffer is reused immediately.
 func (m *member) proposeEntry(batches []oplog.Batch) error {
 	memory := scratch.Get(oplog.EntrySize(batches))
 	defer scratch.Put(memory)
 	return m.raft.Propose(oplog.AppendEntry(memory, m.time.stamp(), batches))
 }
 
-// giveBack lets go of batches that are in an entry.
+// releaseBatches releases the memory of batches that were copied into an entry.
 func giveBack(batches []oplog.Batch) {
 	for i := range batches {
 		if batches[i].Borrowed {
@@ -80,7 +80,7 @@ func giveBack(batches []oplog.Batch) {
 	clear(batches)
 }
 
-// takeWaiting returns the batches for a round; more tells that some are left for the next.
+// takeWaiting returns the batches for a round; more reports whether some are left for the next.
 func (m *member) takeWaiting() (taken []oplog.Batch, more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,7 +110,7 @@ func (m *member) putBack(batches []oplog.Batch) {
 	m.waiting, m.due = append(batches, m.waiting...), true
 }
 
-// landed notes bytes that were committed; batches that waited for that may go on.
+// releaseFlight subtracts applied bytes from those in flight, so that waiting batches can be proposed.
 func (m *member) landed(bytes int64) {
 	m.mu.Lock()
 	m.flight = max(m.flight-bytes, 0)

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/store/entries"
 )
 
-// ready does what raft wants done.
+// ready processes raft's pending Ready values.
 func (m *member) ready(r *round) {
 	for m.raft.HasReady() {
 		rd := m.raft.Ready()
@@ -46,7 +46,7 @@ func (m *member) ready(r *round) {
 	}
 }
 
-// annotate adds to a heartbeat, or to the answer to one, what members tell each other in fields that raft does not look at there.
+// annotate adds the members' own information to a heartbeat or its response, in fields that raft ignores in these messages.
 func (m *member) annotate(beat *raftpb.Message) *raftpb.Message {
 	if disk := m.worker.disk.report(); disk.worst > 0 {
 		beat.LogTerm, beat.Index = new(disk.recent), new(disk.worst)
@@ -59,17 +59,17 @@ func (m *member) annotate(beat *raftpb.Message) *raftpb.Message {
 	return beat
 }
 
-// heldMax is how many messages wait for a commit to be synced. More are dropped, and raft sends them again.
+// heldMax is how many messages may wait for a commit to be synced. Further ones are dropped, and raft resends them.
 const heldMax = 1024
 
-// hold keeps a leader's messages back until the round is on the disk, in which it commits a change of members. A member that hears of its
-// removal drops its copy, and a leader that had lost the commit in a crash would wait for its vote.
+// holdMessages holds back a leader's messages until the round in which it commits a membership change is on the disk. A member that learns
+// of its removal drops its copy, and a leader that had lost the commit in a crash would wait for that member's vote.
 func (m *member) hold(r *round) {
 	m.holds++
 	r.answers = append(r.answers, step{member: m, endsHold: true})
 }
 
-// endHold sends what was kept back, unless another hold has begun.
+// endHold sends the held messages, unless another hold has begun.
 func (m *member) endHold(r *round) {
 	held := m.held
 	m.holds, m.held = m.holds-1, nil
@@ -78,11 +78,11 @@ func (m *member) endHold(r *round) {
 	}
 }
 
-// follow notes who leads. That this member leads counts once everything before its term has been applied.
+// onSoftState handles a change of leader. This member's own leadership takes effect only once everything before its term has been applied.
 func (m *member) follow(r *round, s *raft.SoftState) {
 	leading := s.RaftState == raft.StateLeader
 	m.changed, m.dismissed = true, m.dismissed && s.Lead == raft.None
-	if !leading && s.Lead != raft.None { // also one that has never led: it may have been opened as the only voter, before its log added others
+	if !leading && s.Lead != raft.None { // even if it never led: it may have opened as sole voter, before its log added others
 		m.refuseProposals()
 	}
 	if leading == m.leading {
@@ -108,7 +108,7 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 	}
 }
 
-// refuseProposals drops what waits, and takes no more: whoever proposed finds the new leader.
+// refuseProposals drops the waiting batches, and rejects new ones. Their senders find the new leader.
 func (m *member) refuseProposals() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,8 +121,8 @@ func (m *member) dropProposals() {
 	m.waiting, m.due, m.flight = nil, false, 0
 }
 
-// resign has another member seek to lead at once, when this one has heard nobody for too long and steps down: the others may have heard it all the time, and
-// would wait for an election's time.
+// resign makes another member campaign immediately when this leader steps down because it has lost its quorum. The others may have kept
+// receiving its messages, and would wait for an election timeout.
 func (m *member) resign(r *round) {
 	before, term := m.view.Load(), m.raft.BasicStatus().GetTerm()
 	if before == nil || term != m.term {
@@ -139,7 +139,7 @@ func (m *member) resign(r *round) {
 	}
 }
 
-// lead tells the machine that it leads. What was proposed until now was meant for a time before, and refused.
+// lead notifies the machine that it leads. Proposals made until this point were meant for an earlier term, and were rejected.
 func (m *member) lead(term uint64) {
 	m.mu.Lock()
 	if m.untold == term {
@@ -149,9 +149,9 @@ func (m *member) lead(term uint64) {
 	m.applier.machine.Lead(true)
 }
 
-// append writes entries and hard state. Entries, snapshots, terms and votes are promises, and are synced (but see early.go). A new commit index is none: its
-// answers only wait for the writes before it. One that may commit a change of members is synced too: after a crash, a member without it
-// would wait for the vote of a node that is gone.
+// append writes entries and hard state. Other members rely on entries, snapshots, terms and votes, so these are synced (but see early.go).
+// A new commit index is not: its responses only wait for the writes before it. A commit index that may cover a membership change is synced
+// too, because after a crash a member without it would wait for the vote of a node that is gone.
 func (m *member) append(r *round, message *raftpb.Message) {
 	early := m.takeEarly(message)
 	promises := len(message.GetEntries()) > 0 && !early || message.Snapshot != nil
@@ -168,7 +168,7 @@ func (m *member) append(r *round, message *raftpb.Message) {
 		placed = m.place(r.write(m), message.Snapshot)
 		m.appendEntries(r.write(m), message.GetEntries())
 	}
-	if m.log.hardOwed && (promises || !m.log.alone(m.host.Node)) { // a member that is alone commits its whole log at a start
+	if m.log.hardOwed && (promises || !m.log.alone(m.host.Node)) { // a sole member commits its whole log at a start
 		m.log.hardOwed = false
 		m.entries.SetHardState(r.write(m), m.log.hard)
 		m.applier.progress.term.Store(m.log.hard.Term)
@@ -178,7 +178,7 @@ func (m *member) append(r *round, message *raftpb.Message) {
 	}
 }
 
-// appendEntries writes entries in place of those that they contradict.
+// appendEntries writes entries, replacing those that conflict with them.
 func (m *member) appendEntries(b *pebble.Batch, list []*raftpb.Entry) {
 	if len(list) == 0 {
 		return
@@ -198,7 +198,7 @@ func (m *member) appendEntries(b *pebble.Batch, list []*raftpb.Entry) {
 	}
 }
 
-// followTime goes along with the newest entry that has a time: a leader's first one and changes of members have none.
+// followTime updates the log time from the newest entry that has a time. A leader's first entry and membership changes have none.
 func (m *member) followTime(list []*raftpb.Entry) {
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i].GetType() == raftpb.EntryNormal && len(list[i].GetData()) > 0 {

@@ -15,11 +15,11 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// incoming is a state that another member has sent, and that lies in a space where nobody reads it yet.
+// incoming is a snapshot from another member, stored in a generation that is not in use yet.
 type incoming struct {
 	head    entries.Head
 	message *raftpb.Message
-	done    chan error // one place: nil once it counts
+	done    chan error // capacity 1: receives nil once it is installed
 }
 
 var (
@@ -27,8 +27,8 @@ var (
 	errNotNeeded = errors.New("raftlog: the member has what the stream brings, or follows another leader")
 )
 
-// ReceiveStream takes what another node's Network.Stream was given. When it returns without an error, the state counts and
-// is on the disk. What it leaves behind otherwise is removed, by the next start at the latest.
+// ReceiveStream reads what another node sent with Network.Stream. When it returns without an error, the snapshot is installed and on the
+// disk. Otherwise its leftovers are removed, by the next start at the latest.
 func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 	m, message, err := h.readStreamHead(from, r)
 	if err != nil {
@@ -43,7 +43,7 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 		return err
 	}
 	in := &incoming{message: message, done: make(chan error, 1)}
-	wipe(into) // of what was torn
+	wipe(into) // leftovers of an interrupted stream
 	if in.head, err = into.Take(r, m.proceed); err != nil {
 		h.discard(into)
 		if errors.Is(err, errNoRoom) {
@@ -55,7 +55,7 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 		h.discard(into)
 		return fmt.Errorf("group %d: what came is of entry %d, announced was %d", m.group, in.head.Index, s.GetIndex())
 	}
-	m.applier.do(func() { // from now on nothing is written to where the group lies now, but entries
+	m.applier.do(func() { // from here on, only entries are written to the current generation
 		m.applier.installing = true
 		m.worker.answered([]step{{member: m, arrived: in}})
 	})
@@ -71,13 +71,13 @@ func wipe(s *entries.Store) {
 	s.WriteLazily(b)
 }
 
-// discard removes a space, and has the store give back what it took.
+// discard removes a generation, and has the store reclaim its space.
 func (h *Host) discard(s *entries.Store) {
 	wipe(s)
 	h.Store.Reclaim(h.HeldBytes())
 }
 
-// readStreamHead reads what stands in front of a state.
+// readStreamHead reads the header that precedes a snapshot.
 func (h *Host) readStreamHead(from uint64, r io.Reader) (*member, *raftpb.Message, error) {
 	var head [12]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -106,7 +106,7 @@ func (h *Host) readStreamHead(from uint64, r io.Reader) (*member, *raftpb.Messag
 	return m, message, err
 }
 
-// beginReceiving sees to it that one stream comes in for a group at a time, and that Close waits for it.
+// beginReceiving ensures that a group receives one stream at a time, and that Close waits for it.
 func (h *Host) beginReceiving(group uint64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,7 +128,7 @@ func (h *Host) endReceiving(group uint64) {
 	h.running.Done()
 }
 
-// proceed reports whether it is still worth the while to write what comes, and whether there is room for it.
+// proceed returns an error if the member or the host is closed, or the disk has no space for more of the stream.
 func (m *member) proceed() error {
 	select {
 	case <-m.host.closed:
@@ -143,7 +143,7 @@ func (m *member) proceed() error {
 	return nil
 }
 
-// await waits for the worker or the applier to say something, for as long as they are there.
+// await waits for a result from the worker or the applier, until the member or the host is closed.
 func (m *member) await(said chan error) error {
 	select {
 	case err := <-said:
@@ -154,7 +154,7 @@ func (m *member) await(said chan error) error {
 	return oplog.ErrClosed
 }
 
-// spaceFor returns where a state may be written. One that is not needed raft answers at once.
+// generationFor returns the generation to write a snapshot to. If the snapshot is not needed, raft answers the message immediately.
 func (m *member) spaceFor(message *raftpb.Message) (into *entries.Store, err error) {
 	said := make(chan error, 1)
 	m.worker.call(func() {
@@ -174,9 +174,9 @@ func (m *member) spaceFor(message *raftpb.Message) (into *entries.Store, err err
 	return into, m.await(said)
 }
 
-// offer lets raft decide about a state that has come. It takes it in the Ready that follows, or not at all.
+// offer passes a received snapshot to raft. Raft accepts it in the next Ready, or not at all.
 func (m *member) offer(r *round, in *incoming) {
-	m.ready(r) // raft is not to hear of two things at once
+	m.ready(r) // so that the next Ready concerns only the snapshot
 	m.incoming = in
 	if err := m.raft.Step(in.message); err != nil {
 		m.logger.Debug().Err(err).Msg("raft did not take a state")
@@ -191,7 +191,7 @@ func (m *member) offer(r *round, in *incoming) {
 	}
 }
 
-// place adds to a batch what makes the state that was offered the member's log, if that is what raft wants written.
+// placeSnapshot adds to a batch the write that makes the offered snapshot replace the member's log, if raft wants a snapshot written.
 func (m *member) place(b *pebble.Batch, snapshot *raftpb.Snapshot) *incoming {
 	if snapshot == nil || raft.IsEmptySnap(snapshot) {
 		return nil
@@ -210,7 +210,7 @@ func (m *member) place(b *pebble.Batch, snapshot *raftpb.Snapshot) *incoming {
 	return in
 }
 
-// install makes the machine go on from a state that counts now. owner: the applier's goroutine
+// install restores the machine from a received snapshot that has become current. owner: the applier's goroutine
 func (a *applier) install(in *incoming) {
 	old, head := a.entries, &in.head
 	a.entries = old.InGeneration(head.Generation)

@@ -10,14 +10,14 @@ import (
 	"github.com/warrenmq/warren/store/entries"
 )
 
-// A member whose copy is damaged cannot just drop it and be sent another: the leader counts on what the member has said it
-// has, and sends it nothing of that again; and what it had may have been the second copy of something that is confirmed. So it
-// is removed first, which takes a majority that has everything without it; then it joins like anybody who is new.
+// A member with a damaged copy cannot simply drop it and receive another. The leader relies on the entries that the member has
+// acknowledged, and never resends them; and the member may hold the second copy of a confirmed message. So it is first removed, which
+// requires a majority that has everything without it. Then it joins like any new member.
 
-// Release asks the leader of a group to do without a member whose copy is damaged. done is told, by the worker, whether it
-// can: with closed, which says that the member is closed there, that nobody counts on anything it has had, and it may drop it;
-// without, that the group would go on if it closed. It is told no at first, while the member is being removed, and by whoever
-// does not lead. term is the newest that the member knows of: who leads in an older one does not know what it was since.
+// Release asks the leader of a group to release a member whose copy is damaged. The worker calls done with the answer. If closed is set,
+// the member is already closed, and true means that the group relies on none of its data, so it may drop the copy. If not, true means that
+// the group would stay available if the member closed. The answer is false at first, while the member is being removed, and on any node
+// that does not lead. term is the newest term that the member knows: a leader of an older term does not know the member's role since then.
 func (h *Host) Release(group, node, term uint64, closed bool, done func(free bool)) {
 	m, err := h.member(group)
 	if err != nil {
@@ -33,7 +33,7 @@ func (h *Host) Release(group, node, term uint64, closed bool, done func(free boo
 	})
 }
 
-// release does the next step towards doing without a member, and tells whether that is done. owner: worker
+// release takes the next step towards releasing a member, and reports whether it is released. owner: worker
 func (m *member) release(node uint64, closed bool) bool {
 	known := m.progress()
 	pr, there := known[node]
@@ -42,11 +42,11 @@ func (m *member) release(node uint64, closed bool) bool {
 	case node == m.host.Node:
 		m.yield(nil)
 		return false
-	case !there, closed && pr.IsLearner && pr.Match == 0: // since it was made a learner, it has not had anything
+	case !there, closed && pr.IsLearner && pr.Match == 0: // it has acknowledged nothing since it became a learner
 		return true
 	case !pr.IsLearner && !m.goesOnWithout(node, known):
 		return false
-	case !closed && !pr.IsLearner && m.worker.ticks < m.since+excusedTicks: // the leader before may have told another one the same
+	case !closed && !pr.IsLearner && m.worker.ticks < m.since+excusedTicks: // the previous leader may have released another member
 		return false
 	case !closed:
 		m.excused[node] = m.worker.ticks + excusedTicks
@@ -63,8 +63,8 @@ func (m *member) release(node uint64, closed bool) bool {
 	return false
 }
 
-// goesOnWithout reports whether the other voters that count are a majority of all: it takes one to remove a member that is closed. Where there are two,
-// because another one is gone, the second has to stay until a third is there.
+// goesOnWithout reports whether the other active voters are a majority of all voters, which is needed to remove a closed member. If there
+// are only two voters, because a third is gone, the second has to stay until a third is added.
 func (m *member) goesOnWithout(node uint64, known map[uint64]tracker.Progress) bool {
 	active := 0
 	for _, id := range m.log.conf.Voters {
@@ -75,15 +75,15 @@ func (m *member) goesOnWithout(node uint64, known map[uint64]tracker.Progress) b
 	return active > len(m.log.conf.Voters)/2
 }
 
-// excusedTicks is how long a member may take to close once it was told that the group would go on without it. Until then it seems to be
-// active, and nothing may be built on that: neither is another one told the same because of it, nor does it become a voter.
+// excusedTicks is how long a released member may take to close. Until then it looks active, but must not be relied on: it does not count
+// towards releasing another member, and is not promoted to voter.
 const excusedTicks = uint64(3 * time.Second / tickEvery)
 
-// leavesTicks is for how long a member that has asked for its release counts as one that gives up its copy: it asks every second. To lead is not for
-// such a one, which would hand over at once, and no leader would last until it may answer.
+// leavesTicks is for how long a member that has asked for its release counts as giving up its copy; it asks every second. Such a member
+// should not lead: it would hand over immediately, and no leader would last long enough to grant the release.
 const leavesTicks = uint64(5 * time.Second / tickEvery)
 
-// counts reports whether a member is active, and will be. owner: worker
+// countsAsActive reports whether a member is active, and not about to close. owner: worker
 func (m *member) counts(pr tracker.Progress, id uint64) bool {
 	return pr.RecentActive && m.excused[id] <= m.worker.ticks
 }

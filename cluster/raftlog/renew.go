@@ -8,19 +8,20 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// renewal is a way through the log on which live bytes are rewritten. Each member goes its own: what raft compares, and the addresses, stay as they are.
+// renewal is a pass over the log that rewrites live bytes. Each member does its own: the indexes and terms that raft compares, and the
+// addresses, do not change.
 type renewal struct {
 	in       *entries.Store
-	segments []entries.Segment // that are left
-	last     uint64            // entry
+	segments []entries.Segment // remaining
+	last     uint64            // index of the last entry to visit
 	change   func([]byte) bool
 	done     func(error)
 }
 
 const (
-	// renewRound is about how many bytes of the log are gone through between two tasks of the applier.
+	// renewRound is about how many bytes of the log are processed between two tasks of the applier.
 	renewRound = 1 << 20
-	// renewRest: after a round the log has so many times as long for itself.
+	// renewRest: the pause after a round is this many times the round's duration.
 	renewRest = 4
 )
 
@@ -34,7 +35,7 @@ func (m *member) Renew(change func([]byte) bool, done func(error)) error {
 	})
 }
 
-// renew does a round, and comes back for the next.
+// renew does one round, and schedules the next.
 func (a *applier) renew(r *renewal) {
 	switch {
 	case a.ending:
@@ -66,7 +67,7 @@ func (a *applier) renew(r *renewal) {
 	})
 }
 
-// renewAll rewrites what lives of the entries from..to.
+// renewAll rewrites the live bytes of the entries from..to.
 func (a *applier) renewAll(from, to uint64, change func([]byte) bool) error {
 	live := map[uint64][]oplog.Span{}
 	a.machine.Live(from, to+1, func(s oplog.Span) { live[s.Index] = append(live[s.Index], s) })

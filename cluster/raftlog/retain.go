@@ -8,24 +8,25 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// A leader keeps entries behind its snapshot for members that lack them. The alternative is to send all that lives, so the more lives,
-// the more is kept, unless the disk is short of space.
+// A leader retains entries that its snapshot covers for members that lack them. The alternative is to send all live data, so the more live
+// data there is, the more is retained, unless the disk is short of space.
 const (
-	// lagShare: for a member that is not heard, this part of the live bytes is kept, and Options.SnapshotBytes at least. As much as lives is
-	// kept while no more than this part is dead: entries that live take their space anyway.
+	// lagShare: for an inactive member, 1/lagShare of the live bytes is retained, and at least Options.SnapshotBytes. While the dead bytes
+	// are within that fraction, as many bytes as are live are retained: live entries take their space anyway.
 	lagShare = 4
-	// streamShare: for a member that is catching up, as much as lives is kept, and so many times Options.SnapshotBytes at least. So a transfer
-	// that is faster than the group's traffic finds its entries still there, however long it takes.
+	// streamShare: for a member that is catching up, as many bytes as are live are retained, and at least this many times
+	// Options.SnapshotBytes. So a transfer that is faster than the group's traffic still finds the entries that follow it, however long it
+	// takes.
 	streamShare = 64
-	// marksPerSnapshot is how many marks there are in Options.SnapshotBytes of log: holds are that exact.
+	// marksPerSnapshot is the number of marks per Options.SnapshotBytes of log. It sets the granularity of retention.
 	marksPerSnapshot = 8
 )
 
-// hold is how far back entries are kept whole behind a snapshot, for members that lack some: from which index on.
+// retention holds the indexes from which entries are kept whole, although a snapshot covers them, for members that lack them.
 type hold struct {
-	lag    uint64 // for members that are not heard
+	lag    uint64 // for inactive members
 	stream uint64 // for those that are catching up, or are being sent a snapshot
-	trail  uint64 // for those that this member does not know of while another leads
+	trail  uint64 // on a follower, which does not know the others' progress
 }
 
 // mark is an index, and how many bytes had been applied up to it since the log was opened.
@@ -50,14 +51,14 @@ func (a *applier) holds() hold {
 	return h
 }
 
-// markIfDue notes where the log stands before more is applied.
+// markIfDue records the log's position before more is applied.
 func (a *applier) markIfDue() {
 	if n := len(a.marks); n == 0 || a.total-a.marks[n-1].total >= a.member.host.SnapshotBytes/marksPerSnapshot {
 		a.marks = append(a.marks, mark{a.index, a.total})
 	}
 }
 
-// behind returns the oldest index with a mark behind which no more than so many bytes lie.
+// oldestWithin returns the oldest marked index after which at most this many bytes were applied.
 func (a *applier) behind(bytes int64) uint64 {
 	if at := sort.Search(len(a.marks), func(i int) bool { return a.total-a.marks[i].total <= bytes }); at < len(a.marks) {
 		return a.marks[at].index
@@ -65,8 +66,8 @@ func (a *applier) behind(bytes int64) uint64 {
 	return a.index
 }
 
-// lacking returns up to where a snapshot at index lets go of the log: members that are a little behind get entries, not a
-// whole snapshot.
+// compactionLimit returns the index up to which the log may be compacted after a snapshot at index. Members that lag a little are then sent
+// entries, not a whole snapshot.
 func (m *member) lacking(index uint64, held hold) uint64 {
 	switch {
 	case m.log.alone(m.host.Node):
@@ -87,31 +88,32 @@ func (m *member) lacking(index uint64, held hold) uint64 {
 	return upTo
 }
 
-// reached is up to where a member has the log, or will have it, as far as the leader can tell.
+// reached returns the index up to which a member has the log, or will have it, as far as the leader can tell.
 func reached(pr *tracker.Progress) uint64 {
 	switch pr.State {
 	case tracker.StateSnapshot:
 		return pr.PendingSnapshot
-	case tracker.StateProbe: // perhaps it has what it was sent, and has not said so
+	case tracker.StateProbe: // it may have what it was sent, without having acknowledged it
 		return pr.Next - 1
 	}
 	return pr.Match
 }
 
-// keepsFor reports whether the log still reaches back to a member. If not, it needs a snapshot whatever is kept.
+// keepsFor reports whether the log still has the entries that a member needs. If not, the member needs a snapshot whatever is retained.
 func (m *member) keepsFor(pr *tracker.Progress) bool { return reached(pr) >= m.log.compacted.index }
 
-// needsKept reports whether a member lacks what only the leader keeps. One that is not being sent entries soon does, once a snapshot has passed it.
+// needsKept reports whether a member lacks entries that only the leader retains. A member that is not being replicated to soon will, once a
+// snapshot has passed its position.
 func (m *member) needsKept(pr *tracker.Progress) bool {
 	passed := pr.State != tracker.StateReplicate && m.log.head != nil && reached(pr) < m.log.head.Index
 	return m.keepsFor(pr) && (passed || reached(pr) < m.trail)
 }
 
-// readMax is how much a round reads from the disk for members that catch up. Then their answers wait for the next round: nothing is sent
-// before a round ends, not even heartbeats.
+// readMax is how much a round reads from the disk for members that catch up. Beyond it, their responses wait for the next round, because
+// nothing is sent before a round ends, not even heartbeats.
 const readMax = 2 << 20
 
-// asksForOld reports whether raft would answer a message with entries from the disk.
+// needsDiskRead reports whether raft would answer a message with entries from the disk.
 func (m *member) asksForOld(message *raftpb.Message) bool {
 	accepts := message.GetType() == raftpb.MsgAppResp && !message.GetReject()
 	return accepts && message.GetFrom() != m.host.Node && message.GetIndex()+1 < m.log.recentFirst()

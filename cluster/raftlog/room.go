@@ -10,23 +10,24 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// The disk alarm holds publishers back, but not what a member is sent that has been away. If that does not fit, the member gives up its
-// outdated copy like a damaged one: only when the group does without it. Then it is sent what lives, until that fits.
+// The disk alarm blocks publishers, but not the data sent to a member that has been away. If that data does not fit, the member gives up
+// its outdated copy like a damaged one: only when the group has released it. It is then sent the live data, repeatedly until that fits.
 
 var errNoRoom = errors.New("raftlog: the disk has no room for what the stream brings")
 
 const (
-	// roomPause is how long the sender of a state that did not fit is kept waiting: it begins again at once.
+	// roomPause is how long the sender of a snapshot that did not fit is kept waiting, since it retries immediately.
 	roomPause = 5 * time.Second
-	// roomTicks is how long entries are left out for lack of room. A group that has not let the copy go by then needs it, and it takes them.
+	// roomTicks is for how long entries are dropped for lack of space. A group that has not released the copy by then needs it, so the
+	// member accepts them.
 	roomTicks = uint64(10 * time.Second / tickEvery)
-	// intakeTicks is how long entries take to show on the disk.
+	// intakeTicks is how long written entries take to show in the disk's free space.
 	intakeTicks = uint64(time.Second / tickEvery)
-	// roomLeast is how many bytes of entries it takes for the disk to be looked at.
+	// roomLeast is the size of a message's entries from which the free space is checked.
 	roomLeast = 64 << 10
 )
 
-// lacksRoom is told that a state did not fit on the disk.
+// lacksRoom is called when a snapshot did not fit on the disk.
 func (m *member) lacksRoom() {
 	m.logger.Warn().Msg("the disk has no room for the group's snapshot: this member stays behind, and is sent it again")
 	if m.host.heldBy(m.group).Load() >= cheapBytes {
@@ -39,7 +40,8 @@ func (m *member) lacksRoom() {
 	}
 }
 
-// hasRoomFor reports whether entries are taken. Those that a commit may wait for always are. owner: worker
+// hasRoomFor reports whether the disk has space for the entries of a message. Uncommitted entries are always accepted, since the quorum may
+// need them. owner: worker
 func (m *member) hasRoomFor(message *raftpb.Message) bool {
 	list := message.GetEntries()
 	if message.GetIndex()+uint64(len(list)) > message.GetCommit() {
@@ -62,10 +64,10 @@ func (m *member) hasRoomFor(message *raftpb.Message) bool {
 	return m.worker.ticks >= m.fullUntil
 }
 
-// intake is the bytes of entries that members which catch up have taken lately: the disk does not show them yet. owner: worker
+// intake counts the bytes of entries recently accepted by members that catch up, which the disk's free space does not reflect yet. owner: worker
 type intake struct{ until, bytes uint64 }
 
-// admit reports whether there is room for more, once in the store's log and once in its files. What is left out is sent again.
+// admit reports whether there is space for more entries. They count twice: in the store's write-ahead log and in its files. Dropped entries are resent.
 func (i *intake) admit(now, size, spare uint64) bool {
 	if now >= i.until {
 		*i = intake{until: now + intakeTicks}

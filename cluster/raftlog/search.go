@@ -7,9 +7,9 @@ import (
 	"github.com/warrenmq/warren/store/entries"
 )
 
-// Search reads all that lives of open groups, one after another, and then calls done. What is damaged makes a group refuse, as
-// if it had been met by chance: damage rarely comes alone, and a copy that is damaged where nobody has looked yet counts as one
-// until the last good one is lost. It does not wait.
+// Search scans all live data of open groups for damage, one group after another, and then calls done. A damaged group reacts as if an
+// ordinary read had met the damage. Damage rarely comes alone, and a copy with undetected damage would count as good until the last good
+// one is lost. It does not block.
 func (h *Host) Search(groups []uint64, done func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -32,7 +32,7 @@ func (h *Host) Search(groups []uint64, done func()) {
 	})
 }
 
-// search reads what lives before the newest snapshot; what comes behind was read when the group was opened.
+// search reads the newest snapshot and the entries that it covers. Later entries were read when the group was opened.
 func (h *Host) search(group uint64) error {
 	view, ok, err := entries.New(h.Store, group).View()
 	if err != nil || !ok {
@@ -43,7 +43,7 @@ func (h *Host) search(group uint64) error {
 
 var errEnded = errors.New("raftlog: the host is closed")
 
-// untilClosed takes everything until the host is closed.
+// untilClosed discards what is written to it, and fails once the host is closed.
 type untilClosed struct{ host *Host }
 
 // Write implements io.Writer.

@@ -9,52 +9,53 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A leader applies nothing before it is on its own disk, so a group is as slow as its leader's disk. Members tell each other the lag of their
-// disks with heartbeats and their answers, and a leader whose disk stalls, or is slow for long, hands over if a majority has much quicker ones.
+// A leader applies nothing before it is on its own disk, so a group is as slow as its leader's disk. Members report the lag of their disks
+// in heartbeats and heartbeat responses. A leader whose disk stalls, or is slow for long, hands over if a majority has much faster disks.
 // Otherwise it stays: a change would gain nothing, and slow confirms are better than none.
 const (
-	// stallTicks is the age of a write at which the disk stalls.
+	// stallTicks is the age of a pending write at which the disk counts as stalled.
 	stallTicks = electionTicks
-	// hangTicks is the age at which it hangs. A leader then sends no heartbeats, so that it steps down and clients are told.
+	// hangTicks is the age at which the disk counts as hung. A leader then sends no heartbeats, so that it steps down and clients are notified.
 	hangTicks = uint64(10 * time.Second / tickEvery)
-	// slowTicks is for how long a disk has to be much slower than another to count as slow, and as quick as the others to count so no more.
+	// slowTicks is for how long a disk must be much slower than another to count as slow, and for how long it must then keep up to recover.
 	slowTicks = int(10 * time.Second / tickEvery)
-	// recentTicks is for how long a slow write keeps a member from replacing a leader. Saturated disks stall in turns, and none is the better
-	// one for being quick just now. It is short, or a disk that has hung would keep the next that does in the lead.
+	// recentTicks is for how long a slow write keeps a member from replacing a leader. Saturated disks stall in turns, and one is not
+	// better for being fast at this moment. The time is short, or a disk that has hung earlier would keep the next one that hangs in the
+	// lead.
 	recentTicks = uint64(time.Second / tickEvery)
-	// lagTicks is for how long it keeps a member from being given a lead for balance.
+	// lagTicks is for how long a slow write keeps a member from being made leader for balancing.
 	lagTicks = uint64(10 * time.Second / tickEvery)
-	// quietTicks is how often the log hears of a disk that stalls or is slow, at most.
+	// quietTicks is the minimum interval between log warnings about a stalled or slow disk.
 	quietTicks = uint64(time.Minute / tickEvery)
 )
 
-// muchSlower compares the lags of two disks. The quickest write may end in the tick after the one in which it began.
+// muchSlower compares the lags of two disks. Even the fastest write may end in the tick after the one in which it began.
 func muchSlower(lag, than uint64) bool { return lag+1 >= 4*max(than, 1) }
 
-// diskWatch knows how long writes take, here and on other nodes. All times are ticks. owner: worker, but for ended
+// diskWatch tracks write latency, here and on other nodes. All times are ticks. owner: worker, except for ended
 type diskWatch struct {
-	ended         atomic.Uint64 // writes
-	seen          uint64        // of these
-	writes        []write       // that have not ended as far as was seen
+	ended         atomic.Uint64 // number of finished writes
+	seen          uint64        // of these, how many forgetEnded has processed
+	writes        []write       // not yet seen to have ended
 	now           uint64
 	last          lagAt                  // of the newest write that has ended
 	recent, worst lagAt                  // see report
-	peers         map[uint64]heardReport // by node, as they said last
-	strikes       int                    // for how long the disk was much slower than another, less the time for which it was not
-	slow          bool                   // since that reached slowTicks, and until it is 0
-	quiet         uint64                 // until when the log is not told again
+	peers         map[uint64]heardReport // by node, their latest reports
+	strikes       int                    // ticks in which the disk was much slower than another, minus those in which it was not
+	slow          bool                   // set when strikes reaches slowTicks, cleared at 0
+	quiet         uint64                 // no further warning is logged until then
 }
 
 // write is a round that waits for the disk.
 type write struct {
 	began  uint64
-	synced bool // else it only waits for those before it
+	synced bool // otherwise it only waits for earlier writes
 }
 
-// lagAt is a lag, and when it was learned.
+// lagAt is a lag, and the tick at which it was measured.
 type lagAt struct{ lag, at uint64 }
 
-// within returns the lag if it is no older than so many ticks, else 0.
+// within returns the lag if it is at most this many ticks old, otherwise 0.
 func (l lagAt) within(ticks, now uint64) uint64 {
 	if now > l.at+ticks {
 		return 0
@@ -62,18 +63,18 @@ func (l lagAt) within(ticks, now uint64) uint64 {
 	return l.lag
 }
 
-// report is what a node says of its disk: the longest lag within recentTicks, and within lagTicks.
+// report is a node's report on its disk: the longest lag within recentTicks, and within lagTicks.
 type report struct{ recent, worst uint64 }
 
-// heardReport is a report, and when it came.
+// heardReport is a peer's report, and when it arrived.
 type heardReport struct {
 	report
 	at uint64
 }
 
-// begin notes a write.
+// begin records the start of a write.
 func (d *diskWatch) begin(synced bool) {
-	d.forgetEnded() // on a broker that is alone nothing ticks
+	d.forgetEnded() // a single broker has no ticks
 	d.writes = append(d.writes, write{d.now, synced})
 }
 
@@ -86,7 +87,7 @@ func (d *diskWatch) forgetEnded() {
 	d.writes, d.seen = slices.Delete(d.writes, 0, n), d.seen+uint64(n)
 }
 
-// remember keeps a lag if it is the longest of late.
+// remember records a lag if it is the longest in its window.
 func (d *diskWatch) remember(lag uint64) {
 	if lag >= d.recent.within(recentTicks, d.now) {
 		d.recent = lagAt{lag, d.now}
@@ -96,10 +97,10 @@ func (d *diskWatch) remember(lag uint64) {
 	}
 }
 
-// outstanding is how many writes have not ended.
+// outstanding returns the number of unfinished writes.
 func (d *diskWatch) outstanding() int { return len(d.writes) - int(d.ended.Load()-d.seen) }
 
-// age is that of the oldest write that has not ended.
+// age returns the age of the oldest unfinished write.
 func (d *diskWatch) age() uint64 {
 	if len(d.writes) == 0 {
 		return 0
@@ -110,22 +111,22 @@ func (d *diskWatch) age() uint64 {
 func (d *diskWatch) stalls() bool { return d.age() >= stallTicks }
 func (d *diskWatch) hangs() bool  { return d.age() >= hangTicks }
 
-// lag is how long a write takes now.
+// lag returns the current write latency.
 func (d *diskWatch) lag() uint64 { return max(d.age(), d.last.within(lagTicks, d.now)) }
 
-// report is what others are told.
+// report returns the report for other nodes.
 func (d *diskWatch) report() report {
 	recent := max(d.age(), d.recent.within(recentTicks, d.now))
 	return report{recent, max(recent, d.worst.within(lagTicks, d.now))}
 }
 
-// hear notes the report in a heartbeat, or in the answer to one: see member.annotate. Versions that send none count as quick.
+// hear records the report in a heartbeat or its response: see member.annotate. Versions that send none count as fast.
 func (d *diskWatch) hear(beat *raftpb.Message) {
 	recent := min(beat.GetLogTerm(), math.MaxUint32)
 	d.peers[beat.GetFrom()] = heardReport{report{recent, max(recent, beat.GetIndex())}, d.now}
 }
 
-// tick lets so many ticks pass. A write that has held the worker up ends in the last of them.
+// tick advances the time by passed ticks. A write that has blocked the worker is taken to end in the last of them.
 func (d *diskWatch) tick(passed uint64) {
 	d.now += passed - 1
 	d.forgetEnded()
@@ -146,15 +147,16 @@ func (d *diskWatch) tick(passed uint64) {
 	d.slow = d.strikes == slowTicks || d.slow && d.strikes > 0
 }
 
-// unfit reports whether members with much quicker disks should lead.
+// unfit reports whether members with much faster disks should lead.
 func (d *diskWatch) unfit() bool { return d.stalls() || d.slow }
 
-// slowPeer reports whether it is a bad time to give another node a lead. Where writes stall, a change takes many seconds, also if they do everywhere.
+// slowPeer reports whether it is a bad time to transfer leadership to a node. If writes stall there, a transfer takes many seconds, even if
+// they stall everywhere.
 func (d *diskWatch) slowPeer(node uint64) bool {
 	return d.peers[node].worst >= stallTicks || muchSlower(d.peers[node].worst, d.report().worst)
 }
 
-// warning is what the log is to say of the disk now, if anything.
+// warning returns the warning about the disk that is due for the log; "" if none is.
 func (d *diskWatch) warning() string {
 	if !d.unfit() || d.now < d.quiet {
 		return ""
@@ -166,7 +168,7 @@ func (d *diskWatch) warning() string {
 	return "the disk has been much slower than another node's for ten seconds"
 }
 
-// yieldToQuicker has a leader whose disk is unfit hand over if a majority has much quicker ones. One of these has all that is committed.
+// yieldToQuicker makes a leader whose disk is unfit hand over if a majority has much faster disks. One of that majority has all committed entries.
 func (m *member) yieldToQuicker() {
 	disk := &m.worker.disk
 	if !disk.unfit() {

@@ -6,18 +6,19 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A worker is held up for as long as the store takes no batch: while it begins a new file of its write-ahead log, or waits for a flush. On a disk
-// that publishers saturate this lasts longer than an election's time, on every node and again and again. So that it costs no leader, the goroutine
-// that drives the ticks stands in for the worker meanwhile, with heartbeats and answers to them. These commit nothing and promise nothing.
+// A worker is blocked for as long as the store accepts no batch: while the store starts a new file of its write-ahead log, or waits for a
+// flush. On a disk that publishers saturate, this lasts longer than an election timeout, repeatedly and on every node. To avoid losing
+// leaders, the goroutine that drives the ticks stands in for the worker meanwhile, and sends heartbeats and heartbeat responses. These
+// commit nothing and acknowledge nothing.
 
-// standIn is what a worker shares with the goroutine that drives its ticks.
+// standIn is the state that a worker shares with the goroutine that drives its ticks.
 type standIn struct {
 	due atomic.Uint64 // ticks that the worker has not seen yet
 	lag atomic.Uint64 // of the disk, as the worker reported it at its last tick
 }
 
-// offerTick has the worker tick, or stands in for it if it is still held up. Its members see one tick for all that it has missed: they would
-// think that all others were silent.
+// offerTick ticks the worker, or stands in for it if it is still blocked. Its members see a single tick for all that it has missed;
+// otherwise they would think that all other members had been silent.
 func (w *worker) offerTick() {
 	missed := w.standIn.due.Add(1) - 1
 	if missed == 0 {
@@ -27,8 +28,8 @@ func (w *worker) offerTick() {
 	}
 }
 
-// beatForMembers says for each member that it is there, as it was last seen. Reject marks these messages: of an answer it also says that
-// the member is not to be handed the lead. It is safe beside the worker.
+// beatForMembers sends heartbeats or heartbeat responses for each member, based on its last published status. Reject marks these messages;
+// in a response it also means that the member must not be made leader. It may run concurrently with the worker.
 func (w *worker) beatForMembers(lag uint64) {
 	var out outbox
 	h := w.host
@@ -54,10 +55,10 @@ func (w *worker) beatForMembers(lag uint64) {
 	out.send(h.Network)
 }
 
-// noticeSuccessor ends the lead of a member at a heartbeat of a later leader. Its worker would do the same when it gets to the message, and until
-// then the machine would answer from a state that is no longer the group's. It is safe beside the worker.
+// noticeSuccessor ends a member's leadership on a heartbeat from a leader of a later term. The worker would do the same when it gets to the
+// message, but until then the machine would answer from stale state. It may run concurrently with the worker.
 func (m *member) noticeSuccessor(message *raftpb.Message) {
-	if message.GetType() != raftpb.MsgHeartbeat || message.GetReject() { // raft may never hear those of a stand-in
+	if message.GetType() != raftpb.MsgHeartbeat || message.GetReject() { // a stand-in's heartbeat may never reach raft
 		return
 	}
 	m.mu.Lock()
@@ -68,8 +69,8 @@ func (m *member) noticeSuccessor(message *raftpb.Message) {
 	}
 }
 
-// ignoresStandIn reports whether a message stands in for a leader that is held up for much longer than a write takes here. That counts as silence,
-// so a majority with quicker disks elects another.
+// ignoresStandIn reports whether a message stands in for a leader that has been blocked for much longer than a write takes here. That
+// counts as silence, so a majority with faster disks elects another leader.
 func (m *member) ignoresStandIn(message *raftpb.Message) bool {
 	return message.GetType() == raftpb.MsgHeartbeat && message.GetReject() && muchSlower(message.GetLogTerm(), m.worker.disk.report().recent)
 }

@@ -11,36 +11,36 @@ type Peer struct {
 	Learner bool
 	Match   uint64        // it has the log up to here
 	State   string        // StateProbe, StateReplicate, StateSnapshot
-	Silent  time.Duration // since when nothing was heard of it, about
-	Leaves  bool          // it gives up its copy, which is damaged
-	// Behind: it lacks entries that only the leader has kept. Another leader would have to send it everything.
+	Silent  time.Duration // approximate time since its last message
+	Leaves  bool          // it is giving up its damaged copy
+	// Behind: it lacks entries that only the leader has retained. Another leader would have to send it a snapshot.
 	Behind bool
-	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log, or is stuck in a read. As a
-	// leader it would keep sessions waiting.
+	// Starting: it has not answered yet, or its node does not serve yet, or it is still applying its log, or is stuck in a read. As leader
+	// it would keep sessions waiting.
 	Starting bool
-	Slow     bool // of late it was frozen, or its disk has stalled or was much slower than the leader's
+	Slow     bool // recently it was frozen, or its disk stalled or was much slower than the leader's
 }
 
-// Status is how a group stands, seen from here. Who leads and who is a member is as of now; the rest is at most a second old.
+// Status is the state of a group as this node sees it. The leader and the members are current; the rest is at most a second old.
 type Status struct {
 	Group     uint64
-	Era       uint64 // how often the group has begun anew, see Host.Advance
+	Era       uint64 // see Host.Advance
 	Leader    uint64 // 0: not known
 	Term      uint64
 	Voters    []uint64
 	Learners  []uint64
 	Last      uint64        // index of the newest entry
 	LastTerm  uint64        // and its term
-	Committed uint64        // and of the newest that is
-	Silent    time.Duration // since when nothing was heard of the leader, if that is another node
-	Left      bool          // the group has this node no more
-	Peers     []Peer        // by the leader alone
+	Committed uint64        // index of the newest committed entry
+	Silent    time.Duration // time since the leader's last message, if the leader is another node
+	Left      bool          // this node was removed from the group
+	Peers     []Peer        // only on the leader
 }
 
-// viewTicks is after how many ticks a view is made anew.
+// viewTicks is the interval at which a member's Status is refreshed.
 const viewTicks = 20
 
-// Status tells of the open groups, in no order. It waits for nobody.
+// Status returns the status of the open groups, in no order. It does not block.
 func (h *Host) Status() []Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -53,7 +53,8 @@ func (h *Host) Status() []Status {
 	return list
 }
 
-// Left reports whether a group has this node no more, by its log or by what others say. Of a closed one it tells how that was at its end.
+// Left reports whether this node was removed from a group, according to its log or to other members. For a closed group it reports the
+// state when it closed.
 func (h *Host) Left(group uint64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -63,7 +64,7 @@ func (h *Host) Left(group uint64) bool {
 	return h.left[group]
 }
 
-// look makes the view that others see. owner: worker
+// publishStatus builds the Status that other goroutines read. owner: worker
 func (m *member) look() {
 	m.changed = false
 	b := m.raft.BasicStatus()
@@ -92,8 +93,8 @@ func (m *member) look() {
 	m.view.Store(s)
 }
 
-// silent is since when nothing was heard of another member. A leader hears of the others as long as it leads: before, it may
-// have had no reason to.
+// silent returns the time since the last message from another member. A leader counts only from its election: before that, the member may
+// have had no reason to send it anything.
 func (m *member) silent(node uint64) time.Duration {
 	heard := m.heard[node]
 	if m.leading {
@@ -102,8 +103,8 @@ func (m *member) silent(node uint64) time.Duration {
 	return time.Duration(m.worker.ticks-heard) * tickEvery
 }
 
-// starting reports whether sessions would wait if a member of this worker led: the node does not serve yet, or the members still apply what
-// they had when it started.
+// starting reports whether sessions would wait if a member of this worker led: the node does not serve yet, or the members are still
+// replaying their logs after the start.
 func (w *worker) starting() bool {
 	if w.started {
 		return false

@@ -12,23 +12,23 @@ import (
 	"github.com/warrenmq/warren/store/entries"
 )
 
-// A member that lacks what its leader's log no longer has is sent a state and what lives, as one stream: first its address, 8
-// bytes, and raft's own message with its length, 4 bytes, in front; then what entries.View.Send writes. To each node one
-// stream is under way at a time; the others wait.
+// A member that lacks entries that its leader has compacted is sent a snapshot and the live data, as one stream: the address (8 bytes), the
+// length of raft's message (4 bytes) and that message, then the output of entries.View.Send. Each node is sent one stream at a time; the
+// others wait.
 
-// errStreamEnded is returned for streams that nobody needs any more.
+// errStreamEnded is returned for a stream that is no longer needed.
 var errStreamEnded = errors.New("raftlog: the stream is no longer needed")
 
-// streamMessageMax is more than raft's message in front of a stream has: it carries no entries.
+// streamMessageMax bounds raft's message at the start of a stream, which carries no entries.
 const streamMessageMax = 1 << 20
 
-// sending is a state that is to be sent.
+// sending is a snapshot that is queued to be sent.
 type sending struct {
 	member  *member
 	message *raftpb.Message
 }
 
-// sendState sends what raft's message announces. It does not wait.
+// sendState queues the snapshot that raft's message announces. It does not block.
 func (m *member) sendState(message *raftpb.Message) {
 	h, to := m.host, message.GetTo()
 	h.mu.Lock()
@@ -43,8 +43,8 @@ func (m *member) sendState(message *raftpb.Message) {
 	}
 }
 
-// stream sends what is to be sent to a node, until nothing is left. Groups wait for each other here; of each there is one at
-// most, since raft sends a member nothing else meanwhile.
+// stream sends the queued snapshots to a node until none is left. Groups wait for each other here. Each has at most one in the queue, since
+// raft sends a member nothing else meanwhile.
 func (h *Host) stream(to uint64) {
 	defer h.nudge()
 	for {
@@ -83,7 +83,7 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 		return errStreamEnded
 	}
 	defer func() { _ = view.Close() }()
-	snapshot, conf, err := describe(&view.Head) // perhaps a newer one than when raft asked
+	snapshot, conf, err := describe(&view.Head) // possibly newer than the one raft asked for
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (h *Host) streamOne(m *member, message *raftpb.Message) error {
 	})
 }
 
-// leads reports whether the member leads, and will for a while. From any goroutine.
+// leads reports whether the member leads, and is not closing. From any goroutine.
 func (m *member) leads() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

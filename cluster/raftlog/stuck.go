@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// A disk may take writes and still hang on a read, or refuse it for long. The whole group then waits with its applier, though other members
-// have the same bytes. So a leader that is stuck in a read hands over, and is not given the lead again while it is.
+// A disk may accept writes and still hang on a read, or fail it for a long time. The whole group then waits for its applier, although other
+// members have the same bytes. So a leader that is stuck in a read hands over, and is not made leader again while it is stuck.
 
 // stuckTicks is how long a read may take.
 const stuckTicks = uint64(2 * time.Second / tickEvery)
 
-// readWatch knows whether an applier is stuck in a read. owner: worker, but for marks
+// readWatch detects an applier that is stuck in a read. owner: worker, except for marks
 type readWatch struct {
 	marks atomic.Uint64 // the applier adds one before each read, and one after it
 	seen  uint64
-	ticks uint64 // for which that read has lasted
+	ticks uint64 // duration of the current read
 }
 
 func (r *readWatch) mark() { r.marks.Add(1) }
@@ -31,7 +31,7 @@ func (r *readWatch) tick() {
 
 func (r *readWatch) stuck() bool { return r.ticks > stuckTicks }
 
-// yieldIfStuck has a leader that is stuck in a read hand over to a member that is not.
+// yieldIfStuck makes a leader that is stuck in a read hand over to a member that is not.
 func (m *member) yieldIfStuck() {
 	reads := &m.applier.reads
 	if !reads.stuck() {

@@ -6,16 +6,16 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// logTime is the time that entries are stamped with: the clock's pace, from where the newest entry left it. It never goes
-// back, whatever the clocks of the members say, and whoever leads. owner: the worker, but for now
+// logTime is the time that entries are stamped with. It advances at the pace of the local clock, from the time of the newest entry. It
+// never goes back, whatever the members' clocks show, and whichever member leads. owner: the worker, except for now
 type logTime struct {
 	clock func() int64
 	last  int64        // of the newest entry
-	skew  atomic.Int64 // what the clock lacks to go on from last
-	told  bool         // a leader has said what time it is
+	skew  atomic.Int64 // added to the clock to continue from last
+	told  bool         // a leader's heartbeat has supplied the time
 }
 
-// begin goes on from the newest entry of an earlier life.
+// begin continues from the newest entry of an earlier life.
 func (t *logTime) begin(last int64) {
 	t.last = last
 	t.skew.Store(max(last-t.clock(), 0))
@@ -32,8 +32,8 @@ func (t *logTime) stamp() int64 {
 	return now
 }
 
-// follow goes along with an entry that another member has stamped: should this one lead, log time goes on from there, or from
-// what a leader has said: the entry may be old.
+// follow tracks an entry that another member has stamped. If this member becomes leader, log time continues from there, or from the time in
+// a leader's heartbeat, since the entry may be old.
 func (t *logTime) follow(data []byte) {
 	if stamped, ok := oplog.EntryTime(data); ok {
 		t.last = stamped
@@ -43,7 +43,7 @@ func (t *logTime) follow(data []byte) {
 	}
 }
 
-// hear goes along with the time in a leader's heartbeat, which comes also when no entry does. Those of the first release have none: 0.
+// hear tracks the time in a leader's heartbeat, which arrives even when no entries do. Heartbeats of the first release carry no time: 0.
 func (t *logTime) hear(now int64) {
 	if now != 0 {
 		t.told = true
@@ -51,7 +51,7 @@ func (t *logTime) hear(now int64) {
 	}
 }
 
-// catchUp goes on from the newest entry of a snapshot, of which nobody knows when it came.
+// catchUp continues from the newest entry of a snapshot, whose age is unknown.
 func (t *logTime) catchUp(last int64) {
 	switch {
 	case t.told:
@@ -61,5 +61,5 @@ func (t *logTime) catchUp(last int64) {
 	}
 }
 
-// now is what the next entry would be stamped with, but for a clock that was just set back. From any goroutine.
+// now returns the time that the next entry would be stamped with, unless the clock was just set back. From any goroutine.
 func (t *logTime) now() int64 { return t.clock() + t.skew.Load() }

@@ -7,19 +7,19 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// worker runs the raft nodes of its groups. owner: run, but for the inbox
+// worker runs the raft nodes of its groups. owner: run, except for the inbox
 type worker struct {
 	host    *Host
-	wake    chan struct{} // one place
+	wake    chan struct{} // capacity 1
 	members map[uint64]*member
 
 	mu      sync.Mutex // guards the inbox
 	calls   []func()
-	dirty   []*member // with batches that wait
+	dirty   []*member // members with waiting batches
 	steps   []step
 	stopped bool
 
-	ticks   uint64 // so many have passed
+	ticks   uint64 // ticks so far
 	intake  intake
 	standIn standIn
 	disk    diskWatch
@@ -29,14 +29,13 @@ type worker struct {
 	crowd    crowd
 }
 
-// step is messages that raft is to hear, from other nodes or as the answers to writes that are done. What stands before the
-// messages here is done before them.
+// step holds messages for raft: from other nodes, or responses to finished writes. The fields before messages are handled first, in order.
 type step struct {
 	member   *member
-	endsHold bool         // the commit of a change of members is on the disk
-	placed   *incoming    // what another member has sent is on the disk, and counts
-	changes  []confChange // were applied
-	arrived  *incoming    // what another member has sent is here
+	endsHold bool         // the commit of a membership change is on the disk
+	placed   *incoming    // a received snapshot is on the disk, and current
+	changes  []confChange // were applied by the applier
+	arrived  *incoming    // a snapshot has been received completely
 	messages []*raftpb.Message
 }
 
@@ -60,7 +59,7 @@ func (w *worker) call(f func()) {
 	w.signal()
 }
 
-// proposal tells that a member has batches waiting.
+// markDirty notifies the worker that a member has batches waiting.
 func (w *worker) proposal(m *member) {
 	w.mu.Lock()
 	w.dirty = append(w.dirty, m)
@@ -68,7 +67,7 @@ func (w *worker) proposal(m *member) {
 	w.signal()
 }
 
-// answered tells raft that writes are done.
+// queueSteps adds steps to the worker's inbox, such as the responses to finished writes.
 func (w *worker) answered(steps []step) {
 	w.mu.Lock()
 	w.steps = append(w.steps, steps...)
@@ -83,17 +82,17 @@ func (w *worker) stop() {
 	w.signal()
 }
 
-// round is what one pass over the dirty groups wants written.
+// round collects the writes and messages of one pass over the dirty groups.
 type round struct {
 	batch   *pebble.Batch
 	answers []step
 	touched []*member
-	synced  bool // the batch has a promise
+	synced  bool // the batch must be synced
 	out     outbox
 	read    uint64 // bytes of entries that were read from the disk for other members
 }
 
-// send gives a message to the member's peer.
+// send queues a message for another member.
 func (r *round) send(m *member, message *raftpb.Message) {
 	if m.host.Network == nil {
 		m.logger.Debug().Stringer("message", message.GetType()).Msg("nobody to send to")
@@ -108,14 +107,14 @@ func (r *round) send(m *member, message *raftpb.Message) {
 	r.out.add(m.address(), message)
 }
 
-// tray is what came into the inbox until somebody looked.
+// inboxBatch holds the content of the inbox for one pass.
 type tray struct {
 	calls []func()
 	dirty []*member
 	steps []step
 }
 
-// run goes round whenever there is something to do.
+// run does a pass whenever there is work.
 func (w *worker) run() {
 	var t tray
 	for range w.wake {
@@ -126,7 +125,7 @@ func (w *worker) run() {
 	}
 }
 
-// pass does what is in the inbox; the tray is used again and again.
+// pass processes the inbox. The slices of t are reused between passes.
 func (w *worker) pass(t *tray) (any, stopped bool) {
 	w.mu.Lock()
 	t.calls, w.calls = w.calls, t.calls[:0]
@@ -204,7 +203,7 @@ func (r *round) touch(m *member) {
 	}
 }
 
-// goRound proposes what waits and writes what raft wants written, for all touched groups together.
+// runRound proposes the waiting batches and writes what raft wants written, for all touched groups together.
 func (w *worker) goRound(r *round) {
 	for _, m := range r.touched {
 		m.touched = false
@@ -222,7 +221,7 @@ func (w *worker) goRound(r *round) {
 	w.commit(r)
 }
 
-// advance proposes what waits of a member, and adds to the round what raft wants done.
+// advance proposes a member's waiting batches, and adds raft's output to the round.
 func (m *member) advance(r *round) {
 	if m.closed {
 		return
@@ -236,7 +235,7 @@ func (m *member) advance(r *round) {
 	}
 }
 
-// commit writes what a round has gathered. Raft hears the answers when all promises up to here are on the disk.
+// commit writes the round's batch. Raft receives the responses when all synced writes up to here are on the disk.
 func (w *worker) commit(r *round) {
 	if r.batch != nil && !r.synced {
 		w.host.Store.CommitLazily(r.batch)
@@ -262,7 +261,7 @@ func (w *worker) commit(r *round) {
 	w.host.Store.AfterCommits(done)
 }
 
-// goRoundFor does the same for one member.
+// runRoundFor runs a round for one member.
 func (w *worker) goRoundFor(m *member) {
 	var r round
 	r.touch(m)
