@@ -1,5 +1,5 @@
-// Package copies owns a node's copies of groups: it opens those that the node is to hold, replaces those that are damaged, lets them begin
-// anew in another era, and drops those that the node has left. What a group does is its broker's, what is stored of it the log's.
+// Package copies owns a node's copies of groups: it opens those that the node is to hold, replaces damaged ones, moves them into a new era,
+// and drops those of groups that the node has left. The broker owns a group's behaviour, and the log owns its stored data.
 package copies
 
 import (
@@ -14,48 +14,47 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Groups serves the groups that have a copy here: it is the broker.
+// Groups serves the groups that have a copy here. The broker implements it.
 type Groups interface {
-	// Open begins to serve a group from its copy here, which begins with these members. With none it is sent by the others.
+	// Open starts to serve a group from its copy here. A new copy begins with these members; with none, it is sent by the other members.
 	Open(id uint64, members []uint64) error
-	// Close ends that. What is stored stays.
+	// Close stops serving a group. Its stored data stays.
 	Close(id uint64) error
-	// Served returns the groups that are served, each with what of it is damaged, nil if nothing is.
+	// Served returns the groups being served, each with its damage; nil if it has none.
 	Served() map[uint64]error
-	// Renewed tells the sessions that a group has begun anew.
+	// Renewed notifies the sessions that a group has started a new era.
 	Renewed(id uint64)
-	// Release asks the leader of a group whether it does without the copy here. term is the newest that the copy knows of, closed says that it
-	// is not served.
+	// Release asks the leader of a group to release the copy here. term is the newest term that the copy knows, and closed means that it is
+	// not being served.
 	Release(id, term uint64, closed bool, done func(free bool))
 }
 
-// Member is this node as a member of its cluster. Its methods do not wait.
+// Member is this node as a member of its cluster. Its methods do not block.
 type Member interface {
-	// Has reports whether a copy of a group is stored here, or may be: what cannot be read counts.
+	// Has reports whether a copy of a group is stored here. An unreadable copy counts as present.
 	Has(id uint64) bool
-	// Left reports whether a group's own log says that this node is no longer a member, or said so when it was closed.
+	// Left reports whether a group's own log shows that this node was removed, or showed that when it was closed.
 	Left(id uint64) bool
-	// Era returns which era of a group is open here, and Advance makes what is stored of one that is closed part of an era: see
-	// raftlog.Host.Advance.
+	// Era returns the era of a group that is open here. Advance moves the stored copy of a closed group into an era: see raftlog.Host.Advance.
 	Era(id uint64) uint64
 	Advance(id, era uint64, keep bool, first []uint64) (advanced bool, err error)
-	// Drop removes what is stored of a group that is closed.
+	// Drop removes the stored data of a closed group.
 	Drop(id uint64) error
-	// Term returns the newest term that is known here of a group.
+	// Term returns the newest term of a group that this node knows.
 	Term(id uint64) (uint64, error)
-	// Search reads all that is stored of groups, then calls done; what is damaged then refuses.
+	// Search scans the stored data of groups for damage, then calls done. Damaged copies then reject proposals.
 	Search(ids []uint64, done func())
-	// Stuck tells why damage cannot be removed from the disk, nil if it can. Anew is told when this node has given up all its groups because
-	// of that: it is to begin anew, with nothing.
+	// Stuck returns damage that cannot be removed from the disk, or nil. Anew is called when this node has given up all its groups because
+	// of such damage: the node is to start again, empty.
 	Stuck() error
 	Anew(why error)
-	// Look has Copies.Arrange called soon.
+	// Look schedules a call of Copies.Arrange.
 	Look()
-	// Spare has this node lead nothing, and gives to others what it alone has.
+	// Spare makes this node give up all leadership, and moves groups that only it holds to other nodes.
 	Spare()
 }
 
-// Copies is a node's copies of groups. Arrange is called by one at a time; everything else may be called at any time.
+// Copies is a node's copies of groups. Calls of Arrange must not be concurrent; everything else may be called at any time.
 type Copies struct {
 	Node   uint64
 	Member Member // nil: the node is alone
@@ -63,28 +62,28 @@ type Copies struct {
 	Logger zerolog.Logger
 
 	layout  atomic.Pointer[Layout]
-	reading atomic.Int32          // searches for damage that are under way
-	stuck   atomic.Pointer[error] // healing.stays, for everybody
+	reading atomic.Int32          // scans for damage in progress
+	stuck   atomic.Pointer[error] // healing.permanent, for other goroutines
 
 	mu      sync.Mutex // guards what follows, and changes of layout
 	damaged map[uint64]error
-	asked   map[uint64]*asking // about copies that are given up
+	asked   map[uint64]*asking // release requests for copies that are being given up
 
-	seen map[uint64]uint64 // the era in which each group was met. owner: Arrange
+	seen map[uint64]uint64 // the era in which checkLeaving last saw each group. owner: Arrange
 	healing
 }
 
-// New makes Copies of groups that are laid out like this.
+// New returns the Copies of a node, with this initial layout.
 func New(node uint64, member Member, places map[uint64]Place) *Copies {
 	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*asking{}, seen: map[uint64]uint64{}, healing: newHealing()}
 	c.layout.Store(newLayout(places))
 	return c
 }
 
-// Layout is where all groups are.
+// Layout returns the current layout.
 func (c *Copies) Layout() *Layout { return c.layout.Load() }
 
-// Begin opens all groups that are to have a copy here, and those that are to leave and still need this node.
+// Begin opens all groups that are to have a copy here, and those that are moving away and still need this node.
 func (c *Copies) Begin() error {
 	l := c.Layout()
 	for _, id := range l.IDs {
@@ -101,7 +100,7 @@ func (c *Copies) Begin() error {
 	return nil
 }
 
-// meet looks, once in each era of a group, whether it is on its way to other nodes and needs this one.
+// checkLeaving checks, once in each era of a group, whether the group is moving to other nodes and still needs this one.
 func (c *Copies) meet(id uint64, l *Layout) error {
 	era := l.Of(id).Era
 	if last, met := c.seen[id]; met && last == era || c.Member == nil {
@@ -116,8 +115,8 @@ func (c *Copies) meet(id uint64, l *Layout) error {
 	return nil
 }
 
-// openLeaving opens the copy of a group that is to leave this node, or begins one that the node has yet to begin. Until the group's own log
-// says otherwise, its vote may be needed, and nobody else may have its messages.
+// openLeaving opens the copy of a group that is to leave this node, or bootstraps one that the node has yet to begin. Until the group's own
+// log removes the node, its vote may be needed, and it may hold the only copy of messages.
 func (c *Copies) openLeaving(id uint64, l *Layout) error {
 	first := l.owes(id, c.Node)
 	if first == nil && !c.Member.Has(id) {
@@ -126,26 +125,25 @@ func (c *Copies) openLeaving(id uint64, l *Layout) error {
 	_, err := c.enter(id)
 	switch {
 	case err != nil:
-	case c.Member.Has(id): // else it was of an era that is over
+	case c.Member.Has(id): // otherwise enterEra has dropped it
 		err = c.Groups.Open(id, nil)
 	case first != nil && c.neverHad(id):
 		err = c.Groups.Open(id, first)
 	}
-	if errors.Is(err, oplog.ErrDamaged) { // it is not noted: nobody would replace it
+	if errors.Is(err, oplog.ErrDamaged) { // not recorded, since the copy would not be replaced
 		c.Logger.Error().Err(err).Uint64("group", id).Msg("the copy of a group that is to leave this node stays closed; warren store export writes what can be read")
 		return nil
 	}
 	return err
 }
 
-// neverHad tells that of a group without a copy here: one that was dropped leaves its term.
+// neverHad reports whether this node never had a copy of a group that it does not have at present. A dropped copy leaves its term behind.
 func (c *Copies) neverHad(id uint64) bool {
 	term, err := c.Member.Term(id)
 	return err == nil && term == 0
 }
 
-// Arrange tells where the groups are now. Those that are to have a copy here and have none are opened, and those that this node has left are
-// dropped.
+// Arrange sets the current layout. It opens the groups that are to have a copy here and have none, and drops those that this node has left.
 func (c *Copies) Arrange(places map[uint64]Place) error {
 	l := newLayout(places)
 	c.mu.Lock()
@@ -185,7 +183,7 @@ func (c *Copies) dropLeft(l *Layout) error {
 	return nil
 }
 
-// leave closes a copy and drops it, unless it was added again meanwhile: its leader may know a newer layout.
+// leave closes a copy and drops it, unless the node was added again meanwhile: the leader may know a newer layout.
 func (c *Copies) leave(id uint64, l *Layout) error {
 	if err := c.Groups.Close(id); err != nil {
 		return err
@@ -197,7 +195,7 @@ func (c *Copies) leave(id uint64, l *Layout) error {
 	return c.Member.Drop(id)
 }
 
-// open has a group served from its copy. One that is damaged is noted.
+// open starts to serve a group from its copy. Damage is recorded, not returned.
 func (c *Copies) open(id uint64, members []uint64) error {
 	_, err := c.enter(id)
 	if err == nil {
@@ -216,7 +214,7 @@ func (c *Copies) serves(id uint64) bool {
 	return served
 }
 
-// note notes why a copy cannot be opened, or that it can.
+// note records why a copy cannot be opened; nil clears the record.
 func (c *Copies) note(id uint64, damage error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,7 +223,7 @@ func (c *Copies) note(id uint64, damage error) {
 	}
 }
 
-// Refuses tells why the copy of a group could not be opened, nil if it could, or there is none.
+// Refuses returns why the copy of a group could not be opened; nil if it could, or there is none.
 func (c *Copies) Refuses(id uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -245,7 +243,7 @@ func (c *Copies) Damage() map[uint64]error {
 	return list
 }
 
-// Learn adds groups that are new. What Arrange has told is newer, and groups never go.
+// Learn adds new groups to the layout. Known groups stay as they are, since the layout from Arrange is newer, and groups are never deleted.
 func (c *Copies) Learn(places map[uint64]Place) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,17 +256,17 @@ func (c *Copies) Learn(places map[uint64]Place) {
 	c.layout.Store(newLayout(all))
 }
 
-// Place is where a group is.
+// Place is the placement of a group.
 type Place struct {
 	Members []uint64 // the nodes that are to hold it
-	First   []uint64 // those it began with
-	From    uint64   // the node that alone had it, until the members have everything; 0: they have
-	Size    int      // how many members it is to have, as soon as there are as many nodes; 0: as many as is usual
-	Era     uint64   // how often it has begun anew because most of its members were lost
-	Kept    uint64   // the node with whose copy it did so; 0: it began with nothing, or never did
+	First   []uint64 // its initial members
+	From    uint64   // the node that held the only copy, until the members have caught up; then 0
+	Size    int      // target number of members, once there are enough nodes; 0: the default
+	Era     uint64   // how often it was restarted because most of its members were lost
+	Kept    uint64   // the node whose copy began this era; 0: it began empty, or this is the first era
 }
 
-// Layout is where all groups are. It is not changed.
+// Layout is the placement of all groups. It is immutable.
 type Layout struct {
 	IDs    []uint64 // in order
 	places map[uint64]Place
@@ -278,13 +276,13 @@ func newLayout(places map[uint64]Place) *Layout {
 	return &Layout{IDs: slices.Sorted(maps.Keys(places)), places: maps.Clone(places)}
 }
 
-// Of returns where a group is.
+// Of returns the placement of a group.
 func (l *Layout) Of(id uint64) Place { return l.places[id] }
 
 // Holds reports whether a node is to have a copy of a group.
 func (l *Layout) Holds(id, node uint64) bool { return slices.Contains(l.places[id].Members, node) }
 
-// begins is whom a group is opened with on a node: those it began with, or nobody if the node joins it.
+// initialMembers returns the members to open a group with on a node: its initial members, or nil if the node joins it.
 func (l *Layout) begins(id, node uint64) []uint64 {
 	if first := l.places[id].First; slices.Contains(first, node) {
 		return first
@@ -292,8 +290,8 @@ func (l *Layout) begins(id, node uint64) []uint64 {
 	return nil
 }
 
-// owes is begins for a group that is to leave a node, and may have no leader without it. One that the node was to begin alone has led if
-// it has arrived elsewhere.
+// leavingMembers is initialMembers for a group that is to leave a node, and may be unable to elect a leader without it. It returns nil for
+// a group that the node was to begin alone and that has arrived elsewhere: that group has already had a leader.
 func (l *Layout) owes(id, node uint64) []uint64 {
 	if of := l.places[id]; len(of.First) == 1 && of.From != node {
 		return nil
@@ -301,7 +299,7 @@ func (l *Layout) owes(id, node uint64) []uint64 {
 	return l.begins(id, node)
 }
 
-// OfSize returns the groups of a size. Those that do not say theirs have the usual one.
+// OfSize returns the groups of a size. Groups without a Size have the size usual.
 func (l *Layout) OfSize(size, usual int) []uint64 {
 	return slices.DeleteFunc(slices.Clone(l.IDs), func(id uint64) bool {
 		is := l.places[id].Size

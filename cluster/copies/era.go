@@ -1,10 +1,10 @@
 package copies
 
-// A group that has lost most of its members for good begins anew, when an operator says so: that is another era of it. Whatever
-// was stored of an era before is not the group's any more, but for the copy with which it goes on.
+// A group that has permanently lost most of its members starts a new era when an operator orders it. Data stored in an earlier era does not
+// belong to the group any more, except for the copy from which the new era continues.
 
-// advance ends this node's part in an era of a group that is over. What is to have a copy here is opened again afterwards. The
-// sessions hear of it first, so that none asks a leader of the era before.
+// advance ends this node's part in a past era of a group. A group that is to have a copy here is reopened afterwards. The sessions are
+// notified first, so that none talks to a leader of the previous era.
 func (c *Copies) advance(id uint64, l *Layout) {
 	era := l.Of(id).Era
 	if era == 0 {
@@ -25,12 +25,12 @@ func (c *Copies) advance(id uint64, l *Layout) {
 	case c.Refuses(id) == nil:
 		return
 	}
-	if advanced, err := c.enter(id); err == nil && advanced { // what is damaged is met again, and noted, where it is opened
+	if advanced, err := c.enter(id); err == nil && advanced { // damage is met again, and recorded, when the copy is opened
 		c.note(id, nil)
 	}
 }
 
-// enter makes what is stored of a group that is not open part of its era, and tells whether it was not.
+// enterEra moves the stored copy of a closed group into the group's current era, and reports whether it had to.
 func (c *Copies) enter(id uint64) (advanced bool, err error) {
 	l := c.Layout()
 	of := l.Of(id)

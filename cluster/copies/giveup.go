@@ -5,24 +5,24 @@ import (
 	"slices"
 )
 
-// A node that cannot be rid of damage begins anew, under another number: the damage stands in the way of everything that lies beside it on
-// the disk, or hides what the node has promised. First it gives up all groups, so that nobody counts on what they have here.
+// A node that cannot get rid of damage starts again, empty and under a new id. Such damage blocks the compaction of the data around it, or
+// hides the node's terms and votes. The node first gives up all its groups, so that no group relies on its copies.
 //
-// A group that it has given up has one copy less until the node is back, and may not survive another fault. So the node keeps all its whole copies
-// until every group would go on without it, and then gives them up together.
+// A group that it has given up has one copy fewer until the node is back, and may not survive another fault. So the node keeps all its
+// intact copies until every group would stay available without it, and then gives them up together.
 
-// round is the questions to all groups of a node, one after another, whether they would go on without it.
+// round is one poll of all groups of a node, one after another, on whether they would stay available without it.
 type round struct {
 	left    []uint64 // the groups that have not said yes
-	refused bool     // one has said no: what those before it have said may not hold any more
+	refused bool     // one has said no, so earlier answers may be stale
 }
 
-// agreed reports whether all groups have just said that they would go on without this node. While one says no, only that one is asked: each yes
-// keeps the other members from leaving for some seconds, and two damaged nodes must not wait for each other.
+// agreed reports whether all groups have just confirmed that they would stay available without this node. While one says no, only that one
+// is asked: each yes keeps the other members from leaving for some seconds, and two damaged nodes must not wait for each other.
 func (c *Copies) agreed() bool {
 	served := c.Groups.Served()
 	for _, damage := range served {
-		if damage != nil { // that copy goes first
+		if damage != nil { // a damaged copy is given up first
 			c.round.refused = true
 			return false
 		}
@@ -44,7 +44,7 @@ func (c *Copies) agreed() bool {
 	}
 }
 
-// Stuck tells of damage that the node cannot be rid of without beginning anew, nil if there is none.
+// Stuck returns damage that the node can get rid of only by starting again, empty; nil if there is none.
 func (c *Copies) Stuck() error {
 	if why := c.stuck.Load(); why != nil {
 		return *why
@@ -52,7 +52,7 @@ func (c *Copies) Stuck() error {
 	return nil
 }
 
-// mayGiveUp reports whether the time has come to give up all groups, and works towards it.
+// mayGiveUp reports whether all groups can be given up at this point, and takes the steps that lead there.
 func (c *Copies) mayGiveUp(l *Layout) bool {
 	if why := c.stays; c.stuck.Load() == nil {
 		c.stuck.Store(&why)
@@ -63,13 +63,13 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 	if c.round == nil {
 		c.round = &round{refused: true}
 		c.Logger.Error().Err(c.stays).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
-		c.readAll() // a damaged copy must not count as one while the node waits, or while another node gives up a whole one
+		c.readAll() // a damaged copy must not count as good while this node waits, or another gives up an intact one
 	}
-	c.Member.Spare() // again if it was revived: who leads must have led for a while before it lets a copy go
+	c.Member.Spare() // repeated in case the node was revived; a leader releases a copy only after leading for a while
 	return c.reading.Load() == 0 && c.agreed()
 }
 
-// giveUp begins to give up all groups if the node must, and tells once all are.
+// giveUp begins to give up all groups if the node must, and calls Member.Anew once all are given up.
 func (c *Copies) giveUp(l *Layout) {
 	if c.stays == nil {
 		c.stays = c.Member.Stuck()
@@ -95,8 +95,8 @@ func (c *Copies) giveUp(l *Layout) {
 	}
 }
 
-// needed reports whether the groups that are here have too few other members to do without this node. Those that are whole and
-// that nobody else has go to other nodes first, if that is all that is in the way.
+// needed reports whether the groups here have too few other members to do without this node. If the only obstacle is intact groups with no
+// other member, these are first moved to other nodes.
 func (c *Copies) needed(l *Layout) (needed bool) {
 	damage, moving := c.Damage(), false
 	for _, id := range l.IDs {
@@ -114,7 +114,7 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 		}
 		moving = true
 	}
-	for id := range c.Groups.Served() { // what is on its way has not left yet
+	for id := range c.Groups.Served() { // groups that are moving away have not left yet
 		moving = moving || !l.Holds(id, c.Node)
 	}
 	if moving {

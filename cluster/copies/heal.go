@@ -10,35 +10,35 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// healing is what a node does about damage on its disk. owner: Arrange
+// healing is the state of a node's response to damage on its disk. owner: Arrange
 type healing struct {
 	met     map[uint64]bool      // the groups whose damage is known
-	closed  map[uint64]time.Time // since when copies are closed that are to be dropped
+	closed  map[uint64]time.Time // when each copy that is to be dropped was closed
 	spoilt  map[uint64]bool      // the groups whose copies cannot be replaced in this directory
-	stays   error                // what the node cannot be rid of
+	stays   error                // damage that the node cannot get rid of
 	givesUp error                // why it gives up all its groups; nil: it does not
-	given   map[uint64]bool      // those it has given up
-	said    bool                 // the log says what keeps it from that
-	round   *round               // of questions whether it may begin with that; nil: it is not about to
-	left    bool                 // it was told that everything is given up
-	eras    map[uint64]uint64    // of groups, as the sessions have heard of them
+	given   map[uint64]bool      // the groups it has given up
+	said    bool                 // the obstacle to giving them up was logged
+	round   *round               // the poll on whether it may begin; nil: it does not intend to
+	left    bool                 // Member.Anew was called
+	eras    map[uint64]uint64    // by group, as the sessions were last notified
 }
 
 func newHealing() healing {
 	return healing{met: map[uint64]bool{}, spoilt: map[uint64]bool{}, closed: map[uint64]time.Time{}, given: map[uint64]bool{}, eras: map[uint64]uint64{}}
 }
 
-// asking is what the leader of a group was asked about the copy here, which is damaged.
+// releaseRequest is a request to a group's leader to release the damaged copy here.
 type asking struct {
-	closed bool // the copy is
+	closed bool // the copy is closed
 	answer answer
-	at     time.Time // when that came
+	at     time.Time // when the answer arrived
 }
 
-// answerTime is for how long it holds that a group would go on without a copy. Its leader counts on that for twice as long.
+// answerTime is how long the answer that a group would stay available without a copy remains valid. The leader honours it for twice as long.
 const answerTime = 1500 * time.Millisecond
 
-// answer is whether a group does without the copy here.
+// answer is whether a group releases the copy here.
 type answer int
 
 const (
@@ -48,7 +48,7 @@ const (
 )
 
 // heal gives up the copy of a group if it is damaged, and lets the other members send theirs. It takes several calls: the copy is closed
-// once the group would go on without it, and dropped once nobody counts on what it has had.
+// once the group would stay available without it, and dropped once the group relies on none of its data.
 func (c *Copies) heal(id uint64, l *Layout) error {
 	damage, served := c.Groups.Served()[id]
 	if !served {
@@ -63,7 +63,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if !served && c.missed(id) {
 		c.Logger.Warn().Uint64("group", id).Msg("the group cannot do without this node's copy: another one has gone meanwhile. It is used again")
 		delete(c.closed, id)
-		c.note(id, nil) // so that it is opened
+		c.note(id, nil) // so that Arrange reopens it
 		return nil
 	}
 	if c.released(id, !served) != yes {
@@ -82,11 +82,12 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	return nil
 }
 
-// missedTime is how long a group may take to do without a copy that was closed: longer than an ordinary change of leader.
+// releaseTimeout is how long a group may take to release a closed copy. It is longer than an ordinary change of leader.
 const missedTime = 3 * time.Second
 
-// missed reports whether a group does not do without a copy that was closed so that it can be dropped. The group would have gone on, but another member has gone
-// too, and those that are left need this one. While its leader is being asked about the copy nothing changes: it takes the copy for closed.
+// stillNeeded reports whether a group fails to release a copy that was closed in order to be dropped. The group would have stayed
+// available, but another member has gone too, and the remaining ones need this one. It is false while a request is pending, because the
+// leader assumes that the copy is closed.
 func (c *Copies) missed(id uint64) bool {
 	since, closed := c.closed[id]
 	if !closed || time.Since(since) < missedTime {
@@ -98,11 +99,11 @@ func (c *Copies) missed(id uint64) bool {
 	return asked == nil || asked.answer == no
 }
 
-// replace drops a copy that is closed, and opens one that the others send; or none, if the node gives up all.
+// replace drops a closed copy, and opens an empty one for the others to fill, unless the node is giving up all groups.
 func (c *Copies) replace(id uint64) error {
-	delete(c.closed, id) // the group does without it
+	delete(c.closed, id) // the group has released it
 
-	if _, err := c.Member.Term(id); err != nil && c.givesUp == nil { // as the node that it is it cannot go on without knowing what it has promised
+	if _, err := c.Member.Term(id); err != nil && c.givesUp == nil { // the node cannot keep its id without knowing its term and vote
 		c.cannotReplace(id, err)
 		return nil
 	}
@@ -123,18 +124,19 @@ func (c *Copies) replace(id uint64) error {
 	}
 	c.Logger.Warn().Uint64("group", id).Msg("the damaged copy of the group was dropped; the others send theirs")
 	err = c.open(id, nil)
-	if again := c.Refuses(id); again != nil { // nothing of it was left, and it is met again
+	if again := c.Refuses(id); again != nil { // the damage persists although the copy was dropped
 		c.cannotReplace(id, again)
 	}
 	return err
 }
 
-// cannotReplace leaves a copy closed until the node begins anew.
+// cannotReplace leaves a copy closed until the node starts again, empty.
 func (c *Copies) cannotReplace(id uint64, why error) {
 	c.stays, c.spoilt[id] = cmp.Or(c.stays, why), true
 }
 
-// released reports whether a group does without the copy here. Unless it does, its leader is asked until the next time.
+// released returns the latest answer on whether a group releases the copy here. Unless that is yes or still pending, it asks the leader
+// again, for the next call.
 func (c *Copies) released(id uint64, closed bool) answer {
 	c.mu.Lock()
 	last := pending
@@ -155,9 +157,9 @@ func (c *Copies) released(id uint64, closed bool) answer {
 	return last
 }
 
-// ask asks the leader of a group whether it does without the copy here.
+// ask asks the leader of a group to release the copy here.
 func (c *Copies) ask(id uint64, closed bool) {
-	term, _ := c.Member.Term(id) // if it cannot be read, the copy is dropped only together with the node's number: see replace
+	term, _ := c.Member.Term(id) // if it is unreadable, the copy is dropped only together with the node's id: see replace
 	asked := &asking{closed: closed}
 	c.mu.Lock()
 	c.asked[id] = asked
@@ -172,7 +174,7 @@ func (c *Copies) ask(id uint64, closed bool) {
 	})
 }
 
-// search looks for more as soon as something damaged is met.
+// search starts a scan of all copies as soon as new damage is met.
 func (c *Copies) search() {
 	found := false
 	for id := range c.Damage() {
@@ -183,7 +185,7 @@ func (c *Copies) search() {
 	}
 }
 
-// readAll has all copies read. Those that are damaged then refuse.
+// readAll starts a scan of all copies. Those found damaged then reject proposals.
 func (c *Copies) readAll() {
 	c.Logger.Warn().Msg("something stored here is damaged: everything else is read too")
 	c.reading.Add(1)

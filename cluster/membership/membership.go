@@ -1,15 +1,21 @@
-// Package membership owns which nodes a cluster has, which of them live, and which groups they hold, as all of them see it.
+// Package membership owns the shared record of which nodes a cluster has, which of them are alive, and which groups they hold.
 //
-//  1. Join gives a node its number, once for its identity, and shows it as alive under the node's lease.
-//  2. What changes is told to everybody as a View.
-//  3. What should change is written with Place, guarded by the revision it was decided on.
+//  1. Join assigns a node its number, once for its identity. Live shows it as alive under the node's lease.
+//  2. Every change is published to listeners as a View.
+//  3. Place writes changes of groups, guarded by the revisions that they were decided on.
 //
-// Keys in the metadata store: known/UUID and name/NUMBER for nodes that belong to the cluster, alive/NUMBER for those that
-// live, mark/NUMBER for how far nodes have come (marks.go), drained/NUMBER for those that are to be spared until somebody says
-// otherwise, vacated/NUMBER for those that are to give their members away,
-// leaving/NUMBER for those that are about to end, asking/NUMBER for those that rely on etcd alone for their right to route,
-// group/NUMBER for groups, size/NUMBER for sizes of groups that queues
-// have asked for, controller for the node that decides, format for the format that is in force; without it that is format.V2.
+// Keys in the metadata store:
+//   - known/UUID and name/NUMBER: nodes that belong to the cluster
+//   - alive/NUMBER: nodes that are alive
+//   - mark/NUMBER: the newest mark of each node (marks.go)
+//   - drained/NUMBER: nodes that are spared until an operator revives them
+//   - vacated/NUMBER: nodes that are to give their members away
+//   - leaving/NUMBER: nodes that are about to stop
+//   - asking/NUMBER: nodes that rely on etcd alone for their right to route
+//   - group/NUMBER: groups
+//   - size/NUMBER: group sizes that queues have asked for
+//   - controller: the node that places groups
+//   - format: the format in force; format.V2 if absent
 package membership
 
 import (
@@ -31,63 +37,63 @@ import (
 // Node is a node of the cluster.
 type Node struct {
 	ID      uint64 `json:"id"`
-	UUID    string `json:"uuid"` // its data directory was born with it
+	UUID    string `json:"uuid"` // assigned when its data directory was created
 	Name    string `json:"name"`
 	Address string `json:"address"` // where it listens for other nodes
 	Zone    string `json:"zone,omitempty"`
-	Leads   bool   `json:"leads,omitempty"` // groups are led in its zone as long as they can be
+	Leads   bool   `json:"leads,omitempty"` // its zone is preferred for leaders
 	Backend bool   `json:"backend"`         // it holds groups
 	Life    uint64 `json:"life"`            // rises with every start
-	// Protocol is what it speaks with other nodes; 0 from before protocols had numbers.
+	// Protocol is the version of its protocol between nodes; 0 from before protocols had numbers.
 	Protocol uint64 `json:"protocol,omitempty"`
-	// Knows is the newest format that its program knows; 0 is format.V2, from before that was said.
+	// Knows is the newest format that its program knows; 0, from programs that do not report it, means format.V2.
 	Knows format.Version `json:"knows,omitempty"`
-	// Begins is the format that a cluster begins with whose first node this is. Others are not told.
+	// Begins is the initial format of the cluster if this is its first node. It is not stored.
 	Begins format.Version `json:"-"`
-	// Brings tells that it has groups from when it was alone, which know it as node 1: it takes no other number. Others are not told.
+	// Brings is set if the node has groups from when it ran alone. These know it as node 1, so it accepts no other number. It is not stored.
 	Brings bool `json:"-"`
 }
 
 // Group is a group for durable queues.
 type Group struct {
 	Members []uint64 `json:"members"` // the nodes that are to hold it
-	First   []uint64 `json:"first"`   // those it began with
-	// Size is how many members it is to have, as soon as there are as many nodes; 0 from before groups had sizes of their own.
+	First   []uint64 `json:"first"`   // its initial members
+	// Size is the target number of members, once there are enough nodes; 0 from before groups had their own sizes.
 	Size int `json:"size,omitempty"`
-	// Prefer is the member that an operator wants to lead it, 0 if it does not matter.
+	// Prefer is the member that an operator wants as leader; 0: no preference.
 	Prefer uint64 `json:"prefer,omitempty"`
-	// From is the node that was its only member, as long as the members may not have everything yet; 0: they have.
+	// From is the node that was its only member, for as long as the members may not have everything yet; then 0.
 	From uint64 `json:"from,omitempty"`
-	// Added are members that stay beyond Size, and Barred nodes that get no member: an operator has said so. Since format.V3.
+	// Added are members that stay beyond Size, and Barred are nodes that get no member, both by an operator's order. Since format.V3.
 	Added  []uint64 `json:"added,omitempty"`
 	Barred []uint64 `json:"barred,omitempty"`
-	// Era is how often the group has begun anew because most of its members were lost, and Kept the node with whose copy it did
-	// so the last time; 0: it began with nothing, with the nodes in First.
+	// Era is how often the group was restarted because most of its members were lost. Kept is the node whose copy began the current era; 0:
+	// it began empty, on the nodes in First.
 	Era  uint64 `json:"era,omitempty"`
 	Kept uint64 `json:"kept,omitempty"`
 }
 
-// View is the cluster at one moment. It is not changed.
+// View is the cluster at one moment. It is immutable.
 type View struct {
 	Nodes      map[uint64]Node // that belong to the cluster
 	Alive      map[uint64]bool
-	Lives      map[uint64]uint64 // of those, which one it is
-	Drained    map[uint64]bool   // that are to lead nothing and to have no clients, whether they live or not
+	Lives      map[uint64]uint64 // the current life of each node that is alive
+	Drained    map[uint64]bool   // that are to lead nothing and to have no clients, alive or not
 	Vacated    map[uint64]bool   // that hold only what no other node can take
-	Leaving    map[uint64]bool   // that live, and are about to end
-	Asking     map[uint64]bool   // that live, and may take their right to route from etcd. Since format.V3
+	Leaving    map[uint64]bool   // that are alive, and about to stop
+	Asking     map[uint64]bool   // that are alive, and may take their right to route from etcd. Since format.V3
 	Groups     map[uint64]Group
 	Sizes      map[int]bool // that queues have asked for
-	Controller uint64       // the node that decides; 0: none
+	Controller uint64       // the node that places groups; 0: none
 	Format     format.Version
 	Marks      map[uint64]uint64 // see marks.go
 
-	joined    map[uint64]uint64 // the life of each node that was the newest to join
-	named     map[string]string // the key with the newest number of each identity, forgotten or not
+	joined    map[uint64]uint64 // the life with which each node last joined
+	named     map[string]string // by identity, forgotten or not: its newest name key
 	revisions map[string]int64
 }
 
-// Registry follows the cluster. It is safe for concurrent use.
+// Registry watches the cluster's records. It is safe for concurrent use.
 type Registry struct {
 	store meta.Store
 
@@ -96,7 +102,7 @@ type Registry struct {
 	unreadable meta.Unreadable
 	listeners  []func(*View)
 	view       *View
-	stale      chan struct{} // closed when there is another view
+	stale      chan struct{} // closed when view is replaced
 }
 
 // Keys.
@@ -114,10 +120,10 @@ const (
 	formatKey     = "format"
 )
 
-// numbered is the key of a node or a group.
+// numbered returns the key of a node or a group.
 func numbered(prefix string, id uint64) string { return prefix + strconv.FormatUint(id, 10) }
 
-// guard holds as long as a key is as the View has it.
+// guard returns a guard that holds while a key is unchanged since the View.
 func (v *View) guard(key string) meta.Guard { return meta.Guard{Key: key, Revision: v.revisions[key]} }
 
 // commit writes, if the guards hold.
@@ -126,7 +132,7 @@ func (r *Registry) commit(ctx context.Context, guards []meta.Guard, ops ...meta.
 	return err
 }
 
-// claim writes a key, unless somebody else has.
+// claim writes a key unless it exists, which is not an error.
 func (r *Registry) claim(ctx context.Context, op meta.Op) error {
 	if err := r.commit(ctx, []meta.Guard{{Key: op.Key}}, op); !errors.Is(err, meta.ErrConflict) {
 		return err
@@ -134,10 +140,10 @@ func (r *Registry) claim(ctx context.Context, op meta.Op) error {
 	return nil
 }
 
-// maxNode is the highest number of a node: it is part of the numbers of its own groups.
+// maxNode is the highest node number: it is embedded in the numbers of the node's own groups.
 const maxNode = 1<<32 - 1
 
-// Open reads the cluster and follows it.
+// Open loads the cluster's records and watches them.
 func Open(ctx context.Context, store meta.Store) (*Registry, error) {
 	r := &Registry{store: store, pairs: map[string]meta.KV{}, unreadable: meta.Unreadable{}, stale: make(chan struct{})}
 	r.mu.Lock()
@@ -153,7 +159,7 @@ func Open(ctx context.Context, store meta.Store) (*Registry, error) {
 	return r, err
 }
 
-// changed takes an event of the store.
+// changed applies an event of the store.
 func (r *Registry) changed(e meta.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,7 +208,7 @@ func (r *Registry) read() (*View, error) {
 		}
 	}
 	for id, n := range v.Nodes {
-		if v.revisions[knownPrefix+n.UUID] == 0 { // it was forgotten, and lives
+		if v.revisions[knownPrefix+n.UUID] == 0 { // forgotten, but still alive
 			delete(v.Nodes, id)
 			delete(v.Alive, id)
 			delete(v.Lives, id)
@@ -272,22 +278,21 @@ func (v *View) take(key string, value []byte) error {
 	return nil
 }
 
-// View is the cluster as of now.
+// View returns the current View.
 func (r *Registry) View() *View {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.view
 }
 
-// next returns the cluster as of now, and what tells that it has changed.
+// next returns the current View, and a channel that is closed when it is replaced.
 func (r *Registry) next() (v *View, changed chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.view, r.stale
 }
 
-// Listen has f called with every View from now on, one at a time, and with the one of now first. f must not wait for the
-// Registry.
+// Listen calls f with the current View, and then with every later one, one at a time. f must not wait for the Registry.
 func (r *Registry) Listen(f func(*View)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -295,8 +300,8 @@ func (r *Registry) Listen(f func(*View)) {
 	f(r.view)
 }
 
-// Join makes a node one of the cluster, and gives it with its number. A UUID that belongs to it keeps its number. A node that
-// had the same name before, with another UUID, is taken to have lost its directory, and is forgotten; while it lives it is waited for.
+// Join adds a node to the cluster, and returns it with its number. A known UUID keeps its number. A node with the same name and another
+// UUID is assumed to have lost its directory, and is forgotten; while it is alive, Join waits.
 func (r *Registry) Join(ctx context.Context, n Node) (Node, error) {
 	for {
 		v, changed := r.next()
@@ -348,7 +353,7 @@ func (v *View) namesake(n Node) (Node, bool) {
 	return Node{}, false
 }
 
-// Alone returns the groups, in order, that nobody but a node holds, or nobody else in full yet.
+// Alone returns, in order, the groups of which a node has the only copy, or the only complete one.
 func (v *View) Alone(node uint64) (groups []uint64) {
 	for id, g := range v.Groups {
 		if g.From == node || slices.Equal(g.Members, []uint64{node}) {
@@ -361,11 +366,11 @@ func (v *View) Alone(node uint64) (groups []uint64) {
 
 func nameKey(id uint64) string { return numbered(namePrefix, id) }
 
-// numberFor returns the number of an identity, the next free one if it has none.
+// numberFor returns the number of an identity, or the next free one if it has none.
 func (v *View) numberFor(uuid string) uint64 {
 	highest := uint64(0)
 	for key := range v.revisions {
-		if rest, ok := strings.CutPrefix(key, namePrefix); ok { // never given to another
+		if rest, ok := strings.CutPrefix(key, namePrefix); ok { // numbers are never reused
 			if id, err := strconv.ParseUint(rest, 10, 64); err == nil {
 				highest = max(highest, id)
 			}
@@ -390,12 +395,12 @@ func (r *Registry) Live(ctx context.Context, n Node) error {
 // ErrForgotten is returned for a node that does not belong to the cluster any more.
 var ErrForgotten = errors.New("the cluster has forgotten this node, or another has taken its place: it can only begin anew, with an empty data directory")
 
-// Control makes the node the one that decides, if there is none. It goes with the node's lease.
+// Control makes the node the controller, if there is none. The role ends with the node's lease.
 func (r *Registry) Control(ctx context.Context, id uint64) error {
 	return r.claim(ctx, meta.Op{Key: controllerKey, Value: strconv.AppendUint(nil, id, 10), Ephemeral: true})
 }
 
-// Place writes groups, each guarded by what v knows of it, and all by further guards. The error is meta.ErrConflict if v is too old.
+// Place writes groups, each guarded by its revision in v, and all by the further guards. The error is meta.ErrConflict if v is stale.
 func (r *Registry) Place(ctx context.Context, v *View, groups map[uint64]Group, guards ...meta.Guard) error {
 	var ops []meta.Op
 	for _, id := range slices.Sorted(maps.Keys(groups)) {

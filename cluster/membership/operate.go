@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Forget takes a node out of the cluster. One that lives, or that alone holds a group, is not forgotten.
+// Forget removes a node from the cluster. It rejects a node that is alive, or that has the only copy of a group.
 func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	v := r.View()
 	n, ok := v.Nodes[id]
@@ -31,8 +31,8 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 	return err
 }
 
-// removal deletes what is known of a node. Since format.V3 its newest number stays, by which its directory can come back as the node that
-// it was: it may only have been missing, and groups may still need its vote.
+// removal returns the ops that delete a node's records. Since format.V3 its mark stays, so that its directory can come back as the same
+// node: it may only have been missing, and groups may still need its vote.
 func (v *View) removal(n *Node) []meta.Op {
 	ops := []meta.Op{markOp(n.ID, max(v.Marks[n.ID], v.joined[n.ID]))}
 	if v.Format < format.V3 {
@@ -44,15 +44,15 @@ func (v *View) removal(n *Node) []meta.Op {
 	return ops
 }
 
-// Drain notes that a node is to lead nothing and to have no clients, or that it is as others again.
+// Drain sets or clears the flag that a node is to lead nothing and to have no clients.
 func (r *Registry) Drain(ctx context.Context, id uint64, on bool) error {
 	return r.setFlag(ctx, drainedPrefix, id, on)
 }
 
-// ErrNotFinalised is returned for what older nodes would not understand.
+// ErrNotFinalised is returned for changes that older nodes would not understand.
 var ErrNotFinalised = errors.New("the upgrade is not finalised: run rabbitmqctl enable_feature_flag all first")
 
-// Vacate notes that a node is to give its members to other nodes, or that it takes its share again.
+// Vacate sets or clears the flag that a node is to give its members to other nodes.
 func (r *Registry) Vacate(ctx context.Context, id uint64, on bool) error {
 	if on && r.View().Format < format.V3 {
 		return ErrNotFinalised
@@ -60,7 +60,7 @@ func (r *Registry) Vacate(ctx context.Context, id uint64, on bool) error {
 	return r.setFlag(ctx, vacatedPrefix, id, on)
 }
 
-// flagAttempts is how often setFlag writes: twice does no harm, and a connection to etcd may break under a request.
+// flagAttempts is how often setFlag tries: the write is idempotent, and a connection to etcd may break during a request.
 const flagAttempts = 3
 
 func (r *Registry) setFlag(ctx context.Context, prefix string, id uint64, on bool) (err error) {
@@ -76,13 +76,13 @@ func (r *Registry) setFlag(ctx context.Context, prefix string, id uint64, on boo
 	return err
 }
 
-// Leave notes that a node is about to end: nothing is handed over to it. It goes with the node's lease.
+// Leave records that a node is about to stop, so that nothing is handed over to it. The record ends with the node's lease.
 func (r *Registry) Leave(ctx context.Context, id uint64) error {
 	return r.commit(ctx, nil, meta.Op{Key: numbered(leavingPrefix, id), Value: []byte("1"), Ephemeral: true})
 }
 
-// DrainUntilGone lets the note that a node is drained go with its lease, if there is one. That is for a node that is about to end: the
-// first release does not remove the note when it starts.
+// DrainUntilGone ties a node's drained flag, if it is set, to its lease. It is for a node that is about to stop: the first release does not
+// clear the flag when it starts.
 func (r *Registry) DrainUntilGone(ctx context.Context, id uint64) error {
 	drained := r.View().guard(numbered(drainedPrefix, id))
 	if drained.Revision == 0 {
@@ -91,13 +91,13 @@ func (r *Registry) DrainUntilGone(ctx context.Context, id uint64) error {
 	return r.commit(ctx, []meta.Guard{drained}, meta.Op{Key: drained.Key, Value: []byte("1"), Ephemeral: true})
 }
 
-// AliveKey is the key that is there while a node counts as View.Alive.
+// AliveKey is the key that exists while a node is in View.Alive.
 func AliveKey(id uint64) string { return numbered(alivePrefix, id) }
 
-// AskingKey is the key that is there while a node counts as View.Asking.
+// AskingKey is the key that exists while a node is in View.Asking.
 func AskingKey(id uint64) string { return numbered(askingPrefix, id) }
 
-// SetAsking notes that a node which lives may take its right to route from etcd, or that it no longer does. It goes with the node's lease.
+// SetAsking sets or clears the flag that a live node may take its right to route from etcd. The flag ends with the node's lease.
 func (r *Registry) SetAsking(ctx context.Context, id uint64, on bool) error {
 	if !on {
 		return r.commit(ctx, nil, meta.Op{Key: AskingKey(id), Delete: true})
@@ -109,7 +109,7 @@ func (r *Registry) SetAsking(ctx context.Context, id uint64, on bool) error {
 	return r.commit(ctx, []meta.Guard{alive}, meta.Op{Key: AskingKey(id), Value: []byte("1"), Ephemeral: true})
 }
 
-// Prefer makes a member the one that should lead a group.
+// Prefer makes a member the preferred leader of a group.
 func (r *Registry) Prefer(ctx context.Context, group, node uint64) error {
 	v := r.View()
 	g := v.Groups[group]
@@ -120,8 +120,8 @@ func (r *Registry) Prefer(ctx context.Context, group, node uint64) error {
 	return r.Place(ctx, v, map[uint64]Group{group: g})
 }
 
-// Renew begins another era of a group: with what a node has of it, or, if survivor is 0, with nothing, on the nodes in first.
-// None of those that count as lost may live.
+// Renew begins the next era of a group: from the copy on survivor, or, if survivor is 0, empty, on the nodes in first. None of the nodes in
+// lost may be alive.
 func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, first, lost []uint64) error {
 	g, ok := v.Groups[group]
 	if !ok {
@@ -147,7 +147,7 @@ func (r *Registry) Renew(ctx context.Context, v *View, group, survivor uint64, f
 	return err
 }
 
-// Want notes that groups of a size are wanted. Whoever decides makes some; they stay.
+// Want records that groups of a size are wanted. The controller creates some; they are never removed.
 func (r *Registry) Want(ctx context.Context, size int) error {
 	if r.View().Sizes[size] {
 		return nil
@@ -155,7 +155,7 @@ func (r *Registry) Want(ctx context.Context, size int) error {
 	return r.claim(ctx, meta.Op{Key: sizePrefix + strconv.Itoa(size), Value: []byte("1")})
 }
 
-// Await waits for a View that is as asked for. The error is that of ctx.
+// Await waits for a View for which is returns true. The error is that of ctx.
 func (r *Registry) Await(ctx context.Context, is func(*View) bool) (*View, error) {
 	for {
 		v, changed := r.next()
@@ -176,7 +176,7 @@ func (v *View) Changed(since *View, group uint64) bool {
 	return v.revisions[key] != since.revisions[key]
 }
 
-// Living counts those of some nodes that live.
+// Living counts how many of nodes are alive.
 func (v *View) Living(nodes []uint64) (count int) {
 	for _, id := range nodes {
 		if v.Alive[id] {

@@ -12,7 +12,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// begin adds the format of a cluster to the transaction that makes its first node.
+// begin adds the cluster's format to the transaction that creates its first node.
 func (v *View) begin(t *meta.Txn, with format.Version) {
 	if len(v.Nodes) > 0 || v.revisions[formatKey] != 0 || with == 0 {
 		return
@@ -25,7 +25,7 @@ func formatOp(to format.Version) meta.Op {
 	return meta.Op{Key: formatKey, Value: strconv.AppendUint(nil, uint64(to), 10)}
 }
 
-// Behind returns the nodes, by name, whose programs do not know a format, whether they live or not.
+// Behind returns the names of the nodes, alive or not, whose programs do not know a format.
 func (v *View) Behind(to format.Version) (names []string) {
 	for _, n := range v.Nodes {
 		if max(n.Knows, format.V2) < to {
@@ -36,7 +36,7 @@ func (v *View) Behind(to format.Version) (names []string) {
 	return names
 }
 
-// Finalise puts a format in force. Every node of the cluster has to know it, and none that does not can join afterwards.
+// Finalise puts a format in force. Every node of the cluster must know it, and a node that does not cannot join afterwards.
 func (r *Registry) Finalise(ctx context.Context, to format.Version) error {
 	for {
 		v, changed := r.next()
@@ -47,7 +47,7 @@ func (r *Registry) Finalise(ctx context.Context, to format.Version) error {
 			return fmt.Errorf("node %s does not know format %d: bring it to %s, or forget it", behind[0], to, format.Needs(to))
 		}
 		guards := []meta.Guard{v.guard(formatKey)}
-		for _, id := range slices.Sorted(maps.Keys(v.Nodes)) { // a start writes the node's key anew
+		for _, id := range slices.Sorted(maps.Keys(v.Nodes)) { // every start rewrites the node's key
 			guards = append(guards, v.guard(knownPrefix+v.Nodes[id].UUID))
 		}
 		if err := r.commit(ctx, guards, formatOp(to)); !errors.Is(err, meta.ErrConflict) {

@@ -13,51 +13,51 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Host is what the Controller carries out on this node: cluster/raftlog.Host.
+// Host carries out the Controller's decisions on this node. It is cluster/raftlog.Host.
 type Host interface {
 	Reach(group uint64, wish []uint64) error
 	Transfer(group, to uint64) error
 	Status() []raftlog.Status
 }
 
-// Controller keeps a node in the cluster, and the cluster in order. On the one node that decides it places groups; on every
-// node it leads the groups that are led there towards their place.
+// Controller keeps its node registered in the cluster, and the groups in their places. On the one node that is the cluster's controller it
+// decides the placement. On every node it moves the groups led there towards their placement.
 type Controller struct {
 	Registry *membership.Registry
 	Self     membership.Node
 	Host     Host
-	Wishes   func() Wishes // what groups are placed by now
+	Wishes   func() Wishes // returns the current placement settings
 	// Arrange is called, one call at a time, so that this node opens the groups it is to hold and closes those it has left.
 	Arrange func(*membership.View)
-	// Forgotten is called when the node does not belong to the cluster any more.
+	// Forgotten is called when the node has been removed from the cluster.
 	Forgotten func(error)
-	// Again has it look at once, and not in a second. Nil: nothing does.
+	// Again triggers an immediate step, ahead of the periodic one. It may be nil.
 	Again  <-chan struct{}
 	Logger zerolog.Logger
 
 	since map[uint64]stable
 }
 
-// stable is since when a group has had the same voters.
+// stable records since when a group has had the same voters.
 type stable struct {
 	voters []uint64
 	at     time.Time
 }
 
-// rest is how long a group keeps its voters before its leadership is handed over: who was just made one may not know yet,
-// and while a transfer fails nothing is proposed.
+// settleTime is how long a group's voters must be unchanged before its leadership is transferred. A member that was just promoted may not
+// know it yet, and nothing is proposed while a transfer fails.
 const rest = 3 * time.Second
 
-// near is how many committed entries the next leader may lack when it is asked to lead: under load it always lacks some.
+// transferLag is how many committed entries the next leader may lack when it is asked to lead: under load it always lacks some.
 const near = 16
 
-// every is how often the Controller looks though it has heard nothing.
+// stepEvery is the interval between steps when nothing changes.
 const every = time.Second
 
-// attempt bounds what it asks of the metadata store.
+// stepTimeout bounds the requests of one step to the metadata store.
 const attempt = 5 * time.Second
 
-// Run looks after the cluster until ctx ends.
+// Run runs the controller until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
 	c.since = map[uint64]stable{}
 	news, tick := make(chan struct{}, 1), time.Tick(every)
@@ -79,7 +79,7 @@ func (c *Controller) Run(ctx context.Context) {
 	}
 }
 
-// Step does what is to be done now.
+// Step runs one round of reconciliation.
 func (c *Controller) Step(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, attempt)
 	defer cancel()
@@ -102,8 +102,8 @@ func (c *Controller) Step(ctx context.Context) {
 	}
 }
 
-// arrivals returns groups that one node alone had, and are complete where they were to go, as their leader on this node knows.
-// One that was on its way to a node which does not live stays where it is.
+// arrivals returns the updated records of groups that had a single copy and have completed their move, as their leader on this node knows.
+// A group that was moving to a node that is not alive stays where it is.
 func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64]membership.Group {
 	done := map[uint64]membership.Group{}
 	for _, s := range list {
@@ -124,14 +124,14 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 	return done
 }
 
-// alike reports whether two lists have the same nodes.
+// sameNodes reports whether two lists have the same nodes.
 func alike(a, b []uint64) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// decide shows that the node lives, and places groups if that is its part.
+// decide keeps the node registered as alive, claims the controller role if it is vacant, and places groups if this node has it.
 func (c *Controller) decide(ctx context.Context, v *membership.View) error {
-	if v.Lives[c.Self.ID] != c.Self.Life { // the lease was lost, or is an earlier life's
+	if v.Lives[c.Self.ID] != c.Self.Life { // the lease was lost, or belongs to an earlier life
 		return c.Registry.Live(ctx, c.Self)
 	}
 	if v.Controller == 0 {
@@ -150,7 +150,7 @@ func (c *Controller) decide(ctx context.Context, v *membership.View) error {
 	return c.Registry.Place(ctx, v, changed)
 }
 
-// settled reports whether the groups of this node are where they should be: one move is carried out before the next.
+// settled reports whether the groups of this node are where they should be, so that one move completes before the next begins.
 func (c *Controller) settled(v *membership.View) bool {
 	for _, s := range c.Host.Status() {
 		if g, ok := v.Groups[s.Group]; ok && (len(s.Learners) > 0 || !alike(g.Members, s.Voters)) {
@@ -160,7 +160,7 @@ func (c *Controller) settled(v *membership.View) bool {
 	return true
 }
 
-// carryOut moves the groups of this node towards their place: their members, then their leaders, one at a time.
+// carryOut moves the groups of this node towards their placement: their members, then their leaders, one at a time.
 func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 	moved, leaders := false, Leaders(v)
 	for _, s := range list {
@@ -180,8 +180,9 @@ func (c *Controller) carryOut(v *membership.View, list []raftlog.Status) {
 // restartTime is how long a member may be away and still be expected back.
 const restartTime = 10 * time.Minute
 
-// NeedsItsLeader reports whether a member is being sent the state of the group, or lacks entries that only the leader has: another leader would
-// send it everything anew. For one that is away, only balance waits, and not what an operator has asked for.
+// NeedsItsLeader reports whether a member is being sent the group's snapshot, or lacks entries that only the leader has: another leader
+// would have to send it everything again. A member that is away delays only transfers for balance, not those that an operator has asked
+// for.
 func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
 	prefer := v.Groups[s.Group].Prefer
 	asked := v.Spared(s.Leader) || prefer != 0 && prefer != s.Leader
@@ -190,7 +191,7 @@ func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
 	})
 }
 
-// handOver gives a group to the node that should lead it, if that one has all of it and keeps it.
+// handOver transfers a group's leadership to the node that should lead it, if that node has caught up and is keeping its copy.
 func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) bool {
 	if before := c.since[s.Group]; !slices.Equal(before.voters, s.Voters) {
 		c.since[s.Group] = stable{slices.Clone(s.Voters), time.Now()}

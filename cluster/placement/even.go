@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// even moves one member to a node that has less to do, if that leaves the group in as many zones: so that the groups of each
-// size are spread, and where they are, all of them.
+// even moves one member to a less loaded node, provided that the group stays in as many zones. It first balances the groups of each size
+// and, once those are balanced, all groups together.
 func (a *assignment) even() {
 	sizes := slices.Sorted(maps.Keys(a.count))
 	for _, size := range sizes {
@@ -16,17 +16,17 @@ func (a *assignment) even() {
 		}
 	}
 	a.relieve(a.load, func(from, to uint64) bool {
-		return slices.ContainsFunc(sizes, func(size int) bool { // those of which it has more: else they would move back next time
+		return slices.ContainsFunc(sizes, func(size int) bool { // only sizes of which it has more: otherwise they would move back next time
 			return a.sized[size][from] > a.sized[size][to] && a.move(size, from, to)
 		})
 	})
 }
 
-// relieve has a member moved away from a node that has at least two more than another, those with the most first: within its zone, or, if a
-// group can do with that, to another zone. It tells whether one was.
+// relieve moves a member away from a node that has at least two more than another, trying the most loaded nodes first. The target is in the
+// same zone or, if a group permits it, in another. It reports whether it moved one.
 func (a *assignment) relieve(load map[uint64]int, move func(from, to uint64) bool) bool {
 	byLoad := slices.SortedFunc(slices.Values(a.nodes), func(x, y uint64) int { return cmp.Or(cmp.Compare(load[y], load[x]), cmp.Compare(x, y)) })
-	least, all := map[string]uint64{}, uint64(0) // that can take something, in each zone and in all
+	least, all := map[string]uint64{}, uint64(0) // least loaded eligible node, in each zone and overall
 	for _, node := range byLoad {
 		if a.view.Alive[node] && !a.view.Drained[node] && !a.view.Vacated[node] {
 			least[a.view.Nodes[node].Zone], all = node, node
@@ -42,8 +42,8 @@ func (a *assignment) relieve(load map[uint64]int, move func(from, to uint64) boo
 	return false
 }
 
-// move moves a member of the first group of a size that can do with it, and tells whether there is one. Groups that have one copy only for want
-// of nodes stay: a second node may be gone again tomorrow, and with a third they are everywhere.
+// move moves a member of the first eligible group of a size, and reports whether there was one. Groups that have one copy only for lack of
+// nodes stay: a second node may be temporary, and with a third they are on all nodes.
 func (a *assignment) move(size int, from, to uint64) bool {
 	if !a.view.Alive[from] || size > 1 && a.reachable(size) == 1 {
 		return false

@@ -9,9 +9,9 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Leaders are who should lead the groups: each is given to the member that leads least so far, so that every node leads as many
-// as the others, but for groups of which an operator has said who leads. Nodes that are to be spared lead nothing that others
-// can, and nodes outside the zones that are to lead nothing that those inside can. Whether a member lives makes no difference: it comes back.
+// Leaders returns the desired leader of each group. An operator's preference comes first. Every other group goes to the member that leads
+// the fewest so far, so that all nodes lead equally many. Spared nodes, and nodes outside the leading zones, lead only groups that no
+// better node can. Whether a member is alive makes no difference: it is expected back.
 func Leaders(v *membership.View) map[uint64]uint64 {
 	list, leads := map[uint64]uint64{}, map[uint64]int{}
 	ids := slices.Sorted(maps.Keys(v.Groups))
@@ -21,7 +21,7 @@ func Leaders(v *membership.View) map[uint64]uint64 {
 			leads[g.Prefer]++
 		}
 	}
-	choice := func(id uint64) int { return min(len(v.Groups[id].Members), 2) } // groups that only one node can lead come first: the others make up for them
+	choice := func(id uint64) int { return min(len(v.Groups[id].Members), 2) } // groups that only one node can lead come first; the others even out the result
 	slices.SortStableFunc(ids, func(x, y uint64) int { return cmp.Compare(choice(x), choice(y)) })
 	for _, id := range ids {
 		members := v.Groups[id].Members
@@ -41,8 +41,8 @@ func Leaders(v *membership.View) map[uint64]uint64 {
 	return list
 }
 
-// rank is how late a node's turn to lead comes: it is spared, or in a zone that is not to lead. Nodes of the format before know nothing of zones
-// that lead, and would take back what is given away.
+// rank orders the candidates for leadership, lowest first: ordinary nodes, nodes outside the leading zones, spared nodes. Zones count only
+// from format.V3: older nodes do not know of leading zones, and would take the leadership back.
 func rank(v *membership.View, node uint64) int {
 	switch {
 	case v.Spared(node):

@@ -8,13 +8,13 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// Refusals of AddMember and DeleteMember.
+// Errors of AddMember and DeleteMember.
 var (
 	ErrMoving = errors.New("the group's only copy is on its way to other nodes: repeat the command when list_groups shows it there")
 	ErrLast   = errors.New("last_node")
 )
 
-// AddMember returns a group with a member on a node, which stays there beyond the group's size.
+// AddMember returns a group with an additional member on a node. The member stays although it exceeds the group's size.
 func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 	g := v.Groups[id]
 	switch {
@@ -32,8 +32,8 @@ func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 	return g, nil
 }
 
-// DeleteMember returns a group without its member on a node, and that gets none there again. Other queues share the group, so it keeps
-// as many members as a confirm takes at its size, and a majority that lives.
+// DeleteMember returns a group without its member on a node, and bars that node from the group. Other queues share the group, so it keeps
+// at least the quorum of its size, and a live majority.
 func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Group, error) {
 	g := v.Groups[id]
 	left, a := except(g.Members, node), newAssignment(v, w)
@@ -50,13 +50,13 @@ func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Gro
 		return g, fmt.Errorf("group %d would have no running majority", id)
 	}
 	if len(left) == 1 {
-		g.From = node // the other one is not certain to have everything yet
+		g.From = node // the remaining member may not have everything yet
 	}
 	g.Members, g.Added, g.Barred = left, except(g.Added, node), with(g.Barred, node)
 	return g, nil
 }
 
-// with returns nodes and one more; except gives them without one. Neither changes what it is given.
+// with returns nodes plus one node; except returns them minus one. Neither modifies its argument.
 func with(nodes []uint64, node uint64) []uint64 { return append(except(nodes, node), node) }
 
 func except(nodes []uint64, node uint64) []uint64 {

@@ -1,4 +1,4 @@
-// Package placement owns the decision which nodes hold which groups. It is pure: the same cluster gives the same answer.
+// Package placement owns the decision which nodes hold which groups. It is deterministic: the same cluster gives the same answer.
 package placement
 
 import (
@@ -12,17 +12,17 @@ import (
 // Sizes of groups.
 const (
 	DefaultSize = 3
-	// MaxSize is the most: every further copy slows a group down, and each size has groups of its own.
+	// MaxSize is the largest size: every further copy slows a group down, and each size has its own groups.
 	MaxSize = 7
-	// perNode is how many groups of the usual size there are for each node that holds some. Of other sizes there is one.
+	// perNode is the number of groups of the default size for each backend node. Other sizes have one for each.
 	perNode = 2
 )
 
-// Round returns the size of the groups for queues that are to lie on so many nodes: an even number counts as the next odd one,
-// because an even member votes, and saves nobody.
+// Round returns the group size for queues that are to be on this many nodes. An even number is rounded up, because the even member raises
+// the quorum without tolerating another failure.
 func Round(size int) int { return min(max(size, 1)|1, MaxSize) }
 
-// Reachable is how many members a group of a size is to have where so many nodes hold groups.
+// Reachable returns how many members a group of a size should have if this many nodes hold groups.
 func Reachable(size, nodes int) int {
 	size = min(size, nodes)
 	if size%2 == 0 {
@@ -31,17 +31,17 @@ func Reachable(size, nodes int) int {
 	return size
 }
 
-// Wishes bound the decision.
+// Wishes are the settings of the placement.
 type Wishes struct {
-	Size int  // members of a group of which nobody has said how many. Default DefaultSize
-	Even bool // where nothing else is to change, one member moves to a node that has less to do
-	// Targets are how many members groups grow to, whatever their size. What they gain so stays, as if an operator had added it.
+	Size int  // members of a group without a size of its own. Default DefaultSize
+	Even bool // if nothing else changes, move one member to a less loaded node
+	// Targets are member counts that groups grow to, whatever their size. Members gained this way stay, as if an operator had added them.
 	Targets map[uint64]int
 }
 
-// Assign returns the groups that are to change, and how. A member that belongs to the cluster stays, whether it lives or not:
-// one that was forgotten is replaced, one that is vacated if another node can take its place, and one that is drained if nobody else has what it has.
-// Zones are spread over before nodes, and nodes evenly, by the groups of each size and by all.
+// Assign returns the new records of the groups that are to change. A member on a node of the cluster stays, alive or not. A member is
+// replaced if its node was forgotten; if its node is vacated and another can take its place; or if its node is drained and has the only
+// copy. Members are spread over zones first, then evenly over nodes, both for each group size and in total.
 func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	a := newAssignment(v, w)
 	if len(a.nodes) == 0 {
@@ -61,8 +61,7 @@ func Assign(v *membership.View, w Wishes) map[uint64]membership.Group {
 	return a.changed
 }
 
-// Anew returns the nodes on which a group can begin anew of which nothing is left: as many of those that live as it is to have
-// members, an odd number.
+// Anew returns the nodes on which a group that has lost all copies can start a new era: as many live nodes as it is to have members, and an odd number.
 func Anew(v *membership.View, w Wishes, group uint64) []uint64 {
 	a := newAssignment(v, w)
 	g := v.Groups[group]
@@ -74,12 +73,12 @@ func Anew(v *membership.View, w Wishes, group uint64) []uint64 {
 	return members[:max(Reachable(size, len(members)), 0)]
 }
 
-// assignment is a decision in the making.
+// assignment is a placement decision in progress.
 type assignment struct {
 	view    *membership.View
 	nodes   []uint64 // that hold groups
-	ids     []uint64 // of the groups there are
-	size    int      // of groups of which nobody has said
+	ids     []uint64 // of the existing groups
+	size    int      // of groups without a size of their own
 	targets map[uint64]int
 	load    map[uint64]int
 	sized   map[int]map[uint64]int // load, by the size of groups
@@ -108,7 +107,7 @@ func newAssignment(v *membership.View, w Wishes) *assignment {
 
 func (a *assignment) sizeOf(g *membership.Group) int { return cmp.Or(g.Size, a.size) }
 
-// take counts a member more on a node, or less.
+// addLoad adds more, which may be negative, to a node's count of members.
 func (a *assignment) take(node uint64, size, more int) {
 	if a.sized[size] == nil {
 		a.sized[size] = map[uint64]int{}
@@ -119,8 +118,8 @@ func (a *assignment) take(node uint64, size, more int) {
 
 func (a *assignment) reachable(size int) int { return Reachable(size, len(a.nodes)) }
 
-// arrived counts the nodes that live or hold something. The groups for a new one wait until it can take them: else others, with messages, would
-// move to it.
+// arrived counts the nodes that are alive or hold a group. The groups for a new node are created only once it can take them. Otherwise
+// other groups, with messages, would later move to it.
 func (a *assignment) arrived() (count int) {
 	for _, id := range a.nodes {
 		if a.view.Alive[id] || a.load[id] > 0 {
@@ -130,7 +129,7 @@ func (a *assignment) arrived() (count int) {
 	return count
 }
 
-// add makes groups of a size, until there are so many.
+// add creates groups of a size until there are count.
 func (a *assignment) add(size, count int) {
 	next := uint64(1)
 	if len(a.ids) > 0 {
@@ -142,21 +141,21 @@ func (a *assignment) add(size, count int) {
 	for ; a.count[size] < count; a.count[size]++ {
 		members := a.fill(nil, nil, size, a.reachable(size))
 		if len(members) < a.reachable(size) {
-			return // not enough of them live: a group that begins must not begin crippled
+			return // too few are alive: a group must not begin under strength
 		}
 		a.changed[next] = membership.Group{Members: members, First: slices.Clone(members), Size: size}
 		next++
 	}
 }
 
-// mend replaces members that are forgotten, and fills up. A group grows by as many members at once as it takes to be odd.
+// mend replaces members on forgotten nodes, and fills the group up. A group grows in one step to an odd number of members.
 func (a *assignment) mend(id uint64) {
 	g := a.view.Groups[id]
 	size := a.sizeOf(&g)
 	want := a.reachable(size)
 	most := want
 	if want == 1 && size > 1 {
-		most = 2 // two are no majority more than one, but they have the messages twice
+		most = 2 // two tolerate no more failures than one, but store the messages twice
 	}
 	members := among(g.Members, a.nodes)
 	for len(members) > most && len(among(g.Added, members)) == 0 {
@@ -180,12 +179,13 @@ func (a *assignment) mend(id uint64) {
 	a.put(id, size, a.vacate(&g, members, size, want), members[sized:]...)
 }
 
-// among returns those of some nodes that are members.
+// among returns those of nodes that are in members.
 func among(nodes, members []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node uint64) bool { return !slices.Contains(members, node) })
 }
 
-// vacate replaces one member on a vacated node, or drops it if the others are as many as the group wants, and live. Its only copy moves only from a node that lives.
+// vacate replaces one member on a vacated node, or drops it if the others are alive and as many as the group needs. A group's only copy
+// moves only from a live node.
 func (a *assignment) vacate(g *membership.Group, members []uint64, size, want int) []uint64 {
 	at := slices.IndexFunc(members, func(node uint64) bool { return a.view.Vacated[node] })
 	if at < 0 || g.From != 0 || len(members) == 1 && !a.view.Alive[members[0]] {
@@ -205,12 +205,12 @@ func (a *assignment) vacate(g *membership.Group, members []uint64, size, want in
 	return append(others, next)
 }
 
-// abandons reports whether a node that is drained is the only one that has a group, and can still give it away.
+// onlyOnDrained reports whether a group's only copy is on a drained node that can still hand it over.
 func (a *assignment) abandons(g *membership.Group, members []uint64) bool {
 	return len(members) == 1 && g.From == 0 && a.view.Drained[members[0]] && a.view.Alive[members[0]]
 }
 
-// put notes what members a group is to have, if that is a change, and which of them are added beyond its size.
+// put records a group's new members, if they differ, and which of them are added beyond its size.
 func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64) {
 	g := a.view.Groups[id]
 	if g.Size == size && slices.Equal(members, g.Members) {
@@ -219,7 +219,7 @@ func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64)
 	if len(g.Members) == 1 && g.From == 0 && !slices.Equal(members, g.Members) {
 		g.From = g.Members[0]
 	}
-	if len(g.Members) == 2 && len(members) == 1 && g.From == 0 { // who stays is not certain to have everything yet
+	if len(g.Members) == 2 && len(members) == 1 && g.From == 0 { // the remaining member may not have everything yet
 		if gone := except(g.Members, members[0])[0]; a.view.Alive[gone] {
 			g.From = gone
 		}
@@ -231,14 +231,14 @@ func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64)
 	a.changed[id] = g
 }
 
-// without takes the member off that has the most to do.
+// without removes the member on the most loaded node.
 func (a *assignment) without(members []uint64, size int) []uint64 {
 	most := slices.MaxFunc(members, func(x, y uint64) int { return cmp.Or(cmp.Compare(a.load[x], a.load[y]), cmp.Compare(x, y)) })
 	a.take(most, size, -1)
 	return slices.DeleteFunc(members, func(node uint64) bool { return node == most })
 }
 
-// fill adds members that live and are not drained, those in zones without one and with the least to do first.
+// fill adds members on nodes that are alive and not drained. It prefers zones without a member, then the least loaded nodes.
 func (a *assignment) fill(members, barred []uint64, size, count int) []uint64 {
 	for len(members) < count {
 		best := a.best(members, barred, size)
@@ -251,7 +251,7 @@ func (a *assignment) fill(members, barred []uint64, size, count int) []uint64 {
 	return members
 }
 
-// best returns the node that is to be a group's next member, 0 if there is none.
+// best returns the node for a group's next member; 0 if there is none.
 func (a *assignment) best(members, barred []uint64, size int) (best uint64) {
 	for _, id := range a.nodes {
 		if slices.Contains(members, id) || slices.Contains(barred, id) || !a.view.Alive[id] || a.view.Drained[id] {
