@@ -1,7 +1,7 @@
-// Package detour owns how a node's connections reach etcd: directly, or through another node while that way is broken.
+// Package detour owns how a node's connections reach etcd: directly, or through another node while the direct route is broken.
 //
-//  1. Dial connects, by the first way that works and is not avoided.
-//  2. Silent closes connections by which a question went and nothing came back. Their way is avoided for a while.
+//  1. Dial connects by the first route that works and is not avoided.
+//  2. Silent closes connections on which a request went unanswered. Their route is avoided for a while.
 package detour
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Ways is how etcd can be reached. It is safe for concurrent use.
+// Ways holds the routes to etcd. It is safe for concurrent use.
 type Ways struct {
 	// Direct connects to an address.
 	Direct func(ctx context.Context, address string) (net.Conn, error)
@@ -33,29 +33,29 @@ type Ways struct {
 
 // Helpers are the other nodes.
 type Helpers interface {
-	// Reachable returns those that there is a way to.
+	// Reachable returns the nodes that can be reached.
 	Reachable() []uint64
 	// Through connects to an address of etcd through one of them.
 	Through(ctx context.Context, node uint64, address string) (net.Conn, error)
 }
 
-// Help names the other nodes. Before that there are only direct ways.
+// Help sets the other nodes. Until then there are only direct routes.
 func (w *Ways) Help(h Helpers) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.helpers = h
 }
 
-// route is how an address is reached: through a node, or directly if that is 0.
+// route is how an address is reached: through a node, or directly if node is 0.
 type route struct {
 	address string
 	node    uint64
 }
 
 const (
-	// connectTime is how long a way may take to connect if there is another.
+	// connectTime is the connect timeout of a route if there is another to try.
 	connectTime = time.Second
-	// avoidTime is how long a way that has failed is taken only if there is no other.
+	// avoidTime is for how long a failed route is used only as a last resort.
 	avoidTime = 10 * time.Second
 )
 
@@ -76,7 +76,7 @@ func (w *Ways) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, errors.Join(failed...)
 }
 
-// order returns the ways to an address, those first that are not avoided; of these the direct one.
+// order returns the routes to an address. Those that are not avoided come first, beginning with the direct one.
 func (w *Ways) order(address string) []route {
 	w.mu.Lock()
 	helpers := w.helpers
@@ -94,7 +94,7 @@ func (w *Ways) order(address string) []route {
 	return list
 }
 
-// try connects by a way. It has little time if it is not the last.
+// try connects by a route, with a short timeout unless it is the last.
 func (w *Ways) try(ctx context.Context, way route, last bool) (net.Conn, error) {
 	if !last {
 		short, cancel := context.WithTimeout(ctx, connectTime)
@@ -132,7 +132,7 @@ func (w *Ways) connect(ctx context.Context, way route) (net.Conn, error) {
 	return conn, err
 }
 
-// avoid has a way taken only if there is no other, for a while.
+// avoid makes a route a last resort for avoidTime.
 func (w *Ways) avoid(way route) {
 	if w.avoided == nil {
 		w.avoided = map[route]time.Duration{}
@@ -140,7 +140,7 @@ func (w *Ways) avoid(way route) {
 	w.avoided[way] = w.Now() + avoidTime
 }
 
-// Silent is told that etcd has not answered what was asked at a moment.
+// Silent is called when etcd has not answered a request that was sent at the time asked.
 func (w *Ways) Silent(asked time.Duration) {
 	w.mu.Lock()
 	var silent []*conn
@@ -157,24 +157,24 @@ func (w *Ways) Silent(asked time.Duration) {
 	}
 }
 
-// Leave closes the connections there are now, once turn has sent the client elsewhere. By itself it keeps its streams where they are, and
-// nobody asks anything there by which Silent could tell that they have stalled.
+// Leave closes the existing connections after turn has pointed the client to another endpoint. The client would otherwise keep its streams
+// on them, and would send no request there by which Silent could detect a stall.
 func (w *Ways) Leave(turn func()) {
 	w.mu.Lock()
 	before := slices.Collect(maps.Keys(w.conns))
 	w.mu.Unlock()
 	turn()
 	for _, c := range before {
-		_ = c.Close() // it is of no more use
+		_ = c.Close() // the error does not matter
 	}
 }
 
-// conn knows when something was said and heard on it last.
+// conn records when it was last written to and read from.
 type conn struct {
 	net.Conn
 	ways        *Ways
 	way         route
-	said, heard atomic.Int64 // Now
+	said, heard atomic.Int64 // Ways.Now
 }
 
 // Read implements net.Conn.
@@ -192,8 +192,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Close implements net.Conn. A way through another node is avoided afterwards: that connects to its own etcd, which the client may have refused
-// because the certificate lacks the name that was asked for.
+// Close implements net.Conn. A route through another node is avoided afterwards: that node connects to its own etcd, which the client may
+// have rejected because the certificate lacks the requested name.
 func (c *conn) Close() error {
 	c.ways.mu.Lock()
 	delete(c.ways.conns, c)

@@ -1,5 +1,5 @@
-// Package hosts owns the addresses of the host names that nodes connect to. An attempt to connect has a second or two, and the DNS may
-// take longer, or be away. So a lookup outlasts the attempt that began it, and what it found serves while the next is late or fails.
+// Package hosts owns the addresses of the host names that nodes connect to. A connection attempt has a second or two, and the DNS may take
+// longer, or be down. So a lookup outlives the attempt that began it, and its result is used while the next lookup is late or fails.
 package hosts
 
 import (
@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// freshTime is how long an attempt waits for a lookup if there are addresses from the one before.
+	// freshTime is how long an attempt waits for a lookup if it has cached addresses.
 	freshTime = 250 * time.Millisecond
-	// lookupTime bounds a lookup: a resolver gives each name server that is silent five seconds, for each domain that it searches.
+	// lookupTime bounds a lookup: a resolver waits five seconds for each silent name server, for each search domain.
 	lookupTime = time.Minute
 )
 
-// book remembers addresses. It is safe for concurrent use.
+// dnsCache caches addresses. It is safe for concurrent use.
 type book struct {
 	lookup func(ctx context.Context, host string) ([]string, error)
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
@@ -28,11 +28,11 @@ type book struct {
 	hosts map[string]*entry
 }
 
-// entry is what is known of a name.
+// entry is the cached state of a host name.
 type entry struct {
 	addresses []string
 	err       error         // of the last lookup
-	looking   chan struct{} // closed when the lookup that runs is over; nil: none runs
+	looking   chan struct{} // closed when the running lookup ends; nil: none runs
 }
 
 var system = &book{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
@@ -43,7 +43,7 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 }
 
 func (b *book) connect(ctx context.Context, network, address string) (net.Conn, error) {
-	host, port, _ := net.SplitHostPort(address) // the dialer says what is wrong with it
+	host, port, _ := net.SplitHostPort(address) // the dialer reports a malformed address
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return b.dial(ctx, network, address)
 	}
@@ -58,7 +58,7 @@ func (b *book) connect(ctx context.Context, network, address string) (net.Conn, 
 	return nil, failed
 }
 
-// try connects to the first of so many addresses, in its share of the time.
+// try connects to one address, within its share of the time; left is the number of untried addresses.
 func (b *book) try(ctx context.Context, network, address string, left int) (net.Conn, error) {
 	if deadline, bounded := ctx.Deadline(); bounded && left > 1 {
 		share, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
@@ -85,7 +85,7 @@ func (b *book) resolve(ctx context.Context, host string) ([]string, error) {
 	return e.addresses, nil
 }
 
-// look begins a lookup, unless one runs. late is nil if there is nothing to go on without it.
+// startLookup begins a lookup, unless one is running. late is nil if there are no cached addresses to fall back on.
 func (b *book) look(ctx context.Context, host string) (e *entry, over <-chan struct{}, late <-chan time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -103,7 +103,7 @@ func (b *book) look(ctx context.Context, host string) (e *entry, over <-chan str
 	return e, e.looking, late
 }
 
-// renew looks a host up. Only an answer replaces what is known, also the answer that there is no such host.
+// renew looks a host up. Only an answer replaces the cached addresses, including the answer that there is no such host.
 func (b *book) renew(ctx context.Context, host string, e *entry) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()

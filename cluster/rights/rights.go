@@ -1,12 +1,12 @@
-// Package rights owns who may route by its picture of the metadata: nobody whose picture is older than what somebody was told is done.
-// docs/design/012 says why it holds.
+// Package rights owns which nodes may route by their view of the metadata. No node may route by a view that lacks a change already reported
+// as done. The right to route is a lease, granted by a majority of the voters. docs/design/012 explains why this holds.
 //
-//  1. Ask begins a round: the node's questions go to all voters, and Told takes what they say.
-//  2. Holds tells whether the node may route now; Wait waits for it.
-//  3. Receive answers other nodes, and notes the changes they tell of.
-//  4. Spread tells everybody of a change, and waits until nobody routes by an older picture.
+//  1. Ask begins a round: it sends the node's request to all voters.
+//  2. Holds reports whether the node may route at present; Wait waits until it may.
+//  3. Receive handles the requests and answers of other nodes, and records the changes that they announce.
+//  4. Spread announces a change to all nodes, and waits until none routes by an older view.
 //
-// It knows neither sockets nor clocks: Env has both.
+// It uses neither sockets nor clocks: Env supplies both.
 package rights
 
 import (
@@ -18,93 +18,93 @@ import (
 	"time"
 )
 
-// Lasts is how long a right holds from when it was asked for. The node itself gives it up a little earlier, for clocks that run apart.
+// Lasts is how long a right holds, counted from the request. The node itself gives it up a little earlier, to allow for clock drift.
 const (
 	Lasts  = time.Second
 	margin = Lasts / 10
 )
 
-// Env is what Rights need of the node. Its functions must not block.
+// Env is what Rights needs from the node. Its functions must not block.
 type Env struct {
 	Node uint64
-	// Now is a clock that never goes back, and runs while the machine is suspended.
+	// Now is a monotonic clock that keeps running while the machine is suspended.
 	Now func() time.Duration
-	// Nodes returns the other nodes of the cluster, alive or not, and Voters those that hold groups, this one too if it does.
+	// Nodes returns the other nodes of the cluster, alive or not. Voters returns the nodes that hold groups, including this one if it does.
 	Nodes, Voters func() []uint64
-	// Asks reports whether another node may have asked etcd for the right within Lasts, as far as this one has heard. Look calls do once
-	// it has heard of all that have said so up to a revision, if that happens.
+	// Asks reports whether another node may have asked etcd for the right within Lasts, as far as this node knows. Look calls do once this
+	// node knows of all nodes that had announced this up to a revision, which may be never.
 	Asks func(node uint64) bool
 	Look func(revision int64, do func())
-	// Revision is up to which revision this node's picture has everything, and Changed that of the newest change in it. Reached calls
-	// do once the picture has everything up to a revision.
+	// Revision returns the revision up to which this node's view is complete, and Changed that of the newest change in it. Reached calls do
+	// once the view is complete up to a revision.
 	Revision, Changed func() int64
 	Reached           func(revision int64, do func())
-	// CaughtUp calls done once the picture has everything that etcd had when it was called. Nil: etcd is never set back.
+	// CaughtUp calls done once the view has everything that etcd had at the call. Nil: etcd is never rolled back.
 	CaughtUp func(done func())
-	// Again has Ask called soon.
+	// Again schedules a call of Ask.
 	Again func()
-	// Send gives bytes to another node. They may be lost.
+	// Send sends bytes to another node. They may be lost.
 	Send func(node uint64, data []byte)
 }
 
-// Rights is a node's part in them. It is safe for concurrent use.
+// Rights is one node's part in the protocol. It is safe for concurrent use.
 type Rights struct {
 	Env
 	began time.Duration
-	until atomic.Int64 // Now at which the node's own right ends
+	until atomic.Int64 // Env.Now at which the node's own right ends
 
 	mu      sync.Mutex // guards what follows
-	newest  int64      // revision that somebody has told of, or that is here
-	checks  bool       // etcd is being asked whether it has that revision
-	lately  int64      // the newest that was told of since then
+	newest  int64      // newest revision that was announced, or is in the view
+	checks  bool       // a check whether etcd has that revision is in progress
+	lately  int64      // newest revision announced since that check began
 	granted map[uint64]grant
 	round   round
 	awake   time.Duration    // since when the node has asked without a long pause
-	thawed  time.Duration    // when it went on after such a pause; 0: there was none
+	thawed  time.Duration    // when it resumed after such a pause; 0: there was none
 	changes map[*change]bool // that wait in Spread
-	held    chan struct{}    // closed when the right is there again
+	held    chan struct{}    // closed when the right is renewed
 }
 
-// grant is a yes that was said to a node.
+// grant is a yes vote that was sent to a node.
 type grant struct {
 	revision int64
 	until    time.Duration
 }
 
-// round is one question to all voters.
+// round is one request to all voters.
 type round struct {
-	number uint64 // never the same again, also in the next life
+	number uint64 // never reused, not even in the next life
 	asked  time.Duration
 	yes    map[uint64]bool
 }
 
-// change is one that is being spread.
+// change is a metadata change that is being spread.
 type change struct {
 	revision int64
-	has      map[uint64]bool          // the nodes that have it
-	noted    map[uint64]bool          // the nodes that say yes to no older picture any more
-	granted  map[uint64]time.Duration // until when their yes lets a node, or anybody, route by an older picture
+	has      map[uint64]bool          // the nodes whose view has it
+	noted    map[uint64]bool          // the nodes that have stopped granting to older views
+	granted  map[uint64]time.Duration // by node, or anyNode: until when earlier grants let it route by an older view
 	looks    bool                     // Env.Look was called
-	looked   atomic.Bool              // and has answered
-	news     chan struct{}            // one place
+	looked   atomic.Bool              // and has called back
+	news     chan struct{}            // capacity 1
 }
 
-// anybody stands for a node where a voter has forgotten to whom it said yes.
+// anyNode represents all nodes, for a voter that has forgotten its grants.
 const anybody = 0
 
-// New makes Rights. The node has none yet.
+// New returns Rights for a node that does not hold the right yet.
 func New(env Env) *Rights {
 	return &Rights{Env: env, began: env.Now(), granted: map[uint64]grant{}, changes: map[*change]bool{}, held: make(chan struct{})}
 }
 
-// Messages are a byte that says what it is, and numbers of 8 bytes.
+// A message is a type byte, followed by numbers of 8 bytes.
 const (
-	kindAsk    = 'a' // revision of the picture, number of the round: may I route?
+	kindAsk    = 'a' // revision of the view, number of the round: requests the right
 	kindYes    = 'y' // number of the round
-	kindNewer  = 'n' // revision that is known of
+	kindNewer  = 'n' // the newer revision that the voter knows of
 	kindChange = 'c' // revision that was committed
-	kindNoted  = 'o' // revision; then pairs: a node, and for how many nanoseconds it may still route by an older picture
-	kindHas    = 'h' // revision that is here
+	kindNoted  = 'o' // revision; then pairs: a node, and for how many nanoseconds it may still route by an older view
+	kindHas    = 'h' // revision that the sender's view has
 )
 
 func encode(kind byte, numbers ...uint64) []byte {
@@ -115,7 +115,7 @@ func encode(kind byte, numbers ...uint64) []byte {
 	return data
 }
 
-// Ask begins a round. It is to be called a few times in Lasts.
+// Ask begins a round. It must be called a few times per Lasts.
 func (r *Rights) Ask() {
 	r.mu.Lock()
 	now := r.Now()
@@ -138,8 +138,8 @@ func (r *Rights) Ask() {
 	}
 }
 
-// beginCheck reports whether etcd is to be asked about a revision that has not come. It may never: after a restore of etcd, a node that has not
-// noticed it yet tells of revisions from before, and this one would say no to every picture.
+// beginCheck reports whether to ask etcd about an announced revision that has not arrived. It may never arrive: after a restore of etcd, a
+// node that has not noticed the restore announces revisions from before it, and this node would then refuse every request.
 func (r *Rights) beginCheck() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,14 +150,14 @@ func (r *Rights) beginCheck() bool {
 	return true
 }
 
-// endCheck forgets what was told of before the check: the picture has it, or etcd has not.
+// endCheck forgets the revisions announced before the check: either the view has them, or etcd does not.
 func (r *Rights) endCheck() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.checks, r.newest = false, max(r.Changed(), r.lately)
 }
 
-// yes counts what a voter said.
+// yes counts a voter's grant.
 func (r *Rights) yes(node, number uint64) {
 	if number != r.round.number {
 		return
@@ -174,8 +174,7 @@ func (r *Rights) yes(node, number uint64) {
 	}
 }
 
-// Confirmed gives the right for what etcd's leader has said: at a moment that is not before asked, the picture was the newest, and showed
-// that this node asks.
+// Confirmed grants the right on the word of etcd's leader: at some moment not before asked, the view was the newest, and showed this node as asking.
 func (r *Rights) Confirmed(asked time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,13 +193,13 @@ func (r *Rights) extend(asked time.Duration) {
 	}
 }
 
-// Holds reports whether the node may route by its picture, as it is from now on.
+// Holds reports whether the node may route by its view, as read after this call.
 func (r *Rights) Holds() bool { return int64(r.Now()) < r.until.Load() }
 
-// HoldsFor reports whether the node may route for a while yet.
+// HoldsFor reports whether the node's right lasts for at least d more.
 func (r *Rights) HoldsFor(d time.Duration) bool { return int64(r.Now()+d) < r.until.Load() }
 
-// wake notes that the node was frozen, if it has not asked for long: others have not refused it meanwhile.
+// detectPause records that the node was frozen if it has not asked for longer than Lasts. That time does not count as being refused.
 func (r *Rights) wake(now time.Duration) {
 	if now-r.round.asked > Lasts {
 		r.awake = now
@@ -210,7 +209,7 @@ func (r *Rights) wake(now time.Duration) {
 	}
 }
 
-// Thawed reports whether the node was frozen for about as long as a right lasts, or longer, and has gone on within some time.
+// Thawed reports whether the node was frozen for about Lasts or longer, and resumed less than within ago.
 func (r *Rights) Thawed(within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -219,7 +218,7 @@ func (r *Rights) Thawed(within time.Duration) bool {
 	return r.thawed != 0 && now-r.thawed < within
 }
 
-// Wait waits until the node may route. It gives false once the node has asked in vain for as long as patience, or when stop is closed.
+// Wait waits until the node may route. It returns false once the node has asked in vain for as long as patience, or when stop is closed.
 func (r *Rights) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	for {
 		r.mu.Lock()
@@ -242,10 +241,10 @@ func (r *Rights) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	}
 }
 
-// ErrMessage is returned for bytes that no node sends.
+// ErrMessage is returned for a malformed message.
 var ErrMessage = errors.New("rights: not a message between nodes")
 
-// Receive takes what another node has sent.
+// Receive handles a message from another node.
 func (r *Rights) Receive(from uint64, data []byte) error {
 	if len(data) < 9 || len(data)%8 != 1 {
 		return ErrMessage
@@ -264,7 +263,7 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.yes(from, first)
-	case kindNewer: // it is not noted: nodes would keep telling each other of one that etcd does not have
+	case kindNewer: // not recorded: nodes would keep announcing a revision that etcd lacks
 		r.Reached(int64(first), r.Again)
 	case kindChange:
 		r.told(from, int64(first))
@@ -276,7 +275,7 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 	return nil
 }
 
-// vote answers whether a node may route by a picture.
+// vote answers whether a node may route by a view of this revision.
 func (r *Rights) vote(node uint64, revision int64, number uint64) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -288,14 +287,14 @@ func (r *Rights) vote(node uint64, revision int64, number uint64) []byte {
 	return encode(kindYes, number)
 }
 
-// note notes that there is a revision. The node's own yes counts for no older picture from now on; once it has the revision, it asks.
-// It gives who may still route by an older one with this node's yes, as in kindNoted.
+// note records that a revision exists. From then on this node grants nothing to older views, not even to its own; it asks once it has the
+// revision. It returns the nodes that may still route by an older view under its grants, as in kindNoted.
 func (r *Rights) note(revision int64) (older []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.newest, r.lately = max(r.newest, revision), max(r.lately, revision)
 	now := r.Now()
-	if left := r.began + Lasts - now; left > 0 { // what was granted in the life before is forgotten
+	if left := r.began + Lasts - now; left > 0 { // the grants of the previous life are unknown
 		older = append(older, anybody, uint64(left))
 	}
 	for node, g := range r.granted {
@@ -308,7 +307,7 @@ func (r *Rights) note(revision int64) (older []uint64) {
 	return older
 }
 
-// told takes a change from the node that has made it.
+// onChange handles the announcement of a change by the node that made it.
 func (r *Rights) told(from uint64, revision int64) {
 	r.Send(from, encode(kindNoted, slices.Insert(r.note(revision), 0, uint64(revision))...))
 	r.Reached(revision, func() { r.Send(from, encode(kindHas, uint64(revision))) })

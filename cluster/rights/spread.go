@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// ErrUnknown is returned when it cannot be known whether somebody still routes by an older picture.
+// ErrUnknown is returned when it cannot be established whether a node still routes by an older view.
 var ErrUnknown = errors.New("the change is made, but so many nodes do not answer that they might go on without it")
 
-// Spread tells all nodes of a change that was committed, and returns when nobody routes by an older picture any more.
+// Spread announces a committed change to all nodes, and returns when none routes by an older view any more.
 func (r *Rights) Spread(ctx context.Context, revision int64) error {
 	nodes, began := r.Nodes(), r.Now()
 	c := r.begin(revision)
@@ -31,7 +31,7 @@ func (r *Rights) Spread(ctx context.Context, revision int64) error {
 	}
 }
 
-// begin tells all nodes of a change.
+// begin announces a change to all nodes.
 func (r *Rights) begin(revision int64) *change {
 	c := &change{
 		revision: revision, has: map[uint64]bool{r.Node: true}, noted: map[uint64]bool{}, granted: map[uint64]time.Duration{}, news: make(chan struct{}, 1),
@@ -45,7 +45,7 @@ func (r *Rights) begin(revision int64) *change {
 	return c
 }
 
-// note takes what a node has said in kindNoted.
+// note records a node's kindNoted answer.
 func (c *change) note(node uint64, older []uint64, now time.Duration) {
 	c.noted[node] = true
 	for pair := range slices.Chunk(older, 2) {
@@ -53,7 +53,7 @@ func (c *change) note(node uint64, older []uint64, now time.Duration) {
 	}
 }
 
-// tell tells those nodes of a change that have not noted it.
+// announce sends a change to those nodes that have not acknowledged it.
 func (r *Rights) tell(c *change, nodes []uint64) {
 	for _, node := range nodes {
 		r.mu.Lock()
@@ -71,14 +71,14 @@ func (r *Rights) end(c *change) {
 	delete(r.changes, c)
 }
 
-// tellAgain is how long a node has to answer until it is told again: what was sent may be lost.
+// resendAfter is how long a node has to answer before the announcement is repeated: it may have been lost.
 const tellAgain = 100 * time.Millisecond
 
-// left tells how long to wait until it is worth looking again; done is true if nobody routes by an older picture.
+// remaining returns how long to wait before checking again; done is true if no node routes by an older view.
 func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time.Duration, done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may have heard of a new node before this one has
+	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may know of a new node before this one does
 	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anybody || c.has[node] })
 	if len(behind) == 0 {
 		return 0, true
@@ -90,7 +90,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 			silent++
 		}
 	}
-	if silent > len(voters)/2 { // they could say yes to each other
+	if silent > len(voters)/2 { // they could grant the right to each other
 		return tellAgain, false
 	}
 	for node, at := range c.granted {
@@ -111,7 +111,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 	return max(until-now, 0), until <= now
 }
 
-// answered takes what a node says of a change, for which several may wait.
+// answered records a node's answer about a revision, for which several calls of Spread may wait.
 func (r *Rights) answered(from uint64, kind byte, revision int64, older []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,7 +128,7 @@ func (r *Rights) answered(from uint64, kind byte, revision int64, older []uint64
 	}
 }
 
-// wake has whoever waits for the change look again.
+// wake makes the Spread that waits for the change check again.
 func (c *change) wake() {
 	select {
 	case c.news <- struct{}{}:
