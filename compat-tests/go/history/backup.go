@@ -18,7 +18,8 @@ type stored struct {
 	n     uint64
 }
 
-// backup takes a backup while the loads go on, and restores it. It must have what was confirmed before and is not acknowledged afterwards.
+// backup takes a backup while the loads run, and restores it. It must contain every message that was confirmed before it and is still
+// unacknowledged after it.
 func (w *world) backup(r *rand.Rand) error {
 	c := w.cluster
 	file, dir := filepath.Join(c.dir, "backup"), filepath.Join(c.dir, "restored")
@@ -86,7 +87,7 @@ func (w *world) export(dir string, visit func(stored)) error {
 	return nil
 }
 
-// place tells which of the queues of its load a queue is. Those that messages pass through count as the first.
+// place returns the index of a queue among those of its load. Intermediate queues count as index 0.
 func (w *world) place(name string) int {
 	for _, c := range w.courses {
 		if i := slices.IndexFunc(c.queues, func(q queue) bool { return q.name == name }); i >= 0 {

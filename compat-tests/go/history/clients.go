@@ -9,17 +9,17 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// Times that clients have.
+// Timeouts and limits of the clients.
 const (
 	dialTime   = 2 * time.Second
 	heartbeat  = 2 * time.Second
-	answerTime = 20 * time.Second // then they connect again
+	answerTime = 20 * time.Second // then they reconnect
 	pauseTime  = 20 * time.Millisecond
 	window     = 100 // unconfirmed messages
 	ackEvery   = 7
 )
 
-// dial connects to one node or another.
+// dial connects to a random node.
 func (c *course) dial(properties amqp.Table) (*amqp.Connection, error) {
 	return amqp.DialConfig("amqp://guest:guest@"+c.where(), amqp.Config{
 		Vhost: c.vhost, Heartbeat: heartbeat, Properties: properties,
@@ -33,10 +33,10 @@ func (c *course) dial(properties amqp.Table) (*amqp.Connection, error) {
 	})
 }
 
-// declare makes what the load needs.
+// declare declares what the load needs.
 func (c *course) declare() error {
 	var err error
-	for range 200 { // somebody may not be ready yet
+	for range 200 { // a node may not be ready yet
 		if err = c.declareOnce(); err == nil {
 			return nil
 		}
@@ -81,7 +81,7 @@ func (c *course) declareOnce() error {
 	return nil
 }
 
-// clients are what the load runs, until the channel is closed.
+// clients returns the load's clients. Each runs until its Go channel is closed.
 func (c *course) clients() (list []func(<-chan struct{})) {
 	if c.script != nil {
 		return append(list, func(over <-chan struct{}) { c.script(c, over) })
@@ -104,10 +104,10 @@ func (c *course) clients() (list []func(<-chan struct{})) {
 // errEnding is returned by a client that has nothing left to do.
 var errEnding = errors.New("the load ends")
 
-// use is what a client does with a connection, until that breaks or the channel is closed.
+// use is what a client does with a connection, until that breaks or the Go channel is closed.
 type use func(*amqp.Connection, <-chan struct{}) error
 
-// again uses one connection after another.
+// reconnecting runs use on one connection after another.
 func (c *course) again(over <-chan struct{}, use use) {
 	properties := amqp.Table{"x-producer-id": c.name}
 	for {
@@ -149,7 +149,7 @@ func (c *course) produce(conn *amqp.Connection, over <-chan struct{}) error {
 	return p.run(over)
 }
 
-// unanswered returns the messages, in order, of which the publisher does not know that they arrived.
+// unanswered returns, in order, the messages that were not confirmed.
 func (c *course) unanswered() (list []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,7 +170,7 @@ type producer struct {
 	ch     *amqp.Channel
 	tag    uint64
 	flying map[uint64]uint64 // messages that wait for their answer, by delivery tag
-	first  int               // so many of retry go before anything new: nobody has answered for them
+	first  int               // this many of retry were never answered, and go before anything new
 	retry  []uint64          // that are sent again
 }
 
@@ -228,7 +228,7 @@ func (p *producer) hear(a amqp.Confirmation) {
 	}
 }
 
-// next publishes a message: a new one, or, now and then, one that was refused.
+// next publishes a message: a new one, or occasionally one that was nacked.
 func (p *producer) next() error {
 	var n uint64
 	if len(p.retry) > 0 && (p.first > 0 || p.tag%3 == 0 || p.ending.Load() || len(p.retry) > window) {
@@ -307,7 +307,7 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 				return amqp.ErrClosed
 			}
 			if c.slow > 0 {
-				time.Sleep(c.slow) // a slow consumer is one that takes its time
+				time.Sleep(c.slow) // simulates a slow consumer
 			}
 			if err := t.got(&d); err != nil {
 				return err
@@ -323,7 +323,7 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 	}
 }
 
-// visit lets a backlog gather, which outlasts faults on the disk, and then works on it for a moment.
+// visit lets a backlog build up, which stays on the disk across faults, and then consumes for a moment.
 func (c *course) visit(conn *amqp.Connection, over <-chan struct{}) error {
 	for late := time.Now().Add(some(c.choices, 15*time.Second)); time.Now().Before(late) && !c.ending.Load(); {
 		time.Sleep(pauseTime)
@@ -332,14 +332,14 @@ func (c *course) visit(conn *amqp.Connection, over <-chan struct{}) error {
 	return c.work(conn, over)
 }
 
-// taker acknowledges what came on a channel.
+// acker acknowledges the deliveries of a channel.
 type taker struct {
 	*course
 	queue int
 	ch    *amqp.Channel
 	last  *amqp.Delivery
 	open  []uint64 // not acknowledged
-	sent  []uint64 // acknowledged, and nothing was heard behind it
+	sent  []uint64 // acknowledged, with no reply from the broker since
 }
 
 func (t *taker) got(d *amqp.Delivery) error {
@@ -352,7 +352,7 @@ func (t *taker) got(d *amqp.Delivery) error {
 	return t.acknowledge()
 }
 
-// acknowledge settles what is open, and learns now and then that the broker knows.
+// acknowledge acks the open deliveries, and occasionally makes a round trip to learn that the broker has processed the acks.
 func (t *taker) acknowledge() error {
 	if len(t.open) == 0 {
 		return nil
@@ -369,7 +369,7 @@ func (t *taker) acknowledge() error {
 		}
 	case len(t.sent) < 10*ackEvery:
 		return nil
-	default: // the count comes behind the acknowledgements
+	default: // the reply comes after the acks are processed
 		if _, err := t.ch.QueueDeclarePassive(t.queues[t.queue].name, true, false, false, false, nil); err != nil {
 			return err
 		}

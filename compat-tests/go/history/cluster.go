@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// cluster is the nodes that hold queues; with several, one more that has etcd, which is spared all faults but its own and a blackout.
+// cluster is the nodes that hold queues. With several, one more node runs etcd; only the etcd faults and a blackout affect it.
 type cluster struct {
 	binary, dir string
 	drives      string // see newDrive; "": the nodes have none of their own
@@ -25,22 +25,22 @@ type cluster struct {
 	etcd        *node                  // nil: there is one node
 	etcdAt      string                 // where it serves the nodes
 	served      func() error           // waits until every load has a confirm
-	backup      func(*rand.Rand) error // takes one, and judges it
+	backup      func(*rand.Rand) error // takes a backup, and checks it
 	broken      atomic.Pointer[broken]
-	weak        bool // a node has given up copies because of damage, and the groups have not been whole since
-	second      bool // the fault at hand has met such groups
+	weak        bool // a node has given up copies because of damage, and the groups have not recovered since
+	second      bool // the current fault has hit such groups
 }
 
-// node is a broker that is started again and again.
+// node is a broker that is restarted repeatedly.
 type node struct {
 	name       string
 	dir, log   string
 	drive      *drive // nil: it has none of its own
 	amqp, http string
 	args       []string
-	inbound    *proxy        // for what other nodes say to it
-	metadata   *proxy        // for what it says to etcd
-	read       int64         // octets of its log that were searched for damage
+	inbound    *proxy        // for connections from other nodes
+	metadata   *proxy        // for its connections to etcd
+	read       int64         // bytes of its log that were searched for damage
 	rotten     []os.FileInfo // its files with a flipped bit
 
 	mu  sync.Mutex // guards what follows
@@ -48,7 +48,7 @@ type node struct {
 	end chan struct{}
 }
 
-// readyTime is how long a node has to be ready: it may have to wait for others.
+// readyTime is how long a node may take to become ready: it may have to wait for others.
 const readyTime = 60 * time.Second
 
 func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
@@ -80,10 +80,10 @@ func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
 	return c, c.strong()
 }
 
-// keyFile has the master key of encrypted vhosts.
+// keyFile returns the file with the master key of encrypted vhosts.
 func (c *cluster) keyFile() string { return filepath.Join(c.dir, "master.key") }
 
-// port returns one that nobody has, below those that the system gives to connections.
+// port returns an address with a free port below the ephemeral range.
 func port() (string, error) {
 	for range 1000 {
 		addr := fmt.Sprint("127.0.0.1:", 12000+rand.IntN(18000))
@@ -121,7 +121,7 @@ func (c *cluster) startEtcd() error {
 	return c.etcd.start(c.binary) // it is ready when there are groups
 }
 
-// newNode gives a node its addresses for clients, and a place for its data.
+// newNode creates a node with client addresses and a data directory.
 func (c *cluster) newNode(name string) (*node, error) {
 	at, err := ports(2)
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *cluster) newNode(name string) (*node, error) {
 	return n, err
 }
 
-// add makes a node that holds queues.
+// add creates a node that holds queues.
 func (c *cluster) add(name string) (*node, error) {
 	n, err := c.newNode(name)
 	if err != nil || c.etcd == nil {
@@ -175,14 +175,14 @@ func (n *node) start(binary string) error {
 		return errors.Join(err, log.Close())
 	}
 	go func(cmd *exec.Cmd, end chan struct{}) {
-		_ = cmd.Wait() // the log says why
+		_ = cmd.Wait() // its log has the reason
 		_ = log.Close()
 		close(end)
 	}(n.cmd, n.end)
 	return nil
 }
 
-// signal sends a signal; one that ends the process is waited for.
+// signal sends a signal. After SIGKILL or SIGTERM it waits for the process to end.
 func (n *node) signal(s syscall.Signal) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -204,7 +204,7 @@ func (n *node) kill() {
 	_ = n.cmd.Process.Kill() // it may have ended
 }
 
-// runs reports whether the process does.
+// runs reports whether the process is running.
 func (n *node) runs() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -229,7 +229,7 @@ func (n *node) ready() error {
 	return fmt.Errorf("node %s is not ready after %v, see %s", n.name, readyTime, n.log)
 }
 
-// call asks the node's API.
+// call sends a request to the node's HTTP API.
 func (n *node) call(method, path, body string) (string, error) {
 	r, err := http.NewRequest(method, "http://"+n.http+"/api/"+path, bytes.NewReader([]byte(body)))
 	if err != nil {
@@ -250,7 +250,7 @@ func (n *node) call(method, path, body string) (string, error) {
 	return string(said), err
 }
 
-// strong waits until every group has all its members.
+// awaitFullGroups waits until every group has all its members.
 func (c *cluster) strong() error {
 	if c.etcd == nil {
 		return nil
@@ -265,7 +265,7 @@ func (c *cluster) strong() error {
 	return fmt.Errorf("the groups are not at their strength after %v: %.500s", readyTime, said)
 }
 
-// anywhere returns the address of one node or another.
+// anywhere returns a function that picks the address of a random node.
 func (c *cluster) anywhere(seed uint64) func() string {
 	random := rand.New(rand.NewPCG(seed, 2))
 	var mu sync.Mutex
@@ -276,7 +276,7 @@ func (c *cluster) anywhere(seed uint64) func() string {
 	}
 }
 
-// nameOf returns the name of the node that has an address for clients.
+// nameOf returns the name of the node with this client address.
 func (c *cluster) nameOf(addr string) string {
 	for _, n := range c.nodes {
 		if n.amqp == addr {
@@ -286,7 +286,7 @@ func (c *cluster) nameOf(addr string) string {
 	return "no node"
 }
 
-// heal ends whatever a fault has left.
+// heal undoes the remaining effects of faults.
 func (c *cluster) heal() {
 	for _, n := range c.all() {
 		if n.inbound != nil {
@@ -304,7 +304,7 @@ func (c *cluster) all() []*node {
 	return append([]*node{c.etcd}, c.nodes...)
 }
 
-// dump ends the nodes, which write what their goroutines do to their logs.
+// dump ends the nodes with SIGQUIT, so they write goroutine dumps to their logs.
 func (c *cluster) dump() {
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGQUIT)
@@ -320,7 +320,7 @@ func (c *cluster) stop() {
 			n.signal(syscall.SIGKILL)
 		}
 		if n.drive != nil {
-			_ = n.drive.unmount() // else it goes with the namespace
+			_ = n.drive.unmount() // otherwise it ends with the namespace
 			n.drive = nil
 		}
 	}

@@ -7,15 +7,15 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// bodies are cut out of these bytes.
+// octets are the bytes that bodies are cut from.
 var octets = func() []byte {
 	all := make([]byte, 12<<20)
 	r := rand.NewChaCha8([32]byte{7})
-	_, _ = r.Read(all) // it has no errors
+	_, _ = r.Read(all) // it never fails
 	return all
 }()
 
-// size is how long a message's body is: mostly little, now and then up to 10 MB.
+// size returns the length of a message's body: mostly small, occasionally up to 10 MB.
 func (c *course) size(n uint64) int {
 	r := rand.New(rand.NewPCG(c.seed, n))
 	switch {
@@ -32,14 +32,14 @@ func (c *course) body(n uint64) []byte {
 	return octets[from : from+c.size(n)]
 }
 
-// message is what is published under a number.
+// message returns the message with this number.
 func (c *course) message(n uint64) amqp.Publishing {
 	m := amqp.Publishing{
 		DeliveryMode: amqp.Persistent, MessageId: c.name, ContentType: "application/octet-stream", Body: c.body(n),
 		Headers: amqp.Table{"n": int64(n), "text": "čau", "list": []any{int32(1), "two"}},
 	}
 	if c.consume == fromOffsets {
-		delete(m.Headers, "list") // a stream keeps plain values, as RabbitMQ's do
+		delete(m.Headers, "list") // a stream keeps only plain values, as in RabbitMQ
 	}
 	if c.priority {
 		m.Priority = uint8(n % 6)
@@ -53,7 +53,7 @@ func (c *course) message(n uint64) amqp.Publishing {
 	return m
 }
 
-// read judges what is in a delivery, and gives its number, 0 if it has none.
+// read checks the content of a delivery, and returns it with its number; 0 if it has none.
 func (c *course) read(queue int, d *amqp.Delivery) arrival {
 	a := arrival{queue: queue, flag: d.Redelivered}
 	n, _ := d.Headers["n"].(int64)

@@ -8,46 +8,46 @@ import (
 	"time"
 )
 
-// mark is what is known of a message: of its publishing, and in each queue.
+// mark holds the flags of a message: for its publishing, and for each queue.
 type mark uint8
 
 const (
 	confirmed mark = 1 << iota // it must be there
 	refused                    // basic.nack: it must not be there
-	delivered                  // it came, and may come again with the flag
-	acked                      // its acknowledgement was sent: it may be gone, or come again
-	settled                    // and the broker has answered something behind it: it must not come again
-	astray                     // its connection broke before there was an answer: this copy may arrive whatever is said of the next
+	delivered                  // it was delivered, and may come again as redelivered
+	acked                      // its ack was sent: it may be gone, or come again
+	settled                    // and the broker has answered a later request: it must not come again
+	astray                     // its connection broke before an answer: this copy may arrive even if a resend is nacked
 )
 
-// course is the history of a load: its messages, by number, and what became of them in each of its queues.
+// loadRun is the history of a load: its messages, by number, and what became of them in each of its queues.
 type course struct {
 	load
 	judge   *judge
 	seed    uint64
 	where   func() string // an address to connect to
 	ending  atomic.Bool   // nothing more is published
-	offset  int64         // of a stream, to go on from; owner: its reader
+	offset  int64         // of a stream, to resume from; owner: its reader
 	choices *rand.Rand    // owner: the workers
 	cluster *cluster
 
 	mu      sync.Mutex // guards what follows
-	sent    []mark     // what the publisher was told; number 0 is none
-	times   []int64    // when each was sent, microseconds since the beginning; for loads that wait
+	sent    []mark     // the answers to the publisher; number 0 is unused
+	times   []int64    // when each was sent, microseconds since the start; for loads with a delay
 	lives   []uint64   // the first number of each connection of the producer
 	seen    []*shelf   // one for each queue
-	repeats int        // messages that came again
+	repeats int        // messages that were delivered again
 	sure    int        // messages that were confirmed,
 	taken   int        // and acknowledgements, in all queues
-	last    time.Time  // when something was confirmed
+	last    time.Time  // of the latest confirm
 	node    string     // that the producer is connected to,
-	since   time.Time  // and from when on
+	since   time.Time  // and since when
 }
 
-// shelf is what came out of a queue.
+// queueLog records the deliveries from a queue.
 type shelf struct {
 	marks []mark
-	high  map[int]uint64 // the highest number that came for the first time, by life of the producer and order
+	high  map[int]uint64 // highest first-time delivery, by producer connection and rank
 }
 
 func newCourse(l load, j *judge, seed uint64) *course {
@@ -58,7 +58,7 @@ func newCourse(l load, j *judge, seed uint64) *course {
 	return c
 }
 
-// live begins another connection of the producer.
+// noteConnection records a new connection of the producer.
 func (c *course) live(node string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *course) send() uint64 {
 	return uint64(len(c.sent) - 1)
 }
 
-// answered notes what the publisher was told.
+// answered records the broker's answer to a publish.
 func (c *course) answered(n uint64, m mark) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,14 +90,14 @@ func (c *course) answered(n uint64, m mark) {
 	}
 }
 
-// resend notes that a message that was refused, or that nobody has answered for, is sent again.
+// resend records that a nacked or unanswered message is sent again.
 func (c *course) resend(n uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sent[n] &^= refused
 }
 
-// unwanted judges whether a message is in the only queue that could have refused it.
+// checkRefused reports a violation if a nacked message was delivered from the only queue that could have rejected it.
 func (c *course) unwanted(queue int, n uint64) {
 	marks := c.seen[queue].marks
 	if len(c.queues) == 1 && c.sent[n]&(refused|astray) == refused && n < uint64(len(marks)) && marks[n]&delivered != 0 {
@@ -105,15 +105,15 @@ func (c *course) unwanted(queue int, n uint64) {
 	}
 }
 
-// arrival is a message as it came.
+// arrival is a delivered message.
 type arrival struct {
 	queue int
 	n     uint64
 	flag  bool // redelivered
-	rank  int  // messages of another rank may overtake: priorities
+	rank  int  // priority: messages of another rank may overtake
 }
 
-// arrives judges a delivery.
+// checkDelivery checks a delivery against the rules.
 func (c *course) arrives(a arrival) {
 	name := c.queues[a.queue].name
 	c.mu.Lock()
@@ -147,7 +147,7 @@ func (c *course) arrives(a arrival) {
 	}
 }
 
-// order judges the order of what comes for the first time.
+// checkOrder checks the order of first-time deliveries.
 func (c *course) order(s *shelf, name string, a arrival) {
 	if a.flag || c.unordered {
 		return
@@ -161,10 +161,10 @@ func (c *course) order(s *shelf, name string, a arrival) {
 	s.high[key] = a.n
 }
 
-// ranks is more priorities than there are.
+// ranks exceeds the number of priorities.
 const ranks = 256
 
-// mark notes what was done with deliveries.
+// mark records what was done with deliveries.
 func (c *course) mark(queue int, list []uint64, m mark) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,7 +178,7 @@ func (c *course) mark(queue int, list []uint64, m mark) {
 	}
 }
 
-// forget notes that a message was refused for good: it may come again as a new one.
+// forget records that a message was rejected without requeue: it may come again as a new one.
 func (c *course) forget(a arrival) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,10 +187,10 @@ func (c *course) forget(a arrival) {
 	}
 }
 
-// behindMost is how many messages the consumers may have left when more are published: they have to come to an end.
+// behindMost bounds the consumers' backlog, so that they can finish at the end.
 const behindMost = 20_000
 
-// behind reports whether the consumers have to catch up first. Nobody waits for a confirm meanwhile.
+// behind reports whether the producer must pause for the consumers to catch up. The pause does not count as waiting for a confirm.
 func (c *course) behind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,7 +201,7 @@ func (c *course) behind() bool {
 	return true
 }
 
-// missing visits the messages that must still come out of a queue: nobody has acknowledged them.
+// missing visits the messages that are confirmed but not acknowledged, and so must still be delivered.
 func (c *course) missing(visit func(queue int, n uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,7 +214,7 @@ func (c *course) missing(visit func(queue int, n uint64)) {
 	}
 }
 
-// rest is how many messages must still come.
+// rest returns how many messages must still be delivered.
 func (c *course) rest() (sum int) {
 	if c.script != nil {
 		return 0
@@ -223,7 +223,7 @@ func (c *course) rest() (sum int) {
 	return sum
 }
 
-// close judges what did not come.
+// close reports the undelivered messages as lost.
 func (c *course) close() {
 	if c.script != nil {
 		return
@@ -247,7 +247,7 @@ func (c *course) sums() (sent, ok, no, again int) {
 	return len(c.sent) - 1, ok, no, c.repeats
 }
 
-// waits tells how long the producer has had no confirm though it could be served, and whether it stays with a node that is broken now.
+// waits returns how long the producer has had no confirm although it could be served, and whether it has stayed connected to a broken node.
 func (c *course) waits(b *broken) (d time.Duration, stays bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -256,19 +256,19 @@ func (c *course) waits(b *broken) (d time.Duration, stays bool) {
 		from = c.since
 	}
 	if stays = slices.Contains(b.nodes, c.node) && c.since.Before(b.since); !stays && len(b.nodes) == 0 && b.since.After(from) {
-		from = b.since // it may have stayed
+		from = b.since // it may have stayed with the broken node
 	}
 	return time.Since(from), stays
 }
 
-// served is when something was confirmed last.
+// served returns the time of the latest confirm.
 func (c *course) served() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last
 }
 
-// connected is the address that the producer has connected to last.
+// connected returns the address that the producer last connected to.
 func (c *course) connected() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// oneDisk returns the node whose data the fault at hand harms: the one that still has a flipped bit, or any. A cluster of three promises to survive one
-// bad disk, and bits that nobody has read yet would add up to three.
+// oneDisk returns the node whose data the current fault harms: the one that still has a flipped bit, or else any. A cluster of three
+// promises to survive one bad disk, and undetected flipped bits would add up to three.
 func (c *cluster) oneDisk(r *rand.Rand) *node {
 	n := c.one(r)
 	for _, other := range c.nodes {
@@ -42,9 +42,9 @@ func damagedFile(c *cluster, r *rand.Rand) error {
 	return errors.Join(n.rot(r), c.back(n), c.strong())
 }
 
-// rot flips a bit of a table or blob, in its place.
+// rot flips a bit of a table or blob file, in place.
 func (n *node) rot(r *rand.Rand) error {
-	tables, _ := filepath.Glob(filepath.Join(n.dir, "*.sst")) // the patterns are right
+	tables, _ := filepath.Glob(filepath.Join(n.dir, "*.sst")) // the patterns are valid
 	blobs, _ := filepath.Glob(filepath.Join(n.dir, "*.blob"))
 	files, which, where, bit := append(tables, blobs...), r.Uint64(), r.Int64(), r.IntN(8)
 	if len(files) == 0 {
@@ -70,14 +70,14 @@ func (n *node) rot(r *rand.Rand) error {
 	return err
 }
 
-// A flipped bit is found when it is read, which may be minutes and many faults later. The node then gives up copies, and a fault of another node is
-// the second one for their groups. Such faults are made and judged like all others; their waits are listed by themselves.
+// A flipped bit is found when it is read, which may be minutes and many faults later. The node then gives up copies, and a fault of another
+// node is a second fault for their groups. Such faults are injected and checked like all others; their waits are listed separately.
 
-// copyGone is what a node logs when a copy of a group stops counting because of damage.
+// copyGone lists the log messages by which a node reports that damage has cost it a copy of a group.
 var copyGone = []string{"copy of the group is no longer used", "the queues of this group refuse", "the data directory is damaged"}
 
-// killToLose kills a node, and tells whether its directory may be lost. It may not while a group lacks another copy because of damage: with two of
-// three lost for good, an operator has to decide.
+// killToLose kills a node, and reports whether its directory may be destroyed. It may not while a group lacks another copy because of
+// damage: with two of three lost permanently, an operator has to decide.
 func (c *cluster) killToLose(n *node) bool {
 	c.lacksCopies()
 	n.signal(syscall.SIGKILL)
@@ -85,7 +85,7 @@ func (c *cluster) killToLose(n *node) bool {
 	return !c.weak
 }
 
-// lacksCopies tells, while all nodes run, whether groups have fewer copies because of damage.
+// lacksCopies reports whether groups have lost copies because of damage. All nodes must be running.
 func (c *cluster) lacksCopies() bool {
 	if c.readLogs(c.broken.Load().nodes); c.weak {
 		said, err := c.nodes[0].call("GET", "warren/doctor", "")
@@ -94,7 +94,7 @@ func (c *cluster) lacksCopies() bool {
 	return c.weak
 }
 
-// readLogs notes whether nodes have given up copies since the last time. hit are the addresses of those that the fault at hand is for.
+// readLogs records whether nodes have given up copies since the last call. hit are the addresses of the nodes that the current fault targets.
 func (c *cluster) readLogs(hit []string) {
 	if c.etcd == nil {
 		return
@@ -107,7 +107,7 @@ func (c *cluster) readLogs(hit []string) {
 	}
 }
 
-// newInLog returns the whole lines that the node has logged since the last call. What cannot be read now is read then.
+// newInLog returns the complete lines that the node has logged since the last call. What it cannot read is left for the next call.
 func (n *node) newInLog() []byte {
 	log, err := os.Open(n.log)
 	if err != nil {

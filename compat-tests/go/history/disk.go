@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// diskProbe syncs a file of its own beside the nodes. All of them share that disk: while it stalls, no broker could confirm anything.
+// diskProbe measures the syncs of its own file, on the disk that all nodes share. While that disk stalls, no broker could confirm anything.
 type diskProbe struct {
 	mu      sync.Mutex // guards what follows
 	longest time.Duration
-	began   time.Time // of the sync that is under way; zero: none is
+	began   time.Time // of the sync in progress; zero: none
 }
 
 // run syncs until over is closed.
@@ -49,7 +49,7 @@ func (p *diskProbe) soFar() time.Duration {
 	return max(p.longest, time.Since(p.began))
 }
 
-// take returns the longest sync since it was called last.
+// take returns the longest sync since the last call.
 func (p *diskProbe) take() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// drive is a file system that can lose its power. Its image lies on another one, whose page cache stands for the drive's write cache: so what was
-// written with direct I/O is lost too, unless it was synced.
+// drive is a file system that can lose power. Its image is stored on a second file system, whose page cache acts as the drive's write
+// cache. So data written with direct I/O is lost too, unless it was synced.
 type drive struct{ cache, fs mount }
 
 // mount is a file system in an image.
@@ -23,7 +23,7 @@ type mount struct{ image, dir, options string }
 // driveBytes is the size of a drive. Its image takes only what has been written.
 const driveBytes = 8 << 30
 
-// newDrive mounts a new drive at dir. kind is a type of file system, perhaps with options for mounting it: "ext4,data=writeback".
+// newDrive mounts a new drive at dir. kind is a file system type, optionally with mount options: "ext4,data=writeback".
 func newDrive(dir, kind string) (*drive, error) {
 	fs, options, _ := strings.Cut(kind, ",")
 	d := &drive{cache: mount{image: dir + ".img", dir: dir + ".cache"}}
@@ -34,7 +34,7 @@ func newDrive(dir, kind string) (*drive, error) {
 	return d, d.fs.create(fs, driveBytes)
 }
 
-// cut drops all that is not synced, and fails every write from now on.
+// cut discards all unsynced data, and fails every later write.
 func (d *drive) cut() error {
 	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH
 	dir, err := os.Open(d.cache.dir)
@@ -45,7 +45,7 @@ func (d *drive) cut() error {
 	return os.NewSyscallError("shutting down "+d.cache.dir, unix.IoctlSetPointerInt(int(dir.Fd()), shutDown, withoutFlush))
 }
 
-// restore mounts a drive again that was cut. Nobody may use it any more.
+// restore remounts a drive that was cut. It must not be in use.
 func (d *drive) restore() error {
 	if err := d.unmount(); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (m mount) create(fs string, bytes int64) error {
 
 func (m mount) mount() error { return system("mount", "-o", "loop,"+m.options, m.image, m.dir) }
 
-// unmount waits for the loop device above, which lets go of its image a moment after its own file system has gone.
+// unmount retries while the mount is busy: the loop device above releases its image a moment after its own file system is unmounted.
 func (m mount) unmount() error {
 	for late := time.Now().Add(readyTime); ; time.Sleep(10 * time.Millisecond) {
 		if err := unix.Unmount(m.dir, 0); !errors.Is(err, unix.EBUSY) || time.Now().After(late) {
@@ -86,10 +86,10 @@ func system(name string, args ...string) error {
 	return nil
 }
 
-// apart marks the program that runs in a mount namespace of its own.
+// apart is the environment variable that marks the process in its own mount namespace.
 const apart = "HISTORY_APART"
 
-// runApart runs the program again in a mount namespace of its own, so that its drives end with it in any case. It gives the exit code.
+// runApart reruns the program in its own mount namespace, so that its drives always disappear with it. It returns the exit code.
 func runApart() (int, error) {
 	again := exec.Command("/proc/self/exe", os.Args[1:]...) //nolint:gosec // this program
 	again.Env, again.Stdout, again.Stderr = append(os.Environ(), apart+"=1"), os.Stdout, os.Stderr

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// fault is something that happens to nodes, and is over when its function returns. An error means that the node did not come back.
+// fault is a failure that is injected into nodes, and is over when its function returns. An error means that the node did not come back.
 type fault struct {
 	name    string
-	cluster bool // it takes several nodes
-	drives  bool // and drives of their own
+	cluster bool // it needs several nodes
+	drives  bool // it needs nodes with their own drives
 	make    func(*cluster, *rand.Rand) error
 }
 
@@ -47,19 +47,19 @@ var faults = []fault{
 	{name: "blackout", cluster: true, drives: true, make: blackout},
 }
 
-// one returns the node that the fault at hand is for.
+// one picks the target node of the current fault.
 func (c *cluster) one(r *rand.Rand) *node {
 	n := c.nodes[r.IntN(len(c.nodes))]
 	c.hits(n)
 	return n
 }
 
-// some is a time between nothing and a bound.
+// randomTime returns a random duration below bound.
 func some(r *rand.Rand, bound time.Duration) time.Duration {
 	return time.Duration(r.Int64N(int64(bound)))
 }
 
-// back starts a node again.
+// startAgain starts a node again, and waits until it is ready.
 func (c *cluster) back(n *node) error {
 	if err := n.start(c.binary); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (c *cluster) back(n *node) error {
 	return n.ready()
 }
 
-// none shows how long the machine and the loads make clients wait by themselves.
+// none injects no fault. It shows the waits that the machine and the loads cause by themselves.
 func none(_ *cluster, r *rand.Rand) error {
 	time.Sleep(some(r, 6*time.Second))
 	return nil
@@ -136,7 +136,7 @@ func drain(c *cluster, r *rand.Rand) error {
 	return n.ready()
 }
 
-// order has a node do something. It may just be beginning anew, to be rid of damage: then it is asked again once it listens.
+// order sends a command to a node. The node may be restarting with an empty directory because of damage; then the request is retried until it listens.
 func (n *node) order(what string) error {
 	_, err := n.call("POST", "warren/nodes/"+n.name+"/"+what, "")
 	for late := time.Now().Add(readyTime); errors.Is(err, syscall.ECONNREFUSED) && time.Now().Before(late) && n.runs(); {
@@ -153,9 +153,9 @@ func etcdAway(c *cluster, r *rand.Rand) error {
 	return nil
 }
 
-// etcdTellsSome has etcd go away while its last changes have not reached one of the nodes. It stays away until all clients are served.
+// etcdTellsSome freezes etcd while its last changes have not reached one of the nodes. It stays frozen until all clients are served.
 func etcdTellsSome(c *cluster, r *rand.Rand) error {
-	n := c.nodes[r.IntN(len(c.nodes))] // it is not broken: its clients are to be served
+	n := c.nodes[r.IntN(len(c.nodes))] // not marked as broken: its clients must be served
 	n.metadata.set(held)
 	defer n.metadata.set(open)
 	time.Sleep(200*time.Millisecond + some(r, 200*time.Millisecond))
@@ -181,7 +181,7 @@ func hearsNobody(c *cluster, r *rand.Rand) error {
 	return nil
 }
 
-// brokenLink parts two nodes that both reach the third. The link stays broken until all clients are served.
+// brokenLink partitions two nodes that both still reach the third. The link stays broken until all clients are served.
 func brokenLink(c *cluster, r *rand.Rand) error {
 	first := r.IntN(len(c.nodes))
 	a, b, how := c.nodes[first], c.nodes[(first+1)%len(c.nodes)], []way{held, cut}[r.IntN(2)]
@@ -214,7 +214,7 @@ func lostDirectory(c *cluster, r *rand.Rand) error {
 	return errors.Join(c.back(n), c.strong())
 }
 
-// oldDirectory gives a node a copy of its directory that was made a while before.
+// oldDirectory replaces a node's directory with a copy that was made a while before.
 func oldDirectory(c *cluster, r *rand.Rand) error {
 	n := c.oneDisk(r)
 	copied := n.dir + ".old"
@@ -223,7 +223,7 @@ func oldDirectory(c *cluster, r *rand.Rand) error {
 		return err
 	}
 	if n.drive != nil {
-		syscall.Sync() // else a power cut would leave a part of the copy
+		syscall.Sync() // otherwise a power cut would leave a partial copy
 	}
 	if err := errors.Join(c.back(n), c.strong()); err != nil {
 		return err
@@ -237,8 +237,7 @@ func oldDirectory(c *cluster, r *rand.Rand) error {
 	return errors.Join(os.RemoveAll(copied), c.back(n), c.strong())
 }
 
-// fullDisk lets the files of a node grow no further for a while, as on a disk without room. It may end by itself: then it is
-// started again.
+// fullDisk keeps a node's files from growing for a while, as on a full disk. The node may end by itself; either way it is restarted.
 func fullDisk(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	if err := n.fileLimit(1 << 12); err != nil {
@@ -254,7 +253,7 @@ func fullDisk(c *cluster, r *rand.Rand) error {
 	return c.back(n)
 }
 
-// breakThings makes one fault after another for a while.
+// injectFaults injects one fault after another for a while.
 func (w *world) breakThings(names string, lasts time.Duration) error {
 	chosen := strings.Split(names, ",")
 	var list []fault
@@ -277,7 +276,7 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 	return nil
 }
 
-// breakOne makes a fault, waits until everybody is served again, and tells the judge how long that took.
+// injectFault injects a fault, waits until all clients are served again, and reports to the judge how long that took.
 func (w *world) breakOne(f fault) error {
 	w.cluster.second = w.cluster.lacksCopies()
 	made := madeFault{kind: f.name, began: time.Now()}
@@ -285,7 +284,7 @@ func (w *world) breakOne(f fault) error {
 	watch := w.watch()
 	err := f.make(w.cluster, w.random)
 	hit := w.cluster.broken.Load().nodes
-	w.cluster.hits() // nobody any more
+	w.cluster.hits() // no node is broken any more
 	if err == nil {
 		err = w.served()
 	}
@@ -301,7 +300,7 @@ func (w *world) breakOne(f fault) error {
 	return err
 }
 
-// hits notes which nodes are broken now.
+// setBroken records which nodes are broken.
 func (c *cluster) hits(nodes ...*node) {
 	now := broken{since: time.Now()}
 	for _, n := range nodes {
@@ -310,14 +309,15 @@ func (c *cluster) hits(nodes ...*node) {
 	c.broken.Store(&now)
 }
 
-// broken is the nodes that a fault is for, and since when.
+// broken holds the nodes that a fault targets, and since when.
 type broken struct {
 	nodes []string // their addresses
 	since time.Time
 }
 
-// watch notes the longest time without a confirm until it is told to stop. Who was connected to a broken node before it broke can only
-// wait, or connect again: that counts by itself. Then it gives the longest of those who could be served, and of those who stayed.
+// watch measures the longest time without a confirm until stop is called. A producer that was connected to a node before it broke can only
+// wait or reconnect, so it is measured separately. stop returns the longest wait of the producers that could be served, and of those that
+// stayed.
 func (w *world) watch() (stop func() (longest wait, stayed time.Duration)) {
 	over, ended := make(chan struct{}), make(chan struct{})
 	var longest wait
@@ -358,10 +358,10 @@ type wait struct {
 	ended time.Time
 }
 
-// serveTime is how long a load may have no confirm behind a fault.
+// serveTime is how long a load may have no confirm after a fault.
 const serveTime = 60 * time.Second
 
-// served waits until every load is.
+// served waits until every load has had a new confirm.
 func (w *world) served() error {
 	healed := time.Now()
 	for _, c := range w.courses {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The rules. Each is about what a client was told, and none about the broker's insides.
+// The rules. Each is about what a client observes, and none about the broker's internals.
 const (
 	ruleLost      = "nothing that was confirmed is lost"
 	ruleRefused   = "no queue that refused a message has it"
@@ -24,7 +24,7 @@ const (
 	ruleService   = "when a fault is over, everybody is served"
 )
 
-// judge counts how often each rule was broken, and remembers the first times.
+// judge counts the violations of each rule, and keeps the first few.
 type judge struct {
 	began time.Time
 	mu    sync.Mutex
@@ -38,18 +38,18 @@ type judge struct {
 type madeFault struct {
 	kind, nodes string
 	began       time.Time
-	longest     wait          // of those who could be served
-	stayed      time.Duration // the longest wait of those who stayed with a broken node
-	sync        time.Duration // the longest of the disk, beside the brokers
+	longest     wait          // of the producers that could be served
+	stayed      time.Duration // the longest wait of those that stayed with a broken node
+	sync        time.Duration // the longest sync of the diskProbe
 }
 
-// gaps is the longest times without a confirm of any load, around the faults of a kind.
+// gaps holds the longest times without a confirm, over all loads, around the faults of one kind.
 type gaps struct {
-	longest []time.Duration // of those who could be served, for each fault
-	stayed  time.Duration   // of those who stayed with a broken node
+	longest []time.Duration // of the producers that could be served, for each fault
+	stayed  time.Duration   // of those that stayed with a broken node
 }
 
-// examples is how many breaks of a rule are shown.
+// examples is how many violations of a rule are shown.
 const examples = 5
 
 func (j *judge) breaks(rule, format string, values ...any) {
@@ -64,7 +64,7 @@ func (j *judge) breaks(rule, format string, values ...any) {
 	}
 }
 
-// fault notes one that is over.
+// fault records a fault that is over.
 func (j *judge) fault(f madeFault) {
 	line := fmt.Sprintf("%8.1f s  %s  %-20s took %4.1f s, %.3f s without a confirm from %+.2f s on: %s at %s; longest plain sync %.3f s",
 		f.began.Sub(j.began).Seconds(), f.began.Format("15:04:05.000"), f.kind+f.nodes, time.Since(f.began).Seconds(),
@@ -80,7 +80,7 @@ func (j *judge) fault(f madeFault) {
 	j.gaps[f.kind] = gaps{append(before.longest, f.longest.time), max(before.stayed, f.stayed)}
 }
 
-// report judges what only the end shows, and tells everything.
+// report runs the final checks, and prints the results.
 func (j *judge) report(out io.Writer, courses []*course) (broken int) {
 	fmt.Fprintf(out, "\n%-14s %10s %10s %10s %10s\n", "load", "sent", "confirmed", "refused", "came again")
 	for _, c := range courses {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileLimit sets how long the files of a node may become.
+// fileLimit sets the maximum size of a node's files.
 func (n *node) fileLimit(bytes uint64) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

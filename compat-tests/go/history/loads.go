@@ -6,12 +6,12 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// load is a way to use the broker. Most are described by what is declared and how one publishes; a script does all by itself.
+// load is a way to use the broker. Most are described by their declarations and their way of publishing; a script does everything itself.
 type load struct {
 	name   string
 	vhost  string   // an encrypted one; "": the default
 	queues []queue  // that messages arrive in
-	also   []queue  // that they pass through
+	also   []queue  // intermediate queues that they pass through
 	bind   []string // exchange, type; then pairs of queue and key
 	args   amqp.Table
 	to     [2]string // exchange and key that are published to
@@ -21,18 +21,18 @@ type load struct {
 	pace      time.Duration // between two messages
 	slow      time.Duration // a consumer takes this long for a message
 	pause     time.Duration // between two rounds of a script
-	wait      time.Duration // nothing comes before
+	wait      time.Duration // minimum time from publish to delivery
 	priority  bool
 	delay     int32
 	unordered bool
 	small     bool
-	buries    bool                           // workers refuse some messages for good
-	copies    bool                           // a worker may make a message twice
-	beside    func(*course, <-chan struct{}) // runs too
+	buries    bool                           // workers reject some messages without requeue
+	copies    bool                           // a worker may duplicate a message
+	beside    func(*course, <-chan struct{}) // runs concurrently
 	script    func(*course, <-chan struct{})
 }
 
-// lighten makes a load five times slower, without large bodies, and has its script pause between rounds.
+// lighten makes a load five times slower, drops large bodies, and makes its script pause between rounds.
 func (l *load) lighten() {
 	l.pace, l.slow, l.small, l.pause = 5*l.pace, 5*l.slow, true, 200*time.Millisecond
 }
@@ -47,7 +47,7 @@ type publishing uint8
 const (
 	withConfirms publishing = iota
 	inTransactions
-	numbered // as docs/idempotent-publishing.md says: what is not confirmed is sent again
+	numbered // as in docs/idempotent-publishing.md: unconfirmed messages are sent again
 )
 
 type consuming uint8
@@ -67,7 +67,7 @@ const replicatedQueue = "h.quorum"
 
 func allLoads() []load { return append(plainLoads(), troubledLoads()...) }
 
-// troubledLoads have consumers that do not simply acknowledge, or an operator beside them.
+// troubledLoads have consumers that do more than acknowledge, or concurrent operator actions.
 func troubledLoads() []load {
 	retrying := amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int32(-1), "x-delayed-retry-type": "all", "x-delayed-retry-min": int32(20), "x-delayed-retry-max": int32(100)}
 	burying := func(in string) amqp.Table {

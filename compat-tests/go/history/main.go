@@ -1,13 +1,12 @@
-// Command history drives one or three real nodes with many kinds of load at once, breaks them at random, and judges by what each
-// client was told: see the rules in judge.go.
+// Command history drives one or three real nodes with many kinds of load at the same time, injects random faults, and checks what each
+// client observed: see the rules in judge.go.
 //
-//  1. A cluster starts the nodes, with a proxy in front of what they say to each other and to etcd.
-//  2. Every load has queues of its own, a producer and consumers, and notes in its course what was sent, answered, delivered and
-//     settled.
-//  3. Meanwhile one fault comes after another (faults.go), and operators are at work (operator.go). After each of them everybody has to be served again.
-//  4. In the end all queues are emptied, and each course is judged.
+//  1. A cluster starts the nodes, with proxies on their connections to each other and to etcd.
+//  2. Every load has its own queues, producer and consumers, and records in its loadRun what was sent, answered, delivered and settled.
+//  3. Meanwhile faults are injected one after another (faults.go), and operator actions run (operator.go). After each, all clients must be served again.
+//  4. At the end all queues are drained, and each loadRun is checked.
 //
-// The seed fixes which faults come, to whom and for how long, and what is published; not how the processes are scheduled.
+// The seed determines the faults, their targets and durations, and what is published, but not how the processes are scheduled.
 package main
 
 import (
@@ -54,7 +53,7 @@ func main() {
 	os.Exit(code)
 }
 
-// exitCode is 1 for a run in which a rule was broken.
+// exitCode runs the program, and returns 1 if a rule was broken.
 func exitCode(o *options) (int, error) {
 	if o.drives != "" && os.Getenv(apart) == "" {
 		return runApart()
@@ -108,7 +107,7 @@ func run(o *options) (broken int, err error) {
 	return broken, nil
 }
 
-// world is the loads on a cluster.
+// world is a cluster with its loads.
 type world struct {
 	cluster *cluster
 	judge   *judge
@@ -146,7 +145,7 @@ func (w *world) begin(names string, light bool) error {
 	return nil
 }
 
-// end stops the producers, lets the consumers take what is left, and stops them too.
+// end stops the producers, lets the consumers drain the queues, and stops them too.
 func (w *world) end() {
 	w.cluster.heal()
 	for _, c := range w.courses {
@@ -157,7 +156,7 @@ func (w *world) end() {
 		if rest < least {
 			least, since = rest, time.Now()
 		} else if time.Since(since) > restTime {
-			w.cluster.dump() // to be looked at
+			w.cluster.dump() // for diagnosis
 			break
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -166,10 +165,10 @@ func (w *world) end() {
 	w.clients.Wait()
 }
 
-// restTime is how long the consumers may get nothing of what is left. On a slow disk all of it takes longer, and is not lost.
+// restTime is how long the final drain may go without progress. On a slow disk the whole drain takes longer, although nothing is lost.
 const restTime = 90 * time.Second
 
-// rest is how many messages are still to come.
+// rest returns how many messages must still be delivered.
 func (w *world) rest() (sum int) {
 	for _, c := range w.courses {
 		sum += c.rest()

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// What operators do must not harm clients. Some of it is made like a fault; the rest goes on beside a load, and so meets faults halfway.
+// Operator actions must not harm clients. Some are injected like faults; the others run concurrently with a load, and so overlap with faults.
 
-// command is a command of the broker's program.
+// command returns a command that runs the broker's binary.
 func (c *cluster) command(args ...string) *exec.Cmd {
 	return exec.Command(c.binary, args...) //nolint:gosec // that is what the program is for
 }
 
-// run runs such a command; the error has what it said.
+// run runs such a command; the error includes its output.
 func (c *cluster) run(args ...string) error {
 	if said, err := c.command(args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("warren %v: %w: %s", args, err, said)
@@ -25,7 +25,7 @@ func (c *cluster) run(args ...string) error {
 	return nil
 }
 
-// alarm has a node block all publishers for a while.
+// alarm makes a node block all publishers for a while.
 func alarm(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	if err := c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0"); err != nil {
@@ -35,7 +35,7 @@ func alarm(c *cluster, r *rand.Rand) error {
 	return c.unlessDamaged(c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0.4"))
 }
 
-// unlessDamaged excuses what fails while a node has a flipped bit: it may be beginning anew, or lack a copy.
+// unlessDamaged ignores an error while a node has a flipped bit: that node may be restarting empty, or lack a copy.
 func (c *cluster) unlessDamaged(err error) error {
 	for _, n := range c.nodes {
 		if len(n.rotten) > 0 {
@@ -45,7 +45,7 @@ func (c *cluster) unlessDamaged(err error) error {
 	return err
 }
 
-// handovers gives groups other leaders, one after another.
+// handovers transfers the leadership of groups, one after another.
 func handovers(c *cluster, r *rand.Rand) error {
 	said, err := c.nodes[0].call("GET", "warren/groups", "")
 	if err != nil {
@@ -60,7 +60,7 @@ func handovers(c *cluster, r *rand.Rand) error {
 	for range times {
 		to := c.nodes[r.IntN(len(c.nodes))]
 		if _, err := to.call("POST", fmt.Sprintf("warren/groups/%d/leader/%s", groups[r.IntN(len(groups))].Group, to.name), ""); err != nil {
-			refusals = append(refusals, err) // a member that lags does not lead
+			refusals = append(refusals, err) // a lagging member cannot become leader
 		}
 		time.Sleep(some(r, 200*time.Millisecond))
 	}
@@ -70,7 +70,7 @@ func handovers(c *cluster, r *rand.Rand) error {
 	return nil
 }
 
-// replicaRemoved takes a node's replica of a queue away, kills a node, and gives the replica back.
+// replicaRemoved removes a node's replica of a queue, kills a node, and adds the replica back.
 func replicaRemoved(c *cluster, r *rand.Rand) error {
 	if err := c.strong(); err != nil {
 		return err
@@ -85,16 +85,17 @@ func replicaRemoved(c *cluster, r *rand.Rand) error {
 	}
 	for late := time.Now().Add(readyTime); ; time.Sleep(100 * time.Millisecond) {
 		said, err := n.call("POST", replicas+"add", who)
-		if err == nil || strings.Contains(said, "already_a_member") { // a node that has begun anew because of damage is given replicas unasked
+		if err == nil || strings.Contains(said, "already_a_member") { // a node that restarted empty because of damage gets replicas automatically
 			return c.strong()
 		}
-		if time.Now().After(late) { // until then the node that was killed may not be known to be back
+		if time.Now().After(late) { // until then the killed node may not be known to be back
 			return err
 		}
 	}
 }
 
-// moving starts one job after another that moves the messages of a queue, until the end: consumers wait for them. Some it pauses or cancels.
+// moving starts one job after another that moves the messages of a queue. It runs until the very end, because consumers wait for these
+// messages. It pauses or cancels some jobs.
 func moving(from, to string) func(*course, <-chan struct{}) {
 	return func(c *course, over <-chan struct{}) {
 		random := rand.New(rand.NewPCG(c.seed, 3))
@@ -105,15 +106,15 @@ func moving(from, to string) func(*course, <-chan struct{}) {
 			case <-time.After(c.pause + some(random, 500*time.Millisecond)):
 			}
 			n := c.cluster.nodes[random.IntN(len(c.cluster.nodes))]
-			_, _ = n.call("POST", "queues/%2F/"+from+"/moves", `{"to": `+to+`}`) // a node may be away, or the last job not done
+			_, _ = n.call("POST", "queues/%2F/"+from+"/moves", `{"to": `+to+`}`) // a node may be down, or the last job not done
 			n.meddleWithJobs(from, random)
 		}
 	}
 }
 
-// meddleWithJobs resumes the job of a queue if it is paused, and sometimes pauses or cancels one that runs.
+// meddleWithJobs resumes the job of a queue if it is paused, and sometimes pauses or cancels a running one.
 func (n *node) meddleWithJobs(queue string, random *rand.Rand) {
-	said, _ := n.call("GET", "jobs", "") // no answer has no jobs
+	said, _ := n.call("GET", "jobs", "") // a failed request counts as no jobs
 	var jobs []struct{ ID, Queue, State string }
 	_ = json.Unmarshal([]byte(said), &jobs)
 	for _, j := range jobs {
@@ -129,7 +130,7 @@ func (n *node) meddleWithJobs(queue string, random *rand.Rand) {
 	}
 }
 
-// renewKey gives the load's vhost a new key, so that what is stored is sealed anew, and looks into the queue meanwhile.
+// renewKey gives the load's vhost a new key, so that stored messages are resealed, and browses the queue meanwhile.
 var renewKey = scripted(func(c *course, round int) error {
 	time.Sleep(2 * time.Second)
 	n := c.cluster.nodes[round%len(c.cluster.nodes)]

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// A process that is killed leaves what it has written to the system, synced or not. So only these faults show a sync that is missing.
+// The writes of a killed process survive in the operating system, synced or not. So only these faults reveal a missing sync.
 
 func powerCut(c *cluster, r *rand.Rand) error { return c.cutPower(r, c.one(r)) }
 
-// blackout leaves no node that could give another what it has lost.
+// blackout cuts the power of all nodes, so that none can give another what it has lost.
 func blackout(c *cluster, r *rand.Rand) error {
 	c.hits(c.nodes...)
 	return c.cutPower(r, c.all()...)
 }
 
-// cutPower ends nodes and their drives, and starts them again. Sometimes the power goes again while they start, or only a process ends then:
-// what that has not synced must not be relied on by the next.
+// cutPower kills nodes, cuts their drives, and restarts them. Sometimes the power fails again during the start, or only the process is
+// killed then: the next process must not rely on what that one had not synced.
 func (c *cluster) cutPower(r *rand.Rand, nodes ...*node) error {
 	for again := r.IntN(3); ; again-- {
 		if err := c.restartAll(nodes, again == 0 || r.IntN(3) > 0); err != nil {
@@ -36,14 +36,14 @@ func (c *cluster) cutPower(r *rand.Rand, nodes ...*node) error {
 	return errors.Join(errs...)
 }
 
-// restartAll kills nodes at once, with or without their drives, and starts them.
+// restartAll kills nodes simultaneously, with or without cutting their drives, and starts them.
 func (c *cluster) restartAll(nodes []*node, withDrives bool) (err error) {
 	var drives []*drive
 	for _, n := range nodes {
 		if !n.runs() {
-			return n.ready() // which says so
+			return n.ready() // which reports that it has ended
 		}
-		n.kill() // not waited for: its last writes are under way when the drive goes
+		n.kill() // does not wait, so its last writes are in flight when the drive is cut
 		if withDrives {
 			drives = append(drives, n.drive)
 		}

@@ -10,25 +10,25 @@ import (
 	"sync"
 )
 
-// way is how a proxy treats what comes.
+// proxyMode is how a proxy treats connections.
 type way uint8
 
 const (
 	open way = iota
-	held     // it takes connections and bytes, and hands nothing on
-	cut      // it ends connections and takes none
+	held     // it accepts connections and bytes, and forwards nothing
+	cut      // it closes existing and new connections
 )
 
-// proxy stands before an address, and can be closed.
+// proxy forwards connections to an address, and can hold or cut them.
 type proxy struct {
 	listener net.Listener
 	target   string
 
 	mu    sync.Mutex // guards what follows
 	now   way
-	whose func(net.Conn) bool // which of the connections that come are treated so; nil: all
-	again *sync.Cond          // with mu: it was changed
-	conns map[net.Conn]way    // that have come
+	whose func(net.Conn) bool // selects the incoming connections that the mode applies to; nil: all
+	again *sync.Cond          // with mu: signals a change
+	conns map[net.Conn]way    // incoming connections, with their modes
 }
 
 func newProxy(target string) (*proxy, error) {
@@ -56,7 +56,7 @@ func (p *proxy) setFor(w way, whose func(net.Conn) bool) {
 	p.again.Broadcast()
 }
 
-// treat decides on a connection.
+// treat applies the current mode to a connection.
 func (p *proxy) treat(in net.Conn) {
 	p.conns[in] = open
 	if p.whose == nil || p.whose(in) {
@@ -86,7 +86,7 @@ func (p *proxy) accept() {
 	}
 }
 
-// carry hands on one direction of a connection that has come in.
+// carry forwards one direction of an incoming connection.
 func (p *proxy) carry(in, from, to net.Conn) {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -106,7 +106,7 @@ func (p *proxy) carry(in, from, to net.Conn) {
 	p.again.Broadcast()
 }
 
-// wait waits while nothing of a connection is handed on.
+// wait blocks while a connection is held.
 func (p *proxy) wait(in net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -118,7 +118,7 @@ func (p *proxy) wait(in net.Conn) {
 // owns reports whether the node's process has the other end of a connection on this machine.
 func (n *node) owns(conn net.Conn) bool {
 	n.mu.Lock()
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.cmd.Process.Pid)) // the pattern is right
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.cmd.Process.Pid)) // the pattern is valid
 	n.mu.Unlock()
 	table, _ := os.ReadFile("/proc/net/tcp") // without it nothing is owned
 	ends := regexp.MustCompile(fmt.Sprintf(`:%04X \w+:%04X(?: +\S+){6} +(\d+)`, conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port))

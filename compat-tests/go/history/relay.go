@@ -10,7 +10,8 @@ import (
 // relayQueue is the queue whose messages a worker passes on.
 const relayQueue = "h.inbox"
 
-// relaying is a worker that acknowledges a message and publishes its copy in one transaction. Whatever becomes of a commit, one of the two is left.
+// relaying is a worker that acknowledges a message and publishes its copy in one transaction. Whatever the outcome of a commit, at least
+// one of the two remains.
 func relaying(c *course, over <-chan struct{}) { c.again(over, c.relay) }
 
 func (c *course) relay(conn *amqp.Connection, over <-chan struct{}) error {

@@ -7,25 +7,25 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// worker is a channel with a consumer that does all that clients do: it acknowledges, refuses, keeps, cancels, gets and closes.
+// worker is a channel with a consumer that does everything that clients do: it acks, rejects, holds, cancels, gets and closes.
 type worker struct {
 	*course
 	conn       *amqp.Connection
 	random     *rand.Rand
 	ch         *amqp.Channel
 	deliveries <-chan amqp.Delivery
-	kept       []amqp.Delivery // not answered
-	sent       []uint64        // acknowledged, and nothing was heard behind it
+	kept       []amqp.Delivery // neither acked nor rejected
+	sent       []uint64        // acknowledged, with no reply from the broker since
 }
 
 const (
 	workerTag      = "worker"
 	workerPrefetch = 20
-	// keepTime is for how long a worker keeps deliveries when nothing else comes.
+	// keepTime is for how long a worker holds deliveries when nothing else arrives.
 	keepTime = 200 * time.Millisecond
 )
 
-// work consumes with two workers until the connection breaks. One goroutine drives both, so that it sees what happens in order.
+// work consumes with two workers until the connection breaks. One goroutine drives both, so that it sees events in order.
 func (c *course) work(conn *amqp.Connection, over <-chan struct{}) (err error) {
 	var workers [2]*worker
 	for i := range workers {
@@ -65,7 +65,7 @@ func (w *worker) subscribe() (err error) {
 	return err
 }
 
-// next handles a delivery, and now and then does something else behind it.
+// next handles a delivery, and occasionally follows it with another action.
 func (w *worker) next(d *amqp.Delivery, open bool) error {
 	if !open {
 		return amqp.ErrClosed
@@ -88,7 +88,7 @@ func (w *worker) next(d *amqp.Delivery, open bool) error {
 	return nil
 }
 
-// answer judges a delivery, and acknowledges, refuses or keeps it.
+// answer checks a delivery, and acks, rejects or holds it.
 func (w *worker) answer(d *amqp.Delivery) error {
 	a := w.read(0, d)
 	w.arrives(a)
@@ -109,7 +109,7 @@ func (w *worker) answer(d *amqp.Delivery) error {
 	return d.Ack(false)
 }
 
-// giveBack returns all that the worker keeps.
+// giveBack requeues all deliveries that the worker holds.
 func (w *worker) giveBack() error {
 	if len(w.kept) == 0 {
 		return nil
@@ -124,7 +124,7 @@ func (w *worker) giveBack() error {
 	return nil
 }
 
-// reopen closes the channel, with what it keeps and what it has not looked at.
+// reopen closes the channel, with its held and unread deliveries, and opens another.
 func (w *worker) reopen() error {
 	if err := w.ch.Close(); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (w *worker) reopen() error {
 	return w.open()
 }
 
-// resubscribe cancels the consumer, handles what has come until then, and begins another.
+// resubscribe cancels the consumer, handles the remaining deliveries, and starts another.
 func (w *worker) resubscribe() error {
 	if err := w.ch.Cancel(workerTag, false); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (w *worker) resubscribe() error {
 
 func (w *worker) get() error {
 	if w.queues[0].args["x-single-active-consumer"] != nil {
-		return nil // it would be refused
+		return nil // basic.get would be rejected
 	}
 	d, ok, err := w.ch.Get(w.queues[0].name, false)
 	if err != nil || !ok {
@@ -156,7 +156,7 @@ func (w *worker) get() error {
 	return w.answer(&d)
 }
 
-// settle learns that the broker knows of the acknowledgements so far: the count comes behind them.
+// settle makes a round trip, whose reply shows that the broker has processed the acks so far.
 func (w *worker) settle() error {
 	if _, err := w.ch.QueueDeclarePassive(w.queues[0].name, true, false, false, false, nil); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// reading consumes a stream behind what has come already: there is no gap, and nothing comes twice.
+// reading consumes a stream from after the last offset received, and checks that there is no gap and no duplicate.
 func (c *course) reading(conn *amqp.Connection, over <-chan struct{}) error {
 	ch, err := conn.Channel()
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *course) reading(conn *amqp.Connection, over <-chan struct{}) error {
 	}
 }
 
-// scripted runs a script again and again, each time on connections of its own.
+// scripted runs a script repeatedly, each time on new connections.
 func scripted(round func(*course, int) error) func(*course, <-chan struct{}) {
 	return func(c *course, over <-chan struct{}) {
 		for i := 1; !c.ending.Load(); i++ {
@@ -56,12 +56,12 @@ func scripted(round func(*course, int) error) func(*course, <-chan struct{}) {
 				return
 			case <-time.After(pauseTime + c.pause):
 			}
-			_ = round(c, i) // a connection that ends is part of it
+			_ = round(c, i) // broken connections are expected
 		}
 	}
 }
 
-// generation publishes a few messages to a queue that was just declared, and looks for them. No others may be there.
+// checkFreshQueue publishes a few messages to a queue that was just declared, and gets them back. The queue must hold no others.
 func (c *course) generation(name string, publisher, reader *amqp.Channel) error {
 	if err := publisher.Confirm(false); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (c *course) generation(name string, publisher, reader *amqp.Channel) error 
 		}
 	}
 	for {
-		d, ok, err := reader.Get(name, false) // what is taken without an acknowledgement may be lost with the answer
+		d, ok, err := reader.Get(name, false) // with auto-ack, a message could be lost with the reply
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (c *course) generation(name string, publisher, reader *amqp.Channel) error 
 	return nil
 }
 
-// channels opens connections to one node or another, with a channel each.
+// channels opens connections to random nodes, with one channel each.
 func (c *course) channels(count int) (list []*amqp.Channel, end func(), err error) {
 	var conns []*amqp.Connection
 	end = func() {
@@ -135,7 +135,7 @@ func (c *course) channels(count int) (list []*amqp.Channel, end func(), err erro
 	return list, end, nil
 }
 
-// remade deletes a queue and makes it again, under the same name.
+// remade deletes a queue and declares it again, under the same name.
 var remade = scripted(func(c *course, _ int) error {
 	ch, end, err := c.channels(1)
 	if err != nil {
@@ -181,10 +181,10 @@ var elsewhere = scripted(func(c *course, round int) error {
 	return nil
 })
 
-// goneTime is how long a queue may outlive the connection that it belongs to: its node may be gone too, and has to be missed first.
+// goneTime is how long an exclusive queue may outlive its connection: its node may be gone too, which has to be detected first.
 const goneTime = 30 * time.Second
 
-// exclusive uses a queue that belongs to a connection, and sees to it that it goes with it.
+// exclusive uses an exclusive queue, and checks that it disappears with its connection.
 var exclusive = scripted(func(c *course, round int) error {
 	ch, end, err := c.channels(1)
 	if err != nil {
@@ -214,7 +214,7 @@ var exclusive = scripted(func(c *course, round int) error {
 	return nil
 })
 
-// meddle changes policies and imports definitions that have nothing to do with what the messages of a queue go through.
+// meddle changes policies and imports definitions in ways that must not affect the messages of a queue.
 var meddle = scripted(func(c *course, round int) error {
 	n := c.cluster.nodes[round%len(c.cluster.nodes)]
 	policy := fmt.Sprintf(`{"pattern": "^h\\.policies$", "apply-to": "queues", "definition": {"max-length": %d, "overflow": "reject-publish"}}`, 1_000_000+round)

@@ -12,10 +12,10 @@ import (
 
 const syncs = "fsync,fdatasync"
 
-// slowDown has strace hold up some system calls of a node until end is called. Where it is missing, or may not attach to
-// the node, the disk stays as it is, and that is said.
+// slowDown uses strace to delay some system calls of a node until end is called. If strace is missing, or may not attach to the node,
+// nothing is delayed, and a message is printed.
 func (n *node) slowDown(calls string, by time.Duration) (end func()) {
-	if !n.runs() { // its number may be another's by now
+	if !n.runs() { // its pid may have been reused
 		return func() {}
 	}
 	n.mu.Lock()
@@ -28,7 +28,7 @@ func (n *node) slowDown(calls string, by time.Duration) (end func()) {
 	err := strace.Start()
 	return func() {
 		if err == nil {
-			_ = strace.Process.Kill() // it may have ended with the node. Asked more kindly, it may wait for a killed one for ever
+			_ = strace.Process.Kill() // it may have ended with the node. After a gentler signal it may wait for a killed node for ever
 			if err = strace.Wait(); strace.ProcessState.ExitCode() <= 0 {
 				return
 			}
@@ -37,7 +37,7 @@ func (n *node) slowDown(calls string, by time.Duration) (end func()) {
 	}
 }
 
-// hungDisk lets a disk finish no write for a while. Half of the time the node is killed then, and what has waited is never written.
+// hungDisk keeps a disk from finishing any write for a while. Half of the time the node is then killed, and the pending writes are lost.
 func hungDisk(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	end := n.slowDown(syncs+",pwrite64", time.Minute)
@@ -48,11 +48,11 @@ func hungDisk(c *cluster, r *rand.Rand) error {
 	}
 	n.kill()
 	end()
-	n.signal(syscall.SIGKILL) // waits for its end, which is not told before strace has let go
+	n.signal(syscall.SIGKILL) // waits for its exit, which is reported only after strace has detached
 	return c.back(n)
 }
 
-// slowDisks makes all disks slow at once. Clients are to be served before that is over.
+// slowDisks makes all disks slow at the same time. Clients must be served before that is over.
 func slowDisks(c *cluster, r *rand.Rand) error {
 	for _, n := range c.nodes {
 		defer n.slowDown(syncs, 100*time.Millisecond+some(r, 700*time.Millisecond))()

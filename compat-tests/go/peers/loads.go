@@ -10,15 +10,15 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// load is one that every broker gets.
+// load is a workload that is run against every broker.
 type load struct {
 	name    string
-	flags   string                           // of warren perf; @ stands for the load's own name for its exchange, and @-1 for its first queue
+	flags   string                           // of warren perf; @ is replaced by the name of the load's exchange, so @-1 is its first queue
 	prepare func(ch link, name string) error // declares what warren perf does not
-	measure func(t *turn) (figures, error)   // without it, warren perf is what is measured
+	measure func(t *turn) (figures, error)   // nil: warren perf is measured
 }
 
-// Parts of names that decide which broker and which address a load is put on, and which table shows it.
+// Prefixes of load names. They select the brokers and addresses that a load runs against, and the table that shows it.
 const threeNodes, overTLS, growing, atRest = "three nodes, ", "TLS, ", "growth, ", "at rest, "
 
 // Flags that many loads share.
@@ -29,7 +29,7 @@ const (
 	thirty  = " -qq -c 100 -q 100 -A 10 -x 30 -y 30 -qpt 30"
 )
 
-// loads are what people ask about: small and large messages, durable or not, one connection and many, as fast as it goes and a little at a time.
+// loads cover the common questions: small and large messages, durable or not, one connection and many, at full speed and at fixed rates.
 var loads = slices.Concat([]load{
 	{name: atRest + "idle", measure: (*turn).idle},
 	{name: atRest + "start with an empty directory", measure: (*turn).start},
@@ -74,7 +74,7 @@ var loads = slices.Concat([]load{
 	{name: "100 queues, 200 connections", flags: "-s 128 -A 10 -x 100 -y 100 -qpt 100" + single},
 	{name: "connections made and dropped", measure: (*turn).churn},
 }, growth(), []load{
-	// These come late: brokers that are not started anew keep much of the memory.
+	// These come late, because brokers that are not restarted keep much of the memory.
 	{name: "1,000 connections, 10,000 a second, transient", flags: "-s 16 -a -x 500 -y 500 -r 20 -prsd 0.05 --warmup 1"},
 	{name: "5,000 connections, 10,000 a second, transient", flags: "-s 16 -a -x 2500 -y 2500 -r 4 -prsd 0.25 --warmup 1"},
 
@@ -105,7 +105,7 @@ func (l *load) is(part string) bool  { return strings.HasPrefix(l.name, part) }
 func (l *load) has(flag string) bool { return slices.Contains(strings.Fields(l.flags), flag) }
 func (l *load) durable() bool        { return l.has("persistent") }
 
-// value returns the number behind a flag, or 1.
+// value returns the number after a flag, or 1.
 func (l *load) value(flag string) int {
 	fields := strings.Fields(l.flags)
 	if i := slices.Index(fields, flag); i >= 0 {
@@ -114,7 +114,7 @@ func (l *load) value(flag string) int {
 	return 1
 }
 
-// deadLetters puts a queue with a limit in front of the one that is consumed from.
+// deadLetters declares a queue with a limit that dead-letters into the one that is consumed from.
 func deadLetters(limit string, value int64) func(link, string) error {
 	return func(ch link, name string) error {
 		arguments := amqp.Table{limit: value, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + "-1"}
@@ -123,7 +123,7 @@ func deadLetters(limit string, value int64) func(link, string) error {
 	}
 }
 
-// bindings adds 9,999 that no message matches. It uses many channels, because a broker may sync before it takes a channel's next.
+// bindings adds 9,999 bindings that no message matches. It uses many channels, because a broker may sync before it handles a channel's next request.
 func bindings(c link, name string) error {
 	err := c.ExchangeDeclare(name, "topic", false, false, false, false, nil)
 	if err == nil {

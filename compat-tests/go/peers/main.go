@@ -1,14 +1,13 @@
-// Command peers puts the same loads on Warren and on other brokers that run on this machine, in turns, and writes tables and a chart of how they
-// compare.
+// Command peers runs the same loads, in turns, against Warren and other brokers on this machine, and writes tables and a chart of how they compare.
 //
 //	peers -rounds 3 RabbitMQ=amqp://guest:guest@127.0.0.1:5673=1234
 //
-// names a broker, its address, and the number of its process. The same name may come again with an amqps address, and with the address and the
-// processes of a cluster: 1235,1236,1237.
+// names a broker, its address, and its process id. The same name may be repeated with an amqps address, and with the address and the
+// process ids of a cluster: 1235,1236,1237.
 //
-//  1. loads.go lists the loads; warren.go starts Warren anew for each.
-//  2. turn.go puts one load on one broker, mostly by warren perf, while process.go watches what that costs.
-//  3. Each result is added to a file at once. results.go judges what the file has, and report.go writes it down.
+//  1. loads.go lists the loads; warren.go starts a fresh Warren for each.
+//  2. turn.go runs one load against one broker, mostly with warren perf, while process.go measures the cost.
+//  3. Each result is appended to a file immediately. results.go evaluates that file, and report.go writes the report.
 package main
 
 import (
@@ -25,7 +24,7 @@ import (
 	"time"
 )
 
-// options are what the arguments say.
+// options are the command line arguments.
 type options struct {
 	warren, cert, key             string
 	rounds                        int
@@ -59,7 +58,7 @@ func parsePeer(text string) (p peer, err error) {
 	return p, nil
 }
 
-// takes reports whether a load is for this address.
+// takes reports whether a load applies to this address.
 func (p *peer) takes(l *load) bool {
 	return len(p.pids) > 1 == l.is(threeNodes) && strings.HasPrefix(p.uri, "amqps:") == l.is(overTLS) && !l.is(atRest+"start")
 }
@@ -98,7 +97,7 @@ func main() {
 	}
 }
 
-// compare measures until it is done or interrupted, and writes what there is.
+// compare measures until it is done or interrupted, and reports the results so far.
 func compare(args []string) error {
 	o, err := parse(args)
 	if err != nil {
@@ -120,7 +119,7 @@ func compare(args []string) error {
 	return all.write(o)
 }
 
-// inTurns puts a load on each broker. One that fails has that as its result.
+// inTurns runs a load against each broker. A failure is recorded as that broker's result.
 func (o *options) inTurns(ctx context.Context, l *load, round int) error {
 	used := round > 0 && l.is(atRest) // the other brokers are fresh only once
 	if !o.only.MatchString(l.name) || o.skip.MatchString(l.name) || used || l.is(overTLS) && o.cert == "" {
@@ -136,7 +135,7 @@ func (o *options) inTurns(ctx context.Context, l *load, round int) error {
 		brokers = append(brokers, peer{name: disk})
 	}
 	for i := range brokers {
-		t := &turn{options: o, load: l, peer: brokers[(i+round)%len(brokers)]} // nobody is always the first
+		t := &turn{options: o, load: l, peer: brokers[(i+round)%len(brokers)]} // rotates, so no broker is always first
 		began := time.Now()
 		f, err := t.run(ctx)
 		if ctx.Err() != nil {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sample is what the system had counted at a moment.
+// sample holds the system's counters at one moment.
 type sample struct {
 	at          time.Time
 	cpu, client float64 // seconds of processor time: of the broker's processes, and of the load generator
@@ -21,10 +21,10 @@ type sample struct {
 	flushes     float64 // of all disks
 }
 
-// samples are in the order of time.
+// samples are in chronological order.
 type samples []sample
 
-// samplePause is the time between two samples. What happens between them is taken to happen evenly.
+// samplePause is the time between two samples. Values between them are interpolated linearly.
 const samplePause = 40 * time.Millisecond
 
 // watch takes samples until stop is called.
@@ -50,7 +50,8 @@ func watch(broker []int, client int) (stop func() samples) {
 	}
 }
 
-// cost returns what each of count messages took that came in some seconds. Connections are made before those, and closed after them.
+// cost returns the cost per message of count messages that were handled in the given seconds after from. Connections are opened before that
+// period, and closed after it.
 func (list samples) cost(from time.Time, seconds, count float64) figures {
 	until := from.Add(time.Duration(seconds * float64(time.Second)))
 	each := func(of func(s *sample) float64) float64 { return (list.at(until, of) - list.at(from, of)) / count }
@@ -80,7 +81,7 @@ func (list samples) at(moment time.Time, of func(s *sample) float64) float64 {
 	return of(a) + (of(b)-of(a))*moment.Sub(a.at).Seconds()/b.at.Sub(a.at).Seconds()
 }
 
-// look counts nothing for what has ended, or may not be read.
+// takeSample reads the counters. Processes that have ended, or may not be read, count as 0.
 func look(broker []int, client int) sample {
 	s := sample{at: time.Now(), client: processorTime(client)}
 	for _, pid := range broker {
@@ -110,7 +111,7 @@ func read(path string) string {
 
 var disks, _ = filepath.Glob("/sys/block/*/stat")
 
-// flushField is where a disk's statistics have how often it was flushed.
+// flushField is the index of the flush count in a disk's statistics.
 const flushField = 15
 
 func number(text string) float64 {
@@ -118,7 +119,7 @@ func number(text string) float64 {
 	return n
 }
 
-// field returns the number behind a name.
+// field returns the number after a name.
 func field(text, name string) float64 {
 	_, rest, _ := strings.Cut(text, name)
 	if fields := strings.Fields(rest); len(fields) > 0 {

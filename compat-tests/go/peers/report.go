@@ -32,7 +32,7 @@ func save(path, text string) error {
 	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // everybody may read it
 }
 
-// The marks around what is replaced.
+// The markers around the text that is replaced.
 const begins, ends = "<!-- peers -->\n", "<!-- /peers -->"
 
 func replace(page, text string) error {
@@ -48,12 +48,12 @@ func replace(page, text string) error {
 	return save(page, before+begins+text+ends+after)
 }
 
-// table is one in Markdown.
+// table is a Markdown table.
 type table [][]string
 
 func (t *table) add(cells ...string) { *t = append(*t, cells) }
 
-// text is empty if the table has only its head.
+// text renders the table; "" if it has only its header.
 func (t table) text(title string) (text string) {
 	if len(t) < 2 {
 		return ""
@@ -134,7 +134,7 @@ func (r *row) each(write func(float64) string, figure func(*figures) float64) st
 	return r.beside(write, func(broker string) float64 { return r.of(broker, figure) })
 }
 
-// beside writes a value for each broker in one cell.
+// perBroker formats one value for each broker in one cell.
 func (r *row) beside(write func(float64) string, value func(broker string) float64) string {
 	var cells []string
 	for _, b := range r.brokers {
@@ -153,7 +153,7 @@ func ratio(a, b float64) string {
 	return short(a / b)
 }
 
-// short writes two or three digits that count.
+// short formats a number with two or three significant digits.
 func short(v float64) string {
 	switch {
 	case v == 0:
@@ -166,7 +166,7 @@ func short(v float64) string {
 	return fmt.Sprintf("%.2g", v)
 }
 
-// amount writes a rate so that people can read it.
+// amount formats a rate for people to read.
 func amount(v float64) string {
 	switch {
 	case v >= 1e6:

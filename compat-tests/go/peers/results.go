@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// Names under which results stand, beside those of the other brokers.
+// The broker names for the results of Warren and of the plain disk.
 const warren, disk = "Warren", "disk"
 
-// figures are what one turn has shown. 0: it was not measured.
+// figures are the measurements of one turn. 0: not measured.
 type figures struct {
 	Count, Rate            float64 // messages, and how many a second
 	CPU, Client            float64 // microseconds of processor time each, of the broker and of the load generator
 	Delivery50, Delivery99 float64 // milliseconds
 	Confirm50, Confirm99   float64
 	Start                  float64
-	Memory                 float64 // MiB at most
+	Memory                 float64 // peak, MiB
 	Written                float64 // bytes to the disk for each byte of a body
 	Syncs                  float64 // flushes of all disks for each message
 }
@@ -30,11 +30,11 @@ func cpu(f *figures) float64        { return f.CPU }
 func confirm99(f *figures) float64  { return f.Confirm99 }
 func delivery99(f *figures) float64 { return f.Delivery99 }
 
-// result is a line of the file.
+// result is a line of the results file.
 type result struct {
 	Load, Broker string
 	At           time.Time
-	Seconds      float64 // how long loads were to last
+	Seconds      float64 // configured duration of the load
 	Unsynced     bool    `json:",omitempty"` // the broker confirms without the sync that the load asks for
 	Failure      string  `json:",omitempty"`
 	figures
@@ -48,7 +48,7 @@ func (r *result) appendTo(path string) error {
 	return errors.Join(json.NewEncoder(file).Encode(r), file.Close())
 }
 
-// results are in the order in which they came.
+// results are in the order in which they were measured.
 type results []result
 
 func readResults(path string) (all results, err error) {
@@ -100,7 +100,7 @@ func (all results) rows() (list []row) {
 	return list
 }
 
-// sorted returns a figure of a broker's turns that did not fail, or a single 0.
+// sorted returns a figure from each of a broker's successful turns, sorted; a single 0 if there is none.
 func (r *row) sorted(broker string, figure func(*figures) float64) []float64 {
 	var values []float64
 	for _, t := range r.turns[broker] {
@@ -121,7 +121,7 @@ func (r *row) of(broker string, figure func(*figures) float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// memory returns the lowest of a broker's peaks. One that keeps running holds on to what the heaviest load of the round before took.
+// memory returns the lowest of a broker's peaks. A broker that keeps running retains the memory of the previous round's heaviest load.
 func (r *row) memory(broker string) float64 {
 	return r.sorted(broker, func(f *figures) float64 { return f.Memory })[0]
 }
@@ -138,15 +138,15 @@ func (r *row) fastest(syncing bool) (best float64) {
 	return best
 }
 
-// above reports whether another broker has less of a figure than Warren.
+// above reports whether Warren's figure is above that of another broker.
 func (r *row) above(figure func(*figures) float64) bool {
 	return slices.ContainsFunc(r.brokers[1:], func(b string) bool { return r.of(b, figure) > 0 && r.of(b, figure) < r.own(figure) })
 }
 
-// Warren's rate is to be leadLeast times that of the best broker that syncs, or diskLeast times that of the disk.
+// Warren's rate should be leadLeast times that of the best broker that syncs, or diskLeast times that of the disk.
 const leadLeast, diskLeast = 1.5, 0.8
 
-// misses names the aims that Warren does not reach.
+// misses names the targets that Warren does not reach.
 func (r *row) misses() (list []string) {
 	nearDisk := r.of(disk, rate) > 0 && r.own(rate) >= diskLeast*r.of(disk, rate)
 	if !r.has("-r") && r.own(rate) < leadLeast*r.fastest(true) && !nearDisk {
@@ -164,7 +164,7 @@ func (r *row) misses() (list []string) {
 	return list
 }
 
-// failures says who has failed how often.
+// failures lists how often each broker has failed.
 func (r *row) failures() (list []string) {
 	for _, b := range r.brokers {
 		failed := slices.DeleteFunc(slices.Clone(r.turns[b]), func(t result) bool { return t.Failure == "" })

@@ -29,14 +29,14 @@ type turn struct {
 	peer  peer
 	ctx   context.Context // ends when the turn has taken too long
 	dir   string          // for Warren's data
-	name  string          // of its exchange, and the beginning of those of its queues
+	name  string          // of its exchange, and the prefix of its queue names
 	nodes []*exec.Cmd     // of Warren
 }
 
-// A turn fails that takes spareTime longer than its load, or whose broker does not answer in answerTime.
+// A turn fails if it takes spareTime longer than its load, or if its broker does not answer within answerTime.
 const spareTime, answerTime = 40 * time.Second, 10 * time.Second
 
-// probeTime is all that a broker costs a round for each load once it hangs.
+// probeTime bounds the time that a hung broker costs for each load of a round.
 const probeTime = 3 * time.Second
 
 // run measures, and leaves nothing behind.
@@ -47,7 +47,7 @@ func (t *turn) run(ctx context.Context) (f figures, err error) {
 	if t.dir, err = os.MkdirTemp("", "peers"); err != nil {
 		return f, err
 	}
-	defer syscall.Sync() // what it leaves unwritten would slow the syncs of the next
+	defer syscall.Sync() // its dirty pages would slow the syncs of the next turn
 	defer os.RemoveAll(t.dir)
 	t.name = filepath.Base(t.dir)
 	switch t.peer.name {
@@ -90,7 +90,7 @@ type link struct {
 
 func (l link) end() { _ = l.conn.CloseDeadline(time.Now().Add(time.Second)) } // nothing depends on the answer
 
-// open returns a link that is cut off after a while.
+// open returns a link that is closed after limit.
 func (t *turn) open(limit time.Duration) (l link, err error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(read(t.cert)))
@@ -102,7 +102,7 @@ func (t *turn) open(limit time.Duration) (l link, err error) {
 	return l, err
 }
 
-// deleteQueues takes away a backlog, which the broker would work on during the turns of the others.
+// deleteQueues removes any backlog, which the broker would work on during the turns of the others.
 func (t *turn) deleteQueues() {
 	ch, err := t.open(answerTime)
 	if err == nil {
@@ -117,7 +117,7 @@ func (t *turn) deleteQueues() {
 	}
 }
 
-// perf runs warren perf. Flags override those that all loads have.
+// perf runs warren perf. flags override those that all loads share.
 func (t *turn) perf(flags string) (f figures, err error) {
 	flags = fmt.Sprintf("-z %v --warmup %v -ad false -qp @-%%d -qpt 1 %s", t.lasts.Seconds(), t.warmup.Seconds(), flags)
 	args := append([]string{"perf", "--json", "-", "-h", t.peer.uri}, strings.Fields(strings.ReplaceAll(flags, "@", t.name))...)
@@ -157,7 +157,7 @@ func (t *turn) perf(flags string) (f figures, err error) {
 	return f, nil
 }
 
-// drain fills a queue for as long as a load lasts, and measures how it is emptied.
+// drain fills a queue for the duration of a load, and measures how fast it is emptied.
 func (t *turn) drain() (figures, error) {
 	filled, err := t.perf(backlog + " --warmup 0")
 	if err != nil {
@@ -168,7 +168,7 @@ func (t *turn) drain() (figures, error) {
 	return f, err
 }
 
-// churn has four clients connect and leave, again and again.
+// churn makes four clients connect and disconnect repeatedly.
 func (t *turn) churn() (figures, error) {
 	stop, began := watch(t.peer.pids, os.Getpid()), time.Now()
 	var visits atomic.Int64
@@ -184,7 +184,7 @@ func (t *turn) churn() (figures, error) {
 	return f, err
 }
 
-// together does something count times at once, and gives the first failure.
+// together runs do count times concurrently, and returns the first error.
 func together(count int, do func(n int) error) error {
 	var all sync.WaitGroup
 	failures := make([]error, count)
@@ -195,7 +195,7 @@ func together(count int, do func(n int) error) error {
 	return cmp.Or(failures...)
 }
 
-// idle measures a broker without clients. Its processor time is that of a second.
+// idle measures a broker without clients. Its processor time is per second.
 func (t *turn) idle() (figures, error) {
 	time.Sleep(t.lasts / 2)
 	stop, began := watch(t.peer.pids, os.Getpid()), time.Now()
@@ -219,10 +219,10 @@ func (t *turn) start() (f figures, err error) {
 	return figures{Start: time.Since(began).Seconds() * 1000, Memory: look(t.peer.pids, os.Getpid()).memory}, err
 }
 
-// diskTime is how long each way of writing is tried.
+// diskTime is how long each way of writing is measured.
 const diskTime = 150 * time.Millisecond
 
-// writeToDisk writes as many bodies as the load has in flight, syncs, and so on: first to a new file, then over what that has. The faster counts.
+// writeToDisk repeatedly writes and syncs as many bodies as the load has in flight: first to a new file, then overwriting it. The faster rate counts.
 func (t *turn) writeToDisk() (f figures, err error) {
 	file, err := os.OpenFile(filepath.Join(t.dir, "bodies"), os.O_WRONLY|os.O_CREATE|syscall.O_DSYNC, 0o600)
 	if err != nil {

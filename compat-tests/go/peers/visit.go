@@ -12,7 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// visit opens a connection and closes it in order. It writes the frames itself: a client library takes longer than the brokers do.
+// visit opens a connection and closes it cleanly. It writes the frames itself, because a client library takes longer than the brokers do.
 func visit(uri string) error {
 	u, err := amqp.ParseURI(uri)
 	if err != nil {
@@ -23,7 +23,7 @@ func visit(uri string) error {
 		return err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(answerTime)) // the first write says what is wrong
+	_ = c.SetDeadline(time.Now().Add(answerTime)) // the first write reports any error
 	in, login := bufio.NewReader(c), "\x00"+u.Username+"\x00"+u.Password
 	const start, startOk, tune, tuneOk, open, openOk, end, endOk = 10, 11, 30, 31, 40, 41, 50, 51
 	for _, step := range []struct {
@@ -38,7 +38,7 @@ func visit(uri string) error {
 		if _, err := io.WriteString(c, step.say); err != nil {
 			return err
 		}
-		head, err := in.Peek(11) // of the frame, and the numbers of class and method
+		head, err := in.Peek(11) // the frame header, and the ids of class and method
 		if err != nil {
 			return err
 		}
@@ -52,12 +52,12 @@ func visit(uri string) error {
 	return nil
 }
 
-// method is a frame with a method of the class connection.
+// method returns a frame with a method of the class connection.
 func method(id byte, arguments string) string {
 	return "\x01\x00\x00" + long(string([]byte{0, 10, 0, id})+arguments) + "\xce"
 }
 
-// long puts its length, in four bytes, in front of a text.
+// long prefixes a text with its length, in four bytes.
 func long(text string) string {
 	return string(binary.BigEndian.AppendUint32(nil, uint32(len(text)))) + text
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// stopTime is how long Warren gets to stop in order.
+// stopTime is how long Warren gets for a clean shutdown.
 const stopTime = 10 * time.Second
 
-// startWarren runs one node or three in the turn's directory, and waits until they take connections.
+// startWarren runs one node or three in the turn's directory, and waits until they accept connections.
 func (t *turn) startWarren(ctx context.Context) error {
 	nodes := 1
 	if t.load.is(threeNodes) {
@@ -79,7 +79,7 @@ func (t *turn) stopWarren(signal os.Signal) {
 	for _, c := range t.nodes {
 		_ = c.Process.Signal(signal) // it may have ended by itself
 		late := time.AfterFunc(stopTime, func() { _ = c.Process.Kill() })
-		_ = c.Wait() // the results are there
+		_ = c.Wait() // the results are already taken
 		late.Stop()
 	}
 	t.nodes = nil
@@ -91,7 +91,7 @@ func freeAddresses(count int) (list []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // not before the end: no port is given twice
+		defer l.Close() // deferred, so that no port is returned twice
 		list = append(list, l.Addr().String())
 	}
 	return list, nil
