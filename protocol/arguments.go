@@ -5,12 +5,11 @@ import (
 	"unicode/utf8"
 )
 
-// shortstrMax is the longest shortstr (spec 4.2.5.3).
+// shortstrMax is the maximum length of a shortstr (spec 4.2.5.3).
 const shortstrMax = 255
 
-// arguments reads the fields of a method one after another (spec 4.2.1). It
-// remembers what was wrong and goes on with zeros, so that the generated
-// decoders need to ask only once, at the end.
+// arguments reads the fields of a method in order (spec 4.2.1). It records errors and continues with zero values, so that the generated
+// decoders check only once, at the end.
 type arguments struct {
 	rest      []byte
 	truncated bool
@@ -46,7 +45,7 @@ func (a *arguments) longlong() uint64 {
 	return 0
 }
 
-// shortstr reads a string of up to 255 octets of UTF-8 (spec 4.2.5.3).
+// shortstr reads a UTF-8 string of up to 255 bytes (spec 4.2.5.3).
 func (a *arguments) shortstr() string {
 	v := string(a.shortstrBytes())
 	if !utf8.ValidString(v) {
@@ -55,16 +54,16 @@ func (a *arguments) shortstr() string {
 	return v
 }
 
-// shortstrBytes borrows a string, of any octets: RabbitMQ does not check those of
-// methods with content, and there are publishers with binary routing keys.
+// shortstrBytes borrows a string without checking for UTF-8: RabbitMQ does not check the strings of methods with content, and some
+// publishers use binary routing keys.
 func (a *arguments) shortstrBytes() []byte { return a.take(uint32(a.octet())) }
 
-// longstr reads a string of any octets.
+// longstr reads a string of arbitrary bytes.
 func (a *arguments) longstr() string { return string(a.longstrBytes()) }
 
 func (a *arguments) longstrBytes() []byte { return a.take(a.long()) }
 
-// table borrows a field table that is valid.
+// table borrows a field table and validates it.
 func (a *arguments) table() RawTable {
 	t := RawTable(a.longstrBytes())
 	if err := t.Validate(); err != nil && a.badTable == nil {
@@ -73,8 +72,7 @@ func (a *arguments) table() RawTable {
 	return t
 }
 
-// take cuts off the next octets, or returns nil if there are not so many; then
-// all that follows is zero.
+// take consumes the next size bytes. If too few remain it returns nil, and all later reads return zero values.
 func (a *arguments) take(size uint32) []byte {
 	if uint64(size) > uint64(len(a.rest)) {
 		a.truncated, a.rest = true, nil
@@ -85,7 +83,7 @@ func (a *arguments) take(size uint32) []byte {
 	return v
 }
 
-// finish says what was wrong with args, the arguments of the method.
+// finish returns the error, if any, from decoding args, the arguments of the method.
 func (a *arguments) finish(id MethodID, args []byte) error {
 	if len(a.rest) == 0 && !a.truncated && !a.notUTF8 && a.badTable == nil {
 		return nil
@@ -93,7 +91,7 @@ func (a *arguments) finish(id MethodID, args []byte) error {
 	return a.refuse(id, args)
 }
 
-// refuse words the error as RabbitMQ does, which looks for these in this order.
+// refuse builds the error with RabbitMQ's wording, checking the causes in RabbitMQ's order.
 func (a *arguments) refuse(id MethodID, args []byte) error {
 	switch {
 	case a.truncated || len(a.rest) > 0:
@@ -106,7 +104,7 @@ func (a *arguments) refuse(id MethodID, args []byte) error {
 	return refusal
 }
 
-// bit is the value of a bit in the octet it shares (spec 4.2.5.2).
+// bit returns the value of a bit field, to be packed into a shared octet (spec 4.2.5.2).
 func bit(set bool) byte {
 	if set {
 		return 1

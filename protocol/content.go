@@ -8,13 +8,12 @@ import (
 // ContentHeader is the payload of a content header frame (spec 4.2.6.1).
 type ContentHeader struct {
 	Class      uint16
-	Weight     uint16 // has to be 0
-	BodySize   uint64 // what the peer claims, not checked here
+	Weight     uint16 // must be 0
+	BodySize   uint64 // as claimed by the peer; not checked here
 	Properties []byte // borrowed; for ParseProperties
 }
 
-// ParseContentHeader reads the payload of a header frame. One that [ParseFrame]
-// let through is never refused.
+// ParseContentHeader decodes the payload of a header frame. It never fails for a frame that [ParseFrame] has accepted.
 func ParseContentHeader(payload []byte) (ContentHeader, error) {
 	if len(payload) < contentHeaderHead {
 		return ContentHeader{}, &Error{Code: CodeFrameError, Text: "content header is truncated"}
@@ -30,11 +29,10 @@ func ParseContentHeader(payload []byte) (ContentHeader, error) {
 // classBasic is the only class with content.
 const classBasic = uint16(BasicPublishID >> 16)
 
-// noProperties is what a content header holds if no property is set.
+// noProperties is the encoding of an empty property list.
 const noProperties = "\x00\x00"
 
-// AppendContentHeaderFrame appends the header frame of a basic content. Without
-// properties, nil will do.
+// AppendContentHeaderFrame appends a content header frame of class basic. properties may be nil if there are none.
 func AppendContentHeaderFrame(dst []byte, channel uint16, bodySize uint64, properties []byte) []byte {
 	size := contentHeaderHead + max(len(properties), len(noProperties))
 	dst = AppendFrameHead(dst, FrameHeader, channel, uint32(size))
@@ -47,8 +45,8 @@ func AppendContentHeaderFrame(dst []byte, channel uint16, bodySize uint64, prope
 	return append(dst, FrameEnd)
 }
 
-// AppendBodyFrames appends body in frames of at most frameMax octets each, and
-// nothing for an empty one (spec 4.2.6.2). frameMax must leave room for a body.
+// AppendBodyFrames appends body in frames of at most frameMax bytes each. It appends nothing for an empty body (spec 4.2.6.2). frameMax
+// must be greater than [FrameOverhead].
 func AppendBodyFrames(dst []byte, channel uint16, body []byte, frameMax uint32) []byte {
 	chunkMax := bodyChunkMax(frameMax)
 	for len(body) > 0 {
@@ -61,7 +59,7 @@ func AppendBodyFrames(dst []byte, channel uint16, body []byte, frameMax uint32) 
 	return dst
 }
 
-// bodyChunkMax is how much of a body a frame can carry.
+// bodyChunkMax returns the maximum number of body bytes in one frame.
 func bodyChunkMax(frameMax uint32) int {
 	if frameMax <= FrameOverhead {
 		bug("a frame-max of %d", frameMax)
@@ -69,8 +67,7 @@ func bodyChunkMax(frameMax uint32) int {
 	return int(min(frameMax-FrameOverhead, math.MaxInt32))
 }
 
-// AppendContent appends header and body of a basic content: what follows
-// basic.publish, basic.return and basic.get-ok.
+// AppendContent appends the header and body frames of a message, which follow basic.publish, basic.return and basic.get-ok.
 func AppendContent(dst []byte, channel uint16, properties, body []byte, frameMax uint32) []byte {
 	dst = AppendContentHeaderFrame(dst, channel, uint64(len(body)), properties)
 	return AppendBodyFrames(dst, channel, body, frameMax)

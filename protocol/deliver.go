@@ -5,15 +5,13 @@ import (
 	"slices"
 )
 
-// DeliverPrefix is the encoded beginning that all deliveries to a consumer have
-// in common: frame head, method id and consumer tag.
+// DeliverPrefix is the encoded prefix that all deliveries to one consumer share: frame head, method id and consumer tag.
 type DeliverPrefix struct {
 	channel uint16
 	encoded []byte
 }
 
-// Delivery is what differs between the deliveries to one consumer. The slices
-// are only read.
+// Delivery holds the fields that differ between deliveries to one consumer. The slices are only read.
 type Delivery struct {
 	Tag         uint64
 	Redelivered bool
@@ -30,17 +28,15 @@ func NewDeliverPrefix(channel uint16, consumerTag string) DeliverPrefix {
 	return DeliverPrefix{channel, appendShortstr(encoded, consumerTag)}
 }
 
-// Append appends basic.deliver with its content: all frames of a delivery. The
-// result is what [AppendMethodFrame] and [AppendContent] append.
+// Append appends all frames of a delivery: basic.deliver and its content. The result equals that of [AppendMethodFrame] followed by [AppendContent].
 func (p DeliverPrefix) Append(dst []byte, d *Delivery, frameMax uint32) []byte {
-	const fixed = 64 // more than the other octets, if one frame holds the body
+	const fixed = 64 // upper bound for the other bytes, if the body fits one frame
 	size := len(p.encoded) + len(d.Exchange) + len(d.RoutingKey) + len(d.Properties) + len(d.Body)
 	dst = p.AppendHead(slices.Grow(dst, size+fixed), d)
 	return AppendBodyFrames(dst, p.channel, d.Body, frameMax)
 }
 
-// AppendHead appends the method and header frames of a delivery. The frames of
-// its body have to follow: see [AppendBodyFrames].
+// AppendHead appends the method and header frames of a delivery. The caller must append the body frames: see [AppendBodyFrames].
 func (p DeliverPrefix) AppendHead(dst []byte, d *Delivery) []byte {
 	start := len(dst)
 	dst = append(dst, p.encoded...)

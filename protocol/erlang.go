@@ -9,14 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// RabbitMQ prints what it could not read as an Erlang term, most of it laid out
-// for a terminal of 80 columns. Clients see it in reply texts, so Warren's texts
-// are laid out like that.
+// RabbitMQ prints input that it cannot parse as an Erlang term, mostly laid out for an 80-column terminal. Clients see that in reply texts,
+// so Warren uses the same layout.
 const erlangColumns = 80
 
-// ErlangBinary renders octets as RabbitMQ's reply texts show them: <<"abc">> if
-// all of them are printable ASCII, <<"ключ"/utf8>> if they are other printable text,
-// else <<1,2,3>>. Octets that no reply text has room for are dropped.
+// ErlangBinary renders bytes as RabbitMQ's reply texts show them: <<"abc">> if all are printable ASCII, <<"ключ"/utf8>> if they are
+// other printable text, otherwise <<1,2,3>>. The input is truncated to 255 bytes, the maximum length of a reply text.
 func ErlangBinary(octets []byte) string {
 	if isErlangUnicode(octets) {
 		text := strings.ToValidUTF8(string(octets[:min(len(octets), shortstrMax)]), "")
@@ -27,7 +25,7 @@ func ErlangBinary(octets []byte) string {
 	return out.String()
 }
 
-// writeErlangBinary goes on in the line that out ends with.
+// writeErlangBinary continues the last line of out.
 func writeErlangBinary(out *strings.Builder, octets []byte) {
 	if len(octets) > 0 && !bytes.ContainsFunc(octets, func(r rune) bool { return !erlangPrintable(r) }) {
 		text := octets[:min(len(octets), shortstrMax)]
@@ -37,8 +35,7 @@ func writeErlangBinary(out *strings.Builder, octets []byte) {
 	writeErlangOctets(out, octets, erlangColumns)
 }
 
-// writeErlangOctets writes numbers, breaks the line before it fills the columns,
-// and goes on below the first of them.
+// writeErlangOctets writes the bytes as numbers. It wraps a line before it reaches the column limit, and aligns the next line with the first number.
 func writeErlangOctets(out *strings.Builder, octets []byte, columns int) {
 	octets = octets[:min(len(octets), shortstrMax)]
 	out.WriteString("<<")
@@ -56,7 +53,7 @@ func writeErlangOctets(out *strings.Builder, octets []byte, columns int) {
 	out.WriteString(">>")
 }
 
-// isErlangUnicode reports whether octets are printable UTF-8, and more than ASCII.
+// isErlangUnicode reports whether octets are printable UTF-8 with at least one non-ASCII character.
 func isErlangUnicode(octets []byte) bool {
 	return utf8.Valid(octets) && utf8.RuneCount(octets) < len(octets) &&
 		!bytes.ContainsFunc(octets, func(r rune) bool { return r < '\u00a0' && !erlangPrintable(r) })
@@ -69,12 +66,12 @@ func erlangPrintable(r rune) bool {
 var erlangEscapes = strings.NewReplacer(
 	`"`, `\"`, `\`, `\\`, "\b", `\b`, "\t", `\t`, "\n", `\n`, "\v", `\v`, "\f", `\f`, "\r", `\r`, "\x1b", `\e`)
 
-// column is where the next character of text will stand in its line.
+// column returns the column of the next character appended to text.
 func column(text string) int {
 	return len(text) - 1 - strings.LastIndexByte(text, '\n')
 }
 
-// snippetMax is how many octets of a frame RabbitMQ shows.
+// snippetMax is how many payload bytes of a frame RabbitMQ shows.
 const snippetMax = 16
 
 // describeFrame begins the text of an error about a frame as a whole.
@@ -89,8 +86,7 @@ func describeFrame(f Frame) *strings.Builder {
 	return out
 }
 
-// undecodable is the 501 for arguments that are cut short or too long. Of all
-// texts it alone shows octets as one line of numbers.
+// undecodable returns the 501 for truncated or overlong arguments. It is the only text that always shows the bytes as a single line of numbers.
 func undecodable(id MethodID, args []byte) *Error {
 	out := &strings.Builder{}
 	out.WriteString("cannot decode ")
@@ -98,12 +94,12 @@ func undecodable(id MethodID, args []byte) *Error {
 	return &Error{Code: CodeFrameError, Text: out.String(), Method: id}
 }
 
-// UnexpectedFrame is the 505 for a frame that is not allowed where it came.
+// UnexpectedFrame returns the 505 error for a frame that is not allowed at this point of the stream.
 func UnexpectedFrame(f Frame) *Error {
 	return &Error{Code: CodeUnexpectedFrame, Text: describeFrame(f).String()}
 }
 
-// unknownFrame is the 501 for a frame that is whole but makes no sense.
+// unknownFrame returns the 501 for a frame that is complete but malformed.
 func unknownFrame(f Frame) *Error {
 	return &Error{Code: CodeFrameError, Text: describeFrame(f).String() + ": unknown_frame"}
 }
@@ -114,7 +110,7 @@ func frameTooLarge(f Frame, size, frameMax uint32) *Error {
 		describeFrame(f), size, int64(frameMax)-FrameOverhead)
 }
 
-// invalidEnd is the 501 for a frame whose last octet is not FrameEnd.
+// invalidEnd returns the 501 for a frame whose last byte is not FrameEnd.
 func invalidEnd(f Frame, end byte) *Error {
 	out := describeFrame(f)
 	out.WriteString(": ")

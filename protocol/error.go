@@ -7,15 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// Error is a refusal that goes to the client as channel.close or connection.close.
+// Error is an AMQP exception, sent to the client as channel.close or connection.close.
 type Error struct {
 	// Code is one of the Code constants.
 	Code uint16
-	// Text explains, without the name of the code; it may be empty.
+	// Text is the explanation, without the name of the code. It may be empty.
 	Text string
-	// Method is the method that failed, for the class-id and method-id of the
-	// close. Errors of this package carry it where the close has to show it,
-	// and 0 where RabbitMQ shows none.
+	// Method is the method that failed, for the class-id and method-id of the close. In this package's errors it is 0 where RabbitMQ reports no method.
 	Method MethodID
 }
 
@@ -64,34 +62,35 @@ var codeNames = map[uint16]string{
 	CodeInternalError:      "INTERNAL_ERROR",
 }
 
-// ErrNotUTF8 is for errors.Is: what a method gives whose names are no UTF-8 and that is fine otherwise, but for its tables: all its fields are there.
+// ErrNotUTF8 matches, with errors.Is, the error for a method with a short string that is not UTF-8. All fields of the method have been
+// decoded, but its tables may be invalid.
 var ErrNotUTF8 = &Error{Code: CodeFrameError, Text: "Malformed UTF-8 in shortstr"}
 
-// ErrUnknownMethod is for errors.Is: what [DecodeMethod] returns for an id that
-// AMQP does not have. RabbitMQ drops the connection; a close is kinder.
+// ErrUnknownMethod matches, with errors.Is, the error that [DecodeMethod] returns for an id that AMQP does not define. RabbitMQ drops the
+// connection in this case; a close tells the client why.
 var ErrUnknownMethod = &Error{Code: CodeCommandInvalid, Text: "unknown method"}
 
-// Errorf makes a refusal with a formatted text.
+// Errorf returns an [Error] with the code and a formatted text.
 func Errorf(code uint16, format string, args ...any) *Error {
 	return &Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// AccessRefused makes a 403: the user may not do it.
+// AccessRefused returns a 403 error: the user lacks permission.
 func AccessRefused(format string, args ...any) *Error {
 	return Errorf(CodeAccessRefused, format, args...)
 }
 
-// NotFound makes a 404: no such queue, exchange or consumer.
+// NotFound returns a 404 error: no such queue, exchange or consumer.
 func NotFound(format string, args ...any) *Error {
 	return Errorf(CodeNotFound, format, args...)
 }
 
-// ResourceLocked makes a 405: it belongs to another connection.
+// ResourceLocked returns a 405 error: the resource belongs to another connection.
 func ResourceLocked(format string, args ...any) *Error {
 	return Errorf(CodeResourceLocked, format, args...)
 }
 
-// PreconditionFailed makes a 406: arguments that do not fit what exists.
+// PreconditionFailed returns a 406 error: the arguments conflict with what exists.
 func PreconditionFailed(format string, args ...any) *Error {
 	return Errorf(CodePreconditionFailed, format, args...)
 }
@@ -104,15 +103,14 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%d %s", e.Code, e.ReplyText())
 }
 
-// Is says whether target is the same refusal, of whichever method.
+// Is reports whether target has the same code and text. Method is ignored.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Code == e.Code && t.Text == e.Text
 }
 
-// Hard says whether the refusal ends the connection; a soft one ends only the
-// channel (spec 4.8). On channel 0 every refusal ends the connection: that is
-// for the caller to see to.
+// Hard reports whether the error closes the connection; a soft error closes only the channel (spec 4.8). On channel 0 every error closes
+// the connection, which the caller must handle.
 func (e *Error) Hard() bool {
 	switch e.Code {
 	case CodeContentTooLarge, CodeNoRoute, CodeNoConsumers,
@@ -122,9 +120,8 @@ func (e *Error) Hard() bool {
 	return true
 }
 
-// ReplyText returns the reply-text of the close: "NAME - text", or the name
-// alone if there is no text. What is longer than a shortstr ends in "...", and
-// what is not UTF-8, such as a header value that is quoted, has "?" for it.
+// ReplyText returns the reply-text of the close: "NAME - text", or only the name if there is no text. A text too long for a shortstr is
+// truncated and ends in "...". Invalid UTF-8, as in a quoted header value, is replaced by "?".
 func (e *Error) ReplyText() string {
 	text := Name(e.Code)
 	if e.Text != "" {
@@ -140,7 +137,7 @@ func (e *Error) ReplyText() string {
 	return text[:cut] + "..."
 }
 
-// bug panics: something happened that only a mistake in the broker can cause.
+// bug panics. It is for conditions that only a bug in the broker can cause.
 func bug(format string, args ...any) {
 	panic("protocol: " + fmt.Sprintf(format, args...)) //nolint:forbidigo // this is the package's function for bugs
 }

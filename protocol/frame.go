@@ -19,30 +19,24 @@ const (
 )
 
 const (
-	// FrameOverhead is what a frame has around its payload: type, channel,
-	// size and end octet. A body frame carries frame-max less this.
+	// FrameOverhead is the size of a frame without its payload: type, channel, size and end octet. A body frame carries at most frame-max minus this.
 	FrameOverhead = frameHead + 1
-	// FrameMinSize is the smallest frame-max a peer may ask for, and the limit
-	// for frames before it is tuned (RabbitMQ's value; spec 4.2.3 has 4096).
+	// FrameMinSize is the smallest frame-max a peer may ask for, and the frame size limit before connection.tune (RabbitMQ's value; spec 4.2.3 has 4096).
 	FrameMinSize = 8192
 
 	frameHead         = 7
 	contentHeaderHead = 12 // class, weight and body size
 )
 
-// ParseFrame cuts the first frame from buf. n is its length in buf; n == 0
-// without an error means that buf does not hold it all yet. Nothing is allocated
-// for a frame, and nothing waited for once its head shows that it is too large.
+// ParseFrame parses the first frame in buf. n is the frame's length in buf; n == 0 without an error means that the frame is still
+// incomplete. ParseFrame does not allocate for a valid frame, and rejects an oversized one as soon as its head is in buf.
 //
-// frameMax is the limit in force. A payload may be as long as that, which is 8
-// octets more than spec 4.2.3 allows: clients get it wrong, and RabbitMQ lets
-// them. 0 has no special meaning: who agrees to "no limit" passes the limit it
-// can bear.
+// frameMax is the current limit. The payload alone may be that long, which is 8 bytes more than spec 4.2.3 allows: clients get this wrong,
+// and RabbitMQ tolerates it. 0 has no special meaning: a caller that has negotiated "no limit" passes the largest size it can handle.
 //
-// An error with n == 0 means that the stream is out of step: say why, and stop
-// reading. An error with n > 0 is for a whole frame, returned too, that makes no
-// sense: of unknown type, a method without id, a content header without size, a
-// heartbeat with payload. Who is closing already may skip it.
+// An error with n == 0 means that framing is lost: the caller should report the error and stop reading. An error with n > 0 means that the
+// frame, which is returned too, is complete but malformed: an unknown type, a method without an id, a content header without a size, or a
+// heartbeat with a payload. A caller that is already closing may skip that frame.
 func ParseFrame(buf []byte, frameMax uint32) (f Frame, n int, err error) {
 	if len(buf) < frameHead {
 		return Frame{}, 0, nil
@@ -67,7 +61,7 @@ func ParseFrame(buf []byte, frameMax uint32) (f Frame, n int, err error) {
 	return f, end + 1, nil
 }
 
-// wellFormed says whether the payload can be one of the frame's type.
+// wellFormed reports whether the type is known and the payload size is valid for it.
 func (f Frame) wellFormed() bool {
 	switch f.Type {
 	case FrameMethod:
@@ -82,15 +76,14 @@ func (f Frame) wellFormed() bool {
 	return false
 }
 
-// AppendFrameHead appends the 7 octets before a payload of size octets, for a
-// caller that brings payload and FrameEnd itself.
+// AppendFrameHead appends the 7 bytes that precede a payload of the given size. The caller must append the payload and FrameEnd.
 func AppendFrameHead(dst []byte, frameType byte, channel uint16, size uint32) []byte {
 	dst = append(dst, frameType)
 	dst = binary.BigEndian.AppendUint16(dst, channel)
 	return binary.BigEndian.AppendUint32(dst, size)
 }
 
-// AppendFrame appends a whole frame.
+// AppendFrame appends a complete frame.
 func AppendFrame(dst []byte, f Frame) []byte {
 	dst = AppendFrameHead(dst, f.Type, f.Channel, uint32(len(f.Payload)))
 	dst = append(dst, f.Payload...)
@@ -102,23 +95,21 @@ func AppendHeartbeat(dst []byte) []byte {
 	return AppendFrame(dst, Frame{Type: FrameHeartbeat})
 }
 
-// ProtocolHeaderSize is the length of what a client sends first (spec 4.2.2).
+// ProtocolHeaderSize is the length of the protocol header (spec 4.2.2).
 const ProtocolHeaderSize = 8
 
-// ProtocolHeader is the header of AMQP 0-9-1, what a client sends first.
+// ProtocolHeader is the AMQP 0-9-1 protocol header, which a client sends first.
 const ProtocolHeader = "AMQP\x00\x00\x09\x01"
 
-// saslHeader is what RabbitMQ 4 answers to a header it knows nothing better for:
-// that of AMQP 1.0 with SASL.
+// saslHeader is the header of AMQP 1.0 with SASL, RabbitMQ 4's default reply to an unsupported header.
 const saslHeader = "AMQP\x03\x01\x00\x00"
 
 // Version is a protocol version, for instance 0-9-1.
 type Version struct{ Major, Minor, Revision uint8 }
 
-// ParseProtocolHeader judges the first octets of a connection (spec 4.2.2). It
-// returns the version they ask for, or else the header to answer before closing.
-// Both versions that are accepted are spoken as 0-9-1, and connection.start says
-// 0-9 in either. AMQP 1.0 over SASL is told that 0-9-1 is what there is.
+// ParseProtocolHeader parses the first bytes of a connection (spec 4.2.2). It returns the requested version, or else the header to send
+// back before closing. Both accepted versions, 0-9 and 0-9-1, are served as 0-9-1, and connection.start announces 0-9 for either. A client
+// that asks for AMQP 1.0 with SASL is sent the 0-9-1 header.
 func ParseProtocolHeader(head [ProtocolHeaderSize]byte) (v Version, refusal string) {
 	switch string(head[:]) {
 	case ProtocolHeader:

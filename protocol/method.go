@@ -10,19 +10,17 @@ import (
 // Method is a method with its arguments (spec 4.2.4): one of the generated types.
 type Method interface {
 	ID() MethodID
-	// AppendArgs appends the arguments to dst. A shortstr of more than 255
-	// octets panics: who makes a method sees to its lengths.
+	// AppendArgs appends the arguments to dst. It panics if a shortstr is longer than 255 bytes: the caller must check lengths.
 	AppendArgs(dst []byte) []byte
-	// Decode replaces all fields by those in args, which must hold them and
-	// nothing else. It refuses with an *Error that names the method. Tables,
-	// and the strings of the hot methods, borrow from args.
+	// Decode overwrites all fields from args, which must contain exactly those fields. It fails with an *Error that names the method.
+	// Tables, and the strings of hot-path methods, borrow from args.
 	Decode(args []byte) error
 }
 
 // MethodID is the class id and the method id of a method, class<<16 | method.
 type MethodID uint32
 
-// methodKind is the specification's name of a method, and what makes an empty one.
+// methodKind holds a method's name in the specification and a constructor for an empty one.
 type methodKind struct {
 	name  string
 	empty func() Method
@@ -30,10 +28,10 @@ type methodKind struct {
 
 const methodHead = 4
 
-// Class returns the class-id, for a close.
+// Class returns the class-id, as channel.close and connection.close report it.
 func (id MethodID) Class() uint16 { return uint16(id >> 16) }
 
-// Method returns the method-id, for a close.
+// Method returns the method-id, as channel.close and connection.close report it.
 func (id MethodID) Method() uint16 { return uint16(id) }
 
 // Known reports whether AMQP, with RabbitMQ's extensions, has such a method.
@@ -47,8 +45,8 @@ func (id MethodID) String() string {
 	return fmt.Sprintf("method %d.%d", id.Class(), id.Method())
 }
 
-// SplitMethod cuts the payload of a method frame into id and arguments. It is 0
-// for a payload too short for an id, which [ParseFrame] does not let through.
+// SplitMethod splits the payload of a method frame into id and arguments. The id is 0 if the payload is too short to hold one; [ParseFrame]
+// rejects such frames.
 func SplitMethod(payload []byte) (id MethodID, args []byte) {
 	if len(payload) < methodHead {
 		return 0, nil
@@ -56,9 +54,8 @@ func SplitMethod(payload []byte) (id MethodID, args []byte) {
 	return MethodID(binary.BigEndian.Uint32(payload)), payload[methodHead:]
 }
 
-// DecodeMethod decodes the payload of a method frame into a new value. The error
-// is [ErrUnknownMethod] if there is no such method, or else the one of its
-// Decode.
+// DecodeMethod decodes the payload of a method frame into a new value. It returns [ErrUnknownMethod] if there is no such method, and
+// otherwise any error from the method's Decode.
 func DecodeMethod(payload []byte) (Method, error) {
 	id, args := SplitMethod(payload)
 	m, err := NewMethod(id)
@@ -71,7 +68,7 @@ func DecodeMethod(payload []byte) (Method, error) {
 	return m, nil
 }
 
-// NewMethod makes an empty method, or gives [ErrUnknownMethod].
+// NewMethod returns an empty method for id, or [ErrUnknownMethod].
 func NewMethod(id MethodID) (Method, error) {
 	if kind, known := methods[id]; known {
 		return kind.empty(), nil
@@ -79,7 +76,7 @@ func NewMethod(id MethodID) (Method, error) {
 	return nil, &Error{Code: ErrUnknownMethod.Code, Text: ErrUnknownMethod.Text, Method: id}
 }
 
-// AppendMethodFrame appends a frame with the method.
+// AppendMethodFrame appends a method frame that holds m.
 func AppendMethodFrame(dst []byte, channel uint16, m Method) []byte {
 	start := len(dst)
 	dst = AppendFrameHead(dst, FrameMethod, channel, 0)

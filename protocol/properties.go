@@ -6,16 +6,14 @@ import (
 	"math/bits"
 )
 
-// Properties is a view of the property octets of a basic content header: the
-// flags and the values that are set (spec 4.2.6.1). They are borrowed. Octets
-// that [ParseProperties] accepted before, and that were stored since, become a
-// view again by conversion. Empty octets have no property.
+// Properties is a borrowed view of the property bytes of a basic content header: the flags and the values that are set (spec 4.2.6.1).
+// Stored bytes that [ParseProperties] accepted earlier can simply be converted to this type. An empty slice has no properties.
 type Properties []byte
 
 // PropertyFlags is the set of properties that are present.
 type PropertyFlags uint16
 
-// The properties of class basic in the order of the wire (spec 1.8.2).
+// The properties of class basic, in wire order (spec 1.8.2).
 const (
 	FlagContentType PropertyFlags = 1 << (15 - iota)
 	FlagContentEncoding
@@ -40,14 +38,11 @@ const (
 	flagsSize      = 2
 )
 
-// ParseProperties checks everything about the property octets of a content
-// header: that they end where the values do, and that the headers are a valid
-// table. Strings are any octets, as in RabbitMQ. Nothing is copied, and only an
-// error allocates.
+// ParseProperties fully validates the property bytes of a content header: they must end exactly where the last value ends, and the headers
+// must be a valid table. Strings may hold arbitrary bytes, as in RabbitMQ. It copies nothing and allocates only on error.
 //
-// The two flag bits without a property are refused. The lowest announces a second
-// word of flags, which class basic never has: RabbitMQ ignores it, but as these
-// octets are forwarded as they are, a consumer that does not would lose step.
+// The two flag bits that have no property are rejected. The lowest announces a second word of flags, which class basic never has. RabbitMQ
+// ignores that bit, but these bytes are forwarded unchanged, so a consumer that honours it would misparse them.
 func ParseProperties(raw []byte) (Properties, error) {
 	if len(raw) < flagsSize {
 		return nil, Errorf(CodeSyntaxError, "content properties: no property flags")
@@ -91,8 +86,7 @@ func (p Properties) Flags() PropertyFlags {
 	return PropertyFlags(binary.BigEndian.Uint16(p))
 }
 
-// end returns where the property that starts at pos ends; that is beyond p if
-// the property does not lie in p.
+// end returns the end offset of the property that starts at pos. The result is greater than len(p) if the property is truncated.
 func (p Properties) end(pos int, flag PropertyFlags) int {
 	switch {
 	case flag&flagsShortstr != 0 && pos < len(p):
@@ -107,8 +101,7 @@ func (p Properties) end(pos int, flag PropertyFlags) int {
 	return len(p) + 1
 }
 
-// find returns where the property is; both ends are the same if it is absent,
-// where it would be.
+// find returns the offsets of the property. If it is absent, both are the offset at which it would be inserted.
 func (p Properties) find(flag PropertyFlags) (start, end int) {
 	flags := p.Flags()
 	start = min(flagsSize, len(p))

@@ -2,8 +2,7 @@ package protocol
 
 import "encoding/binary"
 
-// The functions below append a copy of p to dst in which one property is another
-// one. All others are copied as they are. dst must not share octets with p.
+// The functions below append a copy of p to dst with one property changed. The other properties are copied unchanged. dst must not overlap p.
 
 // AppendWithHeaders replaces the headers, or drops them if headers is nil.
 func AppendWithHeaders(dst []byte, p Properties, headers RawTable) []byte {
@@ -35,8 +34,7 @@ func AppendWithout(dst []byte, p Properties, flag PropertyFlags) []byte {
 	return append(dst, rest...)
 }
 
-// appendUpTo appends the flags, with or without flag, and the properties before
-// it, and returns the octets of those after it.
+// appendUpTo appends the flags, with flag set or cleared, and the properties before flag. It also returns the bytes of the properties after flag.
 func appendUpTo(dst []byte, p Properties, flag PropertyFlags, present bool) (out, rest []byte) {
 	flags := p.Flags() &^ flag
 	if present {

@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 )
 
-// PropertyList is the properties of a content as plain values, to build them or
-// to look at all of them. A property counts only if its flag is in Present.
+// PropertyList holds a message's properties as plain values, for building them or for reading all of them. A field is meaningful only if
+// its flag is set in Present.
 type PropertyList struct {
 	Present         PropertyFlags
 	ContentType     string
 	ContentEncoding string
-	Headers         RawTable // the only one that Decode borrows
+	Headers         RawTable // the only field that Decode borrows
 	DeliveryMode    uint8
 	Priority        uint8
 	CorrelationID   string
@@ -39,7 +39,7 @@ func (p Properties) Decode() PropertyList {
 	return l
 }
 
-// Append appends the property octets of a content header.
+// Append appends the encoded properties, as they appear in a content header.
 func (l *PropertyList) Append(dst []byte) []byte {
 	flags := l.Present &^ flagsUndefined
 	dst = binary.BigEndian.AppendUint16(dst, uint16(flags))

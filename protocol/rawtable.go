@@ -6,17 +6,15 @@ import (
 	"math"
 )
 
-// RawTable is a field table as it is on the wire (spec 4.2.5.5), without the
-// four octets of its length. [RawTable.Validate] has to have accepted it before
-// anything else is asked of it; what this package decodes has been. It is
-// borrowed from where it was decoded, and so is all that it hands out.
+// RawTable is a field table in wire format (spec 4.2.5.5), without its four-byte length. It must have passed [RawTable.Validate] before any
+// other method is called; tables decoded by this package have. It borrows the buffer it was decoded from, and so do the keys and values it
+// yields.
 type RawTable []byte
 
-// RawArray is the elements of a field array, like [RawTable].
+// RawArray holds the elements of a field array in wire format, like [RawTable].
 type RawArray []byte
 
-// RawValue is one value of a table or an array. Data is what follows the tag:
-// for S, x, A and F without the length.
+// RawValue is one value of a table or an array. Data holds the bytes after the tag, without the length prefix of types S, x, A and F.
 type RawValue struct {
 	Tag  byte
 	Data []byte
@@ -34,8 +32,7 @@ func (t RawTable) Lookup(key string) (RawValue, bool) {
 	return RawValue{}, false
 }
 
-// Each calls yield for every field in the order of the wire, until yield returns
-// false. It can be ranged over: for key, value := range t.Each.
+// Each calls yield for every field in wire order, until yield returns false. It can be ranged over: for key, value := range t.Each.
 func (t RawTable) Each(yield func(key []byte, v RawValue) bool) {
 	for len(t) > 0 {
 		name, v, rest := t.next()
@@ -46,7 +43,7 @@ func (t RawTable) Each(yield func(key []byte, v RawValue) bool) {
 	}
 }
 
-// next cuts the first field off.
+// next splits off the first field.
 func (t RawTable) next() (key []byte, v RawValue, rest RawTable) {
 	end := 1 + int(t[0])
 	v, r := nextValue(t[end:])
@@ -65,7 +62,7 @@ func (a RawArray) Each(yield func(v RawValue) bool) {
 	}
 }
 
-// nextValue cuts the value with its tag off the front.
+// nextValue splits off the first value of b, with its tag.
 func nextValue(b []byte) (v RawValue, rest []byte) {
 	tag, b := b[0], b[1:]
 	size := int(fieldTags[tag].size)
@@ -79,8 +76,7 @@ func nextValue(b []byte) (v RawValue, rest []byte) {
 // TypeName returns RabbitMQ's name of the type, such as "longstr" for S.
 func (v RawValue) TypeName() string { return fieldTags[v.Tag].name }
 
-// Equal says whether both are of the same type and have the same value. Tables
-// and arrays are the same if their octets are.
+// Equal reports whether v and w have the same type and value. Tables and arrays are compared byte by byte.
 func (v RawValue) Equal(w RawValue) bool {
 	if v.Tag == 't' && w.Tag == 't' {
 		return (v.Data[0] != 0) == (w.Data[0] != 0)
@@ -109,7 +105,7 @@ func (v RawValue) Int() (int64, bool) {
 	return 0, false
 }
 
-// Float returns the value of an f or d.
+// Float returns the value of a float (tag f) or double (tag d).
 func (v RawValue) Float() (float64, bool) {
 	switch v.Tag {
 	case 'f':
@@ -120,7 +116,7 @@ func (v RawValue) Float() (float64, bool) {
 	return 0, false
 }
 
-// Bool returns the value of a t; any octet but 0 is true.
+// Bool returns the value of a boolean (tag t). Any non-zero byte is true.
 func (v RawValue) Bool() (value, ok bool) {
 	if v.Tag != 't' {
 		return false, false
@@ -128,13 +124,13 @@ func (v RawValue) Bool() (value, ok bool) {
 	return v.Data[0] != 0, true
 }
 
-// Bytes returns the octets of an S or x.
+// Bytes returns the bytes of a long string (tag S) or byte array (tag x).
 func (v RawValue) Bytes() ([]byte, bool) { return v.Data, v.Tag == 'S' || v.Tag == 'x' }
 
-// Table returns the table of an F.
+// Table returns the value of a nested table (tag F).
 func (v RawValue) Table() (RawTable, bool) { return v.Data, v.Tag == 'F' }
 
-// Array returns the array of an A.
+// Array returns the value of an array (tag A).
 func (v RawValue) Array() (RawArray, bool) { return v.Data, v.Tag == 'A' }
 
 // Decode returns a copy of the value, with the Go type that [Field] lists.
@@ -185,8 +181,7 @@ func (a RawArray) Decode() Array {
 	return array
 }
 
-// Decode returns a copy of all fields. It goes as deep as the table does, which
-// Validate has limited.
+// Decode returns a copy of all fields. It recurses into nested tables, whose depth Validate has limited.
 func (t RawTable) Decode() Table {
 	table := Table{}
 	for key, v := range t.Each {
@@ -195,7 +190,6 @@ func (t RawTable) Decode() Table {
 	return table
 }
 
-// Canonical returns a copy that has one form for one meaning: fields sorted by
-// key as [Table.Sorted] does, L written as l, true as 1. Bindings are the same
-// if the canonical forms of their arguments are the same octets.
+// Canonical returns a normalised copy: fields sorted by key as in [Table.Sorted], tag L written as l, and true as 1. The arguments of two
+// bindings are equal if their canonical forms are the same bytes.
 func (t RawTable) Canonical() RawTable { return t.Decode().Sorted().Raw() }

@@ -7,11 +7,10 @@ import (
 	"slices"
 )
 
-// Table is a decoded field table, in the order of the wire.
+// Table is a decoded field table, in wire order.
 type Table []Field
 
-// Field is a key of up to 255 octets and a value. The Go type of Value says the
-// type on the wire, one for one:
+// Field is a key of up to 255 bytes and a value. The Go type of Value maps one to one to the wire type:
 //
 //	bool t      int8 b      uint8 B     int16 s     uint16 u
 //	int32 I     uint32 i    int64 l     float32 f   float64 d
@@ -37,7 +36,7 @@ func ArrayOf(texts []string) Array {
 // Timestamp is in seconds since 1970 (spec 4.2.5.4).
 type Timestamp uint64
 
-// Decimal is Value / 10^Scale; RabbitMQ reads Value without a sign.
+// Decimal is Value / 10^Scale. RabbitMQ reads Value as unsigned.
 type Decimal struct {
 	Scale uint8
 	Value uint32
@@ -53,8 +52,7 @@ func (t Table) Get(key string) (any, bool) {
 	return nil, false
 }
 
-// Sorted returns a copy in the order of the keys. Equal keys keep their order,
-// and tables in the table keep theirs: so RabbitMQ tells bindings apart.
+// Sorted returns a copy sorted by key. The sort is stable and leaves nested tables unsorted, which is how RabbitMQ compares bindings.
 func (t Table) Sorted() Table {
 	t = slices.Clone(t)
 	slices.SortStableFunc(t, func(a, b Field) int { return cmp.Compare(a.Key, b.Key) })
@@ -64,7 +62,7 @@ func (t Table) Sorted() Table {
 // Raw returns the encoded table.
 func (t Table) Raw() RawTable { return AppendTable(nil, t) }
 
-// AppendTable appends the fields of t, without a length in front.
+// AppendTable appends the fields of t, without a length prefix.
 func AppendTable(dst []byte, t Table) []byte {
 	for _, f := range t {
 		dst = AppendField(dst, f.Key, f.Value)
@@ -72,14 +70,13 @@ func AppendTable(dst []byte, t Table) []byte {
 	return dst
 }
 
-// AppendField appends one field to the octets of a [RawTable].
+// AppendField appends one field to the bytes of a [RawTable].
 func AppendField(dst []byte, key string, value any) []byte {
 	dst = appendShortstr(dst, key)
 	return AppendValue(dst, value)
 }
 
-// AppendValue appends a value with its tag: one element of a [RawArray]. A Go
-// type that [Field] does not list panics.
+// AppendValue appends a value with its tag, which is one element of a [RawArray]. It panics for a Go type that [Field] does not list.
 func AppendValue(dst []byte, value any) []byte {
 	dst = append(dst, tagOf(value))
 	switch v := value.(type) {
@@ -127,8 +124,7 @@ func AppendValue(dst []byte, value any) []byte {
 	return dst
 }
 
-// TypeName returns RabbitMQ's name for the type of a value, such as "longstr"
-// for a string, as its reply texts say it.
+// TypeName returns the name that RabbitMQ's reply texts use for the type of value, such as "longstr" for a string.
 func TypeName(value any) string { return fieldTags[tagOf(value)].name }
 
 // tagOf returns the tag for a Go type; L is read, but never written.

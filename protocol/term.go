@@ -43,8 +43,8 @@ func ErlangTerm(value any) string {
 	return ""
 }
 
-// ErlangFloat renders a float as Erlang does: the shortest digits, always with a point, with an exponent where that is
-// shorter, and where digits would stand for integers that a float cannot tell apart.
+// ErlangFloat renders a float as Erlang does: with the fewest digits and always with a decimal point. It uses an exponent if that is
+// shorter, or if the magnitude is at least 2^53, where a float cannot represent every integer.
 func ErlangFloat(f float64) string {
 	plain := withPoint(strconv.FormatFloat(f, 'f', -1, 64))
 	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")

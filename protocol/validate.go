@@ -7,22 +7,20 @@ import (
 )
 
 const (
-	// TableDepthMax is how deep tables and arrays may lie in each other; the
-	// outermost table counts.
+	// TableDepthMax is the maximum nesting depth of tables and arrays, counting the outermost table.
 	TableDepthMax = 1024
-	// TableEntriesMax is how many fields and array elements a table may hold,
-	// those of the tables and arrays in it included: as many as have room in a
-	// frame of the usual size, so that no message meets it that RabbitMQ takes.
+	// TableEntriesMax is the maximum number of fields and array elements in a table, nested ones included. That many fit in a frame of the
+	// usual size, so no message that RabbitMQ accepts reaches the limit.
 	TableEntriesMax = 128 << 10
 )
 
-// tableDepthUsual is how deep a table may be that is checked on a small stack.
+// tableDepthUsual is the nesting depth that Validate handles with a small stack frame.
 const tableDepthUsual = 64
 
-// fieldTag is what a tag octet stands for; without a name it is unknown.
+// fieldTag describes the type that a tag octet denotes. An empty name means an unknown tag.
 type fieldTag struct {
 	name string // RabbitMQ's name of the type
-	size int8   // octets of the value, or sizedByLength
+	size int8   // size of the value in bytes, or sizedByLength
 }
 
 const sizedByLength = -1
@@ -50,13 +48,11 @@ var fieldTags = [256]fieldTag{
 	'F': {"table", sizedByLength},
 }
 
-// Validate refuses, with an *Error, a table that does not end where its values
-// do, that has an unknown type in it, that is deeper than TableDepthMax or longer
-// than TableEntriesMax, or that holds a number that is none: Erlang has no NaN
-// and no infinity, JSON has neither, and NaN is not even equal to itself. Twice
-// the same key is allowed; the first counts. Keys and strings are any octets.
+// Validate returns an *Error if the table does not end exactly where its last value ends, contains an unknown type, exceeds TableDepthMax
+// or TableEntriesMax, or holds a NaN or an infinity. Neither Erlang nor JSON can represent those, and NaN is not even equal to itself.
+// Duplicate keys are allowed; the first one wins. Keys and strings may hold arbitrary bytes.
 //
-// Whatever the table holds, it does not recurse, and only an error allocates.
+// Validate never recurses, and allocates only on error.
 func (t RawTable) Validate() error {
 	var around [tableDepthUsual]int
 	if err := t.validate(around[:]); !errors.Is(err, errDeeper) {
@@ -65,7 +61,7 @@ func (t RawTable) Validate() error {
 	return t.validateDeep()
 }
 
-// errDeeper is a table that is deeper than there is room to check it.
+// errDeeper means that the table is nested deeper than the stack passed to validate allows.
 var errDeeper = errors.New("deeper")
 
 //go:noinline // so that only who needs it has such a stack
@@ -77,11 +73,12 @@ func (t RawTable) validateDeep() error {
 	return Errorf(CodeSyntaxError, "field table: deeper than %d", TableDepthMax)
 }
 
-// validate notes in around where the containers end that are around the innermost, doubled, and 1 more for an array.
+// validate uses around as the stack of enclosing containers. Each element is a container's end offset shifted left by one, with the low bit
+// set for an array.
 func (t RawTable) validate(around []int) error {
 	var (
 		depth   int           // of the innermost container; the table itself is 0
-		inner   = len(t) << 1 // the innermost container, as in around
+		inner   = len(t) << 1 // the innermost container, encoded as in around
 		entries int
 	)
 	for pos := 0; ; {
@@ -117,8 +114,7 @@ func (t RawTable) validate(around []int) error {
 	}
 }
 
-// checkValue checks the value with its tag at pos, but not what a table or an
-// array has in it, and says from where to where that is.
+// checkValue validates the tagged value at pos and returns the offsets of its data. It does not validate the contents of a table or an array.
 func checkValue(b []byte, pos int) (tag byte, start, end int, err error) {
 	if pos >= len(b) {
 		return 0, 0, 0, tableTruncated()

@@ -115,7 +115,7 @@ func emitDecode(out *bytes.Buffer, m method) {
 	fmt.Fprintf(out, "return a.finish(%sID, args)\n}\n", m.goName())
 }
 
-// receiver names the method in its functions, unless all its fields are reserved.
+// receiver returns the receiver name for the generated functions, or "" if all fields are reserved.
 func (m method) receiver() string {
 	if slices.ContainsFunc(m.fields, func(f field) bool { return !f.reserved() }) {
 		return "m "
@@ -172,7 +172,7 @@ func goType(f field, borrow bool) string {
 	return goTypes[f.kind]
 }
 
-// reader names the method of arguments that reads the field.
+// reader returns the name of the method of type arguments that reads the field.
 func reader(f field, borrow bool) string {
 	if borrow && f.isString() {
 		return f.kind + "Bytes"

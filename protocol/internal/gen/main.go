@@ -1,12 +1,8 @@
-// Command gen writes methods_gen.go of package protocol from methods.txt, the
-// one table of AMQP's classes and methods. It never looks at anything else, so
-// equal tables give equal files. `go generate` in package protocol:
-//
-//  1. parse reads the table into classes, methods and fields, and refuses what
-//     it does not understand, with the line number.
+// Command gen generates methods_gen.go of package protocol from methods.txt, the table of AMQP's classes and methods. It has no other
+// input, so its output is deterministic. `go generate` in package protocol runs these steps:
+//  1. parse reads the table into classes, methods and fields, and reports a syntax error with its line number.
 //  2. emit prints ids, names, struct types and their codecs.
-//  3. go/format lays the text out; it goes to methods_gen.go in the working
-//     directory.
+//  3. go/format formats the source, which is written to methods_gen.go in the working directory.
 package main
 
 import (

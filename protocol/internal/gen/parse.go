@@ -26,8 +26,7 @@ type field struct {
 
 var fieldKinds = []string{"bit", "octet", "short", "long", "longlong", "shortstr", "longstr", "table"}
 
-// parse reads the table. The form of a line says what it is: a class begins
-// with "class", a method has a colon, and the rest are fields.
+// parse reads the table. A class line begins with "class", a method line contains a colon, and all other lines are fields.
 func parse(table string) ([]method, error) {
 	var methods []method
 	var class string
