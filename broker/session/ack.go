@@ -21,10 +21,10 @@ type ack struct {
 	requeue  bool
 }
 
-// alike reports whether both do the same to their messages.
+// alike reports whether a and b have the same effect on their messages.
 func (a *ack) alike(b *ack) bool { return a.method == b.method && a.requeue == b.requeue }
 
-// settling is acknowledgements of one consumer that lie side by side, gathered into one command.
+// settling collects consecutive acknowledgements of one consumer into one command.
 type settling struct {
 	consumer *consumer
 	from, to uint64
@@ -63,7 +63,7 @@ func (w *writer) outstanding(o *writerChannel, tag uint64) bool {
 	return o.unacked.Has(tag) && (o.tx == nil || !o.tx.tags.Has(tag))
 }
 
-// take settles the tags from..to of a channel.
+// take settles the delivery tags from..to of a channel.
 func (w *writer) take(o *writerChannel, from, to uint64, a *ack) {
 	if o.spans != nil {
 		o.spanSettled(from, to, a.method)
@@ -91,7 +91,7 @@ func (w *writer) take(o *writerChannel, from, to uint64, a *ack) {
 	}
 }
 
-// settle adds deliveries of one consumer to the settlement being gathered.
+// settle adds deliveries of one consumer to the pending settlement.
 func (w *writer) settle(c *consumer, from, to uint64, a *ack) {
 	c.unacked -= int(to - from + 1)
 	s := &w.settling
@@ -103,7 +103,7 @@ func (w *writer) settle(c *consumer, from, to uint64, a *ack) {
 	w.settling = settling{consumer: c, from: from, to: to, like: *a}
 }
 
-// closeSettling makes a command of what was gathered.
+// closeSettling turns the pending settlement into a command.
 func (w *writer) closeSettling() {
 	s := w.settling
 	if s.consumer == nil {
@@ -129,11 +129,11 @@ func (w *writer) closeSettling() {
 	w.forget(c)
 }
 
-// earlyFrom is how often a consumer waits for the disk before its acknowledgements go ahead of it. That has a price: after a crash some
-// messages are flagged that it may never have got.
+// earlyFrom is how often a consumer must have waited for a sync before its acks are applied ahead of the sync. Early acks have a cost:
+// after a crash, some messages are flagged as redelivered that the consumer may never have received.
 const earlyFrom = 100
 
-// acknowledged tells a consumer's queue of acknowledgements, and how much of a hurry it is in.
+// acknowledged submits a consumer's acks to its queue, and specifies whether they may be deferred or applied early.
 func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
 	c, n := s.consumer, int(s.to-s.from+1)
 	settle := queue.Settle{Consumer: c.id, From: s.from, To: s.to}
@@ -158,15 +158,15 @@ func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
 	}
 }
 
-// mayDefer counts n acknowledgements, and tells whether they may wait for the next sync: as long as the consumer has half of its
-// prefetch left without them, no delivery waits for them.
+// mayDefer counts n acks and reports whether they may wait for the next sync. They delay no delivery as long as half of the consumer's
+// prefetch is free without them.
 func (c *consumer) mayDefer(n int) bool {
 	c.deferred += n
 	limit := int(prefetch(uint16(c.prefetch), c.outlet.limit))
 	return !c.gone && (limit == 0 || c.noAck || c.unacked+c.deferred <= limit/2)
 }
 
-// takeBack returns the command for messages that the client does not want.
+// rejectOrRequeue returns the command for messages that the client has nacked, rejected or recovered.
 func takeBack(id uint32, s *settling) queue.Command {
 	switch {
 	case s.like.method == protocol.BasicRecoverID:
@@ -181,18 +181,18 @@ func takeBack(id uint32, s *settling) queue.Command {
 	return &queue.Reject{Consumer: id, From: s.from, To: s.to, Cause: queue.CauseReject}
 }
 
-// giveBack returns everything a channel holds: what the client has, and what it never got.
+// requeueAll requeues everything a channel holds: unacknowledged deliveries, and those not yet sent to the client.
 func (w *writer) giveBack(o *writerChannel, cause queue.Cause) {
 	w.closeSettling()
 	for i := range o.waiting {
 		h := &o.waiting[i]
 		last := h.event.Number + uint64(h.event.Count) - 1
 		w.propose(h.consumer.group, &queue.Return{Consumer: h.consumer.id, From: h.event.Number, To: last, Cause: queue.CauseUndelivered})
-		w.drain(h.consumer, costOf(&h.event)) // it takes no room of the consumer's window any more
+		w.drain(h.consumer, costOf(&h.event)) // frees its share of the consumer's window
 	}
 	o.waiting = nil
-	holders := map[*consumer]uint64{} // with the highest number: what is still on its way to here stays
-	var order []*consumer             // by their oldest message, as a queue of type quorum delivers in the order of return
+	holders := map[*consumer]uint64{} // highest number of each: deliveries still in flight are not requeued
+	var order []*consumer             // by oldest message, since a quorum queue redelivers in requeue order
 	o.unacked.Take(0, queue.Everything, func(chunk *ledger.Chunk[delivered], taken uint64) {
 		c := chunk.Item.consumer
 		c.unacked -= bits.OnesCount64(taken)
@@ -209,7 +209,7 @@ func (w *writer) giveBack(o *writerChannel, cause queue.Cause) {
 	}
 }
 
-// recoverOutlet puts everything unacknowledged back, for whoever comes next. What a transaction has settled stays.
+// recoverChannel requeues all unacknowledged deliveries, except those that the open transaction has settled.
 func (w *writer) recoverOutlet(number uint16) {
 	o := w.channel(number)
 	switch {
@@ -224,13 +224,13 @@ func (w *writer) recoverOutlet(number uint16) {
 	}
 }
 
-// limitOutlet sets the limit that all consumers of a channel share.
+// limitChannel sets the prefetch limit that all consumers of a channel share.
 func (w *writer) limitOutlet(number uint16, limit uint16) {
 	if o := w.channel(number); o != nil && !o.closed {
 		o.limit = limit
 		for _, c := range o.consumers {
 			if c.queueType != stats.Classic {
-				continue // it began before there was a limit, and keeps its own
+				continue // it started before the limit was set, and keeps its own
 			}
 			w.propose(c.group, &queue.Adjust{Consumer: c.id, Prefetch: prefetch(uint16(c.prefetch), limit)})
 		}

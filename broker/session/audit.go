@@ -5,7 +5,7 @@ import (
 	"github.com/warrenmq/warren/broker/english"
 )
 
-// audit notes what the client has removed: an exchange, a queue, or messages.
+// audit records that the client has deleted an exchange, a queue or messages.
 func (s *Session) audit(action, name string, messages uint64) {
 	log := s.env.Authority.Audit
 	if log == nil {

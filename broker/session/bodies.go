@@ -9,26 +9,26 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Bodies of several frames take their memory from a budget that all connections share (limits.Budgets), as a whole when their second
-// part comes, and give it back when a log has them. Who finds none left is not read from until there is some.
+// A body of several frames claims its full size from a memory budget that all connections share (limits.Budgets) when its first part is
+// copied, and releases it once a log has the message. If the budget is exhausted, the connection is not read until memory is free.
 
 const (
-	// bodySmall is up to which size a body need not wait for those that are larger.
+	// bodySmall is the size up to which a body may skip the wait behind larger ones.
 	bodySmall = 256 << 10
-	// bodyStall is how long a body may get no further while others wait for the memory it has.
+	// bodyStall is how long a body may make no progress while other connections wait for its memory.
 	bodyStall = 10 * time.Second
 )
 
-// bodies is what a connection has of the budget. owner: reader
+// bodies is a connection's share of the budget. owner: reader
 type bodies struct {
 	claimed int64
-	whole   int64         // of bodies that have been published in this burst
-	logging int64         // bytes that the log has been given, of the budget for that
-	growing []*channel    // whose contents have claimed something
-	idle    time.Duration // in which the socket was read, since one of them last grew
+	whole   int64         // bytes of bodies completed in this burst
+	logging int64         // bytes submitted to the log, claimed from the Logging budget
+	growing []*channel    // channels whose content holds a claim
+	idle    time.Duration // time spent reading the socket since one of these bodies last grew
 }
 
-// gather adds a frame to the body of a content. It gives false if there is no memory for it.
+// gather appends a frame's payload to a body. It returns false if there is no memory for it.
 func (r *reader) gather(c *channel, part []byte) bool {
 	ct := &c.content
 	if ct.claimed == 0 && !r.claim(c) {
@@ -39,7 +39,7 @@ func (r *reader) gather(c *channel, part []byte) bool {
 	return true
 }
 
-// claim takes the memory for a body.
+// claim reserves the memory for a body.
 func (r *reader) claim(c *channel) bool {
 	size, budget := int64(c.content.size), &r.env.Budgets.Bodies
 	if (size > bodySmall || !budget.Overdraw(size)) && !budget.Try(size) && !r.waitForMemory(c, size) {
@@ -53,8 +53,8 @@ func (r *reader) claim(c *channel) bool {
 	return true
 }
 
-// waitForMemory holds the connection back until there is memory for a body. One that holds some for another body cannot wait, since
-// others may wait for that: if nothing can be done for it, the channel is refused.
+// waitForMemory blocks the connection until there is memory for a body. A connection that holds memory for another body must not wait,
+// since others may be waiting for that memory. It overdraws the budget instead, and if that fails the channel is closed.
 func (r *reader) waitForMemory(c *channel, size int64) bool {
 	if r.handIn() != nil {
 		return false
@@ -67,11 +67,11 @@ func (r *reader) waitForMemory(c *channel, size int64) bool {
 		r.fail(c, &protocol.Error{Code: protocol.CodeContentTooLarge, Text: "there is no memory for this message at the moment"}, protocol.BasicPublishID)
 		return false
 	}
-	r.armed = false // what is not read meanwhile is not the client's silence
+	r.armed = false // the pause must not count as client silence
 	return budget.Wait(size, r.Session.torn)
 }
 
-// waitForLog waits until large bodies may go to the log. Small messages go there between them, and need not wait for many.
+// waitForLog waits until the Logging budget admits this burst's large bodies. That keeps small messages from queueing behind many large ones.
 func (r *reader) waitForLog() {
 	whole := r.bodies.whole
 	r.bodies.whole = 0
@@ -80,7 +80,7 @@ func (r *reader) waitForLog() {
 	}
 }
 
-// returnMemory gives back what is taken for bodies that are on their way no more.
+// returnMemory releases the claims of bodies that are no longer in flight.
 func (r *reader) returnMemory() {
 	b, held := &r.bodies, int64(0)
 	b.growing = slices.DeleteFunc(b.growing, func(c *channel) bool {
@@ -97,7 +97,7 @@ func (r *reader) returnMemory() {
 	}
 }
 
-// returnAllMemory does so at the end.
+// returnAllMemory releases all of the reader's memory when the connection ends.
 func (r *reader) returnAllMemory() {
 	r.bodies.growing = nil
 	r.returnMemory()
@@ -107,16 +107,17 @@ func (r *reader) returnAllMemory() {
 	r.in.drop()
 }
 
-// stalls reports whether others wait for memory that a body has which comes no further. While the broker does not read, that is not the client's doing.
+// stalls reports whether a body makes no progress while other connections wait for memory. Time in which the broker does not read is not
+// held against the client.
 func (r *reader) stalls() bool {
 	return r.bodies.claimed > 0 && r.bodies.idle >= bodyStall && r.env.Budgets.Bodies.Wanted()
 }
 
-// spareBody is the memory of the body that was published last, until the collector takes it. It serves a body of just that size, because
-// the budget counts sizes.
+// spareBody is the buffer of the last published body, until the garbage collector frees it. It is reused only for a body of exactly that
+// size, because the budget accounts by size.
 var spareBody atomic.Pointer[weak.Pointer[[]byte]]
 
-// bodyMemory returns an empty slice for a body of size bytes: with room for all of them if that is spare, else for the first.
+// bodyMemory returns an empty slice for a body of size bytes: the spare buffer if it matches, otherwise a new one with capacity for the first bytes.
 func bodyMemory(first, size int) []byte {
 	if spare := spareBody.Swap(nil); spare != nil {
 		if memory := spare.Value(); memory != nil && cap(*memory) == size {
@@ -126,5 +127,5 @@ func bodyMemory(first, size int) []byte {
 	return make([]byte, 0, min(first, size))
 }
 
-// recycleBody takes the memory of a body that nobody uses any more.
+// recycleBody offers the buffer of a finished body for reuse.
 func recycleBody(body []byte) { spareBody.Store(new(weak.Make(&body))) }

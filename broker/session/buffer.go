@@ -6,22 +6,22 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 )
 
-// buffer is the bytes that were read and not handled yet. It grows while reads fill it and shrinks when they no longer do.
+// buffer holds the bytes that were read but not yet handled. It grows while reads fill it, and shrinks when they use little of it.
 type buffer struct {
 	data  []byte
 	r, w  int
-	small int          // reads in a row that used little of it
-	pool  *limits.Pool // of all buffers
+	small int          // consecutive reads that used little of it
+	pool  *limits.Pool // shared by all buffers
 }
 
 const (
-	bufferFirst = 512 // until it is full once: enough for a connection that only waits
+	bufferFirst = 512 // initial size, until it first fills: enough for an idle connection
 	bufferMin   = 4 << 10
 	bufferMax   = 256 << 10
-	bufferSmall = 64 // reads after which a buffer that is too large shrinks
+	bufferSmall = 64 // small reads after which an oversized buffer shrinks
 )
 
-// bytes is what is there, borrowed until the next fill.
+// bytes returns the unhandled bytes, borrowed until the next fill.
 func (b *buffer) bytes() []byte { return b.data[b.r:b.w] }
 
 func (b *buffer) skip(n int) { b.r += n }
@@ -41,7 +41,7 @@ func (b *buffer) fill(from io.Reader) error {
 	return err
 }
 
-// makeRoom moves what is left to the front and sees to it that there is something to read into.
+// makeRoom moves the unhandled bytes to the front and ensures that there is free space to read into.
 func (b *buffer) makeRoom() {
 	left := b.w - b.r
 	switch {
@@ -66,13 +66,13 @@ func (b *buffer) resize(size int) {
 	b.data, b.r, b.w, b.small = grown, 0, left, 0
 }
 
-// drop gives up the memory.
+// drop releases the memory.
 func (b *buffer) drop() {
 	b.pool.Add(-len(b.data))
 	b.data, b.r, b.w = nil, 0, 0
 }
 
-// note adapts the size to what came in one read. Where many clients send much, each has a smaller buffer, and so smaller batches.
+// note adapts the buffer size after a read of n bytes. When many clients send at high rates, each gets a smaller buffer, and hence smaller batches.
 func (b *buffer) note(n int) {
 	switch {
 	case b.w == len(b.data) && len(b.data) < bufferMax && b.r == 0 && n > len(b.data)/2 && 2*len(b.data) <= b.pool.Left():

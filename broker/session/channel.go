@@ -9,48 +9,48 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// channel is a channel as its reader sees it. owner: reader, but for failed
+// channel is the reader's state of an AMQP channel. owner: reader, except for failed
 type channel struct {
 	number  uint16
 	content content
 	confirm bool
 	tx      *transaction
-	base    uint64 // what the numbers of its messages begin above
+	base    uint64 // its message numbers start above this
 	next    uint64 // number of the next message, with confirms or transactions
-	queue   string // the last one declared
+	queue   string // name of the last queue declared
 	named   bool   // queue is set
 
 	prefetch       uint16 // for consumers that start from now on
 	globalPrefetch uint16
 	replies        bool   // a consumer waits for direct replies
-	replyName      string // made up for the channel's direct replies, "": none yet
-	replyTag       string // of that consumer
+	replyName      string // generated address for direct replies; "": none yet
+	replyTag       string // tag of that consumer
 
 	visit   *revisit // the declaration that it is parked for
-	removal func()   // or the removal: see passing.go
-	parked  bool     // waits for an answer, or rests
-	undone  int      // bytes of the request that it waits for: see parkUndone
-	frames  []byte   // that came meanwhile
+	removal func()   // or the removal that it is parked for: see passing.go
+	parked  bool     // waits for an answer, or is throttled
+	undone  int      // size of the pending request: see parkUndone
+	frames  []byte   // buffered while it is parked
 	debts   []limits.Debt
-	blocks  bool // the client is told when it rests
+	blocks  bool // send connection.blocked when it is throttled
 
 	tally   *tally
 	counts  stats.Counts // since the last burst
 	counted bool
 
 	failed atomic.Bool    // channel.close was sent; either half sets it
-	closed *closedChannel // what is left of it then
+	closed *closedChannel // state that outlives the channel
 }
 
-// closedChannel is what is left of a channel that the client has closed.
+// closedChannel is the state that remains after a channel is closed.
 type closedChannel struct {
 	answered atomic.Int64 // when close-ok was sent, in Unix nanoseconds; 0: not yet
-	refused  atomic.Bool  // the broker has closed it too, which the client has to answer
-	bytes    int          // bytes that came after the closing
+	refused  atomic.Bool  // the broker has sent channel.close, so close-ok may still arrive
+	bytes    int          // received after the close
 }
 
-// isStray reports whether a frame for a channel that is not open was on its way when the client closed it: another thread of the
-// client may have published there, or acknowledged. It means nothing any more. What wants an answer is never a stray.
+// isStray reports whether a frame for a channel that is not open was already in flight when the client closed the channel: another client
+// thread may have published or acknowledged on it. Such a frame is ignored. A method that expects a reply is never a stray.
 func (r *reader) isStray(f protocol.Frame) bool {
 	c := r.closed[f.Channel]
 	if c == nil {
@@ -70,7 +70,7 @@ func (r *reader) isStray(f protocol.Frame) bool {
 	return c.bytes <= strayBytesMax && (answered == 0 || time.Since(time.Unix(0, answered)) < lingerTime)
 }
 
-// strayChannelsMax is of how many closed channels strays are expected; then all are forgotten.
+// strayChannelsMax is how many closed channels are remembered for strays. At the limit all are forgotten.
 const strayChannelsMax = 1 << 12
 
 // expectStrays remembers a channel that was closed.
@@ -120,8 +120,8 @@ func (r *reader) newChannel(f protocol.Frame) {
 	})
 }
 
-// livesShift makes the numbers of messages of one channel lie apart from those of the next: a confirm that comes after
-// its channel was closed must not be taken for one of the channel that has the same number now.
+// livesShift separates the message numbers of successive channels: a confirm that arrives after its channel was closed must not be
+// attributed to a new channel with the same channel number.
 const livesShift = 40
 
 func (r *reader) allowChannel() *protocol.Error {
@@ -132,14 +132,14 @@ func (r *reader) allowChannel() *protocol.Error {
 	return r.env.Registry.openChannel(r.env.Editor.Catalog(), r.Session)
 }
 
-// keptMax bounds the frames kept for parked channels; then the reader waits.
+// bufferedMax bounds the bytes buffered for parked channels. Beyond it the reader stops reading.
 const keptMax = 1 << 20
 
-// park lets a channel wait for an answer: its frames are kept until resume is called for it.
+// park suspends a channel until an answer arrives: its frames are buffered until resume is called for it.
 func (r *reader) park(c *channel) { c.parked = true }
 
-// parkUndone is park for a request that may have more to do behind the answer. It counts as a frame that is kept: the reader is woken for
-// it, and the closing of the connection waits for it.
+// parkUndone is park for a request that may need more work after the answer. The request counts as a buffered frame, so the reader is woken
+// for it and closing the connection waits for it.
 func (r *reader) parkUndone(c *channel, bytes int) {
 	r.park(c)
 	c.undone = protocol.FrameOverhead + bytes
@@ -147,7 +147,7 @@ func (r *reader) parkUndone(c *channel, bytes int) {
 	r.Session.parked.Store(true)
 }
 
-// keep copies a frame of a parked channel.
+// bufferFrame copies a frame of a parked channel.
 func (r *reader) keep(c *channel, f protocol.Frame) {
 	before := len(c.frames)
 	c.frames = protocol.AppendFrame(c.frames, f)
@@ -155,7 +155,7 @@ func (r *reader) keep(c *channel, f protocol.Frame) {
 	r.Session.parked.Store(true)
 }
 
-// resumeChannels lets the channels go on whose answers have come. It tells whether there were any.
+// resumeChannels unparks the channels whose answers have arrived, and reports whether there were any.
 func (r *reader) resumeChannels() bool {
 	resumed := r.takeResumed()
 	for _, c := range resumed {
@@ -166,7 +166,8 @@ func (r *reader) resumeChannels() bool {
 	return len(resumed) > 0
 }
 
-// unpark handles the frames that were kept, until one of them parks the channel again. Those behind its closing are for the next channel with its number.
+// unpark handles the buffered frames until one of them parks the channel again. Frames after the channel's close belong to the next channel
+// with its number.
 func (r *reader) unpark(c *channel) {
 	r.kept -= c.undone
 	c.parked, c.undone = false, 0
@@ -175,12 +176,12 @@ func (r *reader) unpark(c *channel) {
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
 		if err != nil || n == 0 || r.frame(f) != nil {
-			break // what was kept was whole
+			break // cannot be truncated: only complete frames are buffered
 		}
 		c.frames = c.frames[n:]
 		r.kept -= n
 		if r.door.Laden() {
-			_ = r.handIn() // the end of the burst finds the same
+			_ = r.handIn() // the end of the burst sees the same error
 		}
 	}
 	if len(c.frames) == 0 {
@@ -191,7 +192,8 @@ func (r *reader) unpark(c *channel) {
 	}
 }
 
-// waitKept is waitResumed when too much is kept to read on. A client that a limit holds back may be unable to read or send; others wait for the writer.
+// waitBuffered is waitResumed for when too much is buffered to keep reading. A throttled client may be unable to read or send, so it is not
+// checked for missed heartbeats. In all other cases the reader is waiting for the writer.
 func (r *reader) waitKept() (resumed bool) {
 	if r.rested && r.owes() {
 		return r.waitResumed()
@@ -200,7 +202,7 @@ func (r *reader) waitKept() (resumed bool) {
 	return resumed
 }
 
-// waitResumed blocks until some channel may go on.
+// waitResumed blocks until some channel is resumed.
 func (r *reader) waitResumed() bool {
 	r.mu.Lock()
 	for len(r.resumed) == 0 && !r.over {

@@ -9,24 +9,23 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// How a connection ends. If a socket is closed with bytes that nobody has read, the system resets the connection, and what the
-// client has not read yet is lost: close-ok, or the reason. So what still comes is read, and dropped, until the client has
-// closed its side. The session holds nothing meanwhile but the socket.
+// Closing a socket with unread bytes makes the kernel reset the connection, and the client loses what it has not yet read: close-ok, or the
+// reason for the close. So the session reads and discards input until the client has closed its side. Meanwhile it holds only the socket.
 const (
-	// closePatience is how long a client has to answer connection.close, and to close its socket once its own was answered;
-	// its heartbeat, if that is shorter.
+	// closePatience is how long a client has to answer connection.close, or to close its socket after receiving close-ok. The heartbeat
+	// interval applies instead if it is shorter.
 	closePatience = 30 * time.Second
-	// lingerTime is how long a client has to close its socket when everything was said, or when its answer cannot be found.
+	// lingerTime is how long a client has to close its socket after the broker's last frame, or when its answer cannot be parsed.
 	lingerTime = 3 * time.Second
-	// strayBytesMax is how much is read and dropped; then the socket is closed.
+	// strayBytesMax is how many bytes are read and discarded before the socket is closed.
 	strayBytesMax = 256 << 20
-	// returnTime is how long close-ok waits until everything that the connection held was given back.
+	// returnTime is how long close-ok waits for the connection's resources to be released.
 	returnTime = 15 * time.Second
-	// keptTime is how long it waits before that for answers, behind which the client has sent more.
+	// bufferedTimeout is how long close-ok first waits for parked channels that have buffered frames.
 	keptTime = 10 * time.Second
 )
 
-// patience is how long the client has to do its part of the closing.
+// patience returns how long the client has for its part of the close handshake.
 func (s *Session) patience() time.Duration {
 	if s.heartbeat > 0 {
 		return min(closePatience, s.heartbeat)
@@ -34,12 +33,12 @@ func (s *Session) patience() time.Duration {
 	return closePatience
 }
 
-// finishKept waits until everything has taken effect that a client had sent before it closed the connection, also what is kept for
-// channels that rest or wait for an answer. What is beyond a quota does so too: it is little, and room may come only when the
-// connection is gone, with what it has not acknowledged.
+// finishBuffered waits until everything the client sent before closing the connection has taken effect, including the frames buffered for
+// throttled or parked channels. Storage quotas are ignored for these: the amount is small, and space may only be freed once the connection
+// is gone and its unacknowledged messages are released.
 func (r *reader) finishKept() {
 	r.leaves = true
-	if r.kept == 0 || r.handIn() != nil { // the request that they wait for may have come with the close
+	if r.kept == 0 || r.handIn() != nil { // the request that they wait for may be in the same burst as the close
 		return
 	}
 	late := time.Now().Add(keptTime)
@@ -48,8 +47,8 @@ func (r *reader) finishKept() {
 	}
 }
 
-// connectionClose ends the connection as the client wishes: what it held is given back and its exclusive queues are gone
-// before close-ok. If that takes long, close-ok does not wait for it.
+// connectionClose handles the client's connection.close. Unacknowledged messages are requeued and exclusive queues deleted before close-ok
+// is sent, unless that takes longer than returnTime.
 func (r *reader) connectionClose() error {
 	r.forgetAllReplies()
 	_ = r.conn.SetWriteDeadline(time.Now().Add(returnTime + closePatience))
@@ -62,7 +61,7 @@ func (r *reader) connectionClose() error {
 	return errOver
 }
 
-// closeOk answers connection.close, once. From then on the client has some time to close its socket.
+// closeOk sends connection.close-ok, at most once, and starts the deadline for the client to close its socket.
 func (w *writer) closeOk() {
 	if w.parted {
 		return
@@ -81,13 +80,13 @@ func (w *writer) closeOk() {
 	w.listenFor(patience)
 }
 
-// refuse sends connection.close. The reader takes the session apart, and waits for the client's answer.
+// refuse sends connection.close. The reader then tears the session down and waits for the client's answer.
 func (w *writer) refuse(refusal *protocol.Error) {
 	if w.refused || w.torn {
 		return
 	}
 	w.refused = true
-	first := w.beginClosing()                          // before the client can answer: the reader has to know what the answer is about
+	first := w.beginClosing()                          // before the client can answer, so that the reader expects close-ok
 	if refusal.Code == protocol.CodeConnectionForced { // the client has done nothing wrong
 		w.logger.Info().Str("reason", refusal.Text).Msg("connection is closed by the broker")
 	} else {
@@ -96,13 +95,13 @@ func (w *writer) refuse(refusal *protocol.Error) {
 	w.sayOfConnection(closeFor(refusal))
 	w.write()
 	w.mute = true
-	if first { // else the reader knows
+	if first { // otherwise the reader already knows
 		w.interrupt()
 	}
 }
 
-// beginClosing notes that the broker closes the connection, and tells whether that is news. From then on the client has only so long to read
-// what it is sent. It may be called from any goroutine.
+// beginClosing marks the connection as being closed by the broker, and reports whether it was not closing yet. It also sets a write
+// deadline, in case the client does not read. It may be called from any goroutine.
 func (s *Session) beginClosing() (first bool) {
 	if first = !s.closing.Swap(true); first {
 		_ = s.conn.SetWriteDeadline(time.Now().Add(closePatience))
@@ -110,15 +109,15 @@ func (s *Session) beginClosing() (first bool) {
 	return first
 }
 
-// closeFor is the connection.close that tells a refusal; channel.close has the same fields.
+// closeFor returns the connection.close for an error. channel.close has the same fields.
 func closeFor(refusal *protocol.Error) *protocol.ConnectionClose {
 	return &protocol.ConnectionClose{
 		ReplyCode: refusal.Code, ReplyText: refusal.ReplyText(), ClassID: refusal.Method.Class(), MethodID: refusal.Method.Method(),
 	}
 }
 
-// part ends a connection that the broker has closed: what it held is given back at once, and the client has some time to answer,
-// if it has not yet.
+// finishClose ends a connection that the broker has closed. It releases the connection's resources immediately, and gives the client some
+// time to answer if it has not yet.
 func (r *reader) part(answered bool) error {
 	r.listenFor(r.patience())
 	r.before(func(w *writer) { w.teardown(nil) })
@@ -129,8 +128,8 @@ func (r *reader) part(answered bool) error {
 	return errOver
 }
 
-// awaitCloseOk drops what comes until the client has answered connection.close, or will not. It gives false if frames cannot be
-// told apart any more, so that no answer can be found.
+// awaitCloseOk discards frames until the client answers connection.close or the read fails. It returns false if framing is lost, so that no
+// answer can be found.
 func (r *reader) awaitCloseOk() bool {
 	for {
 		f, n, err := protocol.ParseFrame(r.in.bytes(), r.frameMax)
@@ -156,13 +155,13 @@ func (r *reader) awaitCloseOk() bool {
 	}
 }
 
-// linger gives the client some time to read what was said last, and to close its socket.
+// linger gives the client some time to read the last frames and close its socket.
 func (r *reader) linger() {
 	r.listenFor(lingerTime)
 	r.swallow()
 }
 
-// swallow reads and drops what comes until the client has closed its socket, or the time or the bytes that it has are used up.
+// discardInput reads and discards input until the client closes its socket, the deadline passes or strayBytesMax is reached.
 func (r *reader) swallow() {
 	r.in.drop()
 	for rest := int64(strayBytesMax); rest > 0; {
@@ -174,15 +173,15 @@ func (r *reader) swallow() {
 	}
 }
 
-// listenFor says for how long the socket of a closing connection is read. It may be called from any goroutine.
+// setCloseDeadline sets how long the socket of a closing connection is still read. It may be called from any goroutine.
 func (s *Session) listenFor(d time.Duration) {
 	until := time.Now().Add(d)
 	s.until.Store(until.UnixNano())
 	_ = s.conn.SetReadDeadline(until)
 }
 
-// listensOn reports whether a reading that has failed goes on: its deadline was only moved, by somebody who wanted to wake the
-// reader before he knew that the connection closes.
+// keepsReading reports whether a failed read should be retried: another goroutine, unaware that the connection is closing, moved the
+// deadline only to wake the reader.
 func (s *Session) listensOn(err error) bool {
 	until := time.Unix(0, s.until.Load())
 	if !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(until) {
@@ -192,12 +191,12 @@ func (s *Session) listensOn(err error) bool {
 	return true
 }
 
-// interrupt lets the reader wait for nothing more: the connection is closing.
+// interrupt ends all of the reader's waits, because the connection is closing.
 func (s *Session) interrupt() {
 	s.reader.door.Close()
 	s.unblock()
 	_ = s.conn.SetReadDeadline(longAgo)
 }
 
-// errInterrupted ends the reading because the session is closing, or was cut.
+// errInterrupted stops the reader because the session is closing or was aborted.
 var errInterrupted = errors.New("session: interrupted")

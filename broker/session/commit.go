@@ -11,17 +11,17 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// txAnswer is what a group says of a message: once, or again after a change of leader.
+// txAnswer identifies a group's answer for one message. The answer may be repeated after a leader change.
 type txAnswer struct{ group, number uint64 }
 
-// txAcks is what a channel acknowledged since the last commit. owner: writer
+// txAcks holds a channel's acknowledgements since the last commit. owner: writer
 type txAcks struct {
 	acks    []txAck
-	tags    queue.Numbers     // of these
-	answers int               // that the commit waits for,
-	coming  map[txAnswer]bool // beside these for its messages
+	tags    queue.Numbers     // the tags that acks cover
+	answers int               // other answers that the commit waits for
+	coming  map[txAnswer]bool // answers outstanding for its messages
 	refused bool
-	later   bool // acks wait for coming
+	later   bool // acks wait until coming is empty
 	done    func()
 }
 
@@ -30,15 +30,15 @@ type txAck struct {
 	like     ack
 }
 
-// commit hands in what the transaction holds. Each group gets its messages in one batch, which takes effect as a whole. As in RabbitMQ, messages
-// come before acknowledgements: what is given back takes no room from them.
+// commit submits a transaction. Each group gets its messages in one batch, which is applied atomically. As in RabbitMQ, messages go before
+// acknowledgements, so that requeued messages do not take their space in the queue.
 func (w *writer) commit(ch *channel, t *transaction) {
 	o := w.beginCommit(ch, t)
 	if o == nil {
 		return
 	}
 	for i := range t.parts {
-		_ = t.parts[i].addTo(w.door) // there is a way to each group
+		_ = t.parts[i].addTo(w.door) // beginCommit has checked that each group has a backend
 	}
 	if len(t.groups) == 0 || len(o.tx.acks) == 0 || len(t.groups) == 1 && o.settlesOnlyIn(t.groups[0]) {
 		w.commitAcks(o, t.groups)
@@ -46,11 +46,11 @@ func (w *writer) commit(ch *channel, t *transaction) {
 		w.commitAcksLater(o)
 	}
 	if len(t.groups) > 0 {
-		w.flush() // acknowledgements behind these messages share their fate: see queue.RejectNew
+		w.flush() // acks after these messages share their outcome: see queue.RejectNew
 	}
 }
 
-// beginCommit expects the answers for the messages of a transaction. It gives nil if nothing of it is to be done.
+// beginCommit registers the answers expected for a transaction's messages. It returns nil if the commit must not proceed.
 func (w *writer) beginCommit(ch *channel, t *transaction) *writerChannel {
 	o := w.open(ch)
 	if o == nil {
@@ -70,9 +70,9 @@ func (w *writer) beginCommit(ch *channel, t *transaction) *writerChannel {
 	return o
 }
 
-// settlesOnlyIn reports whether all that the transaction has acknowledged is of one group.
+// settlesOnlyIn reports whether all messages that the transaction has acknowledged belong to group.
 func (o *writerChannel) settlesOnlyIn(group uint64) bool {
-	next := uint64(0) // an acknowledgement of several begins at 0, and is looked at from where the one before has ended
+	next := uint64(0) // a multiple ack starts at 0, and is checked from the end of the previous one
 	for _, a := range o.tx.inOrder() {
 		if a.to >= next && !o.unacked.All(max(a.from, next), a.to, func(d *delivered) bool { return d.consumer.group == group }) {
 			return false
@@ -82,8 +82,8 @@ func (o *writerChannel) settlesOnlyIn(group uint64) bool {
 	return true
 }
 
-// commitAcksLater settles only when all messages are kept, since no one batch can hold both. After a failure in between, what the client
-// has worked on comes again: it is not gone without what was made of it.
+// commitAcksLater settles the acks only after all messages are stored, since no single batch can hold both. After a failure in between, the
+// client's input is redelivered, rather than lost without the messages produced from it.
 func (w *writer) commitAcksLater(o *writerChannel) {
 	o.tx.later = true
 	o.tx.done = func() {
@@ -95,11 +95,11 @@ func (w *writer) commitAcksLater(o *writerChannel) {
 	o.tx.finish()
 }
 
-// commitPatience is how long the end of a connection waits for its commits.
+// commitPatience is how long teardown waits for the connection's commits.
 const commitPatience = 3 * time.Second
 
-// awaitCommits holds teardown back while acknowledgements wait for messages, and tells whether it does. The client has committed: without
-// them, a worker that is killed just then would do its work twice. If that takes too long, they are dropped.
+// awaitCommits delays teardown while committed acks wait for their messages, and reports whether it does. The client has committed: without
+// these acks, the work of a client that is killed at that moment would be done twice. After commitPatience the acks are dropped.
 func (w *writer) awaitCommits(teardown func()) bool {
 	if w.behindCommits != nil {
 		return true
@@ -121,7 +121,7 @@ func (w *writer) awaitCommits(teardown func()) bool {
 	return true
 }
 
-// committing reports whether some acknowledgements wait for messages.
+// committing reports whether any committed acks are waiting for their messages.
 func (w *writer) committing() bool {
 	for _, o := range w.channels {
 		if o.tx != nil && o.tx.later && !o.left {
@@ -131,7 +131,7 @@ func (w *writer) committing() bool {
 	return false
 }
 
-// endCommits lets teardown go on if it waits for nothing any more.
+// endCommits resumes teardown once no commit is pending.
 func (w *writer) endCommits() {
 	if teardown := w.behindCommits; teardown != nil && !w.committing() {
 		w.behindCommits = nil
@@ -139,10 +139,10 @@ func (w *writer) endCommits() {
 	}
 }
 
-// commitAcks settles what the transaction has acknowledged, unless a message was refused, and answers when all is done. Each group that is told
-// of something answers; those in confirming do so anyway, for messages in the same batch.
+// commitAcks settles the transaction's acks, unless a message was rejected, and replies when all are applied. It requests an answer from
+// each group that receives acks, except for those in confirming, which already answer for messages in the same batch.
 func (w *writer) commitAcks(o *writerChannel, confirming []uint64) {
-	o.tx.later, o.tx.answers = false, 1 // 1 is for this function
+	o.tx.later, o.tx.answers = false, 1 // this function holds one count
 	o.tx.done = func() {
 		defer w.resume(o.channel)
 		if o.tx.refused {
@@ -171,8 +171,7 @@ func (w *writer) commitAcks(o *writerChannel, confirming []uint64) {
 	o.tx.answered(1, false)
 }
 
-// awaitApplied lets a group answer once the open batch is in its log for good, or refused. What it answers is a command without
-// effect: there is no consumer 0.
+// awaitApplied calls answered once the group has committed or rejected the open batch. It adds a no-op command to get that answer: there is no consumer 0.
 func (w *writer) awaitApplied(to uint64, answered func(count uint32, refused bool)) {
 	request := w.request(func(e group.Event) { answered(1, e.Outcome == queue.Unavailable) })
 	if !w.propose(to, &queue.Detach{Request: request}) {
@@ -180,7 +179,7 @@ func (w *writer) awaitApplied(to uint64, answered func(count uint32, refused boo
 	}
 }
 
-// kept notes what a group says of messages of the commit.
+// groupAnswered records a group's answer for messages of the commit.
 func (t *txAcks) kept(by, first uint64, count uint32, refused bool) {
 	for number := first; number < first+uint64(count) && len(t.coming) > 0; number++ {
 		if a := (txAnswer{by, number}); t.coming[a] {
@@ -191,7 +190,7 @@ func (t *txAcks) kept(by, first uint64, count uint32, refused bool) {
 	t.finish()
 }
 
-// answered counts what else a commit waits for.
+// answered counts the other answers that a commit waits for.
 func (t *txAcks) answered(count uint32, refused bool) {
 	t.answers -= int(count)
 	t.refused = t.refused || refused
@@ -206,12 +205,12 @@ func (t *txAcks) finish() {
 	}
 }
 
-// inOrder returns the acknowledgements by their first tags.
+// inOrder returns the acknowledgements sorted by first tag.
 func (t *txAcks) inOrder() []txAck {
 	return slices.SortedFunc(slices.Values(t.acks), func(a, b txAck) int { return cmp.Compare(a.from, b.from) })
 }
 
-// gaps returns the tags that lie outside of what was acknowledged, in order.
+// gaps yields the tag ranges that were not acknowledged, in order.
 func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
 	acks := t.inOrder()
 	return func(yield func(from, to uint64) bool) {
@@ -226,7 +225,7 @@ func (t *txAcks) gaps() iter.Seq2[uint64, uint64] {
 	}
 }
 
-// add notes that the tags from..to were acknowledged.
+// add records that the tags from..to were acknowledged.
 func (t *txAcks) add(from, to uint64, a *ack) {
 	t.tags.AddSpan(from, to)
 	if n := len(t.acks); n > 0 && t.acks[n-1].to+1 == from && t.acks[n-1].like.alike(a) {
@@ -236,7 +235,7 @@ func (t *txAcks) add(from, to uint64, a *ack) {
 	t.acks = append(t.acks, txAck{from: from, to: to, like: *a})
 }
 
-// forget returns what was acknowledged, and begins anew.
+// forget returns the acknowledgements and clears them.
 func (t *txAcks) forget() []txAck {
 	acks := t.acks
 	t.acks, t.tags = nil, queue.Numbers{}

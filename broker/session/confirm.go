@@ -9,21 +9,21 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// confirms keeps track of a channel's messages that are to be confirmed. Numbers begin at 1.
+// confirms tracks a channel's messages that await a publisher confirm. Numbers begin at 1.
 type confirms struct {
 	lowest  uint64              // everything below is settled
-	settled []uint64            // bits: settled, from the word of lowest on
+	settled []uint64            // bitmap of settled numbers, from the word that holds lowest
 	base    uint64              // number of the first bit of settled, a multiple of 64
-	need    map[uint64][]uint64 // groups that have still to answer, for messages that want more than one answer
+	need    map[uint64][]uint64 // groups that have yet to answer, for messages routed to several
 	fresh   []span              // settled since the last flush
 	nacks   []span
 	touched bool
 }
 
-// span is numbers first..last.
+// span is the range of numbers first..last.
 type span struct{ first, last uint64 }
 
-// expect says that a message wants several answers, and of which groups. It comes before the first of them.
+// expect records the groups that must answer for a message routed to several. It is called before the first answer arrives.
 func (w *writer) expect(channel uint16, number uint64, groups []uint64) {
 	o := w.channel(channel)
 	if o == nil {
@@ -35,8 +35,8 @@ func (w *writer) expect(channel uint16, number uint64, groups []uint64) {
 	o.confirms.need[number] = groups
 }
 
-// confirmed notes that messages are in all their queues of a group, or went nowhere: then by is 0. What is settled already is not said
-// again, and a group that says something twice, as after a change of leader, does not speak for another.
+// confirmed records that group by has stored messages in all its target queues. by is 0 for unroutable messages. A settled message is not
+// confirmed again, and a group that answers twice, as after a leader change, does not count for another group.
 func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 	o := w.channel(channel)
 	if o == nil || o.left || o.earlier(&first, &count) {
@@ -65,16 +65,16 @@ func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 	w.touch(o)
 }
 
-// unsettledMost is more messages than can be on their way at once.
+// unsettledMost is more than the number of messages that can be in flight at a time.
 const unsettledMost = 1 << 26
 
-// believable reports whether messages can have been published, and gives the last of them.
+// plausible returns the last number of a range, and reports whether the channel can have published that range.
 func (c *confirms) believable(first uint64, count uint32) (last uint64, ok bool) {
 	last = first + uint64(count) - 1
 	return last, count > 0 && count < unsettledMost && last < c.lowest+unsettledMost
 }
 
-// earlier cuts off what an earlier channel of the same number published, and tells whether nothing is left.
+// earlier trims the messages of an earlier channel with the same number from the range, and reports whether none remain.
 func (o *writerChannel) earlier(first *uint64, count *uint32) bool {
 	if *first > o.base {
 		return false
@@ -87,7 +87,7 @@ func (o *writerChannel) earlier(first *uint64, count *uint32) bool {
 	return false
 }
 
-// answer notes an answer of a group, and tells whether it was the last one.
+// answer records a group's answer, and reports whether it settles the message.
 func (c *confirms) answer(by, number uint64) bool {
 	left, several := c.need[number]
 	if !several {
@@ -104,7 +104,7 @@ func (c *confirms) answer(by, number uint64) bool {
 	return !c.isSettled(number)
 }
 
-// refusedPublish notes that a queue refused messages: one refusal is enough.
+// refusedPublish records that a queue rejected messages. One rejection is enough for a nack.
 func (w *writer) refusedPublish(channel uint16, by, first uint64, count uint32) {
 	o := w.channel(channel)
 	if o == nil || o.left || o.earlier(&first, &count) {
@@ -130,7 +130,7 @@ func (w *writer) refusedPublish(channel uint16, by, first uint64, count uint32) 
 		} else {
 			c.nacks = append(c.nacks, span{number, number})
 		}
-		c.answer(by, number) // the other answers still come
+		c.answer(by, number) // the other groups will still answer
 	}
 	w.touch(o)
 }
@@ -150,7 +150,7 @@ func (c *confirms) isSettled(number uint64) bool {
 	return i < uint64(len(c.settled)) && c.settled[i]&(1<<(number%64)) != 0
 }
 
-// anySettled reports whether some of first..last are.
+// anySettled reports whether any number in first..last is settled.
 func (c *confirms) anySettled(first, last uint64) bool {
 	if first < c.lowest {
 		return true
@@ -187,7 +187,7 @@ func (c *confirms) settle(first, last uint64) {
 	}
 }
 
-// advance moves lowest over everything that is settled without a gap.
+// advance moves lowest past all contiguous settled numbers.
 func (c *confirms) advance() {
 	i := 0
 	for i < len(c.settled) {
@@ -207,8 +207,8 @@ func (c *confirms) advance() {
 	c.settled = append(c.settled[:0], c.settled[i:]...)
 }
 
-// flushConfirms tells the client what was settled since the last time: a stretch that begins at the lowest unconfirmed
-// message in one ack, the others one by one; acks before nacks, and no ack of several together with nacks.
+// flushConfirms sends the confirms settled since the last flush. A range that starts at the lowest unconfirmed message goes in one multiple
+// ack, the others one by one. Acks precede nacks, and a flush with nacks sends no multiple ack.
 func (w *writer) flushConfirms(o *writerChannel) {
 	c := &o.confirms
 	c.touched = false
@@ -230,7 +230,7 @@ func (w *writer) flushConfirms(o *writerChannel) {
 		}
 	}
 	for _, s := range c.nacks {
-		w.stopwatch.stop(o.number, s.first, s.last) // a refusal is no confirm
+		w.stopwatch.stop(o.number, s.first, s.last) // a nack is not timed
 		o.nacked += s.last - s.first + 1
 		w.mark(o)
 		for number := s.first; number <= s.last; number++ {
@@ -241,7 +241,7 @@ func (w *writer) flushConfirms(o *writerChannel) {
 	c.fresh, c.nacks = c.fresh[:0], c.nacks[:0]
 }
 
-// joinSpans sorts spans and joins those that touch, in place.
+// joinSpans sorts spans and merges adjacent ones, in place.
 func joinSpans(spans []span) []span {
 	if len(spans) < 2 {
 		return spans

@@ -6,7 +6,8 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// readable returns a queue that the user may read from, named by a method of the channel that streams do not have.
+// readable returns the queue that a method names, if the user may read it. It is for methods that streams do not support. On error it fails
+// the channel and returns nil.
 func (r *reader) readable(c *channel, given string, id protocol.MethodID) *topology.Queue {
 	q, refusal := r.mayRead(c, given)
 	if refusal == nil && q.Type == "stream" {
@@ -47,7 +48,7 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 	wish := consumerWish{
 		BasicConsume: *m, queue: q, prefetch: c.prefetch, globalPrefetch: c.globalPrefetch,
 	}
-	if q.Type != "classic" && wish.globalPrefetch > 0 { // such queues share no limit: it is the consumer's own
+	if q.Type != "classic" && wish.globalPrefetch > 0 { // such queues have no shared limit: it applies per consumer
 		wish.prefetch, wish.globalPrefetch = wish.globalPrefetch, 0
 	}
 	if refusal := wish.check(q); refusal != nil {
@@ -59,7 +60,7 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 	r.before(func(w *writer) { w.consume(c, &wish) })
 }
 
-// refuseConsumer refuses a consumer, for its tag first if that is in use.
+// refuseConsumer rejects a basic.consume. If the tag is in use, that error takes precedence.
 func (r *reader) refuseConsumer(c *channel, m *protocol.BasicConsume, refusal *protocol.Error) {
 	tag, method := m.ConsumerTag, m.ID()
 	r.park(c)
@@ -79,7 +80,7 @@ func reusedTag(tag string) *protocol.Error {
 	return protocol.Errorf(protocol.CodeNotAllowed, "attempt to reuse consumer tag '%s'", tag)
 }
 
-// consumerWish is a consumer that is to be.
+// consumeRequest is a basic.consume with its parsed arguments.
 type consumerWish struct {
 	protocol.BasicConsume
 	queue                    *topology.Queue
@@ -87,7 +88,7 @@ type consumerWish struct {
 	priority                 int64
 	timeoutMs                int64
 	stream                   streamWish
-	outwaits                 bool // a node was silent when it was refused
+	outwaits                 bool // a node was unreachable when the request was rejected
 }
 
 // check reads the consumer's arguments.
@@ -139,7 +140,7 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 }
 
 func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
-	if r.repliesTo(m.Queue) { // which holds nothing
+	if r.repliesTo(m.Queue) { // a direct reply-to queue holds no messages
 		if !m.NoWait {
 			r.reply(c, &protocol.QueuePurgeOk{})
 		}
@@ -155,7 +156,7 @@ func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
 
 func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	name, refusal := c.nameOf(m.Queue)
-	name = topology.CleanName(name) // before the permission: it is about the queue that goes
+	name = topology.CleanName(name) // first, so that the permission check uses the deleted queue's name
 	if refusal == nil {
 		refusal = r.principal.Authorize(r.catalog(), r.vhost, topology.Configure, "queue", name)
 	}
@@ -166,7 +167,7 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	q, refusal := r.find(name)
 	switch {
 	case refusal != nil && refusal.Code == protocol.CodeNotFound:
-		if !r.catchUp() { // it may be there
+		if !r.catchUp() { // the queue may exist
 			r.fail(c, r.unavailable(name), m.ID())
 			return
 		}

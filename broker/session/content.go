@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// stage is how far a content has come.
+// stage is which frame of a published message is expected next.
 type stage uint8
 
 const (
@@ -19,19 +19,19 @@ const (
 	wantsBody
 )
 
-// content is a message on its way in. Its slices are borrowed from the buffer until detach.
+// content is a message that is being received. Its slices are borrowed from the read buffer until detach.
 type content struct {
 	stage stage
 	protocol.BasicPublish
 	properties protocol.Properties
 	body       []byte
-	owned      bool // body is this content's own
-	listed     bool // among the reader's partial ones
+	owned      bool // body is a copy, not borrowed
+	listed     bool // it is in reader.partial
 	size       uint64
-	claimed    int64 // of the budget for bodies
+	claimed    int64 // bytes claimed from the Bodies budget
 }
 
-// bodyMax is the largest body there can be, whatever is configured.
+// bodyMax is the maximum body size, regardless of configuration.
 const bodyMax = 512 << 20
 
 const classBasic = 60
@@ -46,7 +46,7 @@ func (r *reader) basicPublish(c *channel, args []byte) {
 	r.borrow(c)
 }
 
-// borrow notes that the channel's content borrows from the buffer, once a burst.
+// borrow records that the channel's content borrows from the read buffer, once per burst.
 func (r *reader) borrow(c *channel) {
 	if !c.content.listed {
 		c.content.listed = true
@@ -54,7 +54,7 @@ func (r *reader) borrow(c *channel) {
 	}
 }
 
-// unexpected is the refusal of a frame that belongs to another stage.
+// unexpected returns the error for a frame that does not belong to this stage.
 func (s stage) unexpected() *protocol.Error {
 	refusal := &protocol.Error{Code: protocol.CodeUnexpectedFrame, Method: protocol.BasicPublishID}
 	switch s {
@@ -81,7 +81,7 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
-	if h.BodySize > r.env.MaxMessageSize && !ct.Immediate { // which is refused first
+	if h.BodySize > r.env.MaxMessageSize && !ct.Immediate { // immediate is rejected first
 		r.fail(c, tooLarge(h.BodySize, r.env.MaxMessageSize), protocol.BasicPublishID)
 		return
 	}
@@ -102,8 +102,8 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 	}
 }
 
-// waitForRoom holds the connection back while memory or disk are low: nothing is read from it. A client that understands
-// it is told, now that it has tried to publish.
+// waitForRoom stops reading from the connection while a memory or disk alarm is active. It runs when the client publishes, and sends
+// connection.blocked if the client supports it.
 func (r *reader) waitForRoom() {
 	cleared, reason := r.env.Alarms.Cleared()
 	if cleared == nil {
@@ -121,7 +121,7 @@ func (r *reader) waitForRoom() {
 	case <-r.Session.torn:
 	}
 	r.blocked.Store(false)
-	r.armed = false // what was not read meanwhile is not the client's silence
+	r.armed = false // the pause must not count as client silence
 	if r.client.blocked && !r.limited.Load() {
 		r.order(func(w *writer) { w.sayOfConnection(&protocol.ConnectionUnblocked{}) })
 	}
@@ -153,7 +153,7 @@ func (r *reader) contentBody(c *channel, f protocol.Frame) {
 		return
 	}
 	if ct.body == nil && uint64(len(f.Payload)) == ct.size {
-		ct.body, ct.owned = f.Payload, false // the whole body: no copy. Empty frames may have come before
+		ct.body, ct.owned = f.Payload, false // the whole body: no copy. Empty frames may have preceded it
 	} else if !r.gather(c, f.Payload) {
 		return
 	}
@@ -168,14 +168,14 @@ func (r *reader) contentBody(c *channel, f protocol.Frame) {
 	}
 }
 
-// A body of several frames gets its memory at once, up to bodyAtOnce, but never more than bodyAhead times what has come: a claim
-// alone costs nothing. Longer ones double it.
+// The buffer for a body of several frames is allocated in one step up to bodyAtOnce, but never more than bodyAhead times the bytes
+// received, so a claimed size alone costs no memory. For longer bodies the buffer doubles.
 const (
 	bodyAtOnce = 4 << 20
 	bodyAhead  = 64
 )
 
-// add copies a part of the body to the parts before.
+// add appends a copy of part to the body.
 func (c *content) add(part []byte) {
 	if have := len(c.body) + len(part); have > cap(c.body) {
 		room := max(2*have, min(bodyAhead*have, bodyAtOnce))
@@ -184,7 +184,7 @@ func (c *content) add(part []byte) {
 	c.body, c.owned = append(c.body, part...), true
 }
 
-// detach copies what unfinished contents borrow, before the buffer is read into again.
+// detach copies the bytes that incomplete contents borrow, before the read buffer is reused.
 func (r *reader) detach() {
 	for _, c := range r.partial {
 		ct := &c.content
@@ -202,7 +202,7 @@ func (r *reader) detach() {
 	r.partial = r.partial[:0]
 }
 
-// publish is a whole message: checked, routed, and added to the batch of each group it goes to.
+// publish checks and routes a complete message, and adds it to the batch of each target group.
 func (r *reader) publish(c *channel) {
 	ct := &c.content
 	ct.stage, ct.claimed = idle, 0
@@ -265,7 +265,7 @@ func (r *reader) publish(c *channel) {
 	}
 }
 
-// send hands a message on, and answers for one that goes nowhere.
+// send submits a message to its groups. An unroutable one is returned and confirmed here, as the client requested.
 func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 	number := uint64(0)
 	if c.confirm {
@@ -303,7 +303,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 	}
 }
 
-// appendReturn appends the frames that return a mandatory message which no queue takes.
+// appendReturn appends the basic.return frames for an unroutable mandatory message.
 func (r *reader) appendReturn(frames []byte, c *channel, m *message.Message) []byte {
 	frames = protocol.AppendMethodFrame(frames, c.number, &protocol.BasicReturn{
 		ReplyCode: protocol.CodeNoRoute, ReplyText: []byte("NO_ROUTE"), Exchange: m.Exchange, RoutingKey: m.RoutingKey,
@@ -311,14 +311,14 @@ func (r *reader) appendReturn(frames []byte, c *channel, m *message.Message) []b
 	return protocol.AppendContent(frames, c.number, m.Props, m.Body, r.frameMax)
 }
 
-// giveBack returns such a message.
+// returnMessage sends basic.return for an unroutable mandatory message.
 func (r *reader) giveBack(c *channel, m *message.Message) {
 	frames := r.appendReturn(nil, c, m)
 	r.order(func(w *writer) { w.sendReturn(c.number, frames) })
 	r.orders[len(r.orders)-1].bytes = len(frames)
 }
 
-// confirmUnrouted notes a message whose confirm waits for nobody; neighbours share an order.
+// confirmUnrouted orders the confirm of a message that needs no group's answer. Consecutive messages share one order.
 func (r *reader) confirmUnrouted(channel uint16, number uint64) {
 	r.closeAcks()
 	if n := len(r.orders); n > 0 {

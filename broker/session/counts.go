@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// Limits on the connections and channels of a user, and on the connections to a vhost, are for all nodes together. Each node
-// tells the others its own numbers when they change, and counts what it was told last. What counts toward a limit is on its way
-// to them before the client hears that it is open: so a limit may be passed only by what is opened on several nodes at once.
+// The limits on a user's connections and channels, and on a vhost's connections, apply to the whole cluster. Each node sends its own counts
+// to the others when they change, and adds up the latest counts it has received. A count that is subject to a limit is sent before the
+// client receives open-ok, so a limit can only be exceeded by concurrent opens on several nodes.
 
-// What is counted, by name.
+// The kinds of counts. Each is kept per vhost or user name.
 const (
 	ofVHost    = iota // connections to a vhost
 	ofUser            // connections of a user
@@ -17,7 +17,7 @@ const (
 	kindsOfCounts
 )
 
-// counts are numbers by what is counted, and by name; 0 is left out.
+// counts holds numbers by kind and name. Zeros are omitted.
 type counts [kindsOfCounts]map[string]int
 
 func newCounts() (t counts) {
@@ -27,7 +27,7 @@ func newCounts() (t counts) {
 	return t
 }
 
-// set notes a number.
+// set stores a count.
 func (t *counts) set(kind int, name string, n int) {
 	if n > 0 {
 		t[kind][name] = n
@@ -36,33 +36,33 @@ func (t *counts) set(kind int, name string, n int) {
 	}
 }
 
-// told is what nodes tell each other, as JSON: numbers that have changed, those that are 0 now too, or all there are.
+// countsMessage is the JSON that nodes exchange: either all counts, or those that have changed, including those that fell to 0.
 type told struct {
 	All     bool   `json:"all"`
-	Life    uint64 `json:"life,omitempty"` // of the node; 0: it does not say
+	Life    uint64 `json:"life,omitempty"` // of the sending node; 0: unknown
 	Numbers counts `json:"numbers"`
-	// Limits is what limits.Rates has to tell. Who does not know it passes over it.
+	// Limits is the update from limits.Rates. A node that does not know the field ignores it.
 	Limits json.RawMessage `json:"limits,omitempty"`
 }
 
 // sharing is what a Registry knows of other nodes.
 type sharing struct {
-	stirred chan struct{}     // one place: some number has changed; nil: there are no other nodes
+	stirred chan struct{}     // capacity 1: a count has changed; nil: there are no other nodes
 	life    uint64            // of this node
-	news    counts            // what has changed since it was told
-	others  map[uint64]*heard // what other nodes have told
-	lives   map[uint64]uint64 // the nodes that live, and which life of each it is: the connections of others are gone
+	news    counts            // changes not yet sent
+	others  map[uint64]*heard // the counts received from other nodes
+	lives   map[uint64]uint64 // current life of each live node: connections of other lives are gone
 	tell    func()
 }
 
-// heard is what another node has told, in one of its lives.
+// remoteCounts is the counts that another node has sent in one of its lives.
 type heard struct {
 	life uint64
 	counts
 }
 
-// Share lets the limits count what other nodes have; life is this node's. The channel has a value when Counts has something new;
-// tell is called when that is not to wait.
+// Share makes the limits include the counts of other nodes. life is this node's life. The returned channel is signalled when Counts has
+// changes, and tell is called when they must be sent immediately.
 func (g *Registry) Share(life uint64, tell func()) (stirred <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -70,14 +70,14 @@ func (g *Registry) Share(life uint64, tell func()) (stirred <-chan struct{}) {
 	return g.stirred
 }
 
-// tellAtOnce tells the other nodes of what counts toward a limit.
+// tellAtOnce sends the changed counts to the other nodes immediately, if they are subject to a limit.
 func (g *Registry) tellAtOnce(counts bool) {
 	if counts && g.stirred != nil {
 		g.tell()
 	}
 }
 
-// count adds to a number. The lock is held.
+// count adds n to a count. The lock is held.
 func (g *Registry) count(kind int, name string, n int) {
 	n += g.here[kind][name]
 	g.here.set(kind, name, n)
@@ -91,7 +91,7 @@ func (g *Registry) count(kind int, name string, n int) {
 	}
 }
 
-// everywhere returns a number of all nodes together. The lock is held.
+// everywhere returns the sum of a count over all nodes. The lock is held.
 func (g *Registry) everywhere(kind int, name string) int64 {
 	n := g.here[kind][name]
 	for node, there := range g.others {
@@ -102,8 +102,8 @@ func (g *Registry) everywhere(kind int, name string) int64 {
 	return int64(n)
 }
 
-// Counts returns what another node is to be told: all numbers, or those that have changed since they were last asked for; nil if
-// none has.
+// Counts returns the message for other nodes: all counts, or those that have changed since the changes were last fetched. It returns nil if
+// there are no changes.
 func (g *Registry) Counts(all bool) []byte {
 	limits := g.Rates.News(all)
 	g.mu.Lock()
@@ -122,7 +122,7 @@ func (g *Registry) Counts(all bool) []byte {
 	return data
 }
 
-// Told takes the Counts of another node.
+// Told applies the Counts of another node.
 func (g *Registry) Told(node uint64, data []byte) error {
 	var t told
 	if err := json.Unmarshal(data, &t); err != nil {
@@ -148,7 +148,7 @@ func (g *Registry) Told(node uint64, data []byte) error {
 	return nil
 }
 
-// Alive tells which nodes live, and which life of each it is.
+// Alive sets the live nodes and the current life of each.
 func (g *Registry) Alive(nodes map[uint64]uint64) {
 	g.Rates.Alive(nodes)
 	g.mu.Lock()
@@ -156,7 +156,7 @@ func (g *Registry) Alive(nodes map[uint64]uint64) {
 	g.lives = nodes
 }
 
-// Forget forgets what nodes have told that no longer belong to the cluster. Others may only seem to be gone.
+// Forget drops the counts of nodes that have been removed from the cluster. Those of other dead nodes are kept, since they may only appear to be down.
 func (g *Registry) Forget(belongs func(node uint64) bool) {
 	for _, node := range g.silent() {
 		if !belongs(node) {
@@ -167,7 +167,7 @@ func (g *Registry) Forget(belongs func(node uint64) bool) {
 	}
 }
 
-// silent returns the nodes that have told something and do not live.
+// silent returns the nodes that have sent counts but are not alive.
 func (g *Registry) silent() (list []uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -11,21 +11,21 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// change runs a change of the metadata for a channel. edit gets what to call once its effect survives a crash; the
-// answer goes out then, at its place among the channel's answers, while the channel itself goes on at once.
+// change runs a metadata change for a channel. edit receives a callback for when the change is durable. The reply is sent then, in order
+// with the channel's other replies, while the channel itself continues immediately.
 func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method, edit func(durable func(error)) error) {
 	var slot *slot
 	if answer != nil {
 		slot = newSlot(c.number)
 		r.order(func(w *writer) { w.promise(slot) })
-		r.endBurst() // the promise is there before it can be kept
+		r.endBurst() // the slot must exist before it can be fulfilled
 	}
 	err := edit(func(err error) {
 		if slot == nil {
 			return
 		}
 		if err != nil {
-			answer = nil // the process is about to end: what is not durable is not answered
+			answer = nil // the process is about to exit: a change that is not durable gets no reply
 		}
 		r.writer.box.order(func(w *writer) { w.keep(slot, answer) })
 	})
@@ -38,7 +38,7 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 	r.fail(c, asRefusal(err), id)
 }
 
-// unless returns m, or nil if the client wants no answer.
+// unless returns m, or nil if no-wait is set.
 func unless(noWait bool, m protocol.Method) protocol.Method {
 	if noWait {
 		return nil
@@ -128,7 +128,7 @@ func (r *reader) rebind(c *channel, id protocol.MethodID, answer protocol.Method
 	})
 }
 
-// nameOf returns the queue that a method means: "" is the last one declared on the channel.
+// nameOf resolves a method's queue name: "" is the last queue declared on the channel.
 func (c *channel) nameOf(given string) (string, *protocol.Error) {
 	switch {
 	case given != "":
@@ -151,7 +151,7 @@ func (r *reader) queueUnbind(c *channel, m *protocol.QueueUnbind) {
 	}
 }
 
-// toQueue completes a binding whose queue is not named, or fails the channel. A key left empty along with the queue name is the queue's name too.
+// toQueue fills in an empty queue name in a binding, or fails the channel. If the routing key is empty too, it becomes the queue's name.
 func (r *reader) toQueue(c *channel, id protocol.MethodID, w topology.BindingRequest) (topology.BindingRequest, bool) {
 	name, refusal := c.nameOf(w.Destination)
 	if refusal != nil {
@@ -191,7 +191,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	var counted latch
 	q, lasting, err := r.declare(d)
 	if err == nil && r.env.Replicated && q.MayEnd(true) && r.catalog().QueueByID(q.ID) == nil {
-		q, lasting, err = r.declare(d) // the declaration has waited for other nodes, and the queue has ended meanwhile
+		q, lasting, err = r.declare(d) // the queue ended while the declaration waited for other nodes
 	}
 	if err != nil {
 		r.doubtExclusive(&d)
@@ -214,11 +214,11 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	}
 	lasting.then(func() { counted.then(func() { r.writer.box.order(func(w *writer) { w.keep(slot, answer) }) }) })
 	if !known {
-		counted.done(nil) // new: nothing in it
+		counted.done(nil) // a new queue is empty
 		return
 	}
 	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {
-		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared, whether it can be asked or not
+		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared even if unreachable
 			r.writer.box.order(func(w *writer) { w.refuseDeclare(c, slot, q.Name) })
 			return
 		}
@@ -227,7 +227,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	})
 }
 
-// declare puts a queue into the metadata, or finds it there. lasting is done once that survives a crash.
+// declare creates a queue in the metadata, or finds the existing one. lasting fires once that is durable.
 func (r *reader) declare(d topology.QueueDeclaration) (q *topology.Queue, lasting *latch, err error) {
 	lasting = &latch{}
 	err = r.principal.Act(func(by topology.Actor) (err error) {
@@ -237,7 +237,8 @@ func (r *reader) declare(d topology.QueueDeclaration) (q *topology.Queue, lastin
 	return q, lasting, err
 }
 
-// counts asks a queue for its counts, behind everything that the connection has done so far: if that is not applied, there are none. Who asks uses the queue.
+// counts fetches a queue's counts after the connection's earlier commands are applied. If they are not applied, ok is false. The request
+// counts as a use of the queue.
 func (r *reader) counts(q *topology.Queue, done func(n queue.Counts, ok bool)) {
 	ask := func(applied bool) {
 		if !applied {
@@ -253,24 +254,24 @@ func (r *reader) counts(q *topology.Queue, done func(n queue.Counts, ok bool)) {
 	})
 }
 
-// renewLease tells a queue that may not be unused for ever that it is used.
+// renewLease marks a queue that expires when unused as used.
 func (w *writer) renewLease(q *topology.Queue) {
 	if c := group.Lease(q, w.env.old()); c != nil {
 		w.propose(q.Group, c)
 	}
 }
 
-// own tells the writer of an exclusive queue, which ends with the connection.
+// own registers an exclusive queue with the writer, which deletes it when the connection ends.
 func (r *reader) own(q *topology.Queue) {
 	if q.Exclusive && q.Owner == r.owner() {
 		r.order(func(w *writer) { w.exclusive[q.ID] = struct{}{} })
 	}
 }
 
-// find returns a queue that the connection may use, or the refusal: it is not there, or it is another's.
+// find returns a queue that the connection may use, or an error if it does not exist or is exclusive to another connection.
 func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 	q := r.queue(name)
-	if q == nil || !q.Exclusive || q.Owner != r.owner() { // else nobody has deleted or declared it elsewhere
+	if q == nil || !q.Exclusive || q.Owner != r.owner() { // otherwise no other node can have deleted or declared it
 		r.catchUp()
 		q = r.queue(name)
 	}
@@ -280,7 +281,7 @@ func (r *reader) find(name string) (*topology.Queue, *protocol.Error) {
 	return q, q.Locked(r.owner())
 }
 
-// queue returns a queue as the Catalog shows it, nil if there is none.
+// queue looks a queue up in the Catalog. It returns nil if there is none.
 func (r *reader) queue(name string) *topology.Queue { return r.catalog().VHost(r.vhost).Queue(name) }
 
 func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
@@ -316,7 +317,7 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	})
 }
 
-// refuseDeclare gives up the place of a declare-ok, if there is one, and closes the channel: the queue cannot be asked.
+// refuseDeclare cancels the declare-ok slot, if any, and closes the channel because the queue is unavailable.
 func (w *writer) refuseDeclare(c *channel, promised *slot, name string) {
 	if promised != nil {
 		w.keep(promised, nil)

@@ -10,15 +10,15 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// deleteQueue removes a queue: its machine first, which knows whether the conditions hold, then its metadata. If its group has
-// no leader, and there are no conditions, the metadata goes alone: whoever leads the group next removes what it has of the queue.
+// deleteQueue deletes a queue: first from the machine, which checks the conditions, then from the metadata. If the group has no leader and
+// the deletion is unconditional, only the metadata is deleted, and the group's next leader removes the rest.
 func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDelete) {
 	o := w.open(ch)
 	if o == nil {
 		return
 	}
 	s := newSlot(o.number)
-	w.promise(s) // basic.cancel, for consumers of the channel, comes behind the answer
+	w.promise(s) // basic.cancel for the channel's consumers follows the reply
 	switch {
 	case conditional(q, m):
 		w.whenHeard(o, q, time.Now(), func(heard bool) {
@@ -35,13 +35,13 @@ func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDe
 	}
 }
 
-// conditional reports whether a deletion can be refused. A stream knows no conditions.
+// conditional reports whether a deletion can be rejected. Streams ignore the conditions.
 func conditional(q *topology.Queue, m *protocol.QueueDelete) bool {
 	return q.Type != "stream" && (m.IfUnused || m.IfEmpty)
 }
 
-// verdictTime is how long the verdict on a condition holds in a cluster, from when it was asked for. A second later the group may begin the queue
-// anew, and what it takes then was not judged.
+// verdictTime is how long the check of a condition stays valid in a cluster, counted from the request. One second later the group may
+// recreate the queue, and the check does not cover what the queue accepts then.
 const verdictTime = 5 * time.Second
 
 // askDeletion has the machine remove a queue, and then removes the metadata.
@@ -69,14 +69,14 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 	})
 }
 
-// refuseDeletion gives up the place that was promised for the answer, and lets the channel go on to its end.
+// refuseDeletion cancels the reply's slot, fails the channel and resumes it so that it can close.
 func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Error) {
 	w.keep(s, nil)
 	w.refuseMethod(o, refusal, protocol.QueueDeleteID)
 	w.resume(o.channel)
 }
 
-// forgetQueue removes the metadata of a queue, and answers in the place that was promised. gone says that its machine is; if not, it could not be asked.
+// forgetQueue deletes a queue's metadata and replies in slot s. gone means that the machine has deleted the queue; otherwise the machine was unavailable.
 func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete, ready uint32, gone bool, asked time.Time) {
 	passes := w.env.Replicated && conditional(q, m)
 	if passes && time.Since(asked) >= verdictTime {
@@ -114,8 +114,8 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 	}()
 }
 
-// deleteAtOnce removes machine and metadata side by side, and lets the channel go on before either is on the disk, as a declaration does.
-// It is for a deletion that the machine cannot refuse, and that reaches it before the change of the metadata does.
+// deleteAtOnce deletes a queue from the machine and the metadata concurrently, and resumes the channel before either is durable, as a
+// declaration does. It is for a deletion that the machine cannot reject, and that reaches the machine before the metadata change does.
 func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *protocol.QueueDelete) {
 	var lasting latch
 	request := w.request(func(e group.Event) {

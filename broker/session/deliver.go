@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// heldBack is deliveries that wait because the channel's common limit is reached.
+// heldBack is deliveries that wait because the channel's global prefetch limit is reached.
 type heldBack struct {
 	consumer *consumer
 	event    group.Event
@@ -29,7 +29,7 @@ func (w *writer) deliver(e *group.Event) {
 
 func (w *writer) deliverTo(c *consumer, e *group.Event) {
 	if c.outlet.left {
-		return // what it was given went back
+		return // its deliveries have been requeued
 	}
 	if c.held {
 		c.early = append(c.early, *e)
@@ -44,7 +44,7 @@ func (w *writer) deliverTo(c *consumer, e *group.Event) {
 	w.pass(c, e)
 }
 
-// holdBack keeps the deliveries to a new consumer while its consume-ok waits behind answers that were promised before.
+// holdBack delays the deliveries to a new consumer while its consume-ok is queued behind earlier replies.
 func (w *writer) holdBack(o *writerChannel, c *consumer) {
 	if len(o.slots) == 0 || o.closed {
 		return
@@ -63,7 +63,7 @@ func (w *writer) holdBack(o *writerChannel, c *consumer) {
 	}
 }
 
-// release sends what the channel's common limit held back and now allows.
+// release sends as many held-back deliveries as the channel's global prefetch limit allows.
 func (w *writer) release(o *writerChannel) {
 	for len(o.waiting) > 0 {
 		h := &o.waiting[0]
@@ -75,7 +75,7 @@ func (w *writer) release(o *writerChannel) {
 			return
 		}
 		if room >= int64(h.event.Count) {
-			o.waiting = o.waiting[1:] // first: a message that cannot be read ends its consumer, which changes the list
+			o.waiting = o.waiting[1:] // first: an unreadable message cancels its consumer, which modifies the list
 			w.pass(h.consumer, &h.event)
 			continue
 		}
@@ -85,7 +85,7 @@ func (w *writer) release(o *writerChannel) {
 	o.waiting = nil
 }
 
-// returnHeld returns what was held back from a consumer that gets nothing more. The client has never seen it.
+// returnHeld requeues the deliveries held back from a consumer that is ending. The client has never seen them.
 func (w *writer) returnHeld(c *consumer) {
 	o := c.outlet
 	back := w.endRest(c)
@@ -97,8 +97,9 @@ func (w *writer) returnHeld(c *consumer) {
 	}
 }
 
-// returnAllHeld does so at the end of the session, which would return it all as if it had been delivered. Consumers are detached
-// first: they would get it again. When the broker stops, those of auto-delete queues are left to queue.Down, which keeps their queues.
+// returnAllHeld requeues all held-back deliveries at teardown, which would otherwise requeue them as if they had been delivered. Consumers
+// are detached first, or they would get them again. When the broker is stopping, consumers of auto-delete queues are left to queue.Down,
+// which preserves their queues.
 func (w *writer) returnAllHeld(stopping bool) {
 	withdraw := func(c *consumer) {
 		if q := w.env.Editor.Catalog().QueueByID(c.queue); c.gone || stopping && q != nil && q.AutoDelete {
@@ -121,13 +122,13 @@ func (w *writer) returnAllHeld(stopping bool) {
 	}
 }
 
-// returnUnseen returns what a consumer that is gone has not been sent. None of that is sent afterwards, wherever it still waits.
+// returnUnseen requeues the deliveries that an ended consumer has not been sent. None of them is sent afterwards, wherever it is still queued.
 func (w *writer) returnUnseen(c *consumer) {
 	c.withdrawn = true
 	w.propose(c.group, &queue.Return{Consumer: c.id, From: c.seen + 1, To: queue.Everything, Cause: queue.CauseUndelivered})
 }
 
-// send sends the messages of one event. One that cannot be read is left out.
+// send sends the messages of one event, skipping any that cannot be read.
 func (w *writer) send(c *consumer, e *group.Event) {
 	if c.withdrawn && !e.NoAck {
 		return
@@ -150,17 +151,17 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	}
 }
 
-// sent notes messages that were encoded.
+// sent records messages that were encoded.
 func (w *writer) sent(c *consumer, e *group.Event) {
 	w.hand(c, e)
 	c.messages += int64(e.Count)
 	w.drain(c, costOf(e))
 }
 
-// framesRoom is about what the frames of a delivery take beyond its record.
+// framesRoom is roughly how many bytes the frames of a delivery add to its record.
 const framesRoom = 128
 
-// encode encodes the messages of one event, one behind the other, up to one that cannot be read.
+// encode encodes the messages of one event in order. It stops at the first that cannot be read.
 func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error) {
 	o := c.outlet
 	d := protocol.Delivery{Redelivered: e.Redelivered}
@@ -202,7 +203,7 @@ func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error)
 	return e.Count, nil
 }
 
-// bodyShort is up to which size a body fits the room that a full output has left.
+// bodyShort is the body size that still fits in the spare capacity of a full output buffer.
 const bodyShort = 2 << 10
 
 // encodeLong adds a delivery to the output. The body is written a few frames at a time, so that it is never copied as a whole.
@@ -221,7 +222,7 @@ func (w *writer) encodeLong(c *consumer, d *protocol.Delivery) {
 	}
 }
 
-// writeLong writes what was gathered and a delivery, with the body from where it lies.
+// writeLong writes the buffered output and a delivery, without copying the body.
 func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
 	w.out = c.prefix.AppendHead(w.out, d)
 	var parts net.Buffers
@@ -235,7 +236,7 @@ func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
 	w.transmit(func() error { return w.conn.writeAll(parts) })
 }
 
-// hand notes messages that are in the client's hands now.
+// recordDelivery records messages that have been delivered to the client.
 func (w *writer) hand(c *consumer, e *group.Event) {
 	o := c.outlet
 	first := o.next
@@ -251,7 +252,7 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 	c.unacked += int(e.Count)
 	if c.noAck { // see queue.Attach.Automatic
 		w.settle(c, e.Number, c.seen, &ack{method: protocol.BasicAckID})
-		if c.keyed { // before the client has the messages: it may publish the next with the same key at once
+		if c.keyed { // before the client has them: it may immediately publish the same key again
 			w.closeSettling()
 			w.flush()
 		}
@@ -264,19 +265,19 @@ func (w *writer) hand(c *consumer, e *group.Event) {
 	}
 }
 
-// withCounts adds what a quorum queue tells of earlier deliveries.
+// withCounts adds the headers in which a quorum queue reports earlier deliveries.
 func withCounts(props []byte, e *group.Event) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()
 	counted := without(headers, "x-delivery-count", "x-acquired-count")
-	counted = protocol.AppendField(counted, "x-acquired-count", int64(cmp.Or(e.Acquired, e.Deliveries))) // a dead letter shows its failures until it comes back
+	counted = protocol.AppendField(counted, "x-acquired-count", int64(cmp.Or(e.Acquired, e.Deliveries))) // a dead letter reports its failed deliveries until it is requeued
 	if e.Deliveries > 0 {
 		counted = protocol.AppendField(counted, "x-delivery-count", int64(e.Deliveries))
 	}
 	return protocol.AppendWithHeaders(nil, properties, counted)
 }
 
-// got answers basic.get with the message that was there.
+// got replies to basic.get with a message.
 func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 	var m message.Message
 	if err := w.parse(c, e.Data, &m); err != nil {
@@ -300,7 +301,7 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 	w.takeGot(c, len(m.Props)+len(m.Body))
 }
 
-// cancelled tells the client that a consumer has lost its queue, if the client understands that.
+// cancelled handles a consumer that its queue has cancelled, and notifies the client if it supports that.
 func (w *writer) cancelled(e *group.Event) {
 	c := w.consumers[e.Consumer]
 	if c == nil {
@@ -315,7 +316,7 @@ func (w *writer) cancelled(e *group.Event) {
 	w.tellConsumerGone(c)
 	w.returnHeld(c)
 	w.dropConsumer(c)
-	if e.Outcome == queue.Empty { // its queue has it still
+	if e.Outcome == queue.Empty { // its queue still has the consumer
 		w.dismiss(c, func() { w.returnUnseen(c) })
 	}
 	switch {
@@ -327,8 +328,8 @@ func (w *writer) cancelled(e *group.Event) {
 	}
 }
 
-// tooSlow is the refusal for a channel whose consumer did not acknowledge in time. RabbitMQ names the time only if the
-// consumer or nobody set it.
+// tooSlow returns the channel error for a consumer that did not acknowledge in time. RabbitMQ reports the timeout only if it is the
+// consumer's own or the default.
 func tooSlow(c *consumer, ms, fallback int64) *protocol.Error {
 	if c.timeoutMs == 0 && ms != fallback {
 		ms = -1
@@ -345,7 +346,7 @@ func (w *writer) dropConsumer(c *consumer) {
 	w.forget(c)
 }
 
-// forget drops a consumer that is gone and holds nothing. Until then the end of its channel has to find it, to give back what it holds.
+// forget drops a consumer that has ended and holds no messages. Until then it stays listed, so that closing its channel can requeue them.
 func (w *writer) forget(c *consumer) {
 	if c.gone && c.unacked == 0 && !c.held {
 		delete(w.consumers, c.id)

@@ -9,10 +9,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A declaration that the metadata store has not answered in time may still take effect. If its queue is exclusive, it has to go with its connection
-// all the same: the connection finds it when it ends, or DropOwnerless does when it comes later than that.
+// A declaration that timed out in the metadata store may still take effect. An exclusive queue created that way must be deleted with its
+// connection like any other: teardown finds it, or DropOwnerless does if it appears later.
 
-// doubtExclusive notes that a declaration has failed whose exclusive queue may yet appear.
+// noteUncertainExclusive records that a failed declaration may still create an exclusive queue.
 func (r *reader) doubtExclusive(d *topology.QueueDeclaration) {
 	if q := r.queue(topology.CleanName(d.Name)); d.Exclusive && r.env.Replicated && (q == nil || q.Owner == r.owner()) {
 		r.order(func(w *writer) { w.ownsMore = true })
@@ -31,7 +31,7 @@ func (w *writer) owned() []uint64 {
 	return slices.Collect(maps.Keys(w.exclusive))
 }
 
-// DropOwnerless has new exclusive queues of this node deleted whose connections have ended. It does not wait.
+// DropOwnerless schedules the deletion of this node's new exclusive queues whose connections have ended. It does not wait.
 func (e *Env) DropOwnerless(change topology.Change) {
 	for _, c := range change.Queues {
 		q := c.After

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// handshake leads the connection from the protocol header to connection.open-ok. The whole of it has one deadline.
+// handshake runs the connection from the protocol header to connection.open-ok, under a single deadline.
 func (r *reader) handshake() error {
 	if err := r.conn.SetDeadline(time.Now().Add(r.env.HandshakeTimeout)); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (r *reader) handshake() error {
 	return r.conn.SetDeadline(time.Time{})
 }
 
-// refuseHandshake sends connection.close before there is a running connection, and waits for the client to have read it.
+// refuseHandshake sends connection.close during the handshake, and waits for the client to read it.
 func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	r.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Msg("connection refused")
 	r.write(closeFor(refusal))
@@ -47,10 +47,10 @@ func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	return errOver
 }
 
-// handshakeBytes is room for what the broker says in one step of the handshake.
+// handshakeBytes is the buffer size for one handshake method from the broker.
 const handshakeBytes = 1 << 10
 
-// write sends a method on channel 0 at once: until the connection is open the writer has nothing to say.
+// write sends a method on channel 0 directly: the writer sends nothing until the connection is open.
 func (r *reader) write(m protocol.Method) {
 	out := scratch.Get(handshakeBytes)
 	defer scratch.Put(out)
@@ -68,7 +68,7 @@ func (r *reader) protocolHeader() error {
 	head := [protocol.ProtocolHeaderSize]byte(r.in.bytes())
 	if _, refusal := protocol.ParseProtocolHeader(head); refusal != "" {
 		r.logger.Warn().Bytes("header", head[:]).Msg("not an AMQP 0-9-1 client")
-		_, _ = r.conn.Write([]byte(refusal)) // whoever it is will see the close
+		_, _ = r.conn.Write([]byte(refusal)) // on error the peer still sees the close
 		if half, ok := r.conn.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 			r.linger()
 		}
@@ -78,7 +78,7 @@ func (r *reader) protocolHeader() error {
 	return nil
 }
 
-// next reads the next method on channel 0; heartbeats are stepped over.
+// next reads the next method on channel 0, skipping heartbeats.
 func (r *reader) next() (protocol.Method, error) {
 	for {
 		f, n, err := protocol.ParseFrame(r.in.bytes(), r.frameMax)
@@ -107,7 +107,7 @@ func (r *reader) next() (protocol.Method, error) {
 	}
 }
 
-// expect reads the one method that may come in a state of the handshake.
+// expect reads the only method that is valid in a state of the handshake.
 func expect[M protocol.Method](r *reader, state string) (M, error) {
 	m, err := r.next()
 	wanted, is := m.(M)
@@ -117,8 +117,8 @@ func expect[M protocol.Method](r *reader, state string) (M, error) {
 	return wanted, err
 }
 
-// borne gives what is wrong with a method. The broker itself may name what no client can: things of such names were made over HTTP, and
-// have to be deleted some day.
+// tolerateNotUTF8 returns a method's decoding error, but ignores invalid UTF-8 on local connections. Resources with such names were created
+// over HTTP, and the broker must be able to delete them.
 func (r *reader) borne(err error) error {
 	if r.local && errors.Is(err, protocol.ErrNotUTF8) {
 		return nil
@@ -152,7 +152,7 @@ func (r *reader) start() error {
 	return nil
 }
 
-// refuseLogin tells a client that understands it that its login was refused; others find the socket closed after a while.
+// refuseLogin reports a failed login to a client that supports authentication_failure_close. For other clients it closes the socket after a delay.
 func (r *reader) refuseLogin(mechanism string, err error) error {
 	r.env.Logins.Warn().Uint64("conn", r.id).Str("peer", r.conn.RemoteAddr().String()).Str("user", r.principal.Name()).Str("mechanism", mechanism).Err(err).Msg("login refused")
 	switch {
@@ -167,7 +167,7 @@ func (r *reader) refuseLogin(mechanism string, err error) error {
 	return errOver
 }
 
-// pause waits, but no longer than the client does.
+// pause waits for d, or until the client closes its socket.
 func (r *reader) pause(d time.Duration) {
 	_ = r.conn.SetReadDeadline(time.Now().Add(d))
 	var b [256]byte
@@ -184,7 +184,7 @@ func unexpected(state string, m protocol.Method) *protocol.Error {
 	}
 }
 
-// capabilities are what the broker tells every client that it can do.
+// capabilities are the server capabilities announced to every client.
 var capabilities = func() (all protocol.Table) {
 	for _, name := range []string{
 		"publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify", "connection.blocked",
@@ -207,7 +207,7 @@ func (r *reader) serverProperties() protocol.Table {
 	}
 }
 
-// tune agrees on the connection's limits. A client may lower what is offered, but not below what is of use.
+// tune negotiates the connection's limits. A client may lower the offered values, down to a usable minimum.
 func (r *reader) tune() error {
 	r.write(&protocol.ConnectionTune{
 		ChannelMax: r.env.ChannelMax, FrameMax: r.env.FrameMax, Heartbeat: r.env.Heartbeat,
@@ -242,7 +242,7 @@ func negotiate(name string, client, offered, lowest uint32) *protocol.Error {
 	return &protocol.Error{Code: protocol.CodeNotAllowed, Text: text, Method: protocol.ConnectionTuneOkID}
 }
 
-// open enters the vhost.
+// open handles connection.open and enters the vhost.
 func (r *reader) open() error {
 	wish, err := expect[*protocol.ConnectionOpen](r, "opening")
 	if err != nil {
@@ -278,7 +278,7 @@ func (r *reader) open() error {
 	return nil
 }
 
-// producerID makes a number of a producer's name, which is a user's own; 0 for none.
+// producerID hashes a producer name, which is scoped to the user and vhost. It returns 0 for an empty name.
 func producerID(name, user, vhost string) uint64 {
 	if name == "" {
 		return 0
@@ -287,7 +287,7 @@ func producerID(name, user, vhost string) uint64 {
 	return max(binary.BigEndian.Uint64(sum[:]), 1)
 }
 
-// admit checks what RabbitMQ checks, in its order.
+// admit runs RabbitMQ's admission checks, in RabbitMQ's order.
 func (r *reader) admit(vhost string) *protocol.Error {
 	c := r.env.Editor.Catalog()
 	if c.VHost(vhost) == nil {
@@ -296,7 +296,7 @@ func (r *reader) admit(vhost string) *protocol.Error {
 	if refusal := r.env.Registry.enter(c, r.Session, vhost); refusal != nil {
 		return refusal
 	}
-	c = r.env.Editor.Catalog() // from now on the registry tells of deletions; what went before is seen here
+	c = r.env.Editor.Catalog() // the registry reports later deletions; this sees the earlier ones
 	if refusal := r.principal.Enter(c, vhost); refusal != nil || r.local {
 		return refusal
 	}

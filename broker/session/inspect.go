@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// inspected are the properties that need a look beyond delivery mode and priority.
+// inspected are the properties, other than delivery mode and priority, that the broker must examine.
 const inspected = protocol.FlagHeaders | protocol.FlagReplyTo | protocol.FlagExpiration | protocol.FlagUserID
 
 // resolve checks a message in RabbitMQ's order, completes its head, and finds its route.
@@ -49,8 +49,8 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	return route, refusal
 }
 
-// paceBehind adds to a route the limited queues behind the exchanges that hold the message: once these let it go, nobody can be refused or slowed.
-// Such a route is found anew for each message, and so is not shared.
+// paceBehind adds to a route the rate-limited queues downstream of the exchanges that hold the message, because the publisher cannot be
+// nacked or slowed once those release it. Such a route is computed for each message, so it is not shared.
 func (r *reader) paceBehind(route *routing.Route, m *message.Message, more []string) {
 	v := r.catalog().VHost(r.vhost)
 	if v == nil || !v.Paces() {
@@ -69,20 +69,20 @@ func (r *reader) paceBehind(route *routing.Route, m *message.Message, more []str
 	}
 }
 
-// prioritise notes the priority that a message has.
+// prioritise sets the message's priority.
 func (r *reader) prioritise(m *message.Message, priority uint8) {
 	m.Priority = priority
 	if priority != message.NoPriority {
 		return
 	}
 	if r.env.old() {
-		m.Priority-- // the nearest that they can tell from none
+		m.Priority-- // the closest value that an older format can tell from none
 		return
 	}
 	m.Flags |= message.FlagHighest
 }
 
-// inspect looks at the properties that change what happens to a message. It gives further routing keys.
+// inspect examines the properties that affect how a message is handled. It returns additional routing keys.
 func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal *protocol.Error) {
 	properties := protocol.Properties(m.Props)
 	if to, ok := properties.ReplyTo(); ok {
@@ -113,7 +113,7 @@ func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal
 	return more, nil
 }
 
-// readHeaders notes what queues and streams will want to know.
+// readHeaders extracts the headers that queues and streams need.
 func (r *reader) readHeaders(headers protocol.RawTable, m *message.Message) {
 	for key, value := range headers.Each {
 		if string(key) != "x-producer-seq" {
@@ -124,7 +124,7 @@ func (r *reader) readHeaders(headers protocol.RawTable, m *message.Message) {
 		}
 	}
 	if m.Dedup != nil {
-		r.settle() // an acknowledged message holds its key no longer
+		r.settle() // an acknowledged message releases its deduplication key
 	}
 }
 
@@ -166,10 +166,10 @@ func badExpiration(s, what, value string) *protocol.Error {
 	return protocol.PreconditionFailed("%s{%s,%s%s}", text, what, between, value)
 }
 
-// shortstrMax is the longest routing key there can be, as of all short strings.
+// shortstrMax is the maximum length of a short string, and so of a routing key.
 const shortstrMax = 255
 
-// senderKeys reads the further routing keys of CC and BCC, and drops BCC.
+// senderKeys reads the additional routing keys from the CC and BCC headers, and removes BCC.
 func senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, refusal *protocol.Error) {
 	for _, name := range []string{"CC", "BCC"} {
 		value, ok := headers.Lookup(name)
@@ -197,7 +197,7 @@ func senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, r
 	return keys, nil
 }
 
-// hasDuplicates reports whether a header comes twice. Headers are few.
+// hasDuplicates reports whether a header name occurs twice. It is optimised for few headers.
 func hasDuplicates(headers protocol.RawTable) bool {
 	var seen [16][]byte
 	n := 0
@@ -215,7 +215,7 @@ func hasDuplicates(headers protocol.RawTable) bool {
 	return n > len(seen) && len(dropDuplicates(headers)) != len(headers)
 }
 
-// dropDuplicates keeps the first of headers of the same name.
+// dropDuplicates keeps only the first header of each name.
 func dropDuplicates(headers protocol.RawTable) protocol.RawTable {
 	kept := protocol.RawTable{}
 	seen := map[string]bool{}
@@ -228,7 +228,7 @@ func dropDuplicates(headers protocol.RawTable) protocol.RawTable {
 	return kept
 }
 
-// without returns headers without some of them.
+// without returns a copy of headers without the given names.
 func without(headers protocol.RawTable, names ...string) protocol.RawTable {
 	kept := protocol.RawTable{}
 	for key, value := range headers.Each {

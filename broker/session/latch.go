@@ -2,14 +2,14 @@ package session
 
 import "sync"
 
-// latch calls a function once something is done, whichever of the two is known first. The zero value is ready.
+// latch calls a function once an operation is done, whether done or then is called first. The zero value is ready to use.
 type latch struct {
 	mu   sync.Mutex
 	is   bool
 	next func()
 }
 
-// done says that it is done. An error means that it never will be.
+// done marks the operation as done. After an error the latch never fires.
 func (p *latch) done(err error) {
 	if err != nil {
 		return
@@ -23,7 +23,7 @@ func (p *latch) done(err error) {
 	}
 }
 
-// then sets what happens once it is done.
+// then sets the function to call once the operation is done.
 func (p *latch) then(next func()) {
 	p.mu.Lock()
 	if !p.is {

@@ -10,11 +10,11 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// mailbox is what the writer has to do: orders from its own reader, events from groups. Posting never blocks a group;
-// what bounds the events is credit, and what bounds the orders is that the reader waits.
+// mailbox is the writer's work queue: orders from the reader and events from groups. Posting never blocks a group. Events are bounded by
+// credit, and orders by blocking the reader.
 type mailbox struct {
-	wake chan struct{} // one place
-	pool *limits.Pool  // of all mailboxes: bytes of deliveries
+	wake chan struct{} // capacity 1
+	pool *limits.Pool  // shared by all mailboxes: bytes of deliveries
 
 	mu     sync.Mutex // guards what follows
 	less   *sync.Cond
@@ -22,21 +22,21 @@ type mailbox struct {
 	bytes  int // that the orders carry for the client
 	events []group.Event
 	load   int // bytes that the events carry
-	taken  int // the same, of those that the writer has
+	taken  int // the same, for the events that the writer has taken
 	sure   int // events that answer a publish
-	owed   int // answers that the writer could not give yet
+	owed   int // replies that the writer cannot send yet
 	closed bool
 
 	sleepers []sleeper
 }
 
-// sleeper is a group that has more for a session than its mailbox takes.
+// waitingGroup is a group that has deliveries for a session whose mailbox is full.
 type sleeper struct {
 	group group.Waker
 	to    queue.SessionKey
 }
 
-// order is something the reader, or anybody else, wants the writer to do: settle acknowledgements, or anything.
+// order is work for the writer, from the reader or any other goroutine: acks to settle, confirms to send, or a function to run.
 type order struct {
 	acks []ack
 	do   func(*writer)
@@ -45,41 +45,38 @@ type order struct {
 	bytes int // that do carries for the client
 }
 
-// certain is messages that went nowhere: their confirm depends on nobody.
+// unroutedSpan is consecutive messages that went to no queue, so their confirms need no group's answer.
 type certain struct {
 	channel uint16
 	first   uint64
 	count   uint32
 }
 
-// ordersMax is how many orders may wait before the reader stops reading: a client that asks and asks and does not read
-// the answers is held back.
+// ordersMax is how many orders may be pending before the reader stops reading. It applies backpressure to a client that sends requests
+// without reading the replies.
 const ordersMax = 4096
 
-// orderBytesMax is how many bytes orders may carry for the client before the reader stops reading: messages that are
-// returned.
+// orderBytesMax is how many bytes of returned messages the pending orders may carry before the reader stops reading.
 const orderBytesMax = 1 << 20
 
-// answersMax is how many events that answer publishes may wait before the reader stops reading: a client that publishes
-// and does not read its confirms is held back.
+// answersMax is how many confirm and nack events may be pending before the reader stops reading. It applies backpressure to a client that
+// publishes without reading its confirms.
 const answersMax = 1 << 14
 
-// owedMax is how many answers may wait behind one that cannot be given yet before the reader stops reading: a disk that
-// does not answer must not fill the memory.
+// owedMax is how many replies may queue behind a pending one before the reader stops reading: a stalled disk must not exhaust memory.
 const owedMax = 1 << 13
 
-// loadMax is how many bytes events may carry before groups keep their deliveries: a client that does not read what it
-// consumes is sent the rest later, from the log.
+// loadMax is how many bytes the pending events may carry before groups withhold deliveries. A consumer that does not read is sent the rest
+// later, from the log.
 const loadMax = 1 << 20
 
-// An event that comes when many wait already is likely to wait as well. If it is short its bytes are copied, so that it does
-// not hold a whole entry in memory.
+// An event that arrives behind many others is likely to wait too. If it is short its bytes are copied, so that it does not pin a whole entry in memory.
 const (
 	copyBehind = 16
 	copyBelow  = 16 << 10
 )
 
-// kept is for how many orders or events an empty mailbox keeps the memory.
+// mailboxCapMax is the largest capacity, in orders or events, that an empty mailbox retains.
 const kept = 1 << 14
 
 func (b *mailbox) init() {
@@ -99,7 +96,7 @@ func (b *mailbox) orderWith(do func(*writer), bytes int) {
 	b.signal()
 }
 
-// post posts the reader's orders. While the writer has too much to do it waits, within await.
+// post posts the reader's orders. While the mailbox is full it blocks, inside await.
 func (b *mailbox) post(orders []order, await func(wait func())) {
 	b.mu.Lock()
 	if b.full() {
@@ -123,7 +120,7 @@ func (b *mailbox) full() bool {
 	return len(b.orders) > ordersMax || b.bytes > orderBytesMax || b.sure > answersMax || b.owed > owedMax
 }
 
-// postEvents posts events of a group; confirms of the same group that go on from the last are joined to it.
+// postEvents posts a group's events. A confirm that continues the previous event's range from the same group is merged into it.
 func (b *mailbox) postEvents(events []group.Event) {
 	b.mu.Lock()
 	before := b.load
@@ -144,14 +141,14 @@ func (b *mailbox) postEvents(events []group.Event) {
 		}
 	}
 	if b.closed {
-		b.load = before // nobody will take them
+		b.load = before // the writer will never take them
 	}
 	b.pool.Add(b.load - before)
 	b.mu.Unlock()
 	b.signal()
 }
 
-// room reports whether deliveries are welcome; if not, who asks is woken when they are. Where many clients do not read, each has less.
+// room reports whether the mailbox accepts more deliveries. If not, s is woken when it does. When many clients do not read, each gets less space.
 func (b *mailbox) room(s sleeper) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -175,7 +172,7 @@ func joins(last, next *group.Event) bool {
 		last.Number+uint64(last.Count) == next.Number
 }
 
-// waiting is how many orders wait, and the bytes they carry.
+// waiting returns the number of pending orders and the bytes they carry.
 func (b *mailbox) waiting() (orders, bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -189,7 +186,7 @@ func (b *mailbox) signal() {
 	}
 }
 
-// take swaps what has arrived for two empty slices; owed is what the writer owes the client by now.
+// take swaps the pending orders and events for two empty slices. owed is the writer's current weight of pending replies.
 func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order, []group.Event) {
 	if cap(orders) > kept {
 		orders = nil
@@ -213,7 +210,7 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	return orders, events
 }
 
-// close lets nobody wait any more.
+// close wakes all waiters and prevents further waiting.
 func (b *mailbox) close() {
 	b.mu.Lock()
 	b.closed = true

@@ -25,14 +25,14 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 		return
 	}
 	if err := r.borne(m.Decode(args)); err != nil {
-		r.refuse(asRefusal(err), 0) // it names the method itself, where RabbitMQ does
+		r.refuse(asRefusal(err), 0) // the error names the method itself where RabbitMQ does
 		return
 	}
 	if declares(id) {
-		if r.settle(); c.failed.Load() { // for a wrong acknowledgement, which only the writer can tell
+		if r.settle(); c.failed.Load() { // an invalid ack, which only the writer can detect
 			return
 		}
-		if r.env.Abandoned != nil && r.env.Abandoned(r.conn.Conn) { // it may have gone on elsewhere, and this would undo that
+		if r.env.Abandoned != nil && r.env.Abandoned(r.conn.Conn) { // this could undo what the client has since done on another node
 			r.refuse(protocol.Errorf(protocol.CodeConnectionForced, "the client has left while the node was frozen"), id)
 			return
 		}
@@ -44,7 +44,7 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 	}
 }
 
-// other handles what is not on the hot path.
+// coldMethod handles the methods that are not on the hot path.
 func (r *reader) other(c *channel, m protocol.Method) {
 	switch m := m.(type) {
 	case *protocol.ChannelOpen:
@@ -98,7 +98,7 @@ func (r *reader) other(c *channel, m protocol.Method) {
 	}
 }
 
-// reply answers the client, behind everything that was answered before on the channel.
+// reply sends a method to the client, after all earlier replies on the channel.
 func (r *reader) reply(c *channel, m protocol.Method) {
 	r.order(func(w *writer) { w.reply(c.number, m) })
 }
@@ -148,7 +148,7 @@ func (r *reader) confirmSelect(c *channel, m *protocol.ConfirmSelect) {
 	}
 }
 
-// acknowledge notes an acknowledgement for the writer.
+// acknowledge queues an ack, nack or reject for the writer.
 func (r *reader) acknowledge(c *channel, id protocol.MethodID, args []byte) error {
 	a := ack{channel: c.number, method: id}
 	switch id {
@@ -172,7 +172,7 @@ func (r *reader) acknowledge(c *channel, id protocol.MethodID, args []byte) erro
 	return nil
 }
 
-// basicRecover puts everything unacknowledged on the channel back.
+// basicRecover requeues all unacknowledged messages of the channel.
 func (r *reader) basicRecover(c *channel, requeue bool, id protocol.MethodID, answer bool) {
 	if !requeue {
 		r.refuse(protocol.Errorf(protocol.CodeNotImplemented, "requeue=false"), id)

@@ -5,15 +5,16 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// mayRoute looks, once for what was read from the socket together, whether somebody may have been told of a queue or binding that
-// the Catalog lacks. Whatever the client had heard when it published was said before it was read.
+// mayRoute reports whether the Catalog is fresh enough to route the channel's message: it must not lack a queue or binding that any client
+// was told exists. One check per burst suffices, because whatever the client knew when it published was acknowledged before the burst was
+// read.
 func (r *reader) mayRoute(c *channel) bool {
 	known := r.env.MayRoute == nil || r.looked && !r.outdated
 	return known || r.ownQueue(c) || r.catchUp()
 }
 
-// catchUp waits, once for what was read from the socket together, until the Catalog has everything that anybody was told is done. It gives false if
-// that cannot be known.
+// catchUp waits, at most once per burst, until the Catalog contains every change that was acknowledged to any client. It returns false if
+// that cannot be established.
 func (r *reader) catchUp() bool {
 	if r.env.MayRoute == nil {
 		return true
@@ -24,7 +25,7 @@ func (r *reader) catchUp() bool {
 	return !r.outdated
 }
 
-// ownQueue reports whether a message goes to an exclusive queue of this node and nowhere else, whatever is declared elsewhere.
+// ownQueue reports whether a message goes only to an exclusive queue of this node, regardless of declarations on other nodes.
 func (r *reader) ownQueue(c *channel) bool {
 	ct := &c.content
 	if len(ct.Exchange) > 0 || !r.exclusiveHere(r.queue(string(ct.RoutingKey))) {
@@ -36,12 +37,13 @@ func (r *reader) ownQueue(c *channel) bool {
 	return !copied && !hidden
 }
 
-// exclusiveHere reports whether a queue, which may be nil, is an exclusive one of this node.
+// exclusiveHere reports whether q, which may be nil, is an exclusive queue of this node.
 func (r *reader) exclusiveHere(q *topology.Queue) bool {
 	return q != nil && q.Exclusive && q.Owner.Node == r.env.Node
 }
 
-// rejectUnrouted refuses a message that nobody here can route, as one for a group that takes nothing: without confirms it is dropped.
+// rejectUnrouted rejects a message that this node cannot route, as if its group were unavailable. Without confirms or a transaction the
+// message is dropped.
 func (r *reader) rejectUnrouted(c *channel) {
 	c.content.body = nil
 	switch {
@@ -55,7 +57,7 @@ func (r *reader) rejectUnrouted(c *channel) {
 	}
 }
 
-// unsent notes that a message was refused, if it is numbered.
+// unsent records that a message was rejected, if it has a producer sequence number.
 func (r *reader) unsent(properties protocol.Properties) {
 	headers, _ := properties.Headers()
 	value, _ := headers.Lookup("x-producer-seq")
@@ -64,11 +66,11 @@ func (r *reader) unsent(properties protocol.Properties) {
 	}
 }
 
-// sequence reads the number that a producer has given a message.
+// sequence reads a message's producer sequence number.
 func sequence(value protocol.RawValue) (n uint64, ok bool) {
 	number, ok := value.Int()
 	return uint64(max(number, 0)), ok && number > 0
 }
 
-// partial is the refusal of a commit of which not everything can be done.
+// partialCommitError returns the error for a commit that cannot be carried out in full.
 func partial() *protocol.Error { return protocol.PreconditionFailed("partial tx completion") }

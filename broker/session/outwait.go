@@ -8,8 +8,8 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// outwaitQueue waits until it is known whether a queue has ended with its node, or with another connection. While no node is silent, revisit does so
-// for a shared one that may end by itself, and lets other channels go on.
+// awaitQueueOwner waits until it is known whether a queue has ended with its node or with another connection. While all nodes are
+// reachable, redeclare does this for a non-exclusive queue that can end by itself, without blocking other channels.
 func (r *reader) outwaitQueue(name string) {
 	q := r.queue(topology.CleanName(name))
 	if q == nil || q.Lasting() || q.Owner == r.owner() {
@@ -20,7 +20,8 @@ func (r *reader) outwaitQueue(name string) {
 	}
 }
 
-// outwaitExchange waits until it is known whether an auto-delete exchange goes with its queues. Else it would be declared, and be gone when it is bound.
+// awaitExchangeOwners waits until it is known whether an auto-delete exchange is about to be deleted with its queues. Otherwise it could be
+// declared and then vanish before it is bound.
 func (r *reader) outwaitExchange(name string) {
 	v := r.catalog().VHost(r.vhost)
 	x := v.Exchange(topology.CleanName(name))
@@ -30,8 +31,8 @@ func (r *reader) outwaitExchange(name string) {
 	r.env.Groups.AwaitOwners(func(visit func(*topology.Queue) bool) { keepers(v, x, map[string]bool{}, visit) }, r.torn)
 }
 
-// keepers visits the queues that keep an auto-delete exchange from going, also through others of its kind, and nil for what does not end by itself or
-// with an owner. It tells whether visit wants more.
+// keepers visits the queues that keep an auto-delete exchange alive, directly or through other auto-delete exchanges. It passes nil for a
+// destination that ends neither by itself nor with an owner. It reports whether visit wants to continue.
 func keepers(v *topology.VHost, x *topology.Exchange, seen map[string]bool, visit func(*topology.Queue) bool) (more bool) {
 	if x == nil || !x.AutoDelete {
 		return visit(nil)
@@ -56,8 +57,8 @@ func keepers(v *topology.VHost, x *topology.Exchange, seen map[string]bool, visi
 	return true
 }
 
-// outwaitConsumer asks again for a consumer that another one is in the way of, and tells whether it does. It does if a node is silent: the other may be
-// this client's own, which goes when that node is given up.
+// retryExclusiveUse retries a basic.consume that conflicts with another consumer, and reports whether it does. It retries if a node is
+// unreachable: the other consumer may be this client's own, which is removed when that node is declared dead.
 func (w *writer) outwaitConsumer(wish *consumerWish, outcome queue.Outcome, since time.Time, ask func(w *writer)) bool {
 	if outcome != queue.ExclusiveUse || time.Since(since) > unheardTime {
 		return false

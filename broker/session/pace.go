@@ -10,35 +10,35 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// How a connection is held back by the limits of its rates (limits.Rate). What a client does takes effect at once; then its channel
-// rests until that is paid for: what comes for it meanwhile is kept, as for a channel that waits for an answer, and other channels,
-// heartbeats and their acknowledgements go on. If too much is kept, nothing more is read.
+// Rate limits (limits.Rate) throttle a connection as follows. A client's operation takes effect immediately, and its channel is then parked
+// until the debt is paid off. Frames for that channel are buffered meanwhile, as when it waits for an answer. Other channels, their acks
+// and heartbeats continue. If too much is buffered, the reader stops reading.
 
-// rates are the limits that a half of a connection counts toward. owner: that half
+// rates are the limits that apply to one half of a connection. owner: that half
 type rates struct {
-	turn  int64 // of the Catalog that they are from
+	turn  int64 // Turn of the Catalog they were read from
 	known bool
-	of    *ratesByKind // never changed, but replaced
-	any   bool         // messages that this half passes on are limited
+	of    *ratesByKind // immutable; replaced as a whole
+	any   bool         // a limit applies to the messages that this half handles
 	sizes limits.Sizes
 }
 
-// ratesByKind are limits by what they limit.
+// ratesByKind holds limits, indexed by what they limit.
 type ratesByKind [topology.Rates][]*limits.Rate
 
-// noRates are those of all connections that nothing limits.
+// noRates is shared by all connections without limits.
 var noRates ratesByKind
 
-// restingMax bounds the frames kept for channels of a connection that has had to rest; then it is not read from.
+// throttledBufferMax bounds the bytes buffered for a connection that has ever been throttled. Beyond it the reader stops reading.
 const restingMax = 64 << 10
 
-// publishLimits and deliverLimits are what each message counts toward that a half passes on.
+// publishLimits and deliverLimits are the limits that each published or delivered message counts toward.
 var (
 	publishLimits = []topology.Rate{topology.PublishRate, topology.PublishBytesRate, topology.StoredMessages, topology.StoredBytes}
 	deliverLimits = []topology.Rate{topology.DeliverRate, topology.DeliverBytesRate}
 )
 
-// heed looks whether limits have changed, once for many messages.
+// refresh reloads the limits if they have changed. It is called once for many messages.
 func (p *rates) heed(s *Session, passing []topology.Rate) (changed bool) {
 	c := s.env.Editor.Catalog()
 	if p.known && p.turn == c.Turn {
@@ -73,7 +73,7 @@ func (s *Session) ratesHere(c *topology.Catalog) *ratesByKind {
 	return found
 }
 
-// limitOwn gives a connection the limits that each has.
+// limitOwn creates the per-connection limits.
 func (s *Session) limitOwn() {
 	for what, limit := range s.env.ConnectionRates {
 		if limit > 0 && !s.local {
@@ -83,13 +83,14 @@ func (s *Session) limitOwn() {
 	}
 }
 
-// take counts something that a channel has done.
+// take charges a channel for n units of a rate.
 func (r *reader) take(c *channel, what topology.Rate, n int, now time.Time) {
 	c.debts = r.rates.take(c.debts, what, n, now)
 }
 
-// admitMessage counts a message that a channel publishes. It gives false if a limit forbids it, and a policy of its queue wants it refused.
-// Without confirms nobody would hear of that: then the channel rests instead. The HTTP API does not wait: it is refused.
+// admitMessage charges a published message to its limits. It returns false if a limit is exceeded and a queue's policy says to reject.
+// Without confirms the publisher would not notice a rejection, so the channel is throttled instead. Publishes from the HTTP API never wait:
+// they are rejected.
 func (r *reader) admitMessage(c *channel, route *routing.Route) (admitted bool) {
 	now, size := time.Now(), len(c.content.properties)+len(c.content.body)
 	action := topology.DelayPublish
@@ -107,7 +108,7 @@ func (r *reader) admitMessage(c *channel, route *routing.Route) (admitted bool) 
 		return false
 	}
 	for _, rate := range bounds {
-		if due := takeFrom(rate, size, now); !refuses { // else the next message pays for it
+		if due := takeFrom(rate, size, now); !refuses { // otherwise the next message pays for it
 			c.debts = append(c.debts, due)
 		}
 	}
@@ -116,7 +117,7 @@ func (r *reader) admitMessage(c *channel, route *routing.Route) (admitted bool) 
 	return true
 }
 
-// payReply counts a direct reply that a channel has published. It is stored nowhere, so no quota holds it.
+// payReply charges a channel for a direct reply. The reply is not stored, so no storage quota applies.
 func (r *reader) payReply(c *channel) {
 	now := time.Now()
 	r.take(c, topology.PublishRate, 1, now)
@@ -125,7 +126,7 @@ func (r *reader) payReply(c *channel) {
 	r.pay(c)
 }
 
-// exceeds reports whether a limit forbids to take anything now.
+// exceeds reports whether any of the limits is currently exhausted.
 func (r *reader) exceeds(bounds []*limits.Rate, now time.Time) bool {
 	for _, rate := range bounds {
 		due := rate.Owed()
@@ -137,7 +138,7 @@ func (r *reader) exceeds(bounds []*limits.Rate, now time.Time) bool {
 	return false
 }
 
-// takeFrom counts a message of so many bytes.
+// takeFrom charges a message of size bytes to a limit.
 func takeFrom(rate *limits.Rate, size int, now time.Time) limits.Debt {
 	if rate.What == topology.PublishBytesRate || rate.What == topology.DeliverBytesRate {
 		return rate.Take(now, size)
@@ -145,20 +146,20 @@ func takeFrom(rate *limits.Rate, size int, now time.Time) limits.Debt {
 	return rate.Take(now, 1)
 }
 
-// declares reports whether a method is one of those that the rate of declarations is about: all for exchanges and queues.
+// declares reports whether a method counts toward the declaration rate, as all exchange and queue methods do.
 func declares(id protocol.MethodID) bool {
 	return id.Class() == protocol.QueueDeclareID.Class() || id.Class() == protocol.ExchangeDeclareID.Class()
 }
 
-// pay lets a channel rest if it owes something. One that waits for an answer does so behind that.
+// pay throttles a channel that has debts. A channel that is parked for an answer is throttled after that answer.
 func (r *reader) pay(c *channel) {
 	if !c.parked {
 		r.rest(c)
 	}
 }
 
-// rest lets a channel wait for what it owes. It gives false if that is nothing, or if the channel has failed: frames for the next one with its
-// number come soon.
+// throttle parks a channel until its debts are paid off. It returns false if there are none, or if the channel has failed, since frames for
+// the next channel with its number will arrive soon.
 func (r *reader) rest(c *channel) bool {
 	if len(c.debts) == 0 || c.failed.Load() {
 		return false
@@ -174,7 +175,7 @@ func (r *reader) rest(c *channel) bool {
 	r.hold(due, now, longest)
 	if c.blocks && r.client.blocked {
 		r.order(func(w *writer) { w.block(due.Rate, now.Add(longest)) })
-		r.Session.parked.Store(true) // it sends nothing now, and the reader has to look again all the same
+		r.Session.parked.Store(true) // the blocked client sends nothing, so resume must wake the reader
 	}
 	r.park(c)
 	r.rested = true
@@ -182,7 +183,7 @@ func (r *reader) rest(c *channel) bool {
 	return true
 }
 
-// longestRest forgets what is paid for, and gives how long to wait for the rest, and for what of it.
+// longestDelay drops the debts that are paid off, and returns the longest remaining wait and the debt that causes it.
 func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, due limits.Debt) {
 	*debts = slices.DeleteFunc(*debts, func(d limits.Debt) bool {
 		rest := d.Rest(now)
@@ -194,7 +195,7 @@ func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, du
 	return longest, due
 }
 
-// owes reports whether frames are kept because a channel rests, or a removal waits for messages to pass.
+// owes reports whether frames are buffered for a throttled channel, or a removal waits for messages to drain.
 func (r *reader) owes() bool {
 	for _, c := range r.channels {
 		if len(c.frames) > 0 && len(c.debts) > 0 || c.removal != nil {
@@ -204,17 +205,17 @@ func (r *reader) owes() bool {
 	return false
 }
 
-// Held is why and since when a connection is held back by a limit.
+// Held describes which limit throttles a connection, and since when.
 type Held struct {
 	By    limits.Key
 	Since time.Time
 	until time.Time
 }
 
-// heldPause is how long a connection may go on in between and counts as held back all the same.
+// heldPause is how long a connection may run unthrottled and still count as held back.
 const heldPause = time.Second
 
-// block tells the client that a limit holds it back, once, and when that is over. Clients stop publishing then; one that goes on rests.
+// block sends connection.blocked for a limit, once, and schedules connection.unblocked. Clients then stop publishing; one that continues is throttled.
 func (w *writer) block(by *limits.Rate, until time.Time) {
 	w.blockedUntil = until
 	if w.limited.Swap(true) {
@@ -224,7 +225,7 @@ func (w *writer) block(by *limits.Rate, until time.Time) {
 	w.awaitUnblock()
 }
 
-// awaitUnblock says that nothing is held back any more, as soon as that has been so for some time.
+// awaitUnblock sends connection.unblocked once the connection has not been throttled for heldPause.
 func (w *writer) awaitUnblock() {
 	time.AfterFunc(time.Until(w.blockedUntil)+heldPause, func() {
 		w.box.order(func(w *writer) {
@@ -233,7 +234,7 @@ func (w *writer) awaitUnblock() {
 			case time.Since(w.blockedUntil) < heldPause:
 				w.awaitUnblock()
 			default:
-				if w.limited.Store(false); !w.blocked.Load() { // by an alarm
+				if w.limited.Store(false); !w.blocked.Load() { // not blocked by an alarm either
 					w.sayOfConnection(&protocol.ConnectionUnblocked{})
 				}
 			}
@@ -241,7 +242,7 @@ func (w *writer) awaitUnblock() {
 	})
 }
 
-// hold notes that the connection is held back.
+// hold records that the connection is throttled.
 func (s *Session) hold(by limits.Debt, now time.Time, rest time.Duration) {
 	s.env.Registry.Rates.Hold(by, now, s.name, s.principal.Name())
 	held := Held{By: by.Key, Since: now, until: now.Add(rest)}
@@ -251,7 +252,7 @@ func (s *Session) hold(by limits.Debt, now time.Time, rest time.Duration) {
 	s.held.Store(&held)
 }
 
-// Held reports whether a limit holds the connection back at the moment, nil if none does.
+// Held returns the limit that currently throttles the connection, or nil.
 func (s *Session) Held() *Held {
 	if held := s.held.Load(); held != nil && time.Since(held.until) < heldPause {
 		return held

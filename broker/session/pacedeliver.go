@@ -11,10 +11,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A consumer rests as a channel does that publishes: what is delivered to it waits here, its window bounds how much, and
-// acknowledgements go on. What waits must not be lost when the consumer ends, so its queue keeps it, even if the client acknowledges nothing.
+// A consumer is throttled like a publishing channel: its deliveries wait in the writer, bounded by its window, while acks continue. Waiting
+// deliveries must not be lost when the consumer ends, so the queue retains them even for a no-ack consumer.
 
-// heedRates looks whether limits have changed, once for many messages.
+// refreshRates reloads the delivery limits if they have changed. It is called once for many messages.
 func (w *writer) heedRates() {
 	if w.rates.heed(w.Session, deliverLimits) {
 		for _, c := range w.consumers {
@@ -40,7 +40,8 @@ func (w *writer) pace(c *consumer) {
 // paces reports whether some limit applies to a consumer.
 func (w *writer) paces(c *consumer) bool { return w.rates.any || c.paced != nil }
 
-// pass sends messages to a consumer, unless it rests: then they wait. Those that its queue had forgotten before it heard of the limit do not.
+// pass sends messages to a consumer, or holds them while it is throttled. Messages that the queue dropped as no-ack before it learned of
+// the limit are not paced.
 func (w *writer) pass(c *consumer, e *group.Event) {
 	switch {
 	case c.resting:
@@ -52,7 +53,7 @@ func (w *writer) pass(c *consumer, e *group.Event) {
 	}
 }
 
-// passPaced sends as many of the messages as may go now.
+// passPaced sends as many of the messages as the limits allow now.
 func (w *writer) passPaced(c *consumer, e *group.Event) {
 	rest := *e
 	for rest.Count > 0 {
@@ -71,12 +72,12 @@ func (w *writer) passPaced(c *consumer, e *group.Event) {
 	}
 }
 
-// pay takes messages of an event, one after the other, until the consumer has to rest. It gives how many it has taken.
+// pay charges the messages of an event one by one, until the consumer must be throttled. It returns how many it has charged.
 func (w *writer) pay(c *consumer, e *group.Event, now time.Time) (n uint32, wait time.Duration, due limits.Debt) {
 	data := e.Data
 	for n < e.Count && wait == 0 {
 		var h message.Head
-		_ = message.ParseHead(data, &h) // if it cannot be read, it is not sent
+		_ = message.ParseHead(data, &h) // an unreadable message is not sent
 		size := int(h.Properties) + int(h.Size)
 		c.debts = w.rates.take(c.debts, topology.DeliverRate, 1, now)
 		c.debts = w.rates.take(c.debts, topology.DeliverBytesRate, size, now)
@@ -91,8 +92,8 @@ func (w *writer) pay(c *consumer, e *group.Event, now time.Time) (n uint32, wait
 	return n, wait, due
 }
 
-// takeGet counts a basic.get. Its channel also rests for what the writer has counted of earlier messages: only that knows their size, and
-// whether the queue had any.
+// takeGet charges a basic.get. The channel is also throttled for what the writer has charged for earlier gets: only the writer knows
+// whether the queue had a message, and its size.
 func (r *reader) takeGet(c *channel, q *topology.Queue) {
 	r.take(c, topology.DeliverRate, 1, time.Now())
 	for _, rate := range r.rates.of[topology.DeliverBytesRate] {
@@ -106,7 +107,7 @@ func (r *reader) takeGet(c *channel, q *topology.Queue) {
 	}
 }
 
-// takeGot counts what takeGet could not: a message of so many bytes that basic.get has found.
+// takeGot charges what takeGet could not: a message of size bytes that basic.get has returned.
 func (w *writer) takeGot(c *consumer, size int) {
 	now := time.Now()
 	w.rates.take(nil, topology.DeliverBytesRate, size, now)
@@ -115,7 +116,7 @@ func (w *writer) takeGot(c *consumer, size int) {
 	}
 }
 
-// cut takes the first messages off an event.
+// cut splits the first n messages off an event.
 func cut(e *group.Event, n uint32) group.Event {
 	part := *e
 	part.Count = n
@@ -131,13 +132,13 @@ func cut(e *group.Event, n uint32) group.Event {
 	return part
 }
 
-// restConsumer lets a consumer rest for some time.
+// throttleConsumer pauses the deliveries to a consumer for some time.
 func (w *writer) restConsumer(c *consumer, wait time.Duration) {
 	c.resting = true
 	time.AfterFunc(wait, func() { w.box.order(func(w *writer) { w.rouse(c) }) })
 }
 
-// rouse lets a consumer go on if it owes nothing any more.
+// unthrottle resumes a consumer if its debts are paid off.
 func (w *writer) rouse(c *consumer) {
 	if !c.resting || w.torn || c.outlet.left {
 		return
@@ -162,8 +163,8 @@ func (w *writer) rouse(c *consumer) {
 	w.release(o)
 }
 
-// endRest ends the rest of a consumer that gets nothing more. What waits for it goes back, unless it counts as settled already: then
-// it is sent. It tells whether something goes back.
+// endThrottle stops throttling a consumer that is ending, and reports whether waiting deliveries must be requeued. Deliveries that already
+// count as settled are sent instead.
 func (w *writer) endRest(c *consumer) (back bool) {
 	early := c.early
 	if !c.resting {
@@ -179,15 +180,15 @@ func (w *writer) endRest(c *consumer) (back bool) {
 	return false
 }
 
-// endsResting reports whether the session ends while something waits for a consumer that rests.
+// endsResting reports whether a throttled consumer has waiting deliveries to requeue at teardown.
 func (w *writer) endsResting(c *consumer) bool {
 	return c.resting && !c.gone && !c.forgotten && len(c.early) > 0
 }
 
-// limits reports whether a consumer counts toward the channel's common limit.
+// limits reports whether a consumer counts toward the channel's global prefetch limit.
 func (o *writerChannel) limits(c *consumer) bool { return o.limit > 0 && !c.noAck && c.share(1) > 0 }
 
-// take counts something that is limited, and adds what is owed for it.
+// take charges n units to all limits of one kind, and appends the resulting debts.
 func (p *rates) take(debts []limits.Debt, what topology.Rate, n int, now time.Time) []limits.Debt {
 	debts = slices.Grow(debts, len(p.of[what]))
 	for _, rate := range p.of[what] {

@@ -7,17 +7,18 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// What deduplicating exchanges hold passes before a binding or an exchange behind them is removed: see topology.Editor.LetPass. Only the channel
-// waits for that, and not its acknowledgements: the messages may need room in a queue that this very client consumes.
+// Messages held by deduplicating exchanges must drain before a binding or an exchange downstream of them is removed: see
+// topology.Editor.LetPass. Only the channel waits for that, and its acks continue: the messages may need space in a queue that this same
+// client consumes.
 
-// oncePassed calls remove when the memories have routed what they hold, and what the connection has published to them. remove must borrow nothing
-// from the frame.
+// afterDedupDrained calls remove once the exchanges' memories have routed the messages they hold, including those that this connection has
+// published. remove must not borrow from the frame.
 func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topology.Queue, remove func()) {
 	if len(memories) == 0 {
 		remove()
 		return
 	}
-	var err error // is set before the channel is resumed
+	var err error // set before the channel is resumed
 	c.removal = func() {
 		if err != nil {
 			r.fail(c, asRefusal(err), id)
@@ -53,7 +54,7 @@ func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topolo
 	}()
 }
 
-// endPassing makes the removal that a channel has waited for.
+// runPendingRemoval performs the removal that a channel was parked for.
 func (r *reader) endPassing(c *channel) {
 	remove := c.removal
 	c.removal = nil
@@ -62,7 +63,7 @@ func (r *reader) endPassing(c *channel) {
 	}
 }
 
-// overtakes reports whether a frame of a parked channel need not be kept: it settles a delivery, and only a removal is before it.
+// overtakes reports whether a frame of a parked channel can be handled without buffering: it settles a delivery, and only a removal precedes it.
 func (c *channel) overtakes(f protocol.Frame) bool {
 	if c.removal == nil || len(c.frames) > 0 || f.Type != protocol.FrameMethod {
 		return false

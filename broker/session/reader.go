@@ -22,41 +22,41 @@ type reader struct {
 	channels  map[uint16]*channel
 	closed    map[uint16]*closedChannel
 	lives     uint64   // channels opened so far
-	last      *channel // the channel of the frame before
+	last      *channel // the channel of the previous frame
 	orders    []order  // for the writer, posted at the end of the burst
-	acks      []ack    // of the order being gathered
-	settled   bool     // the groups have been told of all acks before
+	acks      []ack    // for the order being collected
+	settled   bool     // all earlier acks have been submitted to the groups
 	partial   []*channel
-	counted   []*channel  // published in this burst
-	sizes     stats.Sizes // of what was published in this burst
+	counted   []*channel  // channels that published in this burst
+	sizes     stats.Sizes // of the messages published in this burst
 	lost      lost
-	kept      int // bytes kept for parked channels
+	kept      int // bytes buffered for parked channels
 	bodies    bodies
 	published published
 	backlog   backlog
-	deadline  time.Time     // for the next bytes; zero: none
-	armed     bool          // the socket knows deadline
-	silence   time.Duration // in which it was read and nothing came
+	deadline  time.Time     // read deadline; zero: none
+	armed     bool          // deadline is set on the socket
+	silence   time.Duration // time spent reading without receiving anything
 
 	door      *dispatch.Door // of the publisher half
 	publisher *dispatch.Publisher
 	sealer    message.Sealer  // nil: the vhost is not encrypted
-	producer  uint64          // what the client calls itself as a publisher, hashed; 0: it does not
+	producer  uint64          // hash of the client's producer name; 0: it has none
 	message   message.Message // scratch, as are these
 	ack       protocol.BasicAck
 	nack      protocol.BasicNack
-	turn      uint64 // of the principal's rights, as the publisher knows them
+	turn      uint64 // version of the principal's rights that the publisher has cached
 	expiry    *time.Timer
-	looked    bool // whether the Catalog is the newest, in this burst
-	outdated  bool // it may not be
+	looked    bool // the Catalog's freshness was checked in this burst
+	outdated  bool // that check failed
 	reject    protocol.BasicReject
 	rates     rates
-	bounds    []*limits.Rate // scratch: of a message
-	rested    bool           // some channel has had to
-	leaves    bool           // the client closes the connection: it waits for no quota any more
+	bounds    []*limits.Rate // scratch: the limits of one message
+	rested    bool           // some channel has been throttled
+	leaves    bool           // the client is closing the connection: quotas are ignored
 }
 
-// errOver ends the reading without anything being wrong.
+// errOver stops the reader normally.
 var errOver = errors.New("session: over")
 
 func (r *reader) init(s *Session) {
@@ -66,8 +66,8 @@ func (r *reader) init(s *Session) {
 	r.door = dispatch.NewDoor(s.publisherKey(), s.env.Groups)
 }
 
-// run reads until the connection ends. The functions from Serve down to more leave what is rare to others, so that their frames are small: Go
-// halves the stack of a reader that waits only if it uses less than a quarter. BenchmarkIdleConnection in broker shows it.
+// run reads until the connection ends. The functions from Serve down to readMore move rare work into other functions to keep their stack
+// frames small: Go halves the stack of an idle reader only if less than a quarter is in use. See BenchmarkIdleConnection in broker.
 func (r *reader) run() {
 	defer r.returnAllMemory()
 	err := r.handshake()
@@ -77,14 +77,14 @@ func (r *reader) run() {
 	r.end(err)
 }
 
-// end closes the socket, after the reading has ended with err.
+// end closes the socket after the reader has stopped with err.
 func (r *reader) end(err error) {
 	if err != nil && !errors.Is(err, errOver) && !errors.Is(err, errInterrupted) && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		r.logger.Warn().Err(err).Msg("connection lost")
 	}
 	r.door.Close()
 	r.forgetAllReplies()
-	_ = r.conn.Close() // nothing is left to say
+	_ = r.conn.Close() // nothing is left to send
 }
 
 // loop handles burst after burst.
@@ -103,7 +103,7 @@ func (r *reader) loop() error {
 	}
 }
 
-// burst handles every whole frame that the buffer holds.
+// burst handles every complete frame in the buffer.
 func (r *reader) burst() error {
 	r.looked = false
 	r.heedRights()
@@ -135,8 +135,7 @@ func (r *reader) burst() error {
 	return r.handIn()
 }
 
-// unreadable refuses the connection for a frame that is none. A frame that was at least whole is stepped over, so that
-// the client's answer can still be read.
+// unreadable closes the connection for an invalid frame. If the frame is complete it is skipped, so that the client's close-ok can still be read.
 func (r *reader) unreadable(n int, err error) error {
 	if n == 0 {
 		r.refuse(asRefusal(err), 0)
@@ -149,7 +148,7 @@ func (r *reader) unreadable(n int, err error) error {
 	return nil
 }
 
-// handIn ends a burst: what the writer must know first, then the batches, then a pause if too much is under way.
+// submitBurst ends a burst. It posts the orders, which the writer needs first, submits the batches, and then waits if too much is in flight.
 func (r *reader) handIn() error {
 	r.endBurst()
 	if r.bodies.whole > 0 {
@@ -171,7 +170,7 @@ func (r *reader) handIn() error {
 	return nil
 }
 
-// endBurst posts the orders gathered so far.
+// postOrders posts the collected orders to the writer.
 func (r *reader) endBurst() {
 	r.closeAcks()
 	r.writer.box.post(r.orders, r.awaitWriter)
@@ -179,7 +178,7 @@ func (r *reader) endBurst() {
 	r.orders = r.orders[:0]
 }
 
-// order gathers an order for the writer, behind those before it.
+// order appends an order for the writer, after the earlier ones.
 func (r *reader) order(do func(*writer)) {
 	r.closeAcks()
 	r.orders = append(r.orders, order{do: do})
@@ -192,7 +191,7 @@ func (r *reader) closeAcks() {
 	}
 }
 
-// settle waits until the groups have been told of every acknowledgement so far, for what depends on it.
+// awaitAcks waits until all acks so far have been submitted to their groups, for operations that depend on them.
 func (r *reader) settle() {
 	r.closeAcks()
 	if r.settled {
@@ -210,7 +209,7 @@ func (r *reader) settle() {
 	})
 }
 
-// before hands in what was published so far, so that a command given now comes behind it.
+// orderAfterPublishes submits the pending publishes before it adds the order, so that the order's commands follow them.
 func (r *reader) before(do func(*writer)) {
 	r.endBurst()
 	if err := r.door.Flush(); err != nil {
@@ -219,11 +218,11 @@ func (r *reader) before(do func(*writer)) {
 	r.order(do)
 }
 
-// more reads further bytes. A deadline that was only moved to wake the reader is no error. What counts as silence is only the time
-// in which the broker has listened, and whatever the client waits for.
+// readMore reads more bytes. A deadline that was only moved to wake the reader is not an error. Only time spent reading counts as client
+// silence, regardless of what the client is waiting for.
 func (r *reader) more() error {
 	for {
-		for (r.kept > keptMax || r.rested && r.kept > restingMax) && !r.closing.Load() { // a frame that was kept may be refused
+		for (r.kept > keptMax || r.rested && r.kept > restingMax) && !r.closing.Load() { // a buffered frame may close the connection
 			if !r.waitKept() {
 				return errInterrupted
 			}
@@ -252,7 +251,7 @@ func (r *reader) more() error {
 			r.finishKept()
 			return err
 		}
-		r.armed = false // the deadline has passed, or was moved to wake us: it must be set anew
+		r.armed = false // the deadline has passed, or was moved to wake the reader: set it again
 		if r.silentTooLong(began) {
 			return errOver
 		}
@@ -262,20 +261,20 @@ func (r *reader) more() error {
 	}
 }
 
-// refuseStalled ends a connection that holds the memory of a message and does not send the rest.
+// refuseStalled closes a connection that holds the memory for a message but does not send the rest of it.
 func (r *reader) refuseStalled() {
 	r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
 	r.endBurst()
 }
 
-// armDeadline says until when something must come. It is early by a part of an interval at most: then it is set anew.
+// armDeadline sets the read deadline. It keeps one that is early by at most a quarter of a heartbeat interval; if that fires, it is set again.
 func (r *reader) armDeadline(now time.Time) {
 	due := time.Time{}
 	if r.heartbeat > 0 {
 		due = now.Add(silentIntervals*r.heartbeat - r.silence)
 	}
 	if r.bodies.claimed > 0 {
-		due, r.armed = now.Add(bodyStall), false // whatever the client's heartbeat
+		due, r.armed = now.Add(bodyStall), false // regardless of the client's heartbeat
 	}
 	if r.armed && due.Sub(r.deadline) <= r.heartbeat/4 {
 		return
@@ -308,7 +307,7 @@ func (r *reader) frame(f protocol.Frame) error {
 	return nil
 }
 
-// channelFrame handles a frame of an open channel, if it is the one that the channel waits for.
+// channelFrame handles a frame of an open channel, if its type is the one that the channel expects.
 func (r *reader) channelFrame(c *channel, f protocol.Frame) {
 	switch stage := c.content.stage; {
 	case f.Type == protocol.FrameMethod && stage == idle:
@@ -325,7 +324,7 @@ func (r *reader) channelFrame(c *channel, f protocol.Frame) {
 	}
 }
 
-// afterFailure ignores everything on a channel that was closed for an error, but what ends the closing.
+// afterFailure handles a frame on a channel that was closed for an error. It ignores everything except close and close-ok.
 func (r *reader) afterFailure(c *channel, f protocol.Frame) {
 	c.content = content{}
 	if f.Type != protocol.FrameMethod {
@@ -354,7 +353,7 @@ func (r *reader) dropChannel(c *channel) {
 	}
 }
 
-// refuse ends the connection with a refusal that is about a method, 0 if about none.
+// refuse closes the connection with an error. method is the method that caused it, or 0.
 func (r *reader) refuse(refusal *protocol.Error, method protocol.MethodID) {
 	if refusal.Method == 0 {
 		refusal.Method = method
@@ -363,7 +362,7 @@ func (r *reader) refuse(refusal *protocol.Error, method protocol.MethodID) {
 	r.order(func(w *writer) { w.refuse(refusal) })
 }
 
-// fail ends a channel, or if the refusal's code demands it the connection.
+// fail closes a channel, or the connection if the error is a hard one.
 func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.MethodID) {
 	if refusal.Hard() {
 		r.refuse(refusal, method)
@@ -377,7 +376,7 @@ func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.Metho
 	r.order(func(w *writer) { w.failOutlet(c, refusal) })
 }
 
-// asRefusal makes any error one that can go to the client.
+// asRefusal converts any error to one that can be sent to the client.
 func asRefusal(err error) *protocol.Error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is {
 		return refusal
@@ -385,7 +384,7 @@ func asRefusal(err error) *protocol.Error {
 	return &protocol.Error{Code: protocol.CodeInternalError, Text: err.Error()}
 }
 
-// publisherKey and consumerKey are the two identities of a session towards the groups.
+// publisherKey and consumerKey are the two identities by which groups know a session.
 func (s *Session) publisherKey() queue.SessionKey {
 	return queue.SessionKey{Node: s.env.Node, Session: s.id + 1}
 }

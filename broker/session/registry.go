@@ -12,24 +12,23 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Registry is the open connections of a node, and the limits on their number. How those of other nodes are counted stands in
-// counts.go.
+// Registry tracks a node's open connections and enforces the limits on their number. counts.go describes how those of other nodes are counted.
 type Registry struct {
 	Limit        int    // connections on the node; 0: no limit
 	ChannelLimit int    // channels on the node; 0: no limit
-	Node         string // its name
+	Node         string // the node's name
 	Board        *stats.Board
 	Rates        limits.Rates // of users, vhosts and queues
 
 	mu       sync.Mutex
 	arriving map[*Session]struct{} // not open yet
-	from     map[string]int        // connections by the address that they come from, arriving ones too
+	from     map[string]int        // connections by source address, including arriving ones
 	open     map[*Session]struct{}
-	leaving  map[*Session]struct{} // they hold nothing but their sockets
+	leaving  map[*Session]struct{} // ended, and holding only their sockets
 	here     counts
 	channels int             // of all connections
-	passed   Volume          // by connections that are forgotten
-	closed   *protocol.Error // why nobody is admitted any more
+	passed   Volume          // traffic of forgotten connections
+	closed   *protocol.Error // why new connections are rejected; nil: they are accepted
 	sharing
 }
 
@@ -41,7 +40,7 @@ func NewRegistry(limit int) *Registry {
 	}
 }
 
-// arrive notes a connection that was accepted. It gives false if none is any more.
+// arrive registers an accepted connection. It returns false if the registry is closed.
 func (g *Registry) arrive(s *Session) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,7 +55,7 @@ func (g *Registry) arrive(s *Session) bool {
 	return true
 }
 
-// source is the address that somebody comes from, without the port.
+// source returns an address without its port.
 func source(addr net.Addr) string {
 	host, _, err := net.SplitHostPort(addr.String())
 	if err != nil {
@@ -65,7 +64,7 @@ func source(addr net.Addr) string {
 	return host
 }
 
-// enter admits a connection to a vhost, or says which limit forbids it.
+// enter admits a connection to a vhost, or returns the error for the limit that forbids it.
 func (g *Registry) enter(c *topology.Catalog, s *Session, vhost string) *protocol.Error {
 	limited, refusal := g.admit(c, s, vhost)
 	g.tellAtOnce(limited && refusal == nil)
@@ -75,7 +74,7 @@ func (g *Registry) enter(c *topology.Catalog, s *Session, vhost string) *protoco
 	return refusal
 }
 
-// admit reports whether the connection counts toward a limit.
+// admit checks the limits and counts the connection. limited reports whether a cluster-wide limit applies to it.
 func (g *Registry) admit(c *topology.Catalog, s *Session, vhost string) (limited bool, refusal *protocol.Error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -113,7 +112,7 @@ func (g *Registry) admit(c *topology.Catalog, s *Session, vhost string) (limited
 	return limited, nil
 }
 
-// leave lets a connection that has ended count no more.
+// leave stops counting a connection that has ended.
 func (g *Registry) leave(s *Session) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -142,10 +141,10 @@ func (g *Registry) forget(s *Session) {
 	}
 }
 
-// Volume is what has passed the sockets of clients.
+// Volume is the traffic on client sockets.
 type Volume struct{ OctetsIn, OctetsOut, PacketsIn, PacketsOut uint64 }
 
-// add adds a connection that is open, or was. The caller holds the registry's lock.
+// add adds the traffic of a connection that is or was open. The caller holds the registry's lock.
 func (v *Volume) add(s *Session) {
 	if s.entered == "" || s.local {
 		return
@@ -156,7 +155,8 @@ func (v *Volume) add(s *Session) {
 	v.PacketsOut += s.conn.writes.Load()
 }
 
-// Volume adds up all connections that were ever open. It never falls: under the lock each is open, leaving or forgotten.
+// Volume returns the total traffic of all connections that were ever open. It never decreases: under the lock each connection is either
+// open, leaving or forgotten.
 func (g *Registry) Volume() Volume {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -170,14 +170,14 @@ func (g *Registry) Volume() Volume {
 	return v
 }
 
-// isClosed reports whether nobody is admitted any more.
+// isClosed reports whether the registry rejects new connections.
 func (g *Registry) isClosed() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.closed != nil
 }
 
-// openChannel counts a channel, or says that there are too many on the node, or of its user, on all connections together.
+// openChannel counts a channel, or returns an error if the node or the user, over all connections, has too many.
 func (g *Registry) openChannel(c *topology.Catalog, s *Session) *protocol.Error {
 	if s.local {
 		return nil
@@ -187,7 +187,7 @@ func (g *Registry) openChannel(c *topology.Catalog, s *Session) *protocol.Error 
 	return refusal
 }
 
-// admitChannel reports whether the channel counts toward a limit. The user may be gone.
+// admitChannel checks the limits and counts the channel. limited reports whether a user limit applies to it. u may be nil.
 func (g *Registry) admitChannel(u *topology.User, s *Session) (limited bool, refusal *protocol.Error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -207,14 +207,14 @@ func (g *Registry) admitChannel(u *topology.User, s *Session) (limited bool, ref
 	return limited, nil
 }
 
-// closeChannels counts channels that are closed.
+// closeChannels subtracts n closed channels from the counts.
 func (g *Registry) closeChannels(s *Session, n int) {
 	if s.local {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n = min(n, s.opened) // once it has left, none counts
+	n = min(n, s.opened) // after leave, none is counted
 	s.opened -= n
 	g.channels -= n
 	g.count(channelsOf, s.principal.Name(), -n)
@@ -230,7 +230,7 @@ func (g *Registry) Each(visit func(*Session)) {
 	}
 }
 
-// Close ends all connections: those that are open are told why, the others are cut. Nobody is admitted any more.
+// Close closes all connections and rejects new ones. Open connections are sent the reason; those in the handshake are aborted.
 func (g *Registry) Close(refusal *protocol.Error) {
 	g.mu.Lock()
 	g.closed = refusal
@@ -245,7 +245,7 @@ func (g *Registry) Close(refusal *protocol.Error) {
 	g.Each(func(s *Session) { s.Close(refusal) })
 }
 
-// Abort cuts all connections, whatever they wait for.
+// Abort aborts all connections, whatever they are waiting for.
 func (g *Registry) Abort() {
 	g.mu.Lock()
 	all := slices.Concat(slices.Collect(maps.Keys(g.arriving)), slices.Collect(maps.Keys(g.open)), slices.Collect(maps.Keys(g.leaving)))
@@ -255,7 +255,7 @@ func (g *Registry) Abort() {
 	}
 }
 
-// Follow ends the connections whose vhost or user is gone, and tells others of new limits. It does not wait for them.
+// Follow closes the connections whose vhost or user was deleted, and notifies others of changed limits. It does not wait for them.
 func (g *Registry) Follow(change topology.Change) {
 	g.Rates.Follow(change)
 	if change.Catalog.Turn != change.Catalog.Revision && len(change.VHosts)+len(change.Users) == 0 {
@@ -273,7 +273,7 @@ func (g *Registry) Follow(change topology.Change) {
 	})
 }
 
-// CloseVHost ends the connections to a vhost. It does not wait for them.
+// CloseVHost closes the connections to a vhost. It does not wait for them.
 func (g *Registry) CloseVHost(vhost string, refusal *protocol.Error) {
 	g.Each(func(s *Session) {
 		if s.entered == vhost {
@@ -282,7 +282,7 @@ func (g *Registry) CloseVHost(vhost string, refusal *protocol.Error) {
 	})
 }
 
-// Full reports whether no connection more would be admitted.
+// Full reports whether a new connection would be rejected.
 func (g *Registry) Full() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -14,14 +14,13 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Replies is the channels of a node that wait for direct replies, by the name that was made up for each. A name has 128
-// random bits: who has not seen it cannot guess it.
+// Replies holds a node's channels that wait for direct replies, by their generated names. A name has 128 random bits, so it cannot be guessed.
 type Replies struct {
-	// Send gives a reply to the node that a name belongs to, and tells whether it is on its way; nil: there is no other node.
+	// Send sends a reply to the node that a name belongs to, and reports whether it was sent. nil: there is no other node.
 	Send func(node uint64, name, props, body []byte) bool
-	// Ask asks the node that a name belongs to whether somebody waits there, and waits for the answer; nil: as Send.
+	// Ask asks the node that a name belongs to whether a consumer waits on that name, and blocks for the answer. nil: there is no other node.
 	Ask func(node uint64, name []byte) bool
-	// Old reports whether there may be nodes that know only names without a vhost; nil: as Send.
+	// Old reports whether some nodes may only understand names without a vhost. nil: there is no other node.
 	Old  func() bool
 	node uint64
 
@@ -33,14 +32,13 @@ type Replies struct {
 type replyChannel struct {
 	session *Session
 	channel *channel
-	deaf    bool // its consumer was cancelled: what comes is dropped
+	deaf    bool // its consumer was cancelled: replies are dropped
 }
 
-// NewReplies makes the empty list of a node.
+// NewReplies returns an empty Replies for a node.
 func NewReplies(node uint64) *Replies { return &Replies{node: node, list: map[string]replyChannel{}} }
 
-// newName makes up a name that says which node and vhost it belongs to. It ends in "==", as RabbitMQ's do: there are clients that
-// look for that.
+// newName generates a name that encodes its node and vhost. It ends in "==", as RabbitMQ's names do, because some clients check for that.
 func (p *Replies) newName(vhost string) string {
 	if p.Old != nil && p.Old() {
 		return topology.RandomName(replyPrefix) + "." + strconv.FormatUint(p.node, 10)
@@ -51,19 +49,19 @@ func (p *Replies) newName(vhost string) string {
 	return topology.RandomName(replyPrefix) + "." + base64.URLEncoding.EncodeToString(home[:])
 }
 
-// vhostMark tells the vhosts apart in names.
+// vhostMark returns the hash that identifies a vhost in names.
 func vhostMark(vhost string) uint64 {
 	sum := sha256.Sum256([]byte(vhost))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// replyNode returns the node that a name belongs to. ok is false if it is no name for direct replies, or one of another vhost.
+// replyNode returns the node that a name belongs to. ok is false if the name is not a direct reply name, or belongs to another vhost.
 func replyNode(vhost string, name []byte) (node uint64, ok bool) {
 	if !bytes.HasPrefix(name, []byte(replyPrefix)) {
 		return 0, false
 	}
 	last := name[bytes.LastIndexByte(name, '.')+1:]
-	if len(last) != 24 { // it may be an old one
+	if len(last) != 24 { // possibly the old form
 		node, err := strconv.ParseUint(string(last), 10, 64)
 		return node, err == nil
 	}
@@ -75,7 +73,7 @@ func replyNode(vhost string, name []byte) (node uint64, ok bool) {
 	return binary.BigEndian.Uint64(home[:]), true
 }
 
-// Take delivers a reply that came from another node; what nobody waits for is dropped.
+// Take delivers a reply from another node. It drops the reply if no channel waits for it.
 func (p *Replies) Take(name, props, body []byte) {
 	to, ok := p.find(name)
 	if !ok {
@@ -111,7 +109,7 @@ func (p *Replies) find(name []byte) (replyChannel, bool) {
 	return to, ok
 }
 
-// findIn is find for those of one vhost: an old name does not say which is its own.
+// findIn is find restricted to one vhost, since a name in the old form does not encode its vhost.
 func (p *Replies) findIn(vhost string, name []byte) (replyChannel, bool) {
 	to, ok := p.find(name)
 	return to, ok && to.session.vhost == vhost
@@ -120,17 +118,16 @@ func (p *Replies) findIn(vhost string, name []byte) (replyChannel, bool) {
 // replyPrefix begins the names of channels that wait for direct replies.
 const replyPrefix = topology.DirectReplyTo + "."
 
-// isReplyName reports whether a queue name is direct reply-to's, made up or bare.
+// isReplyName reports whether a queue name is the direct reply-to pseudo-queue or a name generated for it.
 func isReplyName(name string) bool { return strings.HasPrefix(name, topology.DirectReplyTo) }
 
-// Waits reports whether a name is of a channel of this node that waits for direct replies.
+// Waits reports whether a name belongs to a channel of this node that waits for direct replies.
 func (p *Replies) Waits(name []byte) bool {
 	to, live := p.find(name)
 	return live && !to.deaf
 }
 
-// repliesTo reports whether a queue name is that of a channel which waits for direct replies. Of one on another node only that
-// node knows.
+// repliesTo reports whether a queue name belongs to a channel that waits for direct replies. For a channel on another node it asks that node.
 func (r *reader) repliesTo(name string) bool {
 	p := r.env.Replies
 	node, ok := replyNode(r.vhost, []byte(name))
@@ -144,7 +141,7 @@ func (r *reader) repliesTo(name string) bool {
 	return live && !to.deaf
 }
 
-// rewriteReplyTo replaces the name of the direct reply-to pseudo-queue by the one made up for the channel.
+// rewriteReplyTo replaces the name of the direct reply-to pseudo-queue with the channel's generated name.
 func (r *reader) rewriteReplyTo(c *channel, m *message.Message, to []byte) *protocol.Error {
 	if string(to) != topology.DirectReplyTo {
 		return nil
@@ -156,15 +153,13 @@ func (r *reader) rewriteReplyTo(c *channel, m *message.Message, to []byte) *prot
 	return nil
 }
 
-// repliesMax and replyBytesMax bound the replies that wait for one session; more are dropped, as a reply may be at any
-// time.
+// repliesMax and replyBytesMax bound the replies pending for one session. Further replies are dropped, which direct reply-to permits at any time.
 const (
 	repliesMax    = 1 << 16
 	replyBytesMax = 64 << 20
 )
 
-// directReply hands a message straight to the channel that waits for it, in a transaction with the commit. It gives false
-// if there is none.
+// directReply passes a message straight to the channel that waits for it, or at commit in a transaction. It returns false if there is no such channel.
 func (r *reader) directReply(c *channel, m *message.Message) bool {
 	switch {
 	case len(m.Exchange) > 0 || !bytes.HasPrefix(m.RoutingKey, []byte(replyPrefix)):
@@ -179,7 +174,7 @@ func (r *reader) directReply(c *channel, m *message.Message) bool {
 	return live
 }
 
-// knows reports whether a name is of a channel of this node, or may be of one of another.
+// knows reports whether a name belongs to a channel of this node, or may belong to one of another node.
 func (p *Replies) knows(vhost string, name []byte) bool {
 	node, ok := replyNode(vhost, name)
 	if !ok || node != p.node {
@@ -189,8 +184,7 @@ func (p *Replies) knows(vhost string, name []byte) bool {
 	return ok
 }
 
-// Reply delivers a message, which it borrows, to the channel that its routing key names. It gives false if there is none in the
-// vhost.
+// Reply delivers a message, which it borrows, to the channel that its routing key names. It returns false if the vhost has no such channel.
 func (p *Replies) Reply(vhost string, m *message.Message) bool {
 	node, ok := replyNode(vhost, m.RoutingKey)
 	if !ok || node != p.node {
@@ -206,7 +200,7 @@ func (p *Replies) Reply(vhost string, m *message.Message) bool {
 	return true
 }
 
-// send sends a reply to another node: in an encrypted vhost as a sealed record.
+// send sends a reply to another node, as a sealed record if the vhost is encrypted.
 func (p *Replies) send(node uint64, m *message.Message) bool {
 	if m.Sealer == nil {
 		return p.Send(node, m.RoutingKey, m.Props, m.Body)
@@ -215,7 +209,7 @@ func (p *Replies) send(node uint64, m *message.Message) bool {
 	return p.Send(node, m.RoutingKey, nil, message.AppendRecord(nil, m))
 }
 
-// deliver hands a reply to the channel, unless too much waits there.
+// deliver posts a reply to the channel's writer, unless too many are pending.
 func (to replyChannel) deliver(d *protocol.Delivery) {
 	box := &to.session.writer.box
 	if count, bytes := box.waiting(); count < repliesMax && bytes < replyBytesMax {
@@ -223,7 +217,7 @@ func (to replyChannel) deliver(d *protocol.Delivery) {
 	}
 }
 
-// deliverReply sends a direct reply, if somebody still waits for it.
+// deliverReply sends a direct reply if its consumer still exists.
 func (w *writer) deliverReply(ch *channel, d *protocol.Delivery) {
 	o := w.channels[ch.number]
 	if o == nil || o.channel != ch || o.closed || o.reply == "" {
@@ -270,7 +264,7 @@ func (r *reader) consumeReplies(c *channel, m *protocol.BasicConsume) {
 	})
 }
 
-// cancelReplies ends the wait for direct replies, if tag is its consumer's.
+// cancelReplies cancels the direct reply consumer if m has its tag, and reports whether it did.
 func (r *reader) cancelReplies(c *channel, m *protocol.BasicCancel) bool {
 	if !c.replies || m.ConsumerTag != c.replyTag {
 		return false
@@ -288,7 +282,7 @@ func (r *reader) cancelReplies(c *channel, m *protocol.BasicCancel) bool {
 	return true
 }
 
-// declareReplies answers a declaration of a direct reply-to name: it tells whether somebody waits there.
+// declareReplies answers the declaration of a direct reply-to name, which succeeds if a consumer waits on that name.
 func (r *reader) declareReplies(c *channel, m *protocol.QueueDeclare) {
 	if m.Queue != topology.DirectReplyTo && !r.repliesTo(m.Queue) {
 		r.fail(c, r.missing(m.Queue), m.ID())
@@ -306,7 +300,7 @@ func (r *reader) forgetAllReplies() {
 	}
 }
 
-// forgetReplies drops the channel's made-up name.
+// forgetReplies unregisters the channel's generated name.
 func (r *reader) forgetReplies(c *channel) {
 	if c.replyName != "" {
 		r.env.Replies.remove(c.replyName)

@@ -12,7 +12,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// open finds a channel that still answers; if there is none, nobody waits for it any more.
+// open returns the writer's state of a channel that is still open. Otherwise it resumes the parked channel and returns nil.
 func (w *writer) open(c *channel) *writerChannel {
 	o := w.channels[c.number]
 	if o == nil || o.channel != c || o.closed {
@@ -22,17 +22,17 @@ func (w *writer) open(c *channel) *writerChannel {
 	return o
 }
 
-// missing is the refusal for a queue that is not there.
+// missing returns the error for a queue that does not exist.
 func (s *Session) missing(name string) *protocol.Error {
 	return protocol.NotFound("no queue '%s' in vhost '%s'", name, s.vhost)
 }
 
-// unavailable is the refusal for a queue whose group has no leader.
+// unavailable returns the error for a queue whose group has no leader.
 func (s *Session) unavailable(name string) *protocol.Error {
 	return topology.Unanswered(s.vhost, name)
 }
 
-// consume attaches a consumer and answers when its queue has it.
+// consume attaches a consumer, and replies once the queue has registered it.
 func (w *writer) consume(ch *channel, wish *consumerWish) {
 	o := w.open(ch)
 	if o == nil {
@@ -51,7 +51,7 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 		return
 	}
 	if wish.NoAck {
-		w.forgetful.Store(true) // before the limits are looked at
+		w.forgetful.Store(true) // before the limits are read
 		w.heedRates()
 	}
 	c := w.newConsumer(o, wish.queue)
@@ -64,15 +64,15 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 	w.attach(o, c, wish, time.Now())
 }
 
-// keeps reports whether a queue is to keep what is on its way to a client that acknowledges nothing: where a leader may change, a key may be
-// missing, or deliveries are held back, by a limit or behind answers that were promised before.
+// queueMustRetain reports whether a queue must retain the deliveries in flight to a no-ack client. It must if the leader may change, an
+// encryption key may be missing, or deliveries are held back by a limit or behind earlier replies.
 func (w *writer) keeps(q *topology.Queue, held bool) bool {
 	return !w.env.old() && (w.keys != nil || held || w.env.Replicated && q.Lasting())
 }
 
-// attach asks the group for what basic.consume wants since a while.
+// attach asks the group to register a consumer. since is when the basic.consume arrived.
 func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since time.Time) {
-	if o.closed { // meanwhile
+	if o.closed { // closed in the meantime
 		w.resume(o.channel)
 		w.dropConsumer(c)
 		return
@@ -98,7 +98,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 	})
 }
 
-// prefetch is a consumer's limit in the queue's machine: the lower of its own and the one it shares with the others of its channel. 0 is none.
+// prefetch returns a consumer's limit in the queue machine: the lower of its own and its channel's global limit. 0: none.
 func prefetch(own, all uint16) uint32 { return uint32(cmp.Or(min(own, all), own, all)) }
 
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
@@ -139,7 +139,7 @@ func (w *writer) attached(o *writerChannel, c *consumer, wish *consumerWish, out
 	}
 }
 
-// cancel detaches a consumer. A tag that is not known is fine.
+// cancel detaches a consumer. An unknown tag is not an error.
 func (w *writer) cancel(ch *channel, tag string, noWait bool) {
 	o := w.open(ch)
 	if o == nil {
@@ -164,11 +164,11 @@ func (w *writer) cancel(ch *channel, tag string, noWait bool) {
 	w.mark(o)
 }
 
-// detach takes a consumer off its queue; then is called once the queue knows, or cannot be told, unless detach gives false.
+// detach removes a consumer from its queue. Unless detach returns false, then is called once the queue has applied that or is found unavailable.
 func (w *writer) detach(c *consumer, then func(queue.Outcome)) bool {
 	w.closeSettling()
 	request := w.request(func(e group.Event) {
-		if w.consumers[c.id] == c && e.Outcome != queue.Unavailable { // else it goes with its channel
+		if w.consumers[c.id] == c && e.Outcome != queue.Unavailable { // otherwise it is removed with its channel
 			c.gone = true
 			w.returnHeld(c)
 			w.forget(c)
@@ -178,10 +178,10 @@ func (w *writer) detach(c *consumer, then func(queue.Outcome)) bool {
 	return w.propose(c.group, &queue.Detach{Consumer: c.id, Request: request})
 }
 
-// dismissPause is how long dismiss waits before it asks again.
+// dismissPause is how long detachWithRetry waits between attempts.
 const dismissPause = time.Second
 
-// dismiss is detach for a consumer that the broker cancels. No client can be refused, so a group without a leader is asked until it has one.
+// detachWithRetry is detach for a consumer that the broker cancels. There is no client request to fail, so it retries until the group has a leader.
 func (w *writer) dismiss(c *consumer, then func()) {
 	if w.torn {
 		return
@@ -198,7 +198,7 @@ func (w *writer) dismiss(c *consumer, then func()) {
 	}
 }
 
-// get takes one message.
+// get handles basic.get.
 func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 	o := w.open(ch)
 	if o == nil {
@@ -209,16 +209,16 @@ func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 	w.next(o, c, time.Now())
 }
 
-// Whoever rejects a message and at once looks where dead letters go, finds it, as with RabbitMQ: a queue that seems to be empty is asked again for as
-// long as a letter may be on its way.
+// A client that rejects a message and immediately polls the dead-letter queue finds it there, as with RabbitMQ: a get on an empty queue is
+// retried for as long as a letter may be in flight.
 const (
 	letterTime  = 30 * time.Millisecond
 	letterPause = time.Millisecond
 )
 
-// next asks for the next message, on behalf of basic.get, which came at since.
+// next requests the next message for a basic.get that arrived at since.
 func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
-	if o.closed { // meanwhile
+	if o.closed { // closed in the meantime
 		w.resume(o.channel)
 		delete(w.consumers, c.id)
 		return
@@ -246,17 +246,17 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 	}
 }
 
-// answerGetLater answers behind what was promised before. The message gets its tag only then: deliveries pass it meanwhile, and an acknowledgement
-// of all up to one of them must not cover it.
+// answerGetLater replies after the channel's earlier replies. The message gets its delivery tag only then: deliveries overtake it
+// meanwhile, and a multiple ack for one of them must not cover it.
 func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
 	w.promiseAnswer(o, &slot{channel: o.number, kept: true, then: func(w *writer) {
-		if !o.left || e.NoAck { // else it has gone back, and the channel waits no more
+		if !o.left || e.NoAck { // otherwise it was requeued, and the channel is not waiting
 			w.answerGet(o, c, &e)
 		}
 	}})
 }
 
-// answerGet answers basic.get with what its queue has said.
+// answerGet replies to basic.get with the queue's answer.
 func (w *writer) answerGet(o *writerChannel, c *consumer, e *group.Event) {
 	defer w.resume(o.channel)
 	switch {
@@ -284,9 +284,9 @@ func (w *writer) purge(ch *channel, q *topology.Queue, noWait bool) {
 	}
 }
 
-// empty is purge, which came at since, on a channel that is open.
+// empty proposes a purge that arrived at since, if the channel is still open.
 func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since time.Time) {
-	if o.closed { // meanwhile
+	if o.closed { // closed in the meantime
 		w.resume(o.channel)
 		return
 	}
@@ -310,8 +310,7 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 	w.propose(q.Group, &queue.Purge{Queue: queue.ID(q.ID), Request: request})
 }
 
-// teardown takes the session apart: what it holds in the groups goes back, its exclusive queues go. then is called at
-// last, before the writer ends.
+// teardown releases everything the session holds in the groups and deletes its exclusive queues. then is called last, before the writer ends.
 func (w *writer) teardown(then func()) {
 	if w.torn || w.awaitCommits(func() { w.teardown(then) }) {
 		return
@@ -350,11 +349,11 @@ func (w *writer) visited() []uint64 {
 	return slices.Compact(list)
 }
 
-// dropExclusive removes the queues that belong to the connection.
+// dropExclusive deletes the connection's exclusive queues.
 func (w *writer) dropExclusive(then func()) {
 	ids := w.owned()
 	finish := func(w *writer) {
-		w.env.Registry.leave(w.Session) // who may have only one connection can open the next once it knows
+		w.env.Registry.leave(w.Session) // first, so that a client limited to one connection can reconnect after close-ok
 		if then != nil {
 			then()
 		}

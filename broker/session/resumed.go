@@ -5,8 +5,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// resumed makes good what a consumer has lost of its window: deliveries that were under way when their leader was lost, and
-// do not come again.
+// resumed restores the window credit that a consumer has lost to deliveries which were in flight when their leader failed and will not be resent.
 func (w *writer) resumed(e *group.Event) {
 	c := w.consumers[e.Consumer]
 	if c == nil || c.gone {
@@ -26,7 +25,7 @@ func (w *writer) resumed(e *group.Event) {
 	}
 }
 
-// costOf is what the messages of an event take of a window.
+// costOf returns how much of a window the messages of an event use.
 func costOf(e *group.Event) int64 {
 	return int64(e.Count) * (int64(e.Stride) + queue.DeliveryOverhead)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Whoever waits for messages asks for nothing, and is not asked about by anybody. So where a back end says what the user may do, it
-// is asked again from time to time about what the connection uses: the vhost, and the queues of its consumers.
+// An idle consumer sends no requests, so nothing triggers a permission check for it. If an auth back end decides what the user may do, it
+// is therefore asked periodically about what the connection uses: the vhost, and the queues of its consumers.
 
-// reviewLater has the next review begin when the answers of the last are old.
+// reviewLater schedules the next review for when the last answers expire.
 func (w *writer) reviewLater() {
 	every := w.principal.ReviewEvery()
 	switch {
@@ -29,7 +29,7 @@ func (w *writer) stopReviews() {
 	}
 }
 
-// review asks beside the work. The next one waits for its answers.
+// review rechecks the permissions in the background. The next review is scheduled once the answers have arrived.
 func (w *writer) review() {
 	if w.torn || w.refused {
 		return
@@ -44,12 +44,12 @@ func (w *writer) review() {
 	w.principal.Review(uses, func(lost []auth.Question) { w.box.order(func(w *writer) { w.lose(lost) }) })
 }
 
-// reading is the question whether the user may read a queue.
+// reading returns the question whether the user may read a queue.
 func (w *writer) reading(queue string) auth.Question {
 	return auth.Question{VHost: w.vhost, Resource: "queue", Name: queue, Permission: topology.Read.String()}
 }
 
-// lose ends what the user may no longer do.
+// lose closes the connection or cancels the consumers for which the user has lost permission.
 func (w *writer) lose(lost []auth.Question) {
 	switch {
 	case w.torn || w.refused:

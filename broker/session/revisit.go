@@ -10,23 +10,24 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// A queue that expires, loses its last consumer or ends with its node, leaves its machine first and the metadata a little later. Whoever declares
-// it between the two finds it in the Catalog, and would bind and publish to what is about to be removed. So the machine has the last word: if the
-// queue is not there, the declaration waits until the metadata agree, and begins anew. Its channel waits with it.
+// A queue that expires, loses its last consumer or ends with its node is removed from its machine first, and from the metadata a little
+// later. A client that declares it in between finds it in the Catalog, and would bind and publish to a queue that is about to be removed.
+// So the machine decides: if it does not have the queue, the declaration waits until the metadata agrees and then starts again. The channel
+// is parked meanwhile.
 
-// revisit is the declaration of a queue that was there already, and may end without being deleted.
+// redeclaration is the declaration of an existing queue that can end without being deleted.
 type revisit struct {
 	session  *Session
 	channel  *channel
 	queue    *topology.Queue
 	method   protocol.QueueDeclare
-	promised *slot // nil: the client wants no answer
+	promised *slot // nil: no-wait
 	since    time.Time
 	done     func(n queue.Counts, ok bool)
 	anew     atomic.Bool // the queue is gone
 }
 
-// revisit is counts for a declaration. done is not called if the queue turns out to have ended.
+// redeclare is reader.counts for a declaration. done is not called if the queue turns out to have ended.
 func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
 	if !q.MayEnd(r.env.Replicated) {
 		r.counts(q, done)
@@ -39,7 +40,7 @@ func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare
 	r.counts(q, v.counted)
 }
 
-// counted takes what the queue's group has said, on any goroutine.
+// counted handles the group's answer. It may run on any goroutine.
 func (v *revisit) counted(n queue.Counts, ok bool) {
 	s, waited := v.session, time.Since(v.since)
 	switch {
@@ -50,7 +51,7 @@ func (v *revisit) counted(n queue.Counts, ok bool) {
 		}
 	case !ok || !n.Absent && (!n.Doomed || v.method.Passive):
 		v.done(n, ok)
-	case waited > unheardTime && n.Consumers > 0: // their node is silent, and has not been given up
+	case waited > unheardTime && n.Consumers > 0: // their node is unreachable, but not yet declared dead
 		v.done(n, ok)
 	case waited > unheardTime:
 		s.writer.box.order(func(w *writer) { w.refuseDeclare(v.channel, v.promised, v.queue.Name) })
@@ -63,7 +64,7 @@ func (v *revisit) counted(n queue.Counts, ok bool) {
 	s.writer.box.order(func(w *writer) { w.resume(v.channel) })
 }
 
-// endRevisit repeats the declaration that a channel has waited for, if its queue is gone.
+// endRedeclare repeats the declaration that a channel was parked for, if the queue is gone.
 func (r *reader) endRevisit(c *channel) {
 	v := c.visit
 	if v == nil {

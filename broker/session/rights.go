@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// secured returns the state of TLS, nil without it.
+// secured returns the TLS state, or nil without TLS.
 func (s *Session) secured() *tls.ConnectionState {
 	secure, is := s.conn.Conn.(interface{ ConnectionState() tls.ConnectionState })
 	if !is {
@@ -19,7 +19,7 @@ func (s *Session) secured() *tls.ConnectionState {
 	return &state
 }
 
-// heedRights has the publisher ask anew if the user's rights have changed.
+// refreshRights clears the publisher's cached permission checks if the user's rights have changed.
 func (r *reader) heedRights() {
 	if turn := r.principal.Turn(); turn != r.turn {
 		r.turn = turn
@@ -27,7 +27,7 @@ func (r *reader) heedRights() {
 	}
 }
 
-// expireLogin ends the connection when the login ends, unless it is renewed before.
+// expireLogin closes the connection when the login expires, unless it is renewed first.
 func (r *reader) expireLogin() {
 	r.stopExpiry()
 	if end := r.principal.Expires(); !end.IsZero() {
@@ -44,8 +44,8 @@ func (r *reader) stopExpiry() {
 	}
 }
 
-// updateSecret takes a new token for the one that the client has logged in with. What it allows holds from here on, also for
-// consumers: whose queue may no longer be read is cancelled.
+// updateSecret replaces the token that the client logged in with. The new permissions apply immediately, also to consumers: those whose
+// queue the user may no longer read are cancelled.
 func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 	changed, err := r.principal.Renew(auth.Secret(m.NewSecret))
 	if err != nil {
@@ -72,8 +72,7 @@ func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 	})
 }
 
-// cancelForbidden cancels the consumers of queues that the user may no longer read. What they have and did not acknowledge
-// stays theirs.
+// cancelForbidden cancels the consumers of queues that the user may no longer read. They keep their unacknowledged messages.
 func (w *writer) cancelForbidden(may func(queue string) bool) {
 	for _, c := range w.consumers {
 		switch {
@@ -86,7 +85,7 @@ func (w *writer) cancelForbidden(may func(queue string) bool) {
 	}
 }
 
-// revoke cancels such a consumer.
+// revoke cancels a consumer whose user has lost read permission.
 func (w *writer) revoke(c *consumer) {
 	w.logger.Warn().Str("user", w.principal.Name()).Str("queue", c.name).Str("consumer", c.tag).Msg("a consumer is cancelled: its user may no longer read the queue")
 	delete(c.outlet.consumers, c.tag)
@@ -95,11 +94,11 @@ func (w *writer) revoke(c *consumer) {
 	w.stopDelivering(c)
 }
 
-// reads reports whether the consumer is there to get messages.
+// reads reports whether c is an active consumer on an open channel.
 func (c *consumer) reads() bool { return !c.gone && !c.getter && !c.outlet.closed }
 
-// stopDelivering takes a consumer off its queue. What is on its way to it goes back, unless that counts as settled already: such
-// messages would be lost, and are delivered.
+// stopDelivering detaches a consumer from its queue. Deliveries in flight are requeued, unless they already count as settled: those would
+// be lost, so they are delivered.
 func (w *writer) stopDelivering(c *consumer) {
 	tell := func() {
 		if w.client.cancelNotify && !c.outlet.closed {

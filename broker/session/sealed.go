@@ -9,8 +9,7 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 )
 
-// In an encrypted vhost messages are sealed where the reader hands them in, and opened where the writer encodes them: nothing in between
-// knows what they say.
+// In an encrypted vhost the reader seals messages as it submits them, and the writer opens them as it encodes them. Nothing in between sees the plaintext.
 
 // openKeys gets the keys of the vhost, if it is encrypted.
 func (r *reader) openKeys(vhost string) (err error) {
@@ -22,7 +21,7 @@ func (r *reader) openKeys(vhost string) (err error) {
 	return err
 }
 
-// parse reads a record that was in a consumer's queue. Properties and body are borrowed until the next call.
+// parse decodes a record from a consumer's queue. Properties and body are borrowed until the next call.
 func (w *writer) parse(c *consumer, record []byte, m *message.Message) error {
 	if w.keys == nil {
 		return message.Parse(record, m)
@@ -33,8 +32,8 @@ func (w *writer) parse(c *consumer, record []byte, m *message.Message) error {
 	return w.opener.Parse(record, c.queue, m)
 }
 
-// unreadable ends the delivery of a message that the client cannot be given. One that is damaged is taken out of the consumer's hands, where it would stay for
-// ever. If others could read it, or its reader would miss it, the consumer is cancelled, and the queue has it still.
+// unreadable handles a message that cannot be decoded for delivery. A damaged one is settled, or it would stay unacknowledged for ever. If
+// another consumer might be able to read it, or a stream reader would miss it, the consumer is cancelled and the queue keeps the message.
 func (w *writer) unreadable(c *consumer, e *group.Event, err error) {
 	w.logger.Error().Err(err).Str("vhost", w.vhost).Str("queue", c.name).Uint64("entry", e.Index).Uint32("offset", e.Offset).
 		Msg("a message cannot be read, and is not delivered")

@@ -1,16 +1,14 @@
-// Package session owns AMQP connections: one Session each, from the first byte to the last.
+// Package session implements AMQP connections. One Session handles a connection from its first byte to its last.
 //
-// A session is two goroutines that share nothing but a mailbox. The reader owns the read side of the socket and what
-// publishers see of channels; the writer owns the write side, consumers, delivery tags and pending confirms.
-//
-//  1. Serve starts both. The reader leads the handshake.
-//  2. For each burst of the socket the reader decodes frame after frame. A publish goes through the dispatch.Publisher
-//     into the batch of its group; everything else becomes an order for the writer.
-//  3. At the end of the burst the reader posts its orders and hands the batches in.
-//  4. The writer takes orders and the events of groups from its mailbox, encodes what goes to the client, settles what the
-//     client acknowledged, and writes.
-//  5. When the connection closes, the writer takes the session apart: Down to every group that knows it, exclusive queues
-//     deleted. The reader drops what still comes, until the client has closed the socket.
+// A session is two goroutines that communicate through a mailbox. The reader owns the read side of the socket and the publishing state of
+// channels. The writer owns the write side, consumers, delivery tags and pending confirms.
+//  1. Serve starts both. The reader runs the handshake.
+//  2. The reader decodes each burst from the socket frame by frame. A publish goes through the dispatch.Publisher into the batch of its
+//     group; everything else becomes an order for the writer.
+//  3. At the end of the burst the reader posts its orders and submits the batches.
+//  4. The writer takes orders and group events from its mailbox, encodes frames for the client, settles the client's acks, and writes.
+//  5. When the connection closes, the writer tears the session down: it proposes Down to every group that knows the session, and deletes
+//     the exclusive queues. The reader discards further input until the client has closed the socket.
 package session
 
 import (
@@ -40,15 +38,15 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Groups is what sessions need of the groups.
+// Groups is the interface through which sessions use the groups.
 type Groups interface {
 	dispatch.Groups
-	// Counts asks a queue's machine; done is called once, from any goroutine. ok is false if the group has no leader to ask.
+	// Counts fetches a queue's counts from its machine. done is called once, from any goroutine. ok is false if the group has no leader.
 	Counts(group uint64, id queue.ID, done func(c queue.Counts, ok bool))
-	// Silent reports whether some node cannot be reached and has not been given up yet, or may have restarted just now.
+	// Silent reports whether some node is unreachable but not yet declared dead, or may have just restarted.
 	Silent() bool
-	// AwaitOwners waits while all of the queues that are left may be about to end with a node or a connection. Nil stands for
-	// something that lasts. It gives up after some seconds, or when stop is closed.
+	// AwaitOwners waits while all remaining queues may be about to end with a node or a connection. A nil queue represents something
+	// permanent. It gives up after a few seconds, or when stop is closed.
 	AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struct{})
 }
 
@@ -57,52 +55,52 @@ type Env struct {
 	Settings
 	Node       uint64
 	Replicated bool        // durable queues may change their leader
-	Old        func() bool // groups do not know yet what only the newest format has. Nil: they do
+	Old        func() bool // groups do not support the newest format yet. Nil: they do
 	Editor     *topology.Editor
 	Authority  *auth.Authority
 	Groups     Groups
 	Inboxes    *group.Inboxes
-	Logger     zerolog.Logger // of connections, as the next two are of what they say
+	Logger     zerolog.Logger // for connections; the next two are for channels and logins
 	Channels   zerolog.Logger
 	Logins     zerolog.Logger
 	Registry   *Registry
 	Alarms     *limits.Alarms
 	Budgets    *limits.Budgets
 	Replies    *Replies
-	Events     *events.Announcer // nil: nothing is told
-	Usage      *usage.Tally      // nil: nobody pays
+	Events     *events.Announcer // nil: no events are published
+	Usage      *usage.Tally      // nil: usage is not metered
 	Keys       *sealing.Keys     // of encrypted vhosts; nil: there are none
-	Tracer     trace.Tracer      // of spans; nil: there are none
-	Numbers    *atomic.Uint64    // of sessions; a session takes two
-	Nack       func() bool       // a message that wants a confirm is refused instead; nil is never, as it is outside of tests
-	// MayRoute waits until the Catalog is known to be the newest; it gives false if that takes too long, or stop is closed. Nil: it
-	// always is.
+	Tracer     trace.Tracer      // creates spans; nil: tracing is off
+	Numbers    *atomic.Uint64    // allocates session ids; a session takes two
+	Nack       func() bool       // for tests: nack this message instead of confirming it; nil: never
+	// MayRoute waits until the Catalog is known to be up to date. It returns false on timeout, or if stop is closed. Nil: the Catalog is
+	// always up to date.
 	MayRoute func(stop <-chan struct{}) bool
-	// Abandoned reports whether the client of a connection has left while the node was frozen. Nil: none has.
+	// Abandoned reports whether a connection's client disconnected while the node was frozen. Nil: never.
 	Abandoned func(net.Conn) bool
-	// Unread is how many bytes of a connection have arrived and are not read yet. Nil: that is not known.
+	// Unread returns how many bytes have arrived on a connection and are not yet read. Nil: unknown.
 	Unread func(net.Conn) int
 }
 
-// old is Old, with its default.
+// old calls Old, or returns false if it is nil.
 func (e *Env) old() bool { return e.Old != nil && e.Old() }
 
-// Settings are what a connection is offered and bounded by.
+// Settings are the values offered to connections, and their limits.
 type Settings struct {
 	FrameMax         uint32        // bytes; offered in connection.tune
 	ChannelMax       uint16        // offered in connection.tune
 	Heartbeat        uint16        // seconds; offered in connection.tune
 	MaxMessageSize   uint64        // bytes of a body
 	HandshakeTimeout time.Duration // from accept to connection.open-ok
-	RefusalDelay     time.Duration // before a refused login's socket is closed without a word
+	RefusalDelay     time.Duration // before the socket is closed silently after a failed login
 	Product, Version string        // in connection.start
 	Platform         string
 	ClusterName      string
 	GlobalQoS        bool // basic.qos with global is honoured
 	ConsumerMax      int  // consumers of a channel; 0: no limit
-	// AddressConnectionMax is how many connections there may be from one address. Default: what the node's memory is good for.
+	// AddressConnectionMax is the maximum number of connections from one address. Default: derived from the node's memory.
 	AddressConnectionMax int
-	// ConnectionRates are limits that each connection has for itself, a second; 0: none.
+	// ConnectionRates are per-connection limits, per second; 0: none.
 	ConnectionRates [topology.Rates]int64
 }
 
@@ -110,8 +108,8 @@ type Settings struct {
 type Session struct {
 	env    *Env
 	conn   *traffic
-	name   string // both its addresses
-	local  bool   // the broker itself is the client: nobody counts it
+	name   string // its remote and local address
+	local  bool   // the broker itself is the client: it is not counted
 	id     uint64 // of the consumer half; the publisher half is id+1
 	logger zerolog.Logger
 	reader reader
@@ -120,38 +118,38 @@ type Session struct {
 	principal  auth.Principal
 	vhost      string
 	keys       *sealing.VHost // of the vhost; nil: it is not encrypted
-	entered    string         // vhost that counts the connection; guarded by the registry, as is
-	opened     int            // channels that the user's limit counts
-	source     string         // the address that it comes from; "" if it is local
+	entered    string         // vhost that counts the connection; guarded by the registry
+	opened     int            // channels counted toward the user's limit; guarded by the registry
+	source     string         // the client's address; "" if it is local
 	client     clientProperties
-	mechanism  string // it logged in with
+	mechanism  string // SASL mechanism of the login
 	began      time.Time
 	totals     *stats.Shared // of the vhost
 	frameMax   uint32
 	channelMax uint16
-	heartbeat  time.Duration // as the reader has it
+	heartbeat  time.Duration // the reader's copy
 
 	stopwatch stopwatch
 
 	own  [topology.Rates]*limits.Rate // limits of this connection alone; nil: none
 	held atomic.Pointer[Held]
 
-	forgetful atomic.Bool // it has had a consumer that acknowledges nothing, and must hear of new limits at once
+	forgetful atomic.Bool // it has had a no-ack consumer, so it must learn of new limits immediately
 
-	blocked atomic.Bool   // held back by an alarm
-	limited atomic.Bool   // the client was told that a limit holds it back
-	closing atomic.Bool   // connection.close was sent or came: nothing but closes counts
-	until   atomic.Int64  // the socket is read while the connection closes, in Unix nanoseconds
-	torn    chan struct{} // closed when the session is cut, or begins to be taken apart
+	blocked atomic.Bool   // blocked by an alarm
+	limited atomic.Bool   // connection.blocked was sent for a limit
+	closing atomic.Bool   // connection.close was sent or received: only close methods are handled
+	until   atomic.Int64  // read deadline while closing, in Unix nanoseconds
+	torn    chan struct{} // closed when the session is aborted or its teardown begins
 	written chan struct{} // closed when the writer has ended
 	ended   chan struct{}
 
 	mu      sync.Mutex
-	resumed []*channel // whose answer has come
+	resumed []*channel // parked channels whose answer has arrived
 	tallies map[uint16]*tally
-	over    bool        // the session ends: nobody waits any more
-	parked  atomic.Bool // the reader keeps frames of some channel
-	room    *sync.Cond  // with mu: something was resumed
+	over    bool        // the session is ending: nothing may block
+	parked  atomic.Bool // the reader buffers frames for some channel
+	room    *sync.Cond  // with mu: signalled when a channel is resumed
 }
 
 // New makes a session for an accepted connection. Serve runs it.
@@ -169,7 +167,7 @@ func New(env *Env, conn net.Conn) *Session {
 	return s
 }
 
-// NewLocal is New for a connection from within the broker, which counts towards no limit and is not shown.
+// NewLocal is New for a connection from within the broker, which counts toward no limit and is not listed.
 func NewLocal(env *Env, conn net.Conn) *Session {
 	s := New(env, conn)
 	s.local = true
@@ -188,7 +186,7 @@ func (s *Session) Serve() {
 	s.awaitWriter(s.guard(s.reader.run))
 }
 
-// startWriter lets the groups find the writer, and runs it.
+// startWriter registers the writer as the session's inbox for groups, and starts it.
 func (s *Session) startWriter() {
 	s.env.Inboxes.Add(s.id, &s.writer)
 	s.env.Inboxes.Add(s.id+1, &s.writer)
@@ -200,12 +198,12 @@ func (s *Session) startWriter() {
 	}()
 }
 
-// awaitWriter has the session taken apart once the reader has ended, without a bug if fine, and waits for that.
+// finishWriter orders the teardown after the reader has ended, and waits for it. fine is false if the reader panicked.
 func (s *Session) awaitWriter(fine bool) {
 	s.reader.stopExpiry()
 	s.writer.box.order(func(w *writer) { w.teardown(nil) })
 	if !fine {
-		s.reader.linger() // so that the client can read why
+		s.reader.linger() // so that the client can read the reason
 	}
 	<-s.written
 	if !s.writer.over {
@@ -214,7 +212,7 @@ func (s *Session) awaitWriter(fine bool) {
 	}
 }
 
-// depart lets nobody find the session any more: it holds nothing but its socket.
+// depart unregisters the session, which then holds only its socket.
 func (s *Session) depart() {
 	s.writer.door.Close()
 	s.env.Registry.leave(s)
@@ -228,13 +226,13 @@ func (s *Session) depart() {
 	if !s.local {
 		level := zerolog.InfoLevel
 		if s.entered == "" {
-			level = zerolog.DebugLevel // it never was open: why has been said, or it was a look whether somebody is here
+			level = zerolog.DebugLevel // it never opened: the reason is already logged, or it was a probe
 		}
 		s.logger.WithLevel(level).Str("user", s.principal.Name()).Msg("connection closed")
 	}
 }
 
-// guard runs one half, and tells whether it ended without a bug. A bug ends this connection and no other.
+// guard runs one half of the session, and reports whether it ended without a panic. A panic ends only this connection.
 func (s *Session) guard(half func()) (fine bool) {
 	defer func() {
 		if p := recover(); p != nil { //nolint:forbidigo // a bug in one half of a connection ends that connection and no other
@@ -246,7 +244,7 @@ func (s *Session) guard(half func()) (fine bool) {
 	return true
 }
 
-// apologise tells the client that a bug ends its connection, and gives it a moment to read it.
+// sendInternalError closes the connection with INTERNAL_ERROR after a panic, and gives the client a moment to read that.
 func (s *Session) apologise() {
 	s.closing.Store(true)
 	_ = s.conn.SetWriteDeadline(time.Now().Add(lingerTime))
@@ -257,7 +255,7 @@ func (s *Session) apologise() {
 	time.AfterFunc(lingerTime, s.Abort)
 }
 
-// salvage does what the writer, which a bug has ended, did not: what the session holds goes back, its queues go.
+// cleanUpAfterPanic does the teardown for a writer that has panicked: it requeues the session's messages and deletes its exclusive queues.
 func (s *Session) salvage() {
 	door := dispatch.NewDoor(queue.SessionKey{Node: s.env.Node, Session: s.env.Numbers.Add(2)}, s.env.Groups)
 	for _, id := range s.writer.visited() {
@@ -279,8 +277,8 @@ func (s *Session) salvage() {
 	}
 }
 
-// Close ends the connection in order, with a code and text for the client. It does not wait: Ended tells when it is over.
-// Nothing more is taken from the client, also if it reads nothing and so holds the writer up.
+// Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
+// if the client blocks the writer by not reading.
 func (s *Session) Close(refusal *protocol.Error) {
 	s.writer.box.order(func(w *writer) { w.refuse(refusal) })
 	if s.beginClosing() {
@@ -288,7 +286,7 @@ func (s *Session) Close(refusal *protocol.Error) {
 	}
 }
 
-// LoseExclusive closes the connection if it has exclusive queues: they have ended with the node's lease, and another may have their names.
+// LoseExclusive closes the connection if it has exclusive queues: they ended with the node's lease, and another connection may have taken their names.
 func (s *Session) LoseExclusive() {
 	s.writer.box.order(func(w *writer) {
 		if len(w.exclusive) > 0 {
@@ -300,11 +298,11 @@ func (s *Session) LoseExclusive() {
 // Ended is closed once the session is over.
 func (s *Session) Ended() <-chan struct{} { return s.ended }
 
-// owner is how an exclusive queue names this connection.
+// owner returns the connection's identity as the owner of exclusive queues.
 func (s *Session) owner() topology.Owner { return topology.Owner{Node: s.env.Node, Session: s.id} }
 
-// resume lets a parked channel go on, and never the next one with its number. Nil only wakes the reader.
-// A refusal comes first, or the reader would take what the client has sent behind the refused request.
+// resume unparks a channel, and never a later one with the same number. A nil c only wakes the reader. To reject a request, fail the
+// channel first, or the reader would handle the frames that followed the request.
 func (s *Session) resume(c *channel) {
 	s.mu.Lock()
 	s.resumed = append(s.resumed, c)
@@ -315,10 +313,10 @@ func (s *Session) resume(c *channel) {
 	}
 }
 
-// longAgo is a deadline that has passed.
+// longAgo is a deadline in the past.
 var longAgo = time.Unix(1, 0)
 
-// takeResumed returns the channels that may go on.
+// takeResumed returns the resumed channels and clears the list.
 func (s *Session) takeResumed() []*channel {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -327,17 +325,17 @@ func (s *Session) takeResumed() []*channel {
 	return list
 }
 
-// clientProperties is what the client says of itself.
+// clientProperties holds the client-properties of connection.start-ok.
 type clientProperties struct {
 	cancelNotify     bool // consumer_cancel_notify
 	blocked          bool // connection.blocked
 	authFailureClose bool // authentication_failure_close
 	name             string
-	producer         string            // x-producer-id: it numbers its messages, so that they may come twice
-	table            protocol.RawTable // decoded it would take three times the memory
+	producer         string            // x-producer-id: it numbers its messages, so that it can safely resend them
+	table            protocol.RawTable // kept encoded: decoded it would take three times the memory
 }
 
-// readClientProperties copies what it keeps of raw.
+// readClientProperties parses raw. The result does not borrow from it.
 func readClientProperties(raw protocol.RawTable) clientProperties {
 	var abilities protocol.RawTable
 	if value, _ := raw.Lookup("capabilities"); value.Tag == 'F' {
@@ -360,14 +358,14 @@ func readClientProperties(raw protocol.RawTable) clientProperties {
 	}
 }
 
-// Abort cuts the connection, whatever its halves wait for.
+// Abort closes the socket immediately, whatever the reader and the writer are waiting for.
 func (s *Session) Abort() {
-	_ = s.conn.Close() // it may be closed
+	_ = s.conn.Close() // it may already be closed
 	s.reader.door.Close()
 	s.unblock()
 }
 
-// unblock lets the reader wait for nobody any more.
+// unblock ends all current and future waits of the reader.
 func (s *Session) unblock() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// silentIntervals is after how many heartbeat intervals without a byte a client is given up.
+// silentIntervals is the number of heartbeat intervals without input after which a client is considered dead.
 const silentIntervals = 3
 
-// silentTooLong counts the time since began as silence, and tells whether the client is given up for that.
+// silentTooLong adds the time since began to the silence, and reports whether the client is considered dead.
 func (r *reader) silentTooLong(began time.Time) bool {
 	r.silence += time.Since(began)
 	if r.heartbeat == 0 || r.silence < silentIntervals*r.heartbeat {
@@ -18,9 +18,9 @@ func (r *reader) silentTooLong(began time.Time) bool {
 	return true
 }
 
-// signs is what changes as long as a client reads or sends anything.
+// clientActivity holds values that change as long as a client reads or sends anything.
 type signs struct {
-	writing bool // the writer waits for the socket
+	writing bool // the writer is blocked on the socket
 	writes  uint64
 	unread  int
 }
@@ -33,8 +33,8 @@ func (s *Session) signs() signs {
 	return now
 }
 
-// awaitWriter calls wait, which waits for the writer. That may wait for a client that is frozen, whose heartbeats nobody would miss meanwhile: so a
-// client that neither reads nor sends for as long is given up.
+// awaitWriter calls wait, which blocks on the writer. The writer may in turn be blocked on a frozen client, whose missed heartbeats would
+// go unnoticed meanwhile. So a client that neither reads nor sends for silentIntervals is disconnected.
 func (r *reader) awaitWriter(wait func()) {
 	if r.heartbeat == 0 {
 		wait()
@@ -48,7 +48,7 @@ func (r *reader) awaitWriter(wait func()) {
 	over.Store(true)
 }
 
-// watch looks at the client once an interval, until the wait is over.
+// watch checks the client's activity once per interval, until the wait is over.
 func (s *Session) watch(interval time.Duration, over *atomic.Bool) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Spans continue the trace that a message's traceparent header names, if whoever began it wants it recorded: receive, with
-// route in it, when it is published; deliver when it leaves; settle from then until it is acknowledged, rejected or goes
-// back. A message without the header has none. Without a Tracer all of this is one comparison.
+// Spans continue the trace in a message's traceparent header, if that trace is sampled. "receive", with a child "route", covers the
+// publish; "deliver" marks the delivery; "settle" lasts from then until the message is acknowledged, rejected or requeued. A message
+// without the header has no spans. Without a Tracer the cost is one comparison.
 
-// spansMax bounds how many deliveries of a channel are remembered until they are settled; of more, that is not told.
+// spansMax bounds the open "settle" spans of a channel. Further deliveries get none.
 const spansMax = 10_000
 
-// headers are a message's headers, as what traces are found in.
+// headers adapts a message's headers as a carrier of trace context.
 type headers struct{ protocol.RawTable }
 
 // Get implements propagation.TextMapCarrier.
@@ -36,7 +36,7 @@ func (headers) Set(string, string) {}
 // Keys implements propagation.TextMapCarrier.
 func (headers) Keys() []string { return nil }
 
-// traceOf finds the trace of a message, if it is to be recorded.
+// traceOf extracts a message's trace context, and reports whether it is sampled.
 func traceOf(m *message.Message) (context.Context, bool) {
 	table, ok := protocol.Properties(m.Props).Headers()
 	if !ok {
@@ -53,7 +53,7 @@ func (s *Session) span(ctx context.Context, name string, at time.Time, more ...a
 	)...))
 }
 
-// described says what a message is. In an encrypted vhost its properties are not for those who gather spans.
+// described returns the span attributes of a message. In an encrypted vhost its properties are withheld from the trace collector.
 func (s *Session) described(m *message.Message) []attribute.KeyValue {
 	list := []attribute.KeyValue{
 		attribute.String("messaging.rabbitmq.exchange", string(m.Exchange)), attribute.String("messaging.rabbitmq.destination.routing_key", string(m.RoutingKey)),
@@ -65,7 +65,7 @@ func (s *Session) described(m *message.Message) []attribute.KeyValue {
 	return list
 }
 
-// spanPublished tells of a message that came in, was routed, and was handed on just now.
+// spanPublished records the spans of a message that was just received, routed and submitted.
 func (r *reader) spanPublished(route *routing.Route, m *message.Message, began, routed time.Time) {
 	ctx, wanted := traceOf(m)
 	if !wanted {
@@ -77,7 +77,7 @@ func (r *reader) spanPublished(route *routing.Route, m *message.Message, began, 
 	span.End()
 }
 
-// spanDelivered tells of a message that is on its way to the socket, and remembers it until it is settled.
+// spanDelivered records the span of a delivery, and starts the span that ends when it is settled.
 func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	ctx, wanted := traceOf(m)
 	if !wanted {
@@ -96,7 +96,7 @@ func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	_, o.spans[tag] = w.span(ctx, "settle", time.Now(), attribute.String("messaging.destination.name", c.name))
 }
 
-// spanSettled tells of deliveries that the client has settled.
+// spanSettled ends the spans of deliveries that the client has settled.
 func (o *writerChannel) spanSettled(from, to uint64, method protocol.MethodID) {
 	if len(o.spans) == 0 {
 		return

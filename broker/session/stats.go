@@ -44,13 +44,13 @@ func (t *traffic) wrote(bytes int64) {
 	t.writing.Store(false)
 }
 
-// gathers reports whether writeAll takes one system call.
+// gathers reports whether the connection supports vectored writes.
 func (t *traffic) gathers() bool {
 	_, plain := t.Conn.(*net.TCPConn)
 	return plain
 }
 
-// partsMax is how many parts are one write: about eight frames. That a slow client gets on with a long body shows only between writes.
+// partsMax is the number of parts in one write: about eight frames. A slow client's progress on a long body is only visible between writes.
 const partsMax = 17
 
 // writeAll writes several parts.
@@ -65,18 +65,18 @@ func (t *traffic) writeAll(parts net.Buffers) error {
 	return nil
 }
 
-// tally is what others may see of a channel. Each half adds its counts at the end of a round.
+// tally holds the channel statistics that other goroutines may read. Each half adds its counts at the end of a round.
 type tally struct {
 	stats.Shared
 	confirm, transactional atomic.Bool
 	prefetch, global       atomic.Uint32
-	numbered, answered     atomic.Uint64 // messages to be confirmed, and those that were
+	numbered, answered     atomic.Uint64 // messages that need a confirm, and those answered
 	unacked, consumers     atomic.Int64
 	uncommitted            atomic.Int64 // acknowledgements
 	pending                atomic.Int64 // messages that wait for a commit
 }
 
-// openTally lets a new channel be seen.
+// openTally registers the tally of a new channel.
 func (s *Session) openTally(number uint16) *tally {
 	t := &tally{}
 	s.mu.Lock()
@@ -95,7 +95,7 @@ func (s *Session) closeTally(number uint16, t *tally) {
 	s.env.Registry.Board.Churn.ChannelsClosed.Add(1)
 }
 
-// closeTallies forgets the channels of a connection that has ended, and remembers its bytes.
+// closeTallies drops the channel tallies of an ended connection, and adds its bytes to the vhost's totals.
 func (s *Session) closeTallies() {
 	s.mu.Lock()
 	open := slices.Collect(maps.Keys(s.tallies))
@@ -110,7 +110,7 @@ func (s *Session) closeTallies() {
 	}
 }
 
-// count notes a message that a channel published. A direct reply has the route replied.
+// count counts a message that a channel has published. For a direct reply, route is replied.
 func (r *reader) count(c *channel, route *routing.Route) {
 	if !c.counted {
 		c.counted = true
@@ -129,16 +129,16 @@ func (r *reader) count(c *channel, route *routing.Route) {
 	r.publisher.Count(route)
 }
 
-// replied is how a direct reply is counted: it has arrived, though in no queue.
+// replied is the route by which a direct reply is counted: as routed, though to no queue.
 var replied = &routing.Route{}
 
-// lost is the unroutable messages that one exchange has had in a row, within a burst.
+// unroutableCounts counts consecutive unroutable messages of one exchange within a burst.
 type lost struct {
 	exchange          string
 	returned, dropped uint64
 }
 
-// countLost notes a message for which an exchange had no queue.
+// countLost counts a message that an exchange could not route.
 func (r *reader) countLost(exchange []byte, kind stats.Kind) {
 	if r.lost.exchange != string(exchange) {
 		r.flushLost()
@@ -158,7 +158,7 @@ func (r *reader) flushLost() {
 	}
 }
 
-// flushCounts shows what this burst counted.
+// flushCounts adds this burst's counts to the shared statistics.
 func (r *reader) flushCounts() {
 	for _, c := range r.counted {
 		c.counted = false
@@ -182,20 +182,20 @@ func (r *reader) flushCounts() {
 	r.counted = r.counted[:0]
 }
 
-// count notes messages of a channel.
+// count counts n messages of a channel.
 func (w *writer) count(o *writerChannel, kind stats.Kind, n int) {
 	w.mark(o)
 	o.counts[kind] += uint64(n)
 }
 
-// countOf notes messages of a consumer, by the type of its queue too.
+// countOf counts n messages of a consumer, for its channel and its queue type.
 func (w *writer) countOf(c *consumer, kind stats.Kind, n int) {
 	w.count(c.outlet, kind, n)
 	w.byType[c.queueType][kind] += uint64(n)
 	w.typed |= 1 << c.queueType
 }
 
-// mark notes that a channel has something new to show.
+// mark records that a channel's tally needs updating.
 func (w *writer) mark(o *writerChannel) {
 	if !o.counted {
 		o.counted = true
@@ -203,7 +203,7 @@ func (w *writer) mark(o *writerChannel) {
 	}
 }
 
-// flushCounts shows what this round counted.
+// flushCounts adds this round's counts to the shared statistics.
 func (w *writer) flushCounts() {
 	for _, o := range w.counted {
 		o.counted = false
@@ -229,7 +229,7 @@ func (w *writer) flushCounts() {
 	w.typed = 0
 }
 
-// handedOver is the kind of delivery that a consumer gets.
+// handedOver returns the counter for deliveries to this consumer.
 func (c *consumer) handedOver() stats.Kind {
 	switch {
 	case c.getter && c.noAck:
@@ -242,12 +242,12 @@ func (c *consumer) handedOver() stats.Kind {
 	return stats.Deliver
 }
 
-// Info is what there is to know of a connection.
+// Info describes a connection.
 type Info struct {
-	ID                    uint64 // that consumers and exclusive queues name it by
-	Name                  string // both its addresses
+	ID                    uint64 // by which consumers and exclusive queues refer to it
+	Name                  string // its remote and local address
 	User, VHost           string
-	Mechanism             string // it logged in with
+	Mechanism             string // SASL mechanism of the login
 	Client                protocol.RawTable
 	Local, Peer           net.Addr
 	TLS                   *tls.ConnectionState // nil without TLS
@@ -279,12 +279,12 @@ func (s *Session) Info() Info {
 	return i
 }
 
-// Traffic is what is noted of every connection every few seconds.
+// Traffic holds the counters that are sampled for every connection every few seconds.
 type Traffic struct {
 	ID                  uint64
 	VHost               string
 	OctetsIn, OctetsOut uint64
-	Channels            []ChannelCounts // those that have counted anything, in no order
+	Channels            []ChannelCounts // only those with non-zero counts, in no order
 }
 
 // ChannelCounts is what a channel has counted.
@@ -306,10 +306,10 @@ func (s *Session) Traffic() Traffic {
 	return all
 }
 
-// Name is how a connection is called: both its addresses.
+// Name returns the connection's name: its remote and local address.
 func (s *Session) Name() string { return s.name }
 
-// ChannelInfo is what there is to know of a channel.
+// ChannelInfo describes a channel.
 type ChannelInfo struct {
 	Number                 uint16
 	Confirm, Transactional bool
@@ -346,7 +346,7 @@ func (s *Session) Channel(number uint16) (info ChannelInfo, open bool) {
 }
 
 func (t *tally) describe(number uint16) ChannelInfo {
-	answered := t.answered.Load() // first: it must not get ahead
+	answered := t.answered.Load() // first, so that it does not exceed numbered
 	return ChannelInfo{
 		Number: number, Confirm: t.confirm.Load(), Transactional: t.transactional.Load(), Prefetch: t.prefetch.Load(),
 		Global: t.global.Load(), Unconfirmed: max(int64(t.numbered.Load()-answered), 0), Unacked: t.unacked.Load(),

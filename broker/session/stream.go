@@ -10,14 +10,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// streamWish is what a consumer of a stream asks for.
+// streamOptions holds the arguments of a stream consumer.
 type streamWish struct {
 	from       queue.StreamOffset
 	filters    []uint32
 	unfiltered bool
 }
 
-// checkStream reads what only consumers of streams may ask for, and demands what they must.
+// checkStream parses the stream-only consumer arguments, and checks the requirements for consuming from a stream.
 func (w *consumerWish) checkStream(q *topology.Queue, where string) *protocol.Error {
 	if q.Type != "stream" {
 		return nil
@@ -33,7 +33,7 @@ func (w *consumerWish) checkStream(q *topology.Queue, where string) *protocol.Er
 	}
 	if value, ok := w.Arguments.Lookup("x-stream-filter"); ok {
 		w.stream.filters = streamFilters(value)
-		// An empty value is none: to ask for it is to ask for messages without one.
+		// An empty filter value matches the messages that have no filter value.
 		w.stream.unfiltered = w.stream.unfiltered || slices.Contains(w.stream.filters, queue.FilterHash(nil))
 	}
 	switch {
@@ -45,7 +45,7 @@ func (w *consumerWish) checkStream(q *topology.Queue, where string) *protocol.Er
 	return nil
 }
 
-// streamOffset reads x-stream-offset: a word, an offset, a time, or how long ago.
+// streamOffset parses x-stream-offset: a keyword, an offset, a timestamp or an age.
 func streamOffset(value protocol.RawValue) (queue.StreamOffset, bool) {
 	if n, ok := value.Int(); ok {
 		return queue.StreamOffset{Kind: queue.OffsetAbsolute, Value: n}, true
@@ -81,8 +81,8 @@ func streamFilters(value protocol.RawValue) (hashes []uint32) {
 	return hashes
 }
 
-// streamed returns a message's properties as a stream's reader gets them: with its offset, always with a delivery mode, and
-// without what a stream of RabbitMQ does not keep (tables and arrays but CC and a dead letter's x-death, the cluster id).
+// streamed returns a message's properties as a stream consumer receives them: with the offset, always with a delivery mode, and without
+// what a RabbitMQ stream drops (the cluster id, and tables and arrays other than CC and a dead letter's x-death).
 func streamed(props []byte, offset uint64, deadLetter bool) []byte {
 	p := protocol.Properties(props)
 	headers, _ := p.Headers()

@@ -13,23 +13,23 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// What happens to a connection is told as RabbitMQ's event exchange tells it.
+// Connection events are published in the format of RabbitMQ's event exchange.
 
 func field(key string, value any) protocol.Field { return protocol.Field{Key: key, Value: value} }
 
-// acting returns the context of what the user of the connection does.
+// acting returns a context that names the connection's user as the actor.
 func (s *Session) acting() context.Context {
 	return topology.By(context.Background(), s.principal.Name())
 }
 
-// tell says that something happened to the connection, unless it comes from within the broker.
+// tell publishes an event about the connection, unless the connection is local.
 func (s *Session) tell(name, user string, fields func() protocol.Table) {
 	if !s.local {
 		s.env.Events.Tell(name, user, fields)
 	}
 }
 
-// address is a peer's, or this side's, as events write it: an Erlang tuple, and the port.
+// address formats an address for events: the host, as an Erlang tuple for IPv4, and the port.
 func address(a net.Addr) (host string, port int64) {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -41,7 +41,7 @@ func address(a net.Addr) (host string, port int64) {
 	return tcp.IP.String(), int64(tcp.Port)
 }
 
-// wire is what events say of the socket.
+// wire returns the event fields that describe the socket.
 func (s *Session) wire() protocol.Table {
 	host, _ := address(s.conn.LocalAddr())
 	peer, port := address(s.conn.RemoteAddr())
@@ -51,7 +51,7 @@ func (s *Session) wire() protocol.Table {
 	}
 }
 
-// tellLogin says how a login ended.
+// tellLogin publishes the outcome of a login.
 func (s *Session) tellLogin(err error) {
 	name := "user.authentication.success"
 	if err != nil {
@@ -66,7 +66,7 @@ func (s *Session) tellLogin(err error) {
 	})
 }
 
-// ChannelName is how a channel is called, after its connection.
+// ChannelName returns a channel's name, which is derived from its connection's name.
 func ChannelName(connection string, number uint16) string {
 	return connection + " (" + strconv.Itoa(int(number)) + ")"
 }
@@ -115,7 +115,7 @@ func (w *writer) tellConsumerGone(c *consumer) {
 	})
 }
 
-// passing is a message of this connection as the firehose shows it.
+// passing describes a message of this connection for the firehose.
 func (s *Session) passing(channel uint16, m *message.Message) *events.Passing {
 	return &events.Passing{
 		VHost: s.vhost, User: s.principal.Name(), Connection: s.name, Channel: channel, Exchange: m.Exchange, RoutingKey: m.RoutingKey,
@@ -123,7 +123,7 @@ func (s *Session) passing(channel uint16, m *message.Message) *events.Passing {
 	}
 }
 
-// traced reports whether messages of the vhost are to be shown.
+// traced reports whether the firehose is on for the vhost.
 func (w *writer) traced() bool {
 	if c := w.env.Editor.Catalog(); c.Revision != w.seen {
 		w.seen, w.tracing = c.Revision, w.env.Events.Traced(w.vhost)
@@ -131,12 +131,12 @@ func (w *writer) traced() bool {
 	return w.tracing
 }
 
-// tracePublished shows a message that came in.
+// tracePublished sends a published message to the firehose.
 func (r *reader) tracePublished(c *channel, route *routing.Route, m *message.Message) {
 	r.env.Events.Published(r.passing(c.number, m), r.queueNames(route))
 }
 
-// queueNames are those of the queues that a route leads to.
+// queueNames returns the names of a route's target queues.
 func (r *reader) queueNames(route *routing.Route) (names []string) {
 	catalog := r.catalog()
 	for _, g := range route.Groups {

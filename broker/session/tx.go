@@ -12,31 +12,31 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// transaction is what a channel published since the last commit: routed already, encoded already. owner: reader
+// transaction holds the messages that a channel has published since the last commit, already routed and encoded. owner: reader
 type transaction struct {
 	parts    []txPart
-	groups   []uint64          // that get some of these
-	answers  map[txAnswer]bool // that come for its messages
-	returns  []byte            // frames
+	groups   []uint64          // the groups that receive any of the parts
+	answers  map[txAnswer]bool // expected for its messages
+	returns  []byte            // basic.return frames
 	replies  []message.Message // direct replies
-	targets  map[uint64]string // the names of the queues that it goes to
+	targets  map[uint64]string // names of the target queues, by id
 	refused  bool              // a message could not be routed
-	messages int64             // that were published, but for direct replies
+	messages int64             // published, excluding direct replies
 	bytes    int               // of all parts
-	claimed  int               // of the budget for transactions
+	claimed  int               // bytes claimed from the Transactions budget
 }
 
-// txPart is messages of a transaction that follow each other.
+// txPart holds consecutive messages of a transaction.
 type txPart struct {
 	batches map[uint64]*queue.Batch // by group
 	bytes   int                     // of the messages, with their spread
 }
 
 const (
-	// txPartMost is how many bytes of messages share a part.
+	// txPartMost is the maximum number of message bytes in a part.
 	txPartMost = 256 << 10
-	// txWholeMost is up to how many bytes of messages each group gets its share of a transaction in one batch, which takes effect as a whole.
-	// One entry holds up all groups of a node while it is written and sent, so more is handed in part by part.
+	// txWholeMost is the transaction size, in message bytes, up to which each group gets its share in one atomic batch. An entry blocks all
+	// groups of a node while it is written and sent, so a larger transaction is submitted part by part.
 	txWholeMost = 16 << 20
 )
 
@@ -75,8 +75,8 @@ func (r *reader) txSelect(c *channel) {
 	})
 }
 
-// claim takes the memory that a message needs until the commit. One that is alone may have half of what there is for all of them.
-// Nobody waits for others here: these may be waiting as well.
+// claim reserves the memory that a message needs until the commit. A single transaction may use up to half of the pool. claim never waits,
+// since the other transactions might be waiting too.
 func (t *transaction) claim(budget *limits.Pool, route *routing.Route, m *message.Message) *protocol.Error {
 	size := m.Length() * max(len(route.Groups), 1)
 	if left := budget.Left(); t.claimed+size > left {
@@ -91,7 +91,7 @@ func (t *transaction) take(budget *limits.Pool, size int) {
 	budget.Add(size)
 }
 
-// forgetTransaction gives back the memory for what the channel has published since the last commit.
+// forgetTransaction discards what the channel has published since the last commit, and releases its memory.
 func (r *reader) forgetTransaction(c *channel) {
 	if c.tx != nil {
 		r.env.Budgets.Transactions.Add(-c.tx.claimed)
@@ -100,7 +100,7 @@ func (r *reader) forgetTransaction(c *channel) {
 	}
 }
 
-// publish notes a message for the commit.
+// publish adds a message to the transaction.
 func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *message.Message) {
 	t.messages++
 	if route.Unroutable && c.content.Mandatory {
@@ -129,12 +129,12 @@ func (t *transaction) publish(r *reader, c *channel, route *routing.Route, m *me
 		b.Publish(c.number, number, g.Queues, m)
 		spread = b.Spread() - spread
 		part.bytes, t.bytes = part.bytes+spread, t.bytes+spread
-		t.take(&r.env.Budgets.Transactions, b.Len()-length+spread-size) // its queues may take more than a message itself
+		t.take(&r.env.Budgets.Transactions, b.Len()-length+spread-size) // the list of queues may be larger than the message itself
 		t.answers[txAnswer{g.Group, number}] = true
 	}
 }
 
-// note keeps the names of the queues on a route.
+// note records the names of a route's target queues.
 func (t *transaction) note(r *reader, route *routing.Route) {
 	if t.targets == nil {
 		t.targets = map[uint64]string{}
@@ -148,15 +148,15 @@ func (t *transaction) note(r *reader, route *routing.Route) {
 	}
 }
 
-// reply notes a direct reply for the commit.
+// reply adds a direct reply to the transaction.
 func (t *transaction) reply(m *message.Message) {
 	t.replies = append(t.replies, message.Message{
 		RoutingKey: bytes.Clone(m.RoutingKey), Props: bytes.Clone(m.Props), Body: bytes.Clone(m.Body), Sealer: m.Sealer,
 	})
 }
 
-// lost is the refusal of a commit to a queue that has been deleted meanwhile. It ends the connection, or only the channel if the queue has been
-// declared anew, or if the node cannot tell.
+// lost returns the error for a commit whose target queue has been deleted meanwhile, or nil. The error closes the connection, or only the
+// channel if the queue has been declared again or the node cannot tell.
 func (t *transaction) lost(r *reader) (refusal *protocol.Error) {
 	for id, name := range t.targets {
 		if !r.exclusiveHere(r.catalog().QueueByID(id)) && !r.catchUp() {
@@ -201,7 +201,7 @@ func (r *reader) txCommit(c *channel) {
 	r.before(func(w *writer) { w.commit(c, t) })
 }
 
-// commitInParts hands in the messages of a large transaction as fast as their groups take them, like those of any publisher.
+// commitInParts submits the messages of a large transaction as fast as their groups accept them, as for any publisher.
 func (r *reader) commitInParts(c *channel, t *transaction) {
 	begun := make(chan *writerChannel, 1)
 	r.before(func(w *writer) { begun <- w.beginCommit(c, t) })

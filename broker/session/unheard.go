@@ -8,16 +8,16 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A queue is in the metadata a little before its group has heard of it; where the leader's node is cut off from the metadata, much before. Messages
-// wait for it there. Whoever asks something of such a queue is told that there is none, and asks again.
+// A queue appears in the metadata shortly before its group learns of it, or long before if the leader's node is cut off from the metadata.
+// Messages for it are parked in the group. Other requests are answered with "no such queue", and are retried.
 const (
-	unheardTime     = 10 * time.Second // as long as a group without a leader is waited for
+	unheardTime     = 10 * time.Second // the same as the wait for a group without a leader
 	unheardPause    = time.Millisecond
 	unheardPauseMax = 100 * time.Millisecond
 )
 
-// unheard asks a group again that has not heard of a queue yet, and tells whether it does. If it has asked since too long ago, the answer is that the
-// group cannot say.
+// retryUnknownQueue schedules a retry if the group does not know the queue yet, and reports whether it did. After retryTimeout it changes
+// the outcome to Unavailable instead.
 func (w *writer) unheard(o *writerChannel, id uint64, e *group.Event, since time.Time, ask func(w *writer)) bool {
 	if e.Kind != queue.Answer || e.Outcome != queue.NoQueue || o.closed || w.env.Editor.Catalog().QueueByID(id) == nil {
 		return false
@@ -31,8 +31,8 @@ func (w *writer) unheard(o *writerChannel, id uint64, e *group.Event, since time
 	return true
 }
 
-// whenHeard calls then once the group has a queue, or the metadata have it no longer; or, with false, when that has taken too long. It is for what cannot
-// be asked again: a deletion turns back the messages that wait for a queue, and judges no condition.
+// whenQueueKnown calls then(true) once the group has the queue or the metadata no longer does, and then(false) on timeout. It is for
+// requests that cannot be retried: deleting a queue that the group does not know rejects its parked messages and checks no conditions.
 func (w *writer) whenHeard(o *writerChannel, q *topology.Queue, since time.Time, then func(heard bool)) {
 	w.env.Groups.Counts(q.Group, queue.ID(q.ID), func(n queue.Counts, ok bool) {
 		w.box.order(func(w *writer) {
@@ -49,7 +49,7 @@ func (w *writer) whenHeard(o *writerChannel, q *topology.Queue, since time.Time,
 	})
 }
 
-// pauseAfter is how long somebody rests before asking again who has waited for so long.
+// pauseAfter returns the backoff before the next retry, given the time waited so far.
 func pauseAfter(waited time.Duration) time.Duration {
 	return min(max(waited/4, unheardPause), unheardPauseMax)
 }

@@ -6,35 +6,35 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// A consumer's window is how many bytes of deliveries may be on their way to its socket. What has left is granted anew by a
-// queue.Credit, which takes as long as any other command: until it is on the disk of most members. So a window must hold what
-// a client takes in that time.
+// A consumer's window is how many bytes of deliveries may be in flight to its socket. Bytes that have been sent are granted again by a
+// queue.Credit, which like any command takes effect only when it is on disk on a quorum. So a window must hold what the client consumes in
+// that time.
 //
-// The consumers of a connection begin with a share of windowsFirst. A window then follows the size of its messages: it holds twice as
-// many as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it as it is.
+// The consumers of a connection start with a share of windowsFirst. A window then adapts to the message size: it holds twice as many
+// messages as the prefetch allows, up to windowMost or the consumer's share of windowsGrown. Small messages leave it unchanged.
 //
-// Without a prefetch it also follows the client's speed: a command can wait behind megabytes that others publish. It grows for that only by a part
-// of what has left, since at first even a slow client takes what fits into its socket.
+// Without a prefetch it also adapts to the client's speed, since a Credit can queue behind megabytes from publishers. It then grows only by
+// a fraction of the bytes sent, because at first even a slow client accepts whatever fits in its socket buffer.
 const (
 	windowLeast  = 16 << 10
 	windowFirst  = 1 << 20
 	windowMost   = 16 << 20
 	windowsFirst = 4 << 20
 	windowsGrown = 64 << 20
-	// windowMessages is how many messages the window holds of a consumer without a prefetch.
+	// windowMessages is how many messages the window holds for a consumer without a prefetch.
 	windowMessages = 1000
-	// windowTime is for how long it holds what such a consumer takes.
+	// windowTime is how much of such a consumer's throughput the window holds.
 	windowTime = 100 * time.Millisecond
-	// windowGrowth is the part of what has left by which it grows for that.
+	// windowGrowth is the divisor of the bytes sent by which the window grows for throughput.
 	windowGrowth = 4
 )
 
-// firstWindow is what a consumer begins with, as one of so many on its connection.
+// firstWindow returns a consumer's initial window, given the number of consumers on its connection.
 func firstWindow(consumers int) uint32 {
 	return uint32(max(windowLeast, min(windowFirst, windowsFirst/consumers)))
 }
 
-// drain notes that a consumer's bytes went to the socket.
+// drain records that bytes of a consumer's window were sent to the socket.
 func (w *writer) drain(c *consumer, bytes int64) {
 	c.drained += bytes
 	if !c.creditDue && c.drained >= int64(c.window)/2 {
@@ -43,7 +43,7 @@ func (w *writer) drain(c *consumer, bytes int64) {
 	}
 }
 
-// grantCredit grants the consumers whose bytes have left their window anew.
+// grantCredit proposes credit for the bytes that the due consumers have drained.
 func (w *writer) grantCredit() {
 	for _, c := range w.creditDue {
 		c.creditDue = false
@@ -57,7 +57,7 @@ func (w *writer) grantCredit() {
 	w.creditDue = w.creditDue[:0]
 }
 
-// resizeWindow makes the window fit the messages that have left, by granting more or less than they took.
+// resizeWindow adapts the window to the messages sent, by granting more or less credit than they used.
 func (w *writer) resizeWindow(c *consumer, now time.Time) {
 	if c.messages == 0 {
 		return
@@ -75,8 +75,8 @@ func (w *writer) resizeWindow(c *consumer, now time.Time) {
 	c.drained += change
 }
 
-// wanted is the window that a consumer needs, by what has left in some time. Half of a window leaves before any of it is granted anew, so one
-// that held only the prefetch would be the tighter limit.
+// wanted returns the window that a consumer needs, based on what it drained during took. Half of a window drains before any credit is
+// granted, so a window that held only the prefetch would be the tighter limit.
 func (c *consumer) wanted(took time.Duration) int64 {
 	size := c.drained / c.messages
 	if limit := prefetch(uint16(c.prefetch), c.outlet.limit); limit > 0 && !c.noAck {

@@ -13,52 +13,52 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// writer is the half that writes the socket. owner: writer.run, but for box and forgotten
+// writer is the half that writes the socket. owner: writer.run, except for box and forgotten
 type writer struct {
 	*Session
 	box           mailbox
-	forgotten     atomic.Bool // by a group: see cutOff
+	forgotten     atomic.Bool // a group has dropped the session: see cutOff
 	out           []byte
 	channels      map[uint16]*writerChannel
 	lastOut       *writerChannel
 	door          *dispatch.Door // of the consumer half
 	consumers     map[uint32]*consumer
-	numbers       uint32 // consumers and requests given out
+	numbers       uint32 // last number assigned to a consumer or request
 	requests      map[uint32]func(group.Event)
-	touched       []*writerChannel                // with confirms to be sent
-	counted       []*writerChannel                // with counts to be shown
+	touched       []*writerChannel                // channels with confirms to send
+	counted       []*writerChannel                // channels with counts to flush
 	byType        *[stats.QueueTypes]stats.Counts // nil until it has had a consumer
-	typed         uint8                           // the types of byType with counts to be shown, a bit each
-	seen          int64                           // revision of the Catalog that tracing is true of
+	typed         uint8                           // bit set of the types in byType with counts to flush
+	seen          int64                           // Catalog revision at which tracing was computed
 	tracing       bool
-	creditDue     []*consumer // that are granted more at the end of the round
+	creditDue     []*consumer // consumers that get credit at the end of the round
 	exclusive     map[uint64]struct{}
-	ownsMore      bool // it may have exclusive queues beside these, see exclusive.go
+	ownsMore      bool // it may own exclusive queues not listed above: see exclusive.go
 	settling      settling
-	rejected      time.Time          // when something was rejected last that goes to a dead-letter exchange
-	telling       func(group uint64) // told of each group that hears of an acknowledgement; nil: nobody asks
-	opener        *sealing.Opener    // nil: nothing sealed was read yet
-	behindCommits func()             // the end of the session, while it waits: see awaitCommits
-	answersDue    int                // answers that wait behind one that cannot be given yet, by weight
+	rejected      time.Time          // last rejection on a queue with a dead-letter exchange
+	telling       func(group uint64) // called for each group that is sent an ack; may be nil
+	opener        *sealing.Opener    // nil until a sealed record is read
+	behindCommits func()             // the delayed teardown: see awaitCommits
+	answersDue    int                // total weight of the queued reply slots
 
 	rates        rates
-	blockedUntil time.Time   // the client was told that a limit holds it back until then
-	reviewing    *time.Timer // until what the user may do is asked about again; nil: never
+	blockedUntil time.Time   // until when the client is blocked by a limit
+	reviewing    *time.Timer // fires for the next permission review; nil: never
 
 	heartbeat time.Duration // 0: none, or not yet
 	wrote     time.Time
-	broken    bool // the socket takes nothing more
+	broken    bool // a write to the socket has failed
 	refused   bool // connection.close was sent
-	parted    bool // close-ok was
-	mute      bool // so that nothing more is said
+	parted    bool // connection.close-ok was sent
+	mute      bool // nothing more is written
 	torn      bool
 	over      bool
 }
 
-// outMax is how much is gathered before it is written.
+// outMax is how many bytes are buffered before a write.
 const outMax = 64 << 10
 
-// outKept is the memory the output keeps between two rounds.
+// outKept is the largest output buffer that is retained between rounds.
 const outKept = 1 << 10
 
 func (w *writer) init(s *Session) {
@@ -72,8 +72,8 @@ func (w *writer) init(s *Session) {
 	w.door = dispatch.NewDoor(s.consumerKey(), s.env.Groups)
 }
 
-// Post implements group.Inbox. That a batch was applied, or need not be waited for, is told to its door at once: a client that
-// reads nothing must not hold back what it publishes.
+// Post implements group.Inbox. Applied and DontWait events go straight to their door, bypassing the mailbox: a client that does not read
+// must still be able to publish.
 func (w *writer) Post(events []group.Event) {
 	n := len(events)
 	if n > 0 && events[n-1].Kind == queue.Forgotten {
@@ -98,19 +98,19 @@ func (w *writer) Post(events []group.Event) {
 	}
 }
 
-// cutOff ends a connection that a group has forgotten. From this moment on nothing is written: an answer would tell the client that what it
-// sent before has taken effect.
+// cutOff aborts a connection that a group has forgotten. Nothing is written from then on: a reply would suggest to the client that its
+// earlier requests have taken effect.
 func (w *writer) cutOff() {
 	if !w.forgotten.Swap(true) {
 		w.logger.Warn().Msg("connection is cut: this node was taken for gone, and what the connection held is back in its queues")
-		go w.Abort() // which may wait for a client with TLS
+		go w.Abort() // with TLS, Abort may block on the client
 	}
 }
 
 // Room implements group.Inbox.
 func (w *writer) Room(to queue.SessionKey, by group.Waker) bool { return w.box.room(sleeper{by, to}) }
 
-// run does what comes until the session is over.
+// run handles orders and events until the session is over.
 func (w *writer) run() {
 	defer w.box.close()
 	defer w.stopReviews()
@@ -142,7 +142,7 @@ func (w *writer) run() {
 	}
 }
 
-// idle waits for something to do, and sends a heartbeat when nothing was written for half of one.
+// idle waits for work, and sends a heartbeat if nothing was written for half a heartbeat interval.
 func (w *writer) idle(timer *time.Timer) {
 	interval := w.heartbeat / 2
 	if interval == 0 || w.mute || w.broken {
@@ -163,7 +163,7 @@ func (w *writer) carryOut(o *order) {
 	switch {
 	case o.do != nil:
 		w.closeSettling()
-		w.door.Hasten() // what the client asks next may depend on its acknowledgements
+		w.door.Hasten() // the client's next request may depend on its acks
 		o.do(w)
 	case o.sure.count > 0:
 		w.confirmed(o.sure.channel, 0, o.sure.first, o.sure.count)
@@ -176,7 +176,7 @@ func (w *writer) carryOut(o *order) {
 	}
 }
 
-// event handles what a group says.
+// event handles an event from a group.
 func (w *writer) event(e *group.Event) {
 	switch e.Kind {
 	case queue.Deliver:
@@ -194,12 +194,12 @@ func (w *writer) event(e *group.Event) {
 		w.cancelled(e)
 	case queue.Resumed:
 		w.resumed(e)
-	case queue.Applied, queue.DontWait: // among others; see Post
+	case queue.Applied, queue.DontWait: // in the middle of a batch of events: see Post
 		w.Post([]group.Event{*e})
 	}
 }
 
-// finish ends a round: confirms, settlements and credit go out, then the bytes.
+// finish ends a round: it closes the pending settlement, writes confirms and other output, grants credit and submits the batches.
 func (w *writer) finish() {
 	w.closeSettling()
 	for _, o := range w.touched {
@@ -216,21 +216,21 @@ func (w *writer) finish() {
 	w.flush()
 }
 
-// flush hands in the batches of the consumer half.
+// flush submits the batches of the consumer half.
 func (w *writer) flush() {
 	if err := w.door.Flush(); err != nil {
 		w.logger.Error().Err(err).Msg("a batch was not taken")
 	}
 }
 
-// write writes what was gathered.
+// write writes the buffered output.
 func (w *writer) write() {
 	if len(w.out) > 0 {
 		w.transmit(func() error { _, err := w.conn.Write(w.out); return err })
 	}
 }
 
-// transmit empties the output by calling write, unless nothing is said any more.
+// transmit calls write, unless output is suppressed, and empties the buffer.
 func (w *writer) transmit(write func() error) {
 	if !w.broken && !w.mute && !w.forgotten.Load() {
 		if err := write(); err != nil {
@@ -242,18 +242,18 @@ func (w *writer) transmit(write func() error) {
 	w.out = w.out[:0]
 }
 
-// number returns a number for a consumer or a request that no other has. They begin anew some day, as for a client that asks for messages all the time;
-// then there may be consumers that are older.
+// number returns an unused number for a consumer or a request. Numbers wrap around eventually, as for a client that polls with basic.get,
+// and older consumers may still exist then.
 func (w *writer) number() uint32 {
 	for {
 		w.numbers++
-		if w.numbers != 0 && w.consumers[w.numbers] == nil && w.requests[w.numbers] == nil { // 0 stands for "no answer wanted"
+		if w.numbers != 0 && w.consumers[w.numbers] == nil && w.requests[w.numbers] == nil { // 0 means "no answer wanted"
 			return w.numbers
 		}
 	}
 }
 
-// request notes what to do with the answer to a command, and gives its number.
+// request registers the callback for a command's answer, and returns the request number.
 func (w *writer) request(answer func(group.Event)) uint32 {
 	number := w.number()
 	w.requests[number] = answer
@@ -270,7 +270,7 @@ func (w *writer) propose(group uint64, c queue.Command) bool {
 	return true
 }
 
-// backend returns the way to a group, nil if there is none.
+// backend returns the backend of a group, or nil if there is none.
 func (w *writer) backend(group uint64) *dispatch.Backend {
 	b, err := w.door.Backend(group)
 	if err != nil {

@@ -20,29 +20,29 @@ type writerChannel struct {
 	consumers map[string]*consumer
 	unacked   ledger.Ledger[delivered]
 	base      uint64 // see channel
-	next      uint64 // delivery tag
+	next      uint64 // next delivery tag
 	slots     []*slot
 	confirms  confirms
 	tx        *txAcks
-	limit     uint16 // unacked messages of all consumers together; 0: none
+	limit     uint16 // global prefetch: unacked messages of all consumers; 0: none
 	waiting   []heldBack
 	sent      int          // unacked messages that count toward limit
 	reply     string       // tag of the consumer that waits for direct replies
 	counts    stats.Counts // since the last round
-	nacked    uint64       // the same, of publishes that were refused
+	nacked    uint64       // publishes nacked since the last round
 	counted   bool
-	spans     map[uint64]trace.Span // of deliveries that are to be settled, by tag
-	left      bool                  // what it held was given back: nothing is delivered any more
+	spans     map[uint64]trace.Span // of unsettled deliveries, by tag
+	left      bool                  // its messages were requeued: nothing more is delivered
 	closed    bool
 }
 
-// delivered is messages in the client's hands: tags and the consumer's numbers rise side by side.
+// delivered describes a chunk of unacknowledged deliveries, whose tags and consumer message numbers increase in step.
 type delivered struct {
 	consumer *consumer
 	number   uint64 // of the chunk's first tag
 }
 
-// consumer is a consumer, or what a channel gets from one queue. owner: writer
+// consumer is a consumer, or the state of a basic.get. owner: writer
 type consumer struct {
 	id        uint32
 	tag       string
@@ -53,37 +53,37 @@ type consumer struct {
 	group     uint64
 	prefix    protocol.DeliverPrefix
 	noAck     bool
-	forgotten bool // its queue does not keep what it gives it: noAck, without queue.Attach.Automatic
+	forgotten bool // the queue does not retain its deliveries: noAck, without queue.Attach.Automatic
 	getter    bool
-	letters   bool // what it rejects goes to a dead-letter exchange
-	keyed     bool // its queue drops messages whose deduplication key it has
+	letters   bool // its queue has a dead-letter exchange
+	keyed     bool // its queue deduplicates by key
 	prefetch  int
 	unacked   int
-	deferred  int       // acknowledgements since the last one that its queue was told at once
-	timeoutMs int64     // for an acknowledgement, as it asked; 0: it did not
-	window    uint32    // bytes that may be on their way
-	drained   int64     // bytes that left for the socket and are not credited yet
-	messages  int64     // in drained
-	granted   time.Time // when it was last granted any
-	creditDue bool      // half of the window has left: more is granted at the end of the round
+	deferred  int       // acks since the last one that could not be deferred
+	timeoutMs int64     // ack timeout that it requested; 0: none
+	window    uint32    // bytes that may be in flight
+	drained   int64     // bytes sent to the socket and not yet credited
+	messages  int64     // messages that make up drained
+	granted   time.Time // when it last got credit
+	creditDue bool      // half of the window has drained: credit follows at the end of the round
 	seen      uint64    // number of the last message that was sent to the client
-	attached  bool      // its queue has said that it has it
-	forbidden bool      // before that, its user lost the right to read
+	attached  bool      // its queue has registered it
+	forbidden bool      // its user lost read permission before it was attached
 	gone      bool
-	withdrawn bool // all behind seen has gone back to its queue
+	withdrawn bool // all messages after seen have been requeued
 
-	mayGoAhead bool // its acknowledgements may come to be applied ahead of the disk: see queue.SettleEarly
-	waited     int  // how often it has waited for the disk, up to earlyFrom
-	ahead      int  // messages acknowledged since the last one that was to be synced
+	mayGoAhead bool // its acks may be applied before the sync: see queue.SettleEarly
+	waited     int  // how often it has waited for a sync, up to earlyFrom
+	ahead      int  // messages acked since the last ack that waited for a sync
 
-	early   []group.Event // deliveries that wait until the client knows of the consumer, or until it has rested
+	early   []group.Event // deliveries that wait for consume-ok, or for throttling to end
 	held    bool
-	resting bool // it has got as much as its limits allow
+	resting bool // it has exhausted its rate limits
 	debts   []limits.Debt
-	paced   []*limits.Rate // by policies of its queue
+	paced   []*limits.Rate // limits set by its queue's policies
 }
 
-// share is how many of n messages count toward the limit of the channel: what consumers of classic queues get.
+// share returns how many of n messages count toward the channel's global prefetch limit. Only those for consumers of classic queues do.
 func (c *consumer) share(n int) int {
 	if c.getter || c.queueType != stats.Classic {
 		return 0
@@ -98,7 +98,7 @@ func (w *writer) openOutlet(c *channel) {
 	w.lastOut = nil
 }
 
-// channel finds a channel that is open, nil if it is not.
+// channel returns the channel with this number, or nil.
 func (w *writer) channel(number uint16) *writerChannel {
 	if w.lastOut != nil && w.lastOut.number == number {
 		return w.lastOut
@@ -108,7 +108,7 @@ func (w *writer) channel(number uint16) *writerChannel {
 	return o
 }
 
-// freeOutlet forgets a channel: the client knows that it is closed.
+// freeChannel forgets a channel once the client knows that it is closed.
 func (w *writer) freeOutlet(c *channel) {
 	if o := w.channels[c.number]; o != nil && o.channel == c {
 		delete(w.channels, c.number)
@@ -120,32 +120,32 @@ func (w *writer) freeOutlet(c *channel) {
 	}
 }
 
-// slot is an answer that was promised but cannot be given yet; answers behind it wait.
+// slot reserves the position of a reply that cannot be sent yet. Later replies on the channel wait behind it.
 type slot struct {
 	channel uint16
 	frames  []byte
 	kept    bool
-	weight  int // one, and one for each KiB
+	weight  int // 1, plus 1 per KiB
 	then    func(*writer)
 }
 
 func newSlot(channel uint16) *slot { return &slot{channel: channel} }
 
-// promise keeps the place of an answer.
+// promise reserves the position of a reply.
 func (w *writer) promise(s *slot) {
 	if o := w.channel(s.channel); o != nil && !o.closed {
 		w.promiseAnswer(o, s)
 	}
 }
 
-// promiseAnswer puts an answer behind those of its channel that were promised before.
+// promiseAnswer appends a slot to its channel's queue of replies.
 func (w *writer) promiseAnswer(o *writerChannel, s *slot) {
 	o.slots = append(o.slots, s)
 	s.weight = 1 + len(s.frames)>>10
 	w.answersDue += s.weight
 }
 
-// keep gives the answer that was promised; a nil one will never come.
+// fulfil fills a slot with m, or with no reply if m is nil, and sends the replies that are then ready.
 func (w *writer) keep(s *slot, m protocol.Method) {
 	if m != nil {
 		s.frames = protocol.AppendMethodFrame(s.frames, s.channel, m)
@@ -169,10 +169,10 @@ func (w *writer) keep(s *slot, m protocol.Method) {
 	}
 }
 
-// reply answers, behind the answers that were promised before.
+// reply sends a method after the channel's earlier replies.
 func (w *writer) reply(number uint16, m protocol.Method) { w.replyOn(w.channel(number), m) }
 
-// replyOn is reply for what a group has answered: the channel that asked may have failed since, and another may have its number.
+// replyOn is reply for an answer from a group: the requesting channel may have failed since, and another may have its number.
 func (w *writer) replyOn(o *writerChannel, m protocol.Method) {
 	switch {
 	case o == nil || o.closed:
@@ -183,12 +183,12 @@ func (w *writer) replyOn(o *writerChannel, m protocol.Method) {
 	}
 }
 
-// sayOfConnection sends a method on channel 0.
+// sendOnChannel0 sends a connection-level method.
 func (w *writer) sayOfConnection(m protocol.Method) {
 	w.out = protocol.AppendMethodFrame(w.out, 0, m)
 }
 
-// sendReturn sends a basic.return with its message, between the confirms of what was published before and its own.
+// sendReturn sends a basic.return with its message, after the pending confirms of earlier messages and before its own confirm.
 func (w *writer) sendReturn(number uint16, frames []byte) {
 	if o := w.channel(number); o != nil && !o.closed {
 		if o.confirms.touched {
@@ -198,17 +198,17 @@ func (w *writer) sendReturn(number uint16, frames []byte) {
 	}
 }
 
-// errorTime is how long channel.close waits until what the channel held was given back.
+// errorTime is how long channel.close waits for the channel's messages to be requeued.
 const errorTime = 3 * time.Second
 
-// failOutlet ends a channel for an error: its consumers go, what they hold goes back, and then the client is told, behind the
-// answers that were promised before.
+// failChannel closes a channel for an error. It detaches the consumers, requeues their messages, and then sends channel.close after the
+// channel's earlier replies.
 func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	o := w.channels[c.number]
 	if o == nil || o.channel != c || o.closed || w.refused {
 		return
 	}
-	c.failed.Store(true) // what was half read is the reader's
+	c.failed.Store(true) // the reader discards any partly read message
 	w.env.Channels.Warn().Uint64("conn", w.id).Str("peer", w.conn.RemoteAddr().String()).Uint16("channel", c.number).Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("channel closed")
 	c.closed.refused.Store(true)
 	last := newSlot(c.number)
@@ -224,7 +224,7 @@ func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	w.resume(c)
 }
 
-// refuseMethod ends the channel, or the connection if the refusal's code demands it, from this half.
+// refuseMethod closes the channel from the writer, or the connection if the error is a hard one.
 func (w *writer) refuseMethod(o *writerChannel, refusal *protocol.Error, method protocol.MethodID) {
 	if refusal.Method == 0 {
 		refusal.Method = method
@@ -236,7 +236,7 @@ func (w *writer) refuseMethod(o *writerChannel, refusal *protocol.Error, method 
 	w.failOutlet(o.channel, refusal)
 }
 
-// closeOutlet ends a channel because the client wants it so. close-ok comes once nothing of it is left.
+// closeChannel handles the client's channel.close. close-ok is sent once the channel's resources are released.
 func (w *writer) closeOutlet(c *channel) {
 	o := w.channels[c.number]
 	if o == nil {
@@ -256,7 +256,7 @@ func (w *writer) closeOutlet(c *channel) {
 	w.abandon(o, answer)
 }
 
-// abandon gives back everything the channel holds and detaches its consumers; then is called once that has happened.
+// abandon requeues everything the channel holds and detaches its consumers. then is called once that is done.
 func (w *writer) abandon(o *writerChannel, then func()) {
 	w.closeSettling()
 	w.stopwatch.forget(o.number)

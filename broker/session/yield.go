@@ -9,33 +9,33 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// No disk slows a publisher to a queue that is not durable, so it can outrun a consumer that is almost as fast, and fill the memory
-// within seconds. It therefore pauses while that queue has consumers and a backlog. The pauses are bounded, because a queue is there
-// to take bursts: they leave a publisher about 100 MB a second, however slow the consumers are.
+// No disk slows a publisher to a non-durable queue, so it can outrun a consumer that is almost as fast, and fill memory within seconds. The
+// publisher therefore pauses while such a queue has consumers and a backlog. The pauses are bounded, because a queue exists to absorb
+// bursts: a publisher still gets about 100 MB a second, however slow the consumers are.
 //
-// Consumers of a durable queue are slowed by its publishers instead: their acknowledgements wait in the log behind all that these have under way.
-// So while such a queue has consumers and a backlog, a publisher lets the log catch up after each yieldEvery.
+// On a durable queue publishers slow the consumers instead, whose acks queue in the log behind all publishes in flight. So while such a
+// queue has consumers and a backlog, a publisher lets the log catch up after every yieldEvery bytes.
 const (
-	yieldEvery   = 1 << 20 // bytes published between two looks at a queue
+	yieldEvery   = 1 << 20 // bytes published between two checks of a queue
 	yieldBacklog = 4 << 20 // bytes ready
 	yieldPause   = time.Millisecond
 	yieldMax     = 10 * time.Millisecond
 )
 
-// published is what a connection has published since it last looked at a queue. owner: reader
+// published is what a connection has published since it last checked a queue. owner: reader
 type published struct {
 	messages, bytes uint64
-	route           *routing.Route // of the last message; its first queue is the one that is looked at
+	route           *routing.Route // of the last message; its first queue is the one checked
 }
 
 func (p *published) add(route *routing.Route, bytes int) {
 	p.messages, p.bytes, p.route = p.messages+1, p.bytes+uint64(bytes)+queue.DeliveryOverhead, route
 }
 
-// backlog is what a connection has heard last of a durable queue that it publishes to.
+// backlog caches whether the durable queue that a connection publishes to had a backlog when last checked.
 type backlog struct{ asking, there atomic.Bool }
 
-// behind reports whether a queue of messages like these has consumers, and a backlog.
+// behind reports whether a queue has consumers and a backlog, assuming messages of this average size.
 func (p *published) behind(c queue.Counts) bool {
 	return c.Consumers > 0 && c.Ready*(p.bytes/p.messages) > yieldBacklog
 }
@@ -53,7 +53,8 @@ func (r *reader) yield() {
 	}
 }
 
-// yieldLog waits until nothing is under way to a queue that had a backlog. It does not wait for the counts: the leader may be far away.
+// yieldLog waits, for at most yieldMax, until nothing is in flight to a queue that had a backlog. It does not wait for fresh counts, since
+// the leader may be remote.
 func (r *reader) yieldLog(q *topology.Queue, p *published) {
 	if r.backlog.asking.CompareAndSwap(false, true) {
 		r.env.Groups.Counts(q.Group, queue.ID(q.ID), func(c queue.Counts, _ bool) {
@@ -73,7 +74,7 @@ func (r *reader) yieldLog(q *topology.Queue, p *published) {
 	}
 }
 
-// yieldTime waits until a queue has no backlog.
+// yieldTime waits, for at most yieldMax, until a queue has no backlog.
 func (r *reader) yieldTime(q *topology.Queue, p *published) {
 	late := time.NewTimer(yieldMax)
 	defer late.Stop()
