@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// AcceptPause is how long a listener rests when the system has no files or memory for a connection.
+// AcceptPause is how long a listener waits when the system has no file descriptors or memory for a connection.
 const AcceptPause = 50 * time.Millisecond
 
-// Accept returns the next connection, and waits while the system refuses to. The servers of net/http and gRPC stop for good at most such
-// errors, ENOMEM and ENOBUFS among them.
+// Accept returns the next connection, retrying while the system call fails. The servers of net/http and gRPC stop permanently on most such
+// errors, including ENOMEM and ENOBUFS.
 func Accept(l net.Listener) (net.Conn, error) {
 	for {
 		conn, err := l.Accept()

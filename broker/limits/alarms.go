@@ -1,8 +1,7 @@
-// Package limits owns the alarms of a node: when memory or disk run low, publishers are held back until there is room
-// again; consumers and acknowledgements go on.
-//
-//  1. A Monitor looks at memory and disk once a second and raises or clears an alarm.
-//  2. A session that is about to take a message asks Alarms.Active, and if so waits for Alarms.Cleared.
+// Package limits implements a node's resource alarms, memory budgets, rate limits and quotas. When memory or disk run low, publishers are
+// blocked until there is space again; consumers and acks continue.
+//  1. A Monitor checks memory and disk once a second and raises or clears an alarm.
+//  2. A session that is about to accept a message checks Alarms.Active, and if so waits for Alarms.Cleared.
 package limits
 
 import (
@@ -13,7 +12,7 @@ import (
 	"sync/atomic"
 )
 
-// Kind is what runs low.
+// Kind is the resource that an alarm is about.
 type Kind uint8
 
 // Kinds of alarms.
@@ -23,10 +22,10 @@ const (
 	kinds
 )
 
-// String is the word in reasons and in the API.
+// String returns the name used in reasons and in the API.
 func (k Kind) String() string { return [...]string{"memory", "disk"}[k] }
 
-// kindSet is alarms, a bit for each kind.
+// kindSet is a bit set of alarms.
 type kindSet byte
 
 func (s kindSet) has(k Kind) bool { return s&(1<<k) != 0 }
@@ -35,9 +34,9 @@ func (s kindSet) list() []Kind {
 	return slices.DeleteFunc([]Kind{Memory, Disk}, func(k Kind) bool { return !s.has(k) })
 }
 
-// Alarms is the alarms that are raised. It is safe for concurrent use; the zero value has none.
+// Alarms is the set of raised alarms. It is safe for concurrent use; the zero value has none.
 type Alarms struct {
-	// Changed is told of every alarm that is raised or cleared; nil if nobody wants to know. It must not wait.
+	// Changed, if not nil, is called for every alarm that is raised or cleared. It must not block.
 	Changed func(k Kind, raised bool)
 
 	active atomic.Bool
@@ -45,20 +44,20 @@ type Alarms struct {
 	mu      sync.Mutex
 	raised  kindSet
 	others  map[uint64]kindSet     // alarms of other nodes
-	lives   func(node uint64) bool // whose alarms hold; nil: everybody's
+	lives   func(node uint64) bool // the nodes whose alarms apply; nil: all
 	cleared chan struct{}          // closed when the last alarm is cleared
 }
 
 // Active reports whether any alarm is raised, here or on another node.
 func (a *Alarms) Active() bool { return a.active.Load() }
 
-// Raised reports whether one alarm is raised here.
+// Raised reports whether an alarm is raised on this node.
 func (a *Alarms) Raised(k Kind) bool { return kindSet(a.Bits()).has(k) }
 
-// Here returns the alarms that are raised here.
+// Here returns the alarms that are raised on this node.
 func (a *Alarms) Here() []Kind { return kindSet(a.Bits()).list() }
 
-// Set raises or clears an alarm, and tells whether that changed anything.
+// Set raises or clears an alarm, and reports whether that changed anything.
 func (a *Alarms) Set(k Kind, on bool) (changed bool) {
 	changed = a.set(k, on)
 	if changed && a.Changed != nil {
@@ -78,7 +77,7 @@ func (a *Alarms) set(k Kind, on bool) (changed bool) {
 	return true
 }
 
-// judge makes known whether an alarm is raised anywhere. The lock is held.
+// updateActive publishes whether an alarm is raised on any node. The lock is held.
 func (a *Alarms) judge() {
 	any := a.low() != 0
 	switch {
@@ -91,7 +90,7 @@ func (a *Alarms) judge() {
 	a.active.Store(any)
 }
 
-// low is what runs low on any node. The lock is held.
+// low returns the alarms raised on any node. The lock is held.
 func (a *Alarms) low() kindSet {
 	low := a.raised
 	for _, other := range a.living() {
@@ -100,7 +99,7 @@ func (a *Alarms) low() kindSet {
 	return low
 }
 
-// living returns the alarms of the other nodes that live. The lock is held.
+// living returns the alarms of the other live nodes. The lock is held.
 func (a *Alarms) living() map[uint64]kindSet {
 	others := maps.Clone(a.others)
 	maps.DeleteFunc(others, func(node uint64, _ kindSet) bool { return !a.holds(node) })
@@ -109,14 +108,14 @@ func (a *Alarms) living() map[uint64]kindSet {
 
 func (a *Alarms) holds(node uint64) bool { return a.lives == nil || a.lives(node) }
 
-// Bits are the alarms that are raised here, a bit for each: what other nodes are told.
+// Bits returns this node's alarms as the bit set that is sent to other nodes.
 func (a *Alarms) Bits() byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return byte(a.raised)
 }
 
-// Other takes the Bits of another node: they hold publishers back here too, as RabbitMQ has it.
+// Other records the Bits of another node. As in RabbitMQ, its alarms block publishers on this node too.
 func (a *Alarms) Other(node uint64, bits byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -127,8 +126,8 @@ func (a *Alarms) Other(node uint64, bits byte) {
 	a.judge()
 }
 
-// Keep forgets the alarms of nodes that have gone since the last time. What a node tells while it is gone holds once it lives again: it
-// tells that only once, as soon as it is reached. lives is kept, and must not wait.
+// Keep drops the alarms of nodes that have died since the last call. Alarms that a node sends while it counts as dead apply once it is
+// alive again, because it sends them only once, when it reconnects. lives is retained, and must not block.
 func (a *Alarms) Keep(lives func(node uint64) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -149,7 +148,7 @@ func (a *Alarms) Others(f func(node uint64, k Kind)) {
 	}
 }
 
-// Cleared returns a channel that is closed once no alarm is raised, and the reason in RabbitMQ's words; nil if none is.
+// Cleared returns a channel that is closed once no alarm is raised, and the reason in RabbitMQ's wording. The channel is nil if no alarm is raised.
 func (a *Alarms) Cleared() (cleared <-chan struct{}, reason string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Budget is memory of which some take much at a time. Who finds too little left waits, and is served in the order of coming.
-// It is safe for concurrent use; the zero value has no bound.
+// Budget is a memory limit for a few large claims. Callers that find too little left wait, and are served in FIFO order. It is safe for
+// concurrent use; the zero value is unbounded.
 type Budget struct {
 	mu      sync.Mutex
 	size    int64 // 0: no bound
@@ -14,13 +14,13 @@ type Budget struct {
 	waiting []*claim
 }
 
-// claim is somebody who waits.
+// claim is a waiting request for memory.
 type claim struct {
 	bytes int64
 	ready chan struct{}
 }
 
-// Resize gives the budget another size; 0: there is no bound.
+// Resize sets the size of the budget; 0: unbounded.
 func (b *Budget) Resize(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -28,12 +28,12 @@ func (b *Budget) Resize(bytes int64) {
 	b.serve()
 }
 
-// fits reports whether so much more may be taken. Whoever is alone gets what it wants.
+// fits reports whether this many more bytes may be taken. A claim on an empty budget always fits.
 func (b *Budget) fits(bytes int64) bool {
 	return b.size == 0 || b.taken == 0 || b.taken+bytes <= b.size
 }
 
-// Try takes bytes if they are there, and nobody waits for others.
+// Try takes bytes if they are available and no claim is waiting.
 func (b *Budget) Try(bytes int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,8 +44,8 @@ func (b *Budget) Try(bytes int64) bool {
 	return true
 }
 
-// Overdraw takes bytes that are not there, for somebody who cannot wait: it holds what others wait for. All that is overdrawn
-// together is half of the budget at most.
+// Overdraw takes bytes beyond the budget, for a caller that must not wait because it holds memory that others wait for. The total overdraft
+// is at most half of the budget.
 func (b *Budget) Overdraw(bytes int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -56,7 +56,7 @@ func (b *Budget) Overdraw(bytes int64) bool {
 	return true
 }
 
-// Wait takes bytes as soon as they are there. It gives false, and has taken nothing, if stop is closed before.
+// Wait takes bytes as soon as they are available. If stop is closed first, it takes nothing and returns false.
 func (b *Budget) Wait(bytes int64, stop <-chan struct{}) bool {
 	c := &claim{bytes: bytes, ready: make(chan struct{})}
 	b.mu.Lock()
@@ -72,14 +72,14 @@ func (b *Budget) Wait(bytes int64, stop <-chan struct{}) bool {
 	defer b.mu.Unlock()
 	if at := slices.Index(b.waiting, c); at >= 0 {
 		b.waiting = slices.Delete(b.waiting, at, at+1)
-	} else { // it came at the same moment
+	} else { // the claim was granted at the same moment
 		b.taken -= bytes
 	}
 	b.serve()
 	return false
 }
 
-// Return gives bytes back.
+// Return releases bytes.
 func (b *Budget) Return(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,14 +87,14 @@ func (b *Budget) Return(bytes int64) {
 	b.serve()
 }
 
-// Wanted reports whether somebody waits.
+// Wanted reports whether any claim is waiting.
 func (b *Budget) Wanted() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting) > 0
 }
 
-// serve gives those who wait what they want, in order, as long as it is there. The lock is held.
+// serve grants waiting claims in order, as long as they fit. The lock is held.
 func (b *Budget) serve() {
 	for len(b.waiting) > 0 && b.fits(b.waiting[0].bytes) {
 		b.taken += b.waiting[0].bytes

@@ -2,12 +2,11 @@ package limits
 
 import "math"
 
-// Budgets are the parts of a node's memory for what is on its way through it: docs/design/014-memory.md says why they are as large
-// as they are. The zero value has no bounds.
+// Budgets are the shares of a node's memory for data in transit. docs/design/014-memory.md explains their sizes. The zero value is unbounded.
 type Budgets struct {
 	// Bodies are messages of several frames, from their first frame until a log has them.
 	Bodies Budget
-	// Logging is those of them that a log has been given and has not applied.
+	// Logging is the bodies that were submitted to a log and are not yet applied.
 	Logging Budget
 	// Buffers are bytes that were read from clients.
 	Buffers Pool
@@ -15,15 +14,15 @@ type Budgets struct {
 	Deliveries Pool
 	// Transactions are messages that wait for a commit.
 	Transactions Pool
-	// Requests are large bodies that the HTTP API is sent, Answers what it makes as a whole.
+	// Requests are large request bodies of the HTTP API, and Answers the responses that it builds in memory.
 	Requests, Answers Budget
 }
 
-// budgetLeast is the least memory that is shared out: one in which no broker could live is meant for publishers alone.
+// budgetLeast is the smallest memory limit that is divided into budgets. A limit too small for any broker to run in is meant only to block publishers.
 const budgetLeast = 64 << 20
 
-// What part of the memory each is. A message exists up to four times at a moment: as it came, in its batch, in its entry, and on
-// its way to the disk.
+// Each budget is the memory divided by its constant. A message exists in up to four copies at a time: as received, in its batch, in its
+// entry, and in the write to disk.
 const (
 	bodiesPart       = 8
 	buffersPart      = 32
@@ -34,10 +33,10 @@ const (
 	messagePart      = 16
 )
 
-// loggingBytes is how many bytes of large messages logs are given at a time: what others who publish may have to wait for.
+// loggingBytes is how many bytes of large messages are submitted to logs at a time. It bounds what other publishers may have to wait behind.
 const loggingBytes = 24 << 20
 
-// Resize shares out so many bytes of memory; 0: there are no bounds.
+// Resize divides this many bytes of memory among the budgets; 0: unbounded.
 func (b *Budgets) Resize(memory uint64) {
 	if memory < budgetLeast {
 		memory = 0
@@ -51,8 +50,8 @@ func (b *Budgets) Resize(memory uint64) {
 	b.Answers.Resize(int64(memory / answersPart))
 }
 
-// What an idle channel and an idle connection take at most, and what part of the memory all channels may have, and all connections from
-// one address.
+// The most memory that an idle channel and an idle connection use, and the divisors for the share of memory that all channels, and all
+// connections from one address, may use.
 const (
 	channelBytes    = 2 << 10
 	connectionBytes = 64 << 10
@@ -60,10 +59,10 @@ const (
 	addressPart     = 4
 )
 
-// Channels is how many channels there may be where there is so much memory; 0: any number.
+// Channels returns the channel limit for this much memory; 0: no limit.
 func Channels(memory uint64) int { return part(memory, channelsPart*channelBytes) }
 
-// Connections is how many connections there may be from one address; 0: any number.
+// Connections returns the limit on connections from one address for this much memory; 0: no limit.
 func Connections(memory uint64) int { return part(memory, addressPart*connectionBytes) }
 
 func part(memory, of uint64) int {
@@ -73,7 +72,7 @@ func part(memory, of uint64) int {
 	return int(min(memory/of, math.MaxInt32))
 }
 
-// LargestMessage is how many bytes a message may have at most where there is so much memory, if it may have so many otherwise.
+// LargestMessage returns the maximum message size for this much memory, capped at most.
 func LargestMessage(memory, most uint64) uint64 {
 	if memory < budgetLeast {
 		return most

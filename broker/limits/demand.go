@@ -10,20 +10,20 @@ import (
 	"github.com/warrenmq/warren/broker/shares"
 )
 
-// How the limits are one for all nodes: each bucket leaks at this node's share, and the nodes move their shares to where clients are.
+// Limits apply to the whole cluster: each bucket leaks at this node's share of the limit, and nodes move their shares to where the clients are.
 
-// ExchangePause is how often nodes tell each other what they need of the limits.
+// ExchangePause is the interval at which nodes exchange their demand for the limits.
 const ExchangePause = 200 * time.Millisecond
 
-// demand is how much of a rate is wanted here. Guarded by the Rate.
+// demand tracks this node's use of a rate. Guarded by the Rate.
 type demand struct {
-	listed bool      // among the busy ones
-	asked  time.Time // how much is wanted, the last time
-	seen   float64   // of what was taken, by then
-	used   float64   // a second, smoothed
+	listed bool      // it is in the busy list
+	asked  time.Time // when demand was last computed
+	seen   float64   // the value of taken at that time
+	used   float64   // per second, smoothed
 }
 
-// busy are the buckets that were used since they were asked for last. It is safe for concurrent use.
+// busy lists the buckets that were used since demand was last computed. It is safe for concurrent use.
 type busy struct {
 	mu   sync.Mutex
 	list []*Rate
@@ -43,7 +43,7 @@ func (b *busy) take() []*Rate {
 	return list
 }
 
-// use notes that the bucket is used, and tells whether it has to be listed. The lock is held.
+// use marks the bucket as used, and reports whether the caller must add it to the busy list. The lock is held.
 func (r *Rate) use() (first bool) {
 	first = r.busy != nil && !r.listed
 	r.listed = r.listed || first
@@ -51,18 +51,18 @@ func (r *Rate) use() (first bool) {
 }
 
 const (
-	// smoothing is how much of the use that is shown is that of the last pause.
+	// smoothing is the weight of the last interval in the smoothed use.
 	smoothing = 0.2
-	// certain is how much has to be missing so that it is no chance.
+	// dropMin is how many units must be expected in an interval for a drop in use to be more than chance.
 	certain = 5
-	// reserve is how much more than its use a node that is not held back needs: clients do not publish evenly.
+	// reserve is the headroom factor for a node that is not throttled, since clients do not publish evenly.
 	reserve = 1.1
-	// needLeast is what is not worth telling.
+	// needLeast is the smallest demand that is reported.
 	needLeast = 0.005
 )
 
-// needs is the part of the limit that this node needs: all of it, if somebody has been held back since the last time. It gives false
-// once nobody uses it.
+// needs returns the fraction of the limit that this node needs: all of it if a client was throttled since the last call. used is false once
+// the bucket is idle.
 func (r *Rate) needs(now time.Time) (need float64, used bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +92,7 @@ func (r *Rate) needs(now time.Time) (need float64, used bool) {
 	return min(need, 1), true
 }
 
-// Divide has the limits shared with other nodes from now on; life is above all that an earlier process of this node was given.
+// Divide starts sharing the limits with other nodes. life is higher than any number given to an earlier process of this node.
 func (r *Rates) Divide(node, life uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,12 +102,12 @@ func (r *Rates) Divide(node, life uint64) {
 	}
 }
 
-// Alive tells which nodes live, and which life of each it is.
+// Alive sets the live nodes and the current life of each.
 func (r *Rates) Alive(lives map[uint64]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !maps.Equal(r.lives, lives) {
-		r.untold = r.kept.Own != nil // somebody may be new
+		r.untold = r.kept.Own != nil // a node may be new
 		maps.DeleteFunc(r.others, func(node uint64, _ stored) bool { _, live := lives[node]; return !live })
 	}
 	r.lives = lives
@@ -115,7 +115,7 @@ func (r *Rates) Alive(lives map[uint64]uint64) {
 	r.join()
 }
 
-// join takes who lives. The lock is held.
+// join passes the live nodes to the division. The lock is held.
 func (r *Rates) join() {
 	if r.among != nil && r.lives != nil {
 		r.among.Lives(r.lives)
@@ -123,7 +123,7 @@ func (r *Rates) join() {
 	}
 }
 
-// spread gives the buckets this node's shares: those that a report is about, or all if more than that has changed. The lock is held.
+// spread applies this node's shares to the buckets: to those in the report, or to all if the division has changed. The lock is held.
 func (r *Rates) spread(report *shares.Report) {
 	if turn := r.among.Turn(); turn != r.divided {
 		r.divided = turn
@@ -143,7 +143,7 @@ func (r *Rates) spreadAll() {
 	}
 }
 
-// share is this node's share of a limit. The lock is held.
+// share returns this node's share of a limit. The lock is held.
 func (r *Rates) share(whole string) float64 {
 	switch {
 	case r.among == nil:
@@ -154,11 +154,11 @@ func (r *Rates) share(whole string) float64 {
 	return r.among.Share(whole)
 }
 
-// unsettledMost is after how many Exchanges nobody waits any more for a node that lives and says nothing: its broker may take long to start,
-// or it has died with its share, and its lease is not over.
+// unsettledMost is how many Exchanges to wait for a live node that sends nothing. Its broker may be slow to start, or it may have died
+// holding its share while its lease is still valid.
 const unsettledMost = 10
 
-// settle gives this node an equal part of all limits if it has waited for long enough, until all others answer. The lock is held.
+// settle gives this node an equal share of all limits once it has waited for unsettledMost, until all other nodes answer. The lock is held.
 func (r *Rates) settle() {
 	waited := r.unsettled > unsettledMost
 	if r.unsettled++; r.among.Equal() == 0 {
@@ -169,7 +169,7 @@ func (r *Rates) settle() {
 	}
 }
 
-// Exchange looks how much of the limits is wanted here, and tells whether there is something to tell the other nodes.
+// Exchange computes this node's demand for the limits, and reports whether there is news for the other nodes.
 func (r *Rates) Exchange(now time.Time) (news bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,14 +193,15 @@ func (r *Rates) Exchange(now time.Time) (news bool) {
 	return r.report != nil || r.untold
 }
 
-// news is what nodes tell each other of limits, as JSON.
+// news is the JSON that nodes exchange about limits.
 type news struct {
 	Shares *shares.Report `json:"shares,omitempty"`
 	stored
 }
 
-// News returns what there is for the other nodes since the last Exchange, once; or all that a node has to know which was just found: shares
-// it is told anyway. nil: nothing. As long as limits are not shared nobody is told anything, since he would not be told of the next change.
+// News returns, once, the update for the other nodes since the last Exchange. If all is set it returns the full state for a node that has
+// just connected, without the shares, which that node receives anyway. nil means no news. While limits are not shared it always returns
+// nil, since the receiver would not learn of the next change.
 func (r *Rates) News(all bool) json.RawMessage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,7 +225,7 @@ func (r *Rates) News(all bool) json.RawMessage {
 	return data
 }
 
-// Hear takes the News of another node.
+// Hear applies the News of another node.
 func (r *Rates) Hear(from uint64, data json.RawMessage) error {
 	var n news
 	if err := json.Unmarshal(data, &n); err != nil {

@@ -6,16 +6,16 @@ import (
 	"syscall"
 )
 
-// FilesKept is how many of the files that the process may open are kept for its data, whoever connects. 0: nobody knows how many it may open.
+// FilesKept returns how many file descriptors are reserved for the data store, however many clients connect. 0: the descriptor limit is unknown.
 func FilesKept() int { return int(min(OpenFilesMax()/filesPart, filesMost)) }
 
-// filesPart is which part of all files is kept, filesMost how many are enough.
+// The reserve is the descriptor limit divided by filesPart, and at most filesMost.
 const (
 	filesPart = 3
 	filesMost = 1200
 )
 
-// TakesKept reports whether a connection has taken one of these files. The system numbers them from the lowest number on that is free.
+// TakesKept reports whether a connection uses a reserved descriptor. It relies on the system allocating the lowest free number.
 func TakesKept(conn any) bool {
 	socket, is := conn.(syscall.Conn)
 	if !is {
@@ -30,11 +30,11 @@ func TakesKept(conn any) bool {
 	return err == nil && takes
 }
 
-// sparedPart is which part of the kept files a Sparing listener may take.
+// sparedPart is the divisor for the share of reserved descriptors that a Sparing listener may use.
 const sparedPart = 8
 
-// Sparing is a listener for other nodes. They have to get in when clients have taken all they may, so its connections may take some of the kept
-// files. Who comes beyond that is hung up on. Accept is for one goroutine.
+// Sparing is a listener for other nodes. They must be able to connect when clients have used up their descriptors, so its connections may
+// use some of the reserved ones. Further connections are closed. Accept must be called from one goroutine.
 type Sparing struct {
 	*net.TCPListener
 	took []net.Conn

@@ -25,7 +25,7 @@ func OpenFiles() (files, sockets int) {
 	return len(names), sockets
 }
 
-// isSocket asks the file itself: to look up its name in /proc takes several times as long.
+// isSocket uses fstat: reading the link in /proc takes several times as long.
 func isSocket(fd int) bool {
 	var stat syscall.Stat_t
 	return syscall.Fstat(fd, &stat) == nil && stat.Mode&syscall.S_IFMT == syscall.S_IFSOCK

@@ -2,8 +2,8 @@
 
 package limits
 
-// OpenFiles counts the process's open files, and the sockets among them, where that is known.
+// OpenFiles returns zeros: open files are not counted on this system.
 func OpenFiles() (files, sockets int) { return 0, 0 }
 
-// OpenFilesMax is how many files the process may open, where that is known.
+// OpenFilesMax returns 0: the limit on open files is unknown on this system.
 func OpenFilesMax() uint64 { return 0 }

@@ -17,7 +17,7 @@ type memoryStatus struct {
 
 var globalMemoryStatus = windows.NewLazySystemDLL("kernel32.dll").NewProc("GlobalMemoryStatusEx")
 
-// TotalMemory returns the memory of the machine, as far as the program has addresses for it.
+// TotalMemory returns the memory of the machine, capped at the program's address space.
 func TotalMemory() (uint64, error) {
 	status := memoryStatus{length: uint32(unsafe.Sizeof(memoryStatus{}))}
 	if ok, _, err := globalMemoryStatus.Call(uintptr(unsafe.Pointer(&status))); ok == 0 { //nolint:gosec // as the call wants it
@@ -26,7 +26,7 @@ func TotalMemory() (uint64, error) {
 	return min(status.total, math.MaxInt), nil
 }
 
-// DiskSpace returns the bytes free for us on the disk that holds a directory, and its size.
+// DiskSpace returns the bytes available to the process on the disk that holds a directory, and the disk's size.
 func DiskSpace(dir string) (free, total uint64, err error) {
 	name, err := windows.UTF16PtrFromString(dir)
 	if err == nil {

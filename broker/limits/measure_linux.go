@@ -27,21 +27,20 @@ func ResidentMemory() (uint64, error) {
 	return pages * uint64(os.Getpagesize()), err
 }
 
-// TotalMemory returns the memory of the machine, or of the process's control group and those around it, whichever is least. A program of 32 bits counts
-// 2 GiB at most: it would run out of addresses before a share of more raised the alarm.
+// TotalMemory returns the memory of the machine, or the lowest limit of the process's cgroup and its ancestors if that is less. A 32-bit
+// program counts at most 2 GiB: with more, it would run out of address space before the alarm was raised.
 func TotalMemory() (uint64, error) {
 	var info syscall.Sysinfo_t
 	if err := syscall.Sysinfo(&info); err != nil {
 		return 0, err
 	}
 	total := uint64(info.Totalram) * uint64(info.Unit) //nolint:unconvert // it has another type on other systems
-	own, _ := os.ReadFile("/proc/self/cgroup")         // without it there are no control groups
+	own, _ := os.ReadFile("/proc/self/cgroup")         // without the file there are no cgroups
 	return groupLimit(string(own), min(total, math.MaxInt), os.ReadFile), nil
 }
 
-// groupLimit returns the least of a total and the limits of the control groups that /proc/self/cgroup names: lines such as 0::/a/b, or
-// 4:memory:/a/b where each resource has groups of its own. A group has what those around it leave it. In a container that sees its own
-// group as the outermost, the path that is named may not be there.
+// groupLimit returns the minimum of total and the limits of the cgroups that /proc/self/cgroup names, in lines such as 0::/a/b (v2) or
+// 4:memory:/a/b (v1). The limits of ancestors apply too. In a container that sees its own cgroup as the root, the named path may not exist.
 func groupLimit(own string, total uint64, read func(file string) ([]byte, error)) uint64 {
 	for line := range strings.Lines(own + "\n0::/\n0:memory:/\n") {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -56,7 +55,7 @@ func groupLimit(own string, total uint64, read func(file string) ([]byte, error)
 		}
 		for group := path.Join("/", parts[2]); ; group = path.Dir(group) {
 			if data, err := read(path.Join(root, group, file)); err == nil {
-				if limit, err := strconv.ParseUint(string(bytes.TrimSpace(data)), 10, 64); err == nil { // else it is max
+				if limit, err := strconv.ParseUint(string(bytes.TrimSpace(data)), 10, 64); err == nil { // otherwise it is "max"
 					total = min(total, limit)
 				}
 			}
@@ -68,7 +67,7 @@ func groupLimit(own string, total uint64, read func(file string) ([]byte, error)
 	return total
 }
 
-// DiskSpace returns the bytes free for us on the disk that holds a directory, and its size.
+// DiskSpace returns the bytes available to the process on the disk that holds a directory, and the disk's size.
 func DiskSpace(dir string) (free, total uint64, err error) {
 	var info syscall.Statfs_t
 	if err := syscall.Statfs(dir, &info); err != nil {

@@ -4,7 +4,7 @@ package limits
 
 import "runtime/metrics"
 
-// ResidentMemory returns the bytes of memory the process holds: those that Go has taken from the system.
+// ResidentMemory returns the bytes of memory that the Go runtime holds from the system.
 func ResidentMemory() (uint64, error) {
 	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(sample)

@@ -10,38 +10,37 @@ import (
 // Monitor watches memory and disk.
 type Monitor struct {
 	Alarms *Alarms
-	// Memory returns the bytes the process holds; MemoryLimit is from where on that is too much. 0: no limit.
+	// Memory returns the bytes the process holds. Above MemoryLimit the alarm is raised; 0: no limit.
 	Memory      func() (uint64, error)
 	MemoryLimit uint64
-	// Relieve gives memory back that the process holds and does not need. It is asked before the alarm is raised, and now and
-	// then while it is: nothing is freed by itself in a process that does nothing. Nil: there is no way.
+	// Relieve returns unused memory to the system. It is called before the alarm is raised, and periodically while it is, because an idle
+	// process frees nothing by itself. May be nil.
 	Relieve func()
-	// Spare returns the bytes that Relieve could give back at most: Relieve takes a while, and is not asked where that is too little. Nil: all.
+	// Spare returns the most bytes that Relieve could free. Relieve is slow, and is skipped if that would not be enough. Nil: it is never skipped.
 	Spare func() uint64
-	// DiskFree returns the bytes free on the data directory's disk; DiskLimit is how many there must be. 0: no limit.
+	// DiskFree returns the bytes free on the data directory's disk. Below DiskLimit the alarm is raised; 0: no limit.
 	DiskFree  func() (uint64, error)
 	DiskLimit uint64
-	// FreeDisk has space on the disk given back that nobody needs. It is asked at each check while the alarm is raised. Nil: there is no way.
+	// FreeDisk reclaims unused disk space. It is called at each check while the alarm is raised. May be nil.
 	FreeDisk func()
 	Logger   zerolog.Logger
 
-	unknown  [kinds]bool   // it could not be measured when it was last looked at
+	unknown  [kinds]bool   // the last measurement failed
 	relieved int           // checks since Relieve
-	left     uint64        // bytes until the disk alarm, when it was last looked at; 0: it is raised, or there is no limit
-	since    time.Duration // that memory was looked at
+	left     uint64        // bytes until the disk alarm at the last check; 0: it is raised, or there is no limit
+	since    time.Duration // since the last memory check
 }
 
-// interval is how often a Monitor looks: often enough for publishing to resume seconds after space has returned.
+// interval is how often a Monitor checks: often enough for publishing to resume seconds after space is freed.
 const interval = time.Second
 
-// A fast disk can be full within an interval. So it is looked at again before writes of diskSpeed could reach the alarm, but no sooner
-// than after hurry.
+// A fast disk can fill up within one interval. So it is checked again before writes at diskSpeed could reach the alarm, but no sooner than after pollMin.
 const (
-	diskSpeed = 512 << 20 // bytes an interval
+	diskSpeed = 512 << 20 // bytes per interval
 	hurry     = 50 * time.Millisecond
 )
 
-// relieveEvery is how many checks are made before Relieve is asked again.
+// relieveEvery is the number of checks between calls of Relieve while the alarm is raised.
 const relieveEvery = 10
 
 // Run watches until the context ends.
@@ -58,7 +57,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// look looks once, and gives when to look again. In a hurry it looks at memory no more often than otherwise.
+// poll checks once and returns the delay until the next check. Extra checks of a nearly full disk do not check memory.
 func (m *Monitor) look() time.Duration {
 	if m.since == 0 {
 		m.Check()
@@ -73,7 +72,7 @@ func (m *Monitor) look() time.Duration {
 	return next
 }
 
-// Check looks once.
+// Check checks memory and disk once.
 func (m *Monitor) Check() {
 	if m.MemoryLimit > 0 && m.Memory != nil {
 		used, err := m.Memory()
@@ -97,12 +96,12 @@ func (m *Monitor) checkDisk() {
 	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
 
-// couldDo reports whether memory would be below its limit if Relieve gave back all that it can.
+// reliefSuffices reports whether memory would be within its limit if Relieve freed all that it can.
 func (m *Monitor) couldDo(used uint64) bool {
 	return m.Spare == nil || used <= m.MemoryLimit+m.Spare()
 }
 
-// relieve asks Relieve, unless it was asked just now.
+// relieve calls Relieve, unless the alarm is raised and it was called recently.
 func (m *Monitor) relieve() bool {
 	if m.relieved++; m.Relieve == nil || m.relieved < relieveEvery && m.Alarms.Raised(Memory) {
 		return false

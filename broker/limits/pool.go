@@ -5,22 +5,21 @@ import (
 	"sync/atomic"
 )
 
-// Pool is memory of which many take a little at a time. Each may have as much as is left: one alone gets half of it, and the
-// more there are, the less each of them has, so that whoever comes next always finds some. It is safe for concurrent use; the
-// zero value has no bound.
+// Pool is a memory limit for many small users. Each may hold as much as is left: a single user gets half of the pool, and the more users
+// there are the less each gets, so the next one always finds some. It is safe for concurrent use; the zero value is unbounded.
 type Pool struct{ size, used atomic.Int64 }
 
-// Resize gives the pool another size; 0: there is no bound.
+// Resize sets the size of the pool; 0: unbounded.
 func (p *Pool) Resize(bytes int64) { p.size.Store(bytes) }
 
-// Add counts bytes that are taken, or given back if they are below 0. Nobody is stopped: who takes looks at Left before.
+// Add counts bytes as taken, or as released if negative. It never blocks: callers check Left first.
 func (p *Pool) Add(bytes int) {
 	if p != nil && bytes != 0 {
 		p.used.Add(int64(bytes))
 	}
 }
 
-// Left is how many bytes one user may have before it waits.
+// Left returns how many bytes one user may hold before it must wait.
 func (p *Pool) Left() int {
 	if p == nil {
 		return math.MaxInt

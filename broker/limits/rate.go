@@ -5,54 +5,54 @@ import (
 	"time"
 )
 
-// Burst is how much of a rate may come at once after a pause: what the rate lets through in this time.
+// Burst sets the burst size of a rate: after an idle period, as much may pass at a time as the rate allows in this duration.
 const Burst = 500 * time.Millisecond
 
-// Patience is for how long a connection or a request waits for its turn. What would wait longer is refused.
+// Patience is how long a connection or a request waits for its turn. One that would wait longer is rejected.
 const Patience = 2 * time.Second
 
-// Rate is a leaky bucket: what is taken fills it, and it leaks at a steady rate. Nobody is refused: who takes something gets a Debt,
-// and rests until it is paid. It is safe for concurrent use.
+// Rate is a leaky bucket: taking fills it, and it leaks at a steady rate. Take never fails: the caller gets a Debt, and waits until that is
+// paid off. It is safe for concurrent use.
 type Rate struct {
 	Key
 
-	whole string // what nodes call it among themselves
-	busy  *busy  // nil: nobody asks for it
+	whole string // the name under which nodes share it
+	busy  *busy  // nil: its demand is not tracked
 
 	mu     sync.Mutex
-	limit  int64     // a second, of the whole cluster; 0: there is none any more
-	leaks  float64   // a second, of this node
-	taken  float64   // since the beginning
-	leaked float64   // of it, until then
-	then   time.Time // when leaked was true
-	rested time.Time // when somebody was last told to rest
-	since  time.Time // when that began
-	kept   int64     // of a quota: what is stored on all nodes
+	limit  int64     // per second, for the whole cluster; 0: the limit was removed
+	leaks  float64   // per second, on this node
+	taken  float64   // total since creation
+	leaked float64   // the part of taken that has leaked
+	then   time.Time // when leaked was last updated
+	rested time.Time // when a caller was last throttled
+	since  time.Time // when that period of throttling began
+	kept   int64     // for a quota: the amount stored on all nodes
 	demand
 }
 
-// NewRate makes a bucket with a limit of its own.
+// NewRate returns a bucket whose limit is not shared with other nodes.
 func NewRate(k Key, limit int64) *Rate {
 	r := &Rate{Key: k}
 	r.set(limit, 1)
 	return r
 }
 
-// Debt is what somebody has taken and may have to wait for.
+// Debt is an amount taken from a Rate, for which the caller may have to wait.
 type Debt struct {
 	*Rate
-	until float64 // how much has to have leaked
+	until float64 // how much must have leaked
 }
 
-// Limit is how much a second is allowed.
+// Limit returns the amount allowed per second.
 func (r *Rate) Limit() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.limit
 }
 
-// set gives the bucket another limit, or another share of it to this node. What may come at once grows with a limit, but not with a
-// share: another node may have used that already.
+// set changes the bucket's limit, or this node's share of it. The burst allowance grows with the limit, but not with the share: another
+// node may already have used it.
 func (r *Rate) set(limit int64, share float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,10 +64,10 @@ func (r *Rate) set(limit int64, share float64) {
 	r.limit, r.leaks = limit, leaks
 }
 
-// leaksLeast is the rate of a node that has no share: it is not 0, so that nothing is divided by that.
+// leaksLeast is the rate of a node without a share. It is not 0, to avoid division by zero.
 const leaksLeast = 1e-6
 
-// leak lets out what has leaked since the last time. The lock is held.
+// leak accounts for what has leaked since the last call. The lock is held.
 func (r *Rate) leak(now time.Time) {
 	if passed := now.Sub(r.then); passed > 0 {
 		r.leaked = min(r.taken, r.leaked+r.leaks*passed.Seconds())
@@ -75,14 +75,14 @@ func (r *Rate) leak(now time.Time) {
 	}
 }
 
-// Owed is what has been taken so far: who may not wait asks whether it has to rest before it takes something.
+// Owed returns the debt for everything taken so far. A caller that cannot wait checks it before taking anything.
 func (r *Rate) Owed() Debt {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return Debt{r, r.taken}
 }
 
-// Take takes so much.
+// Take takes n units.
 func (r *Rate) Take(now time.Time, n int) Debt {
 	r.mu.Lock()
 	r.leak(now)
@@ -95,7 +95,7 @@ func (r *Rate) Take(now time.Time, n int) Debt {
 	return d
 }
 
-// Try takes one, if whoever wants it need not rest for longer than Patience. due is the part of the limit that this node can count on.
+// Try takes one unit, unless the caller would have to wait longer than Patience. due is the fraction of the limit that this node can count on.
 func (r *Rate) Try(now time.Time, due float64) (d Debt, taken bool) {
 	r.mu.Lock()
 	r.leak(now)
@@ -111,8 +111,8 @@ func (r *Rate) Try(now time.Time, due float64) (d Debt, taken bool) {
 	return d, taken
 }
 
-// queue is how many seconds the next one would wait for its turn. If nobody has waited lately that is reckoned with the whole limit: this
-// node is given more of it as soon as somebody does. The lock is held.
+// expectedWait returns how many seconds the next caller would wait. If no caller was throttled recently it assumes the whole limit, because
+// this node gets a larger share as soon as one is. The lock is held.
 func (r *Rate) queue(now time.Time, due float64) float64 {
 	if r.limit == 0 {
 		return 0
@@ -124,7 +124,7 @@ func (r *Rate) queue(now time.Time, due float64) float64 {
 	return (r.taken + 1 - r.leaked - r.leaks*Burst.Seconds()) / speed
 }
 
-// rest is how many seconds pass until so much has leaked; not above 0: it has. The lock is held.
+// delaySeconds returns how many seconds pass until this much has leaked, or a value of at most 0 if it already has. The lock is held.
 func (r *Rate) rest(until float64) float64 {
 	switch {
 	case r.limit == 0, r.What.Stored() && r.kept < r.limit:
@@ -135,7 +135,7 @@ func (r *Rate) rest(until float64) float64 {
 	return (until-r.leaked)/r.leaks - Burst.Seconds()
 }
 
-// Rest is how long to rest from now on; 0: the debt is paid.
+// Rest returns how long to wait from now; 0: the debt is paid off.
 func (d Debt) Rest(now time.Time) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,9 +148,9 @@ func (d Debt) Rest(now time.Time) time.Duration {
 }
 
 const (
-	// restLeast is for how long nobody rests: it would cost more than it is worth.
+	// restLeast is the longest wait that is skipped, because it would cost more than it is worth.
 	restLeast = 2 * time.Millisecond
-	// restMost is after how long somebody who rests asks again: the limit, or this node's share of it, may be another one by then. What
-	// has leaked meanwhile may come at once.
+	// restMost is how long a throttled caller waits before it checks again, since the limit or this node's share may have changed. What has
+	// leaked meanwhile may pass as a burst.
 	restMost = Burst
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Scope is whose a limit is.
+// Scope is the kind of entity that a limit applies to.
 type Scope uint8
 
 // Scopes.
@@ -25,10 +25,10 @@ const (
 	Scopes
 )
 
-// String is the word for it in metrics.
+// String returns the name used in metrics.
 func (s Scope) String() string { return [...]string{"user", "vhost", "queue", "connection"}[s] }
 
-// Key says what a Rate limits, and whose it is.
+// Key identifies what a Rate limits, and for which entity.
 type Key struct {
 	What topology.Rate
 	Of   Scope
@@ -39,7 +39,7 @@ type Key struct {
 // String names the limit as the log and the API do.
 func (k Key) String() string { return k.What.String() + " of " + k.Whose() }
 
-// With names it with its value.
+// With names the limit together with its value.
 func (k Key) With(limit int64) string {
 	if k.What.Stored() {
 		return fmt.Sprintf("%s (%d)", k, limit)
@@ -47,7 +47,7 @@ func (k Key) With(limit int64) string {
 	return fmt.Sprintf("%s (%d a second)", k, limit)
 }
 
-// Whose names who has the limit.
+// Whose names the entity that the limit applies to.
 func (k Key) Whose() string {
 	switch k.Of {
 	case OfUser:
@@ -60,7 +60,7 @@ func (k Key) Whose() string {
 	return "the connection"
 }
 
-// limit is what the metadata say.
+// limit returns the value in the metadata.
 func (k Key) limit(c *topology.Catalog) int64 {
 	var n int64
 	switch k.Of {
@@ -80,7 +80,7 @@ func (k Key) limit(c *topology.Catalog) int64 {
 	return max(n, 0)
 }
 
-// whole is what nodes call the limit among themselves. A queue that is made anew is another one.
+// whole returns the name under which nodes share the limit. A recreated queue gets a different name.
 func (k Key) whole(c *topology.Catalog) string {
 	if k.Of == OfQueue {
 		return k.wholeOf(c.VHost(k.In).Queue(k.Name))
@@ -92,25 +92,25 @@ func (k Key) wholeOf(q *topology.Queue) string { return fmt.Sprintf("%s of queue
 
 // Rates are the buckets of users, vhosts and queues on this node. They are safe for concurrent use; the zero value is ready.
 type Rates struct {
-	// Logger is told when a limit begins to hold somebody back.
+	// Logger logs when a limit starts to throttle clients.
 	Logger zerolog.Logger
 
 	busy busy
 
 	mu      sync.Mutex
-	turn    int64 // of the Catalog that the limits are from
+	turn    int64 // Turn of the Catalog that the limits were read from
 	all     map[Key]*Rate
-	named   map[string]*Rate // the same, by what nodes call them
-	among   *shares.Node     // nil: the limits are this node's alone
-	divided uint64           // its turn when all buckets had their shares
+	named   map[string]*Rate // the same, by shared name
+	among   *shares.Node     // nil: the limits are not shared
+	divided uint64           // its Turn when all buckets last got their shares
 	lives   map[uint64]uint64
-	report  *shares.Report    // that nobody has been told yet
-	kept    stored            // of quotas, on this node
-	others  map[uint64]stored // and on others
-	total   map[string]int64  // and on all that live
-	untold  bool              // kept is
+	report  *shares.Report    // not yet sent
+	kept    stored            // quota usage on this node
+	others  map[uint64]stored // on the other nodes
+	total   map[string]int64  // on all live nodes
+	untold  bool              // kept has changed since it was last sent
 
-	unsettled int // Exchanges since some node that lives has said nothing
+	unsettled int // Exchanges during which some live node has not answered
 }
 
 // Of returns the bucket for a limit, nil if there is none.
@@ -153,7 +153,7 @@ func (r *Rates) OfQueue(c *topology.Catalog, q *topology.Queue, what ...topology
 	return list
 }
 
-// Follow takes the limits of a newer Catalog. Who rests for one that is gone does so no more.
+// Follow applies the limits of a newer Catalog. Clients that wait for a removed limit are released.
 func (r *Rates) Follow(change topology.Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,7 +173,7 @@ func (r *Rates) Follow(change topology.Change) {
 	}
 }
 
-// forget drops the buckets of queues that are gone. Who rests for one does so no more. The lock is held.
+// forget drops the buckets of deleted queues, and releases the clients that wait for them. The lock is held.
 func (r *Rates) forget(changes []topology.QueueChange) {
 	for i := range changes {
 		q := changes[i].Before
@@ -194,14 +194,14 @@ func (r *Rates) forget(changes []topology.QueueChange) {
 	}
 }
 
-// Holding is a limit that holds somebody back.
+// Holding is a limit that is throttling clients.
 type Holding struct {
 	Key
 	Limit int64
 	Since time.Time
 }
 
-// Holding returns the limits that hold somebody back at the moment.
+// Holding returns the limits that are currently throttling clients.
 func (r *Rates) Holding(now time.Time) (list []Holding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -216,13 +216,13 @@ func (r *Rates) Holding(now time.Time) (list []Holding) {
 	return list
 }
 
-// pause is for how long a limit may hold nobody back in between, and counts as holding somebody back all the same.
+// pause is how long a limit may throttle no client and still count as throttling.
 const pause = 3 * time.Second
 
-// quiet is for how long a limit has held nobody back when the log says anew that it does.
+// quiet is how long a limit must have throttled no client before that is logged again.
 const quiet = time.Minute
 
-// Hold notes that a user rests for a debt, on a connection, "" if it is none.
+// Hold records that a user is throttled for a debt. connection is "" if there is none.
 func (r *Rates) Hold(d Debt, now time.Time, connection, user string) {
 	if !d.begins(now) {
 		return
@@ -234,7 +234,7 @@ func (r *Rates) Hold(d Debt, now time.Time, connection, user string) {
 	e.Msg("a limit holds somebody back")
 }
 
-// begins reports whether nobody has rested for some time.
+// begins records a throttling, and reports whether it is the first for longer than quiet.
 func (r *Rate) begins(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -246,11 +246,11 @@ func (r *Rate) begins(now time.Time) bool {
 	return begins
 }
 
-// Admit waits until a connection or a request may come, by the limits of a user and of a vhost, "" if there is none. It gives the limit
-// that refuses it: too many wait already. It gives up when stop is closed.
+// Admit waits until the limits of the user and of the vhost ("" if there is none) allow a connection or a request. If too many are already
+// waiting, it returns the limit that rejects this one. It returns nil early when stop is closed.
 func (r *Rates) Admit(c *topology.Catalog, what topology.Rate, user, vhost string, stop <-chan struct{}) (refused *Rate) {
 	var debts []Debt
-	for _, k := range []Key{{What: what, Of: OfUser, Name: user}, {What: what, Of: OfVHost, Name: vhost}} { // who is refused takes nothing from the vhost
+	for _, k := range []Key{{What: what, Of: OfUser, Name: user}, {What: what, Of: OfVHost, Name: vhost}} { // user first: a rejected user uses none of the vhost's limit
 		rate := r.Of(c, k)
 		if rate == nil {
 			continue
@@ -276,7 +276,7 @@ func (r *Rates) Admit(c *topology.Catalog, what topology.Rate, user, vhost strin
 	return nil
 }
 
-// try takes one from a bucket. A node that holds somebody back soon has at least an equal part of the limit.
+// try takes one unit from a bucket. A node that throttles clients soon has at least an equal share of the limit.
 func (r *Rates) try(rate *Rate, now time.Time) (d Debt, taken bool) {
 	r.mu.Lock()
 	nodes := max(len(r.lives), 1)

@@ -5,17 +5,17 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Size is the most that something of a message may be, and whose limit that is.
+// Size is a limit on one dimension of a message, and the entity that it applies to.
 type Size struct {
 	what topology.Size
 	most int64
 	of   Key
 }
 
-// Sizes are the limits that a message has to keep to.
+// Sizes are the size limits that apply to a message.
 type Sizes []Size
 
-// SizesOf returns those of a user in a vhost.
+// SizesOf returns the size limits of a user and a vhost.
 func SizesOf(c *topology.Catalog, user, vhost string) (s Sizes) {
 	if u := c.User(user); u != nil {
 		s = s.with(Key{Of: OfUser, Name: u.Name}, u.Limit)
@@ -26,7 +26,7 @@ func SizesOf(c *topology.Catalog, user, vhost string) (s Sizes) {
 	return s
 }
 
-// With adds those of queues.
+// With adds the size limits of queues.
 func (s Sizes) With(queues ...*topology.Queue) Sizes {
 	for _, q := range queues {
 		s = s.with(Key{Of: OfQueue, Name: q.Name, In: q.VHost}, q.Limit)
@@ -43,10 +43,10 @@ func (s Sizes) with(of Key, limit func(name string) (int64, bool)) Sizes {
 	return s
 }
 
-// sizeWords are what refusals call the sizes.
+// sizeWords are the names of the sizes in error texts.
 var sizeWords = [topology.Sizes]string{"message size", "number of headers", "size of headers"}
 
-// Refuse refuses a message that is larger than a limit allows.
+// Refuse returns an error if a message exceeds one of the limits.
 func (s Sizes) Refuse(bodySize uint64, properties protocol.Properties) *protocol.Error {
 	for i := range s {
 		b := &s[i]

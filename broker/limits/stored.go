@@ -10,15 +10,15 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Quotas bound what the queues of a vhost keep, or those that a user has declared. Who publishes beyond one rests until there is room.
+// Quotas bound what is stored in the queues of a vhost, or in those that a user has declared. A publisher over quota is throttled until there is space.
 
-// quotaNear is the part of a quota that may be used without a warning.
+// quotaNear is the fraction of a quota that may be used without a warning.
 const quotaNear = 0.8
 
-// Quotas are the users and vhosts that have a quota, with what nodes call those of messages and of bytes.
+// Quotas maps the users and vhosts that have a quota to the shared names of their message and byte quotas.
 type Quotas struct{ users, vhosts map[string][2]string }
 
-// QuotasOf finds them.
+// QuotasOf returns the quotas in a Catalog.
 func QuotasOf(c *topology.Catalog) Quotas {
 	q := Quotas{map[string][2]string{}, map[string][2]string{}}
 	add := func(to map[string][2]string, of Scope, name string, limit func(string) (int64, bool)) {
@@ -33,10 +33,10 @@ func QuotasOf(c *topology.Catalog) Quotas {
 	return q
 }
 
-// None tells that nobody has a quota.
+// None reports whether there are no quotas.
 func (q *Quotas) None() bool { return len(q.users)+len(q.vhosts) == 0 }
 
-// Count adds what a queue keeps, by its vhost and by who has declared it.
+// Count adds what a queue stores to the quotas of its vhost and of the user who declared it.
 func (q *Quotas) Count(kept map[string]int64, vhost, user string, messages, bytes int64) {
 	for _, names := range [][2]string{q.vhosts[vhost], q.users[user]} {
 		if names[0] != "" {
@@ -46,7 +46,7 @@ func (q *Quotas) Count(kept map[string]int64, vhost, user string, messages, byte
 	}
 }
 
-// Watch makes the buckets of quotas, so that they tell how much is used though nobody publishes here.
+// Watch creates the buckets of all quotas, so that they report usage even if no client publishes on this node.
 func (r *Rates) Watch(c *topology.Catalog, q *Quotas) {
 	for of, all := range map[Scope]map[string][2]string{OfUser: q.users, OfVHost: q.vhosts} {
 		for name := range all {
@@ -56,10 +56,10 @@ func (r *Rates) Watch(c *topology.Catalog, q *Quotas) {
 	}
 }
 
-// Led is what the queues of a group keep that another node may come to lead.
+// Led is the quota usage of a group whose leadership can move to another node.
 type Led struct {
 	Group uint64           `json:"group"`
-	Entry uint64           `json:"entry"` // the newest of its log that is counted
+	Entry uint64           `json:"entry"` // the newest log entry included
 	Kept  map[string]int64 `json:"kept"`
 }
 
@@ -67,22 +67,22 @@ func (l Led) equal(m Led) bool {
 	return l.Group == m.Group && l.Entry == m.Entry && maps.Equal(l.Kept, m.Kept)
 }
 
-// stored is what one node says that queues keep, by what nodes call the quotas.
+// stored is the quota usage that one node reports, by shared name.
 type stored struct {
-	Own map[string]int64 `json:"stored"` // in groups that no other node can lead; null: all is as it was told before
+	Own map[string]int64 `json:"stored"` // in groups that no other node can lead; null: unchanged
 	Led []Led            `json:"led,omitempty"`
 }
 
-// Store takes how much the queues keep that this node alone has, and those of the other groups that it leads.
+// Store sets the quota usage of the groups that only this node has, and of the other groups that it leads.
 func (r *Rates) Store(own map[string]int64, led ...Led) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	same := r.kept.Own != nil && maps.Equal(r.kept.Own, own) && slices.EqualFunc(r.kept.Led, led, Led.equal) // others may know what an earlier life has told
+	same := r.kept.Own != nil && maps.Equal(r.kept.Own, own) && slices.EqualFunc(r.kept.Led, led, Led.equal) // other nodes may still have the numbers of an earlier life
 	r.kept, r.untold = stored{own, led}, r.untold || !same
 	r.fill()
 }
 
-// fill tells the buckets of quotas how much all nodes keep now, after a node has told other numbers, or has gone. The lock is held.
+// updateQuotas passes the cluster-wide usage to the quota buckets, after a node has reported new numbers or has died. The lock is held.
 func (r *Rates) fill() {
 	before := r.total
 	r.total = r.everywhere()
@@ -99,8 +99,8 @@ func (r *Rates) fill() {
 	}
 }
 
-// everywhere is how much the nodes that live keep. A group counts once, by its newest leader: one that has died does not take back what
-// it has said. The lock is held.
+// everywhere returns the total usage of all live nodes. Each group counts once, by its newest leader's report, since a dead leader does not
+// retract its own. The lock is held.
 func (r *Rates) everywhere() map[string]int64 {
 	sum, newest := map[string]int64{}, map[uint64]Led{}
 	add := func(kept map[string]int64) {
@@ -128,7 +128,7 @@ func (r *Rates) everywhere() map[string]int64 {
 	return sum
 }
 
-// keep notes how much is stored. near tells that it is nearly too much, and was not before.
+// keep sets the stored amount. near reports whether it has just reached quotaNear.
 func (r *Rate) keep(kept int64) (limit int64, near bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,7 +139,7 @@ func (r *Rate) keep(kept int64) (limit int64, near bool) {
 
 func (r *Rate) near() bool { return r.limit > 0 && float64(r.kept) >= quotaNear*float64(r.limit) }
 
-// UsedUp tells which quota of a user or a vhost has no room, nil if none. It is for who adds messages without a connection.
+// UsedUp returns an error that names an exhausted quota of the user or the vhost, or nil. It is for code that adds messages without a connection.
 func (r *Rates) UsedUp(c *topology.Catalog, user, vhost string) error {
 	for _, k := range []Key{{Of: OfVHost, Name: vhost}, {Of: OfUser, Name: user}} {
 		for _, k.What = range []topology.Rate{topology.StoredMessages, topology.StoredBytes} {
@@ -151,14 +151,14 @@ func (r *Rates) UsedUp(c *topology.Catalog, user, vhost string) error {
 	return nil
 }
 
-// Quota is how much of a quota is used.
+// Quota is the usage of a quota.
 type Quota struct {
 	Key
 	Limit, Kept int64
-	Near        bool // it is all used, or nearly
+	Near        bool // it is exhausted, or nearly
 }
 
-// Quotas returns all of them, with what the whole cluster keeps.
+// Quotas returns all quotas, with their cluster-wide usage.
 func (r *Rates) Quotas() (list []Quota) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

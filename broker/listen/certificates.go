@@ -16,55 +16,53 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// Pair is the files of a certificate and of its private key, in PEM.
+// Pair names the PEM files of a certificate and its private key.
 type Pair struct{ Cert, Key string }
 
-// Identity says what a server shows of itself, and what it wants to see.
+// Identity configures a TLS server's own certificates, and what it requires of clients.
 type Identity struct {
 	Pair
-	// Password opens private keys that are encrypted.
+	// Password decrypts encrypted private keys.
 	Password string
-	// Others are further certificates, for clients that ask for one of the names in them.
+	// Others are further certificates, for clients that request one of their names (SNI).
 	Others []Pair
-	// Authorities is a PEM file of those who may have signed a client's certificate; "" is none.
+	// Authorities is a PEM file of the CAs that may sign client certificates; "" is none.
 	Authorities string
-	// Verify tells that a client's certificate is checked, if it shows one; Require that it must.
+	// Verify checks a client's certificate if it presents one. Require makes a certificate mandatory.
 	Verify, Require bool
-	// Trusts tells which clients' certificates are trusted though no authority vouches for them. With it every certificate is checked.
-	// Nil: none.
+	// Trusts reports whether a client certificate is trusted without a known CA. If it is set, every certificate is checked. Nil: none is.
 	Trusts func(*x509.Certificate) bool
-	// Depth is how many certificates may stand between a client's and its authority's. Nil: any number.
+	// Depth is the maximum number of intermediate certificates between a client's and its CA's. Nil: no limit.
 	Depth *int
-	// Revoked refuses a client whose certificate, or one above it, was revoked; it is given the chain, the client's first. Nil:
-	// nobody asks.
+	// Revoked returns an error if a certificate in a client's chain, which is passed leaf first, was revoked. Nil: revocation is not checked.
 	Revoked func(chain []*x509.Certificate) error
-	// Least and Most are the versions of TLS that are spoken. Default: 1.2 and up.
+	// Least and Most are the lowest and highest TLS versions. Default: 1.2 and up.
 	Least, Most uint16
-	// Ciphers of TLS 1.2 may be used. Nil: all that are safe.
+	// Ciphers are the allowed TLS 1.2 cipher suites. Nil: all secure ones.
 	Ciphers []uint16
-	// Whole wants a whole handshake of every connection: none is shortened by what an earlier one knew.
+	// Whole requires a full handshake on every connection: session resumption is disabled.
 	Whole bool
 }
 
-// Certificates keeps what the files of an Identity hold. When a file changes, later handshakes see what is new; if that
-// cannot be used, what was stays.
+// Certificates holds the contents of an Identity's files. When a file changes, later handshakes use the new contents. If those are
+// unusable, the old ones stay in use.
 type Certificates struct {
 	identity Identity
 	failed   func(error)
 	current  atomic.Pointer[tls.Config]
-	signers  atomic.Pointer[x509.CertPool] // the authorities, if Identity.Trusts has a say beside them
+	signers  atomic.Pointer[x509.CertPool] // the CAs, if Identity.Trusts is used in addition to them
 
 	mu     sync.Mutex // guards what follows
 	looked time.Time
-	warned time.Time // that a certificate ends
+	warned time.Time // of an expiring certificate
 	seen   [sha256.Size]byte
-	broken bool // what was seen could not be used
+	broken bool // the contents that seen hashes were unusable
 }
 
-// lookEvery is how often the files are looked at, at most: with a handshake, when this time is over.
+// lookEvery is the minimum interval between checks of the files. Handshakes trigger the checks.
 const lookEvery = time.Second
 
-// LoadCertificates reads the files. failed is told when they have changed and cannot be used.
+// LoadCertificates reads the files. failed is called when they change and are unusable, or when a certificate is about to expire.
 func LoadCertificates(identity Identity, failed func(error)) (*Certificates, error) {
 	c := &Certificates{identity: identity, failed: failed}
 	c.seen, c.looked = identity.sum(), time.Now()
@@ -75,10 +73,10 @@ func LoadCertificates(identity Identity, failed func(error)) (*Certificates, err
 	return c, err
 }
 
-// warnEvery is how often somebody is told of a certificate that ends.
+// warnEvery is the interval between warnings of an expiring certificate.
 const warnEvery = 24 * time.Hour
 
-// warn tells of a certificate that has ended, or has less than a tenth of its time left: clients go away without saying why.
+// warn reports a certificate that has expired, or has less than a tenth of its validity left: clients disconnect without saying why.
 func (c *Certificates) warn(now time.Time) {
 	if c.failed == nil || now.Sub(c.warned) < warnEvery {
 		return
@@ -93,7 +91,7 @@ func (c *Certificates) warn(now time.Time) {
 	}
 }
 
-// Reload reads the files anew.
+// Reload reads the files again.
 func (c *Certificates) Reload() error {
 	config, err := c.identity.load()
 	if err != nil {
@@ -113,7 +111,7 @@ func (c *Certificates) Reload() error {
 	return nil
 }
 
-// Expiry is when the first of the certificates ends.
+// Expiry returns the earliest expiry time of the certificates.
 func (c *Certificates) Expiry() (first time.Time) {
 	for _, pair := range c.current.Load().Certificates {
 		if end := pair.Leaf.NotAfter; first.IsZero() || end.Before(first) {
@@ -123,8 +121,8 @@ func (c *Certificates) Expiry() (first time.Time) {
 	return first
 }
 
-// look reads the files anew if they have changed, or could not be used: permissions or file descriptors may have been lacking, or a
-// certificate not valid yet.
+// reloadIfChanged reloads the files if they have changed, or if the last attempt failed: permissions or file descriptors may have been
+// lacking, or a certificate not yet valid.
 func (c *Certificates) look() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,17 +181,17 @@ func (i Identity) load() (*tls.Config, error) {
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	if i.Verify && (i.Depth != nil || i.Revoked != nil) {
-		config.VerifyConnection = i.judge // also of sessions that are resumed
+		config.VerifyConnection = i.judge // also runs for resumed sessions
 	}
 	return config, nil
 }
 
-// complete adds to chains what a client needs to get from a certificate to an authority that it knows. Those who issue certificates give the
-// intermediate ones in a file of their own, which RabbitMQ's users name as the authorities'.
+// complete appends the intermediate certificates that a client needs to reach a CA that it knows. Issuers deliver those in a separate file,
+// which RabbitMQ users configure as the CA file.
 func complete(chains []tls.Certificate, authorities []byte) {
 	var known []*x509.Certificate
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && !bytes.Equal(c.RawSubject, c.RawIssuer) { // a client has the roots, or trusts none
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && !bytes.Equal(c.RawSubject, c.RawIssuer) { // skip roots: a client has them, or does not trust them
 			known = append(known, c)
 		}
 	}
@@ -211,7 +209,7 @@ func complete(chains []tls.Certificate, authorities []byte) {
 	}
 }
 
-// judge refuses a client that has no chain of certificates that is short enough and not revoked.
+// checkChains rejects a client that has no certificate chain that is short enough and not revoked.
 func (i Identity) judge(state tls.ConnectionState) error {
 	var err error
 	for _, chain := range state.VerifiedChains {

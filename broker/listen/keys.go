@@ -12,13 +12,13 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// Errors of private keys with a password.
+// Errors for password-protected private keys.
 var (
 	errEncrypted = errors.New("the private key is encrypted, and its password is not said")
 	errPassword  = errors.New("the password does not open the private key")
 )
 
-// Load reads the certificate and its key, which the password opens if it is encrypted.
+// Load reads the certificate and its key, decrypting the key with password if necessary.
 func (p Pair) Load(password string) (tls.Certificate, error) {
 	return pemfile.Pair(p.Cert, p.Key, func(key []byte) ([]byte, error) { return openKey(key, password) })
 }
@@ -34,7 +34,7 @@ func openKey(text []byte, password string) (opened []byte, err error) {
 	return opened, nil
 }
 
-// openBlock decrypts a key: PKCS #8 says in its type that it is encrypted, the older form in a header.
+// openBlock decrypts a key. PKCS #8 marks encryption in the block type, the legacy format in a header.
 func openBlock(block *pem.Block, password string) (*pem.Block, error) {
 	modern, older := block.Type == "ENCRYPTED PRIVATE KEY", block.Headers["DEK-Info"] != ""
 	switch {

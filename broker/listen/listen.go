@@ -1,9 +1,8 @@
-// Package listen owns the way from a socket to a connection that can be talked on: TCP, TLS, and the PROXY protocol.
-//
-//  1. Open listens as a Spec says.
-//  2. Listener.Accept gives a connection at once, whoever is behind it: nothing has been read from it yet.
-//  3. Listener.Prepare, on a goroutine of that connection, reads the PROXY header and shakes hands, and gives the
-//     connection to use: its RemoteAddr is the client's, also behind a proxy.
+// Package listen turns sockets into connections that are ready for use: TCP, TLS, and the PROXY protocol.
+//  1. Open listens as a Spec specifies.
+//  2. Listener.Accept returns a connection immediately, without reading from it.
+//  3. Listener.Prepare, on that connection's goroutine, reads the PROXY header, runs the TLS handshake and returns the connection to use.
+//     Its RemoteAddr is the client's, even behind a proxy.
 package listen
 
 import (
@@ -22,21 +21,21 @@ import (
 	"github.com/pires/go-proxyproto"
 )
 
-// Spec says where and how to listen.
+// Spec specifies where and how to listen.
 type Spec struct {
 	// Address is host:port; port 0 takes a free one.
 	Address string
-	// TLS is the certificates to show; nil is no TLS.
+	// TLS holds the certificates to present; nil: no TLS.
 	TLS *Certificates
-	// Proxy tells that clients come through proxies that begin with a PROXY header, version 1 or 2. Trusted are the
-	// networks of these proxies. Whoever comes from elsewhere is taken for who he is, and sends no header.
+	// Proxy means that clients connect through proxies that send a PROXY header, version 1 or 2. Trusted are the networks of those proxies.
+	// A peer outside them is treated as the client itself, and sends no header.
 	Proxy   bool
 	Trusted []netip.Prefix
 	// PrepareTimeout bounds Prepare. Default 5 s.
 	PrepareTimeout time.Duration
 }
 
-// Listener is a socket that is listened on. It is safe for concurrent use.
+// Listener is a listening socket. It is safe for concurrent use.
 type Listener struct {
 	spec   Spec
 	tls    *tls.Config
@@ -45,11 +44,11 @@ type Listener struct {
 
 	mu      sync.Mutex    // guards what follows
 	socket  net.Listener  // nil while it is suspended
-	resumed chan struct{} // closed when it no longer is
+	resumed chan struct{} // closed when the suspension ends
 	closed  bool
 }
 
-// defaultPrepareTimeout is how long a client may take for what comes before the first byte of its protocol.
+// defaultPrepareTimeout is how long a client may take for the PROXY header and the TLS handshake.
 const defaultPrepareTimeout = 5 * time.Second
 
 // Open listens.
@@ -91,7 +90,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Suspend lets nobody in until Resume. Connections that are open stay.
+// Suspend stops accepting connections until Resume. Open connections are unaffected.
 func (l *Listener) Suspend() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,7 +137,7 @@ func (l *Listener) Close() error {
 // Secure reports whether the listener speaks TLS.
 func (l *Listener) Secure() bool { return l.tls != nil }
 
-// Expiry is when the first of the listener's certificates ends; zero without TLS.
+// Expiry returns the earliest expiry time of the listener's certificates; zero without TLS.
 func (l *Listener) Expiry() (end time.Time) {
 	if l.spec.TLS != nil {
 		end = l.spec.TLS.Expiry()
@@ -146,8 +145,7 @@ func (l *Listener) Expiry() (end time.Time) {
 	return end
 }
 
-// Prepare makes an accepted connection ready to talk on. It gives up when the context ends or the client is slow. The
-// connection is closed if that fails.
+// Prepare makes an accepted connection ready for use. It fails when the context ends or the client is too slow, and then closes the connection.
 func (l *Listener) Prepare(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	if !l.spec.Proxy && l.tls == nil {
 		return conn, nil
@@ -193,14 +191,14 @@ func (l *Listener) trusts(peer net.Addr) bool {
 	return slices.ContainsFunc(l.spec.Trusted, func(network netip.Prefix) bool { return network.Contains(addr) })
 }
 
-// proxied is a connection through a proxy: what the header reader has read too much comes first.
+// proxied is a connection through a proxy. Bytes that were buffered while reading the header are read first.
 type proxied struct {
 	net.Conn
 	in     *bufio.Reader
 	client net.Addr
 }
 
-// headerMax is the longest PROXY header that is read: the addresses, and what a proxy has to add.
+// headerMax is the longest PROXY header that is read: the addresses and the proxy's extensions.
 const headerMax = 4096
 
 var errNoHeader = errors.New("the connection does not begin with a PROXY header")
@@ -217,7 +215,7 @@ func readProxyHeader(conn net.Conn) (net.Conn, error) {
 	}
 	p := &proxied{conn, in, conn.RemoteAddr()}
 	if header.Command.IsProxy() && header.SourceAddr != nil {
-		p.client = header.SourceAddr // else the proxy itself wants to know whether somebody is here
+		p.client = header.SourceAddr // otherwise it is the proxy's own health check
 	}
 	return p, nil
 }
@@ -225,7 +223,7 @@ func readProxyHeader(conn net.Conn) (net.Conn, error) {
 // lineMax is the longest header of version 1.
 const lineMax = 107
 
-// awaitLine waits for the end of a header of version 1, which the library refuses if it comes in pieces. What goes wrong is the library's to say.
+// awaitLine waits for the end of a version 1 header, which the library rejects if it arrives in pieces. Errors are left for the library to report.
 func awaitLine(in *bufio.Reader) {
 	for n := 1; n <= lineMax; n++ {
 		head, err := in.Peek(n)
@@ -243,7 +241,7 @@ func (p *proxied) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (p *proxied) NetConn() net.Conn { return p.Conn }
 
 // RemoteAddr implements net.Conn.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HungUp reports whether the other end has closed a connection, though not everything that it has sent may be read yet. Without a socket the answer is no.
+// HungUp reports whether the peer has closed a connection, even if some of its data is still unread. It returns false for a connection without a socket.
 func HungUp(conn net.Conn) (closed bool) {
 	withSocket(conn, func(fd uintptr) {
 		asked := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
@@ -26,7 +26,7 @@ func Unread(conn net.Conn) (bytes int) {
 	return bytes
 }
 
-// withSocket calls do with the socket of a connection, if it has one that is open. A connection that wraps another says which by a method NetConn.
+// withSocket calls do with a connection's socket, if it has an open one. Wrappers are unwrapped through their NetConn method.
 func withSocket(conn net.Conn, do func(fd uintptr)) {
 	switch c := conn.(type) {
 	case interface{ NetConn() net.Conn }:

@@ -4,8 +4,8 @@ package listen
 
 import "net"
 
-// HungUp cannot tell here whether the other end has closed a connection.
+// HungUp always returns false: this system cannot detect a closed peer.
 func HungUp(net.Conn) bool { return false }
 
-// Unread cannot tell here how many bytes wait to be read.
+// Unread always returns 0: this system cannot report unread bytes.
 func Unread(net.Conn) int { return 0 }

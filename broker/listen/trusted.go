@@ -7,12 +7,12 @@ import (
 	"net"
 )
 
-// trusting has clients' certificates checked by admit. Clients are not told of any authority: they would keep a certificate
-// to themselves that none of these has signed.
+// useTrustStore makes admit verify client certificates. No CA list is sent to clients, because they would withhold a certificate that none
+// of those CAs has signed.
 func (c *Certificates) trusting(config *tls.Config) {
 	signers := config.ClientCAs
 	if signers == nil {
-		signers = x509.NewCertPool() // none: without a pool it would be the system's
+		signers = x509.NewCertPool() // empty: a nil pool would mean the system's roots
 	}
 	c.signers.Store(signers)
 	config.ClientCAs, config.ClientAuth, config.VerifyConnection = nil, tls.RequestClientCert, c.admit
@@ -21,8 +21,8 @@ func (c *Certificates) trusting(config *tls.Config) {
 	}
 }
 
-// chains lead from a client's certificate to an authority. One that is trusted for its own sake is a chain by itself, if it is
-// good now and no authority is known for it.
+// chains returns the chains from a client's certificate to a CA. A directly trusted certificate is a chain by itself, if it is currently
+// valid and has no known CA.
 func (c *Certificates) chains(shown []*x509.Certificate) ([][]*x509.Certificate, error) {
 	options := x509.VerifyOptions{Roots: c.signers.Load(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, above := range shown[1:] {
@@ -35,10 +35,10 @@ func (c *Certificates) chains(shown []*x509.Certificate) ([][]*x509.Certificate,
 	return chains, err
 }
 
-// admit refuses a client whose certificate nobody vouches for.
+// admit rejects a client whose certificate is neither signed by a known CA nor directly trusted.
 func (c *Certificates) admit(state tls.ConnectionState) (err error) {
 	if len(state.PeerCertificates) == 0 {
-		return nil // one that has to show some does not come here
+		return nil // if a certificate is required, the handshake has already failed
 	}
 	if state.VerifiedChains, err = c.chains(state.PeerCertificates); err != nil {
 		return err
@@ -46,20 +46,20 @@ func (c *Certificates) admit(state tls.ConnectionState) (err error) {
 	return c.identity.judge(state)
 }
 
-// vouched is a connection that says how its client's certificate was checked.
+// vouched is a connection that reports the verified chains of its client's certificate.
 type vouched struct {
 	*tls.Conn
 	chains [][]*x509.Certificate
 }
 
-// ConnectionState is that of the connection, with the chains.
+// ConnectionState returns the connection's state, with the verified chains.
 func (v *vouched) ConnectionState() tls.ConnectionState {
 	state := v.Conn.ConnectionState()
 	state.VerifiedChains = v.chains
 	return state
 }
 
-// vouch returns a connection whose handshake is done.
+// vouch attaches the verified chains to a connection whose handshake is complete.
 func (c *Certificates) vouch(conn *tls.Conn) net.Conn {
 	shown := conn.ConnectionState().PeerCertificates
 	if c.identity.Trusts == nil || len(shown) == 0 {
@@ -67,7 +67,7 @@ func (c *Certificates) vouch(conn *tls.Conn) net.Conn {
 	}
 	chains, err := c.chains(shown)
 	if err != nil {
-		return conn // it was trusted a moment ago: now it names nobody
+		return conn // it was trusted a moment ago: now it identifies no user
 	}
 	return &vouched{conn, chains}
 }

@@ -10,19 +10,20 @@ import (
 	"time"
 )
 
-// places is how many TLS handshakes are computed at a time: however many clients come, half of the processors are left to those who are in.
+// handshakeSlots limits how many TLS handshakes compute at a time, so that half of the processors are left for established connections
+// however many clients connect.
 var places = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
-// waiting is the connection below a handshake, which has no place while it waits for the client.
+// handshakeConn is the connection under a TLS handshake. It releases the handshake's slot while it waits for the client.
 type waiting struct {
 	net.Conn
 	unused   *unused
 	answered bool         // the handshake has written something
-	over     bool         // the handshake is
-	writes   atomic.Int64 // since then
+	over     bool         // the handshake is finished
+	writes   atomic.Int64 // since the handshake
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (w *waiting) NetConn() net.Conn { return w.Conn }
 
 // Read implements net.Conn.
@@ -46,7 +47,7 @@ func (w *waiting) Write(b []byte) (int, error) {
 	return w.Conn.Write(b)
 }
 
-// Close implements net.Conn. A connection was not used if nothing was written to it but TLS's notice of its end.
+// Close implements net.Conn. A connection counts as unused if nothing but TLS's close_notify was written to it.
 func (w *waiting) Close() error {
 	if w.writes.Load() <= 1 {
 		w.unused.count(w.RemoteAddr())
@@ -54,8 +55,8 @@ func (w *waiting) Close() error {
 	return w.Conn.Close()
 }
 
-// configFor gives a handshake the newest certificates. While it waits for a trust store or a list of revoked certificates it has no place, and that
-// time is not the client's.
+// configFor gives a handshake the newest certificates. While the handshake waits for a trust store or a revocation list it releases its
+// slot, and that time does not count toward the client's timeout.
 func (l *Listener) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	l.spec.TLS.look()
 	config := l.spec.TLS.current.Load()
@@ -71,7 +72,7 @@ func (l *Listener) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return config, nil
 }
 
-// shake does the server's part of a handshake as soon as there is a place.
+// serverHandshake runs the server side of a TLS handshake as soon as a slot is free.
 func (l *Listener) shake(ctx context.Context, conn net.Conn) (*tls.Conn, error) {
 	if l.unused.wait(ctx, conn.RemoteAddr()) {
 		if err := conn.SetDeadline(time.Now().Add(l.spec.PrepareTimeout)); err != nil {
@@ -84,7 +85,7 @@ func (l *Listener) shake(ctx context.Context, conn net.Conn) (*tls.Conn, error) 
 	err := secure.HandshakeContext(ctx)
 	<-places
 	below.over = true
-	if err != nil && below.answered { // a balancer's look whether the port is open costs nothing
+	if err != nil && below.answered { // a load balancer's port check is not counted
 		l.unused.count(conn.RemoteAddr())
 	}
 	return secure, err

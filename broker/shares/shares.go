@@ -1,14 +1,13 @@
-// Package shares owns the division of what nodes have together: each has a share of a whole, and gives away what others need more.
+// Package shares divides cluster-wide resources among nodes. Each node has a share of a resource (a "whole"), and gives away what other nodes need more.
 //
-// It is pure: a Node takes the reports of others and gives its own. It has no clock and sends nothing.
+// It is pure: a Node consumes the reports of others and produces its own. It has no clock and sends nothing.
+//  1. Lives sets the live nodes. Each membership change starts a new division: no node has more than an equal share until all live nodes
+//     have confirmed that they are in the same division. A new node has nothing until then.
+//  2. Report states what the node needs, and what it has given away since the division began. A gift is deducted from the giver's share
+//     before any other node learns of it.
+//  3. Hear applies another node's report: its gifts to this node are added to this node's share.
 //
-//  1. Lives tells a Node who lives. Each new picture begins a new division: nobody has more than an equal part until all who live have
-//     said that they are in the same one. Who is new has nothing until then.
-//  2. Report tells what the node needs, and what it has given away since the division began. What it gives leaves its own share before
-//     anybody hears of it.
-//  3. Hear takes the report of another node: what that one has given to this one is added to the share.
-//
-// So the shares never sum above the whole, whatever is lost, late or said twice, and a node that is cut off keeps what it has.
+// So the shares never sum to more than the whole, even if reports are lost, late or duplicated, and a partitioned node keeps its share.
 package shares
 
 import (
@@ -17,56 +16,56 @@ import (
 	"slices"
 )
 
-// Report is what a node tells the others. Nodes go by their numbers.
+// Report is what a node sends to the others. Nodes are identified by their numbers.
 type Report struct {
-	Stamps  map[uint64]uint64 `json:"stamps"`            // names the division: who lives, each by the newest stamp that was heard of it
-	Settled bool              `json:"settled,omitempty"` // all others are known to be in it
+	Stamps  map[uint64]uint64 `json:"stamps"`            // identifies the division: the live nodes, each with its newest known stamp
+	Settled bool              `json:"settled,omitempty"` // all other nodes are known to be in this division
 	Wholes  map[string]Part   `json:"wholes,omitempty"`
 }
 
-// Part is what a Report says of one whole.
+// Part is the entry for one whole in a Report.
 type Part struct {
 	Needs float64            `json:"needs,omitempty"` // 1: all of it
 	Given map[uint64]float64 `json:"given,omitempty"` // to each node, since the division began
 }
 
-// Bounds of what a node keeps and tells.
+// Bounds on what a node stores and reports.
 const (
-	wholesMax = 1 << 16       // beyond it others' wholes are passed over: this node keeps its equal part of them
-	reportMax = 1000          // wholes in a report: the rest comes with one of the next
-	idleMax   = 20            // reports after which a whole that nobody needs is told of no more
-	silentMax = 2             // reports after which nothing is given to a node that says nothing
-	staleMax  = wholesMax / 4 // idle wholes with gifts at which another division begins: only that ends gifts
+	wholesMax = 1 << 16       // further wholes in others' reports are ignored: this node keeps an equal share
+	reportMax = 1000          // wholes in a report: the rest follow in later ones
+	idleMax   = 20            // reports after which a whole that no node needs is omitted
+	silentMax = 2             // reports after which a silent node gets no more gifts
+	staleMax  = wholesMax / 4 // idle wholes with gifts that trigger a new division, which alone clears gifts
 	giftLeast = 1e-3
 )
 
-// Node is a node's part in the division. owner: who calls it
+// Node is one node's state of the division. owner: the caller
 type Node struct {
 	id     uint64
 	lives  map[uint64]uint64
 	stamps map[uint64]uint64
-	silent map[uint64]int // reports since another one was heard in this division; not there: it never was
-	held   float64        // of a whole that nobody has touched, when the division began
-	asked  bool           // somebody has not heard yet that this node is in the division
-	needy  bool           // it has asked for something, and not all have answered since
+	silent map[uint64]int // reports since each node was last heard in this division; absent: never
+	held   float64        // share of an untouched whole when the division began
+	asked  bool           // some node does not know yet that this node is in the division
+	needy  bool           // it has reported a need, and not all nodes have answered since
 	turn   uint64         // rises when all shares may have changed
 	wholes map[string]*whole
 }
 
-// whole is what a node knows of one thing that is divided.
+// whole is a node's knowledge of one shared resource.
 type whole struct {
-	held  float64 // when the division began
-	idle  int     // reports since anybody has needed it
+	held  float64 // this node's share when the division began
+	idle  int     // reports since any node last needed it
 	needs map[uint64]float64
-	given map[uint64]map[uint64]float64 // by giver, and by who was given
+	given map[uint64]map[uint64]float64 // by giver, then by receiver
 }
 
-// New makes a Node that has nothing yet. life is higher than all numbers that an earlier process of the same node was given.
+// New returns a Node without any share. life is higher than any number given to an earlier process of the same node.
 func New(id, life uint64) *Node {
 	return &Node{id: id, stamps: map[uint64]uint64{id: life}, silent: map[uint64]int{}, wholes: map[string]*whole{}}
 }
 
-// Lives tells which nodes live, this one too, and which life of each it is.
+// Lives sets the live nodes, including this one, and the current life of each.
 func (n *Node) Lives(lives map[uint64]uint64) {
 	if n.lives != nil && maps.Equal(n.lives, lives) {
 		return
@@ -74,12 +73,12 @@ func (n *Node) Lives(lives map[uint64]uint64) {
 	n.begin(func() {
 		n.lives = maps.Clone(lives)
 		own := n.stamps[n.id] + 1
-		n.stamps = maps.Clone(lives) // all that it says is above its life
+		n.stamps = maps.Clone(lives) // every stamp that a node reports is above its life
 		n.stamps[n.id] = own
 	})
 }
 
-// begin begins another division.
+// begin starts a new division.
 func (n *Node) begin(change func()) {
 	n.turn++
 	for _, w := range n.wholes {
@@ -97,7 +96,7 @@ func (n *Node) begin(change func()) {
 // settled reports whether all others are known to be in the same division.
 func (n *Node) settled() bool { return n.lives != nil && len(n.silent) == len(n.stamps)-1 }
 
-// unanswered reports whether another node keeps its share and says nothing, though this one needs something.
+// unanswered reports whether another node keeps its share and is silent, although this node needs more.
 func (n *Node) unanswered() bool {
 	for _, reports := range n.silent {
 		if n.needy && reports > silentMax {
@@ -107,7 +106,8 @@ func (n *Node) unanswered() bool {
 	return false
 }
 
-// Equal is an equal part of each whole, for who cannot wait until the division is settled and all others answer; 0 once that is so.
+// Equal returns an equal share of a whole, for callers that cannot wait until the division is settled and all other nodes answer. It
+// returns 0 once that is the case.
 func (n *Node) Equal() float64 {
 	if n.settled() && !n.unanswered() {
 		return 0
@@ -115,10 +115,10 @@ func (n *Node) Equal() float64 {
 	return 1 / float64(len(n.stamps))
 }
 
-// Turn is another number when shares may have changed of which no report says anything.
+// Turn returns a counter that changes whenever shares that no report mentions may have changed.
 func (n *Node) Turn() uint64 { return n.turn }
 
-// Share is this node's part of a whole: 1 is all of it.
+// Share returns this node's fraction of a whole, from 0 to 1.
 func (n *Node) Share(name string) float64 {
 	if w := n.wholes[name]; w != nil {
 		return n.share(w)
@@ -133,7 +133,7 @@ func (n *Node) share(w *whole) float64 {
 	return n.shareOf(w, n.id)
 }
 
-// shareOf is what a node has, as far as this one knows.
+// shareOf returns a node's share, as far as this node knows.
 func (n *Node) shareOf(w *whole, node uint64) float64 {
 	share := 1 / float64(len(n.stamps))
 	for giver, to := range w.given {
@@ -147,10 +147,10 @@ func (n *Node) shareOf(w *whole, node uint64) float64 {
 	return max(share, 0)
 }
 
-// Forget forgets a whole that never comes back.
+// Forget drops a whole that will never be used again.
 func (n *Node) Forget(name string) { delete(n.wholes, name) }
 
-// Hear takes the report of another node.
+// Hear applies the report of another node.
 func (n *Node) Hear(from uint64, r *Report) {
 	stamp, lives := n.stamps[from]
 	said := r.Stamps[from]
@@ -193,7 +193,7 @@ func (n *Node) whole(name string) *whole {
 	return w
 }
 
-// give notes how much a node has given to another in all: that only rises.
+// give records the total that one node has given to another, which only increases.
 func (w *whole) give(from, to uint64, gift float64) {
 	if w.given[from] == nil {
 		w.given[from] = map[uint64]float64{}
@@ -201,8 +201,8 @@ func (w *whole) give(from, to uint64, gift float64) {
 	w.given[from][to] = max(w.given[from][to], gift)
 }
 
-// Report gives away what others need more, and tells the others of it, and what this node needs: a part of each whole, 0 to 1. It gives
-// nil if there is nothing to tell.
+// Report gives away what other nodes need more, and returns a report of these gifts and of this node's needs, each a fraction of a whole
+// from 0 to 1. It returns nil if there is nothing to report.
 func (n *Node) Report(needs map[string]float64) *Report {
 	if n.lives == nil || len(n.stamps) == 1 {
 		return nil
@@ -236,8 +236,8 @@ func (n *Node) Report(needs map[string]float64) *Report {
 	return r
 }
 
-// tidy forgets the wholes that nobody needs, such as those of what is deleted. One with gifts has to stay while the division lasts: its name
-// may be needed again, and others remember what they were given.
+// tidy drops the wholes that no node needs, such as those of deleted resources. One with gifts must stay for the rest of the division: its
+// name may be needed again, and other nodes remember what they were given.
 func (n *Node) tidy() {
 	if !n.settled() {
 		return
@@ -257,14 +257,14 @@ func (n *Node) tidy() {
 	}
 }
 
-// spare gives what is above this node's fair part to those who are below theirs.
+// donate gives this node's excess over its fair share to the nodes that are below theirs.
 func (n *Node) spare(w *whole) {
 	nodes := slices.Sorted(maps.Keys(n.stamps))
 	needs, has := make([]float64, len(nodes)), make([]float64, len(nodes))
 	for i, node := range nodes {
 		has[i], needs[i] = n.shareOf(w, node), w.needs[node]
 		if n.silent[node] > silentMax {
-			needs[i] = has[i] // it keeps that, and is given no more
+			needs[i] = has[i] // a silent node keeps its share, and gets no more
 		}
 	}
 	fair := divide(needs)
@@ -286,8 +286,7 @@ func (n *Node) spare(w *whole) {
 	}
 }
 
-// divide returns everybody what it needs of 1. If that is too much, those who need least have it first, and the others alike; what is
-// left is for all alike.
+// divide splits 1 by max-min fairness: the smallest needs are met first, and the larger ones get equal parts. Any remainder is split equally among all.
 func divide(needs []float64) []float64 {
 	order := make([]int, len(needs))
 	for i := range order {
