@@ -12,7 +12,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// lateAnnouncer lets loggers, which are made first, reach the Announcer once there is one.
+// lateAnnouncer lets loggers, which are created first, reach the Announcer once it exists.
 type lateAnnouncer struct {
 	announcer atomic.Pointer[events.Announcer]
 }
@@ -22,7 +22,7 @@ func (v *lateAnnouncer) Run(e *zerolog.Event, level zerolog.Level, text string) 
 	v.announcer.Load().Run(e, level, text)
 }
 
-// hook lets the log be heard through its exchange too.
+// hook also publishes the log to the log exchange.
 func (b *Broker) hook() {
 	c := &b.config
 	b.ownLogger = *c.Logger
@@ -33,20 +33,20 @@ func (b *Broker) hook() {
 	}
 }
 
-// announce starts what tells clients, through exchanges, what happens.
+// announce starts the Announcer, which publishes broker events to exchanges.
 func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announcer {
 	c := &b.config
 	a := events.New(events.Env{
 		Node: c.Node, Session: session, Name: c.NodeName, VHost: c.Defaults.VHost, Catalog: b.editor.Catalog, Groups: &b.groups,
 		Inboxes: inboxes, Clock: c.Clock, Keys: b.keys, Logger: b.ownLogger,
-		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are made later
+		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are created later
 	})
 	b.announcer.announcer.Store(a)
 	b.editor.Changed = a.Done
 	return a
 }
 
-// tellAlarm says that an alarm was raised or cleared.
+// tellAlarm announces that an alarm was raised or cleared.
 func (b *Broker) tellAlarm(alarm limits.Kind, set bool) {
 	if b.peers != nil {
 		b.peers.TellAlarms()

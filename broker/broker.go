@@ -1,8 +1,8 @@
-// Package broker owns the wiring: a Broker is the metadata, the groups, and the listeners that sessions come from.
-//
-//  1. Start validates the Config, loads the metadata, opens the groups and listens.
+// Package broker runs a Warren broker in the calling process. A [Broker] wires together the metadata, the groups of queues, and the
+// listeners that accept clients.
+//  1. [Start] validates the [Config], loads the metadata, opens the groups and listens.
 //  2. Every accepted connection becomes a session.Session.
-//  3. Close ends the sessions, then the groups, then the metadata.
+//  3. [Broker.Close] closes the sessions, then the groups, then the metadata.
 package broker
 
 import (
@@ -45,40 +45,40 @@ type Broker struct {
 	config     Config
 	editor     *topology.Editor
 	groups     groups
-	peers      *peers.Brokers              // nil: there are no others
-	env        atomic.Pointer[session.Env] // of connections to come
+	peers      *peers.Brokers              // nil: not in a cluster
+	env        atomic.Pointer[session.Env] // for new connections
 	registry   *session.Registry
 	alarms     limits.Alarms
 	budgets    limits.Budgets
-	bounds     atomic.Pointer[[2]uint64] // of memory and disk
-	running    context.Context           // ends when the broker does
+	bounds     atomic.Pointer[[2]uint64] // the memory and disk limits
+	running    context.Context           // cancelled when the broker stops
 	stop       context.CancelFunc
 	listeners  []*listen.Listener
-	webs       []*listen.Listener // of the HTTP API
+	webs       []*listen.Listener // for the HTTP API
 	meters     []*listen.Listener // for Prometheus
 	management *management.Server
 	metrics    *metrics.Server
 	sessions   sync.WaitGroup
 	closing    atomic.Bool
-	started    atomic.Bool                  // it has begun to listen
-	drained    atomic.Bool                  // it is alone, and in maintenance mode
-	targets    atomic.Pointer[targets]      // nil: nobody has asked
-	operators  atomic.Pointer[http.Handler] // of other nodes
-	lateQueues atomic.Int64                 // that have ended, and are still in the metadata
+	started    atomic.Bool                  // it has started listening
+	drained    atomic.Bool                  // it is standalone and in maintenance mode
+	targets    atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
+	operators  atomic.Pointer[http.Handler] // handles requests relayed from other nodes
+	lateQueues atomic.Int64                 // queues that have ended but are still in the metadata
 
 	mu        sync.Mutex // guards what follows
 	stopWatch context.CancelFunc
 
-	accountant *accountant // nil: nobody pays
+	accountant *accountant // nil: usage is not metered
 	keys       *sealing.Keys
 
 	resealing     resealing
-	masterChanged chan struct{} // holds a token when it may have
+	masterChanged chan struct{} // signalled when the master key may have changed
 	announcer     lateAnnouncer
-	ownLogger     zerolog.Logger // does not go to the log's exchange
+	ownLogger     zerolog.Logger // does not publish to the log exchange
 }
 
-// Start starts a broker. When it returns, connections are accepted.
+// Start starts a broker. When it returns, the broker accepts connections.
 func Start(ctx context.Context, config Config) (*Broker, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.account(ctx); err != nil {
 		return err
 	}
-	editor.Listen(b.groups.follow) // first: a group that is led as soon as it is open misses no change
+	editor.Listen(b.groups.follow) // first, so that a group that is led as soon as it opens misses no change
 	b.groups.followed.CompareAndSwap(0, editor.Catalog().Revision)
 	if err := b.startGroups(); err != nil {
 		return err
@@ -161,7 +161,7 @@ func (b *Broker) start(ctx context.Context) error {
 	return b.startMetrics(ctx)
 }
 
-// bootstrap gives an empty broker its first vhost and user. A password is hashed only then: that takes its time.
+// bootstrap creates the initial vhost and user of an empty broker. The password is hashed only in that case, because hashing is slow.
 func (b *Broker) bootstrap(ctx context.Context) error {
 	c := &b.config
 	if c.WithoutDefaults || !b.editor.Catalog().Empty() {
@@ -173,7 +173,7 @@ func (b *Broker) bootstrap(ctx context.Context) error {
 	return b.editor.Bootstrap(ctx, c.Defaults)
 }
 
-// watch raises and clears alarms while the broker runs, with these limits in place of those before.
+// watch starts the monitor that raises and clears alarms, replacing the previous one and its limits.
 func (b *Broker) watch(memory, disk uint64) {
 	c := &b.config
 	b.bounds.Store(&[2]uint64{memory, disk})
@@ -184,7 +184,7 @@ func (b *Broker) watch(memory, disk uint64) {
 	stopLast := b.stopWatch
 	b.stopWatch = func() { stop(); <-ended }
 	b.mu.Unlock()
-	if stopLast != nil { // it must not judge by the old limits any more
+	if stopLast != nil { // the old monitor must not apply the old limits again
 		stopLast()
 	}
 	monitor := &limits.Monitor{
@@ -207,7 +207,7 @@ func (b *Broker) watch(memory, disk uint64) {
 	if disk == 0 {
 		b.alarms.Set(limits.Disk, false)
 	}
-	if stopLast != nil { // whoever has changed a limit expects it to hold
+	if stopLast != nil { // a changed limit takes effect immediately
 		monitor.Check()
 	}
 	if memory == 0 && disk == 0 {
@@ -241,7 +241,7 @@ func (b *Broker) startGroups() error {
 		Catalog: b.editor.Catalog, Anonymous: c.Anonymous, AnonymousPassword: c.AnonymousPassword, Allowed: c.Mechanisms, Audit: c.Audit,
 		Logger: c.area("user"), Chain: c.Logins.Chain, WebChain: c.Logins.WebChain, Remember: c.Logins.Remember,
 		CertificateName: c.Logins.CertificateName, WithoutBasic: c.Logins.WithoutBasic, Validate: c.Logins.Validate, Opened: c.Logins.Opened,
-		Patience: c.Session.HandshakeTimeout * 4 / 5, // the client hears the answer
+		Patience: c.Session.HandshakeTimeout * 4 / 5, // so that the client still receives the answer
 	}
 	authority.SetLoopbackOnly(c.LoopbackOnly)
 	authority.SetLimits(c.LoginLimits)
@@ -290,8 +290,8 @@ func (b *Broker) startGroups() error {
 	}})
 }
 
-// SessionsOf returns the first session number of a life that begins at a time, in milliseconds: those of lives that began
-// before are below.
+// SessionsOf returns the first session number for a life (one run of a node's process) that begins at nowMs, in Unix milliseconds. The
+// sessions of earlier lives have lower numbers.
 func SessionsOf(nowMs int64) uint64 { return uint64(nowMs) << 20 }
 
 func (b *Broker) listen(ctx context.Context) (err error) {
@@ -304,7 +304,7 @@ func (b *Broker) listen(ctx context.Context) (err error) {
 	return nil
 }
 
-// open listens on addresses, which the log calls plain or secure. Those that were opened before an error come with it.
+// open listens on the addresses in specs. plain and secure name the protocol in the log. On error it also returns the listeners opened so far.
 func (b *Broker) open(ctx context.Context, plain, secure string, specs ...listen.Spec) (opened []*listen.Listener, err error) {
 	for _, spec := range specs {
 		l, err := listen.Open(ctx, spec)
@@ -324,7 +324,7 @@ func nameOf(l *listen.Listener, plain, secure string) string {
 	return plain
 }
 
-// accept has each connection served on a goroutine of its own, until the listener is closed.
+// accept serves each connection on its own goroutine, until the listener is closed.
 func (b *Broker) accept(l *listen.Listener, serve func(net.Conn)) {
 	for {
 		conn, err := l.Accept()
@@ -344,7 +344,7 @@ func (b *Broker) accept(l *listen.Listener, serve func(net.Conn)) {
 	}
 }
 
-// serve talks to a client until one of the two has enough.
+// serve runs a client's session until either side closes it.
 func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 	env := b.env.Load()
 	if wrap := b.config.Wrap; wrap != nil {
@@ -363,11 +363,11 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 	session.New(env, ready).Serve()
 }
 
-// Addr is the address that AMQP connections are accepted on, the first if there are several.
+// Addr returns the address on which AMQP connections are accepted, the first if there are several.
 func (b *Broker) Addr() net.Addr { return b.listeners[0].Addr() }
 
-// Listener is an address that the broker listens on: its Protocol (amqp, amqp/ssl, http, https, http/prometheus or https/prometheus), its Addr, and
-// with TLS the Expiry of the first certificate to end.
+// Listener describes an address that the broker listens on: its Protocol (amqp, amqp/ssl, http, https, http/prometheus or
+// https/prometheus), its Addr, and with TLS the earliest Expiry of its certificates.
 type Listener = cluster.Listener
 
 // Listeners returns the addresses that the broker listens on, those for AMQP first, in the order of the Config.
@@ -383,33 +383,33 @@ func (b *Broker) Listeners() (list []Listener) {
 	return list
 }
 
-// sockets are all that the broker listens on.
+// sockets returns all of the broker's listeners.
 func (b *Broker) sockets() []*listen.Listener { return slices.Concat(b.listeners, b.webs, b.meters) }
 
-// Raise has the groups that are led here go over to the format in force, which has risen.
+// Raise switches the groups that this node leads to the current format. Call it after the format has been raised.
 func (b *Broker) Raise() {
 	for _, g := range b.groups.list() {
 		g.Raise()
 	}
 }
 
-// AwaitApplied waits until the queues of a broker that is alone have carried out all commands given to them so far. Call it before moving a clock by hand:
-// a command takes its time when it reaches the log, which may be after the client was answered.
+// AwaitApplied waits until the queues of a standalone broker have applied all commands submitted so far. Call it before advancing a manual
+// clock: a command is timestamped when it reaches the log, which may be after the client was answered.
 func (b *Broker) AwaitApplied(ctx context.Context) error { return b.groups.awaitApplied(ctx) }
 
-// Tick lets all groups look at the clock. It is for clocks that are moved by hand: what is due is done before any command
-// that comes later.
+// Tick makes all groups read the clock. It is for manual clocks: whatever is due is done before any later command.
 func (b *Broker) Tick() {
 	for _, opened := range *b.groups.open.Load() {
 		opened.Tick()
 	}
 }
 
-// Alarms are the broker's: who raises one holds publishers back.
+// Alarms returns the broker's alarms. Raising one blocks publishers.
 func (b *Broker) Alarms() *limits.Alarms { return &b.alarms }
 
-// Reload takes what of a Config a running broker can take: Session for the connections to come, LoopbackOnly, LoginLimits,
-// PasswordHash, MemoryLimit, DiskFreeLimit. Everything else stays. If the master key of Encryption has changed, the keys of vhosts are wrapped with the new one.
+// Reload applies the fields of c that a running broker can change: Session (for new connections), LoopbackOnly, LoginLimits, PasswordHash,
+// MemoryLimit and DiskFreeLimit. Other fields are ignored. If the master key of Encryption has changed, the vhost keys are rewrapped with
+// the new one.
 func (b *Broker) Reload(c Config) error {
 	if err := c.Validate(); err != nil {
 		return err
@@ -425,15 +425,15 @@ func (b *Broker) Reload(c Config) error {
 	b.watch(c.MemoryLimit, c.DiskFreeLimit)
 	select {
 	case b.masterChanged <- struct{}{}:
-	default: // it is about to be looked at
+	default: // a check is already pending
 	}
 	return nil
 }
 
-// closeTime is how long sessions have to say goodbye.
+// closeTime is how long sessions have to close gracefully.
 const closeTime = 5 * time.Second
 
-// Close ends the broker: clients are told, what was accepted is flushed.
+// Close stops the broker. Clients receive connection.close, and accepted messages are flushed.
 func (b *Broker) Close() error {
 	if b.closing.Swap(true) {
 		return nil
@@ -451,7 +451,7 @@ func (b *Broker) Close() error {
 	}
 	b.registry.Close(shutdown())
 	b.waitForSessions()
-	if env := b.env.Load(); env != nil { // else it never came to have groups
+	if env := b.env.Load(); env != nil { // otherwise the start failed before the groups were opened
 		if b.accountant != nil {
 			b.accountant.finish()
 		}
@@ -484,7 +484,7 @@ func (b *Broker) waitForSessions() {
 	}
 }
 
-// await waits for a time to come, and tells whether it has before the broker's end.
+// await waits for due, and returns false if the broker stops first.
 func (b *Broker) await(due <-chan time.Time) bool {
 	select {
 	case <-due:

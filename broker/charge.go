@@ -10,16 +10,16 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// charge is a batch on its way to a group, with what a node has counted, as a group.Inbox.
+// charge is a batch of this node's usage counts that is in flight to a group. It implements group.Inbox.
 type charge struct {
 	inboxes *group.Inboxes
 	key     queue.SessionKey
 	way     dispatch.Handle
-	applied chan struct{} // closed once it is
+	applied chan struct{} // closed once the batch is applied
 	once    sync.Once
 }
 
-// newCharge hands a list to a group. It gives nil if the group does not take it.
+// newCharge submits a list of usage counts to a group. It returns nil if the group does not accept it.
 func (b *Broker) newCharge(id uint64, list []queue.AccountUsage) *charge {
 	env := b.env.Load()
 	way, err := b.groups.Handle(id)
@@ -51,14 +51,14 @@ func (c *charge) Post(events []group.Event) {
 // Room implements group.Inbox: nothing is delivered here.
 func (c *charge) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// over reports whether the group has the list. It then need not know where it came from.
+// over reports whether the group has applied the batch. If so, it ends the charge's session.
 func (c *charge) over() bool {
 	select {
 	case <-c.applied:
 	default:
 		return false
 	}
-	_ = c.propose(2, &queue.Down{Node: c.key.Node, First: c.key.Session, Last: c.key.Session}) // else it hears of it with the node's next life
+	_ = c.propose(2, &queue.Down{Node: c.key.Node, First: c.key.Session, Last: c.key.Session}) // on failure the node's next life ends the session
 	c.inboxes.Remove(c.key.Session)
 	return true
 }

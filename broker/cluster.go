@@ -24,17 +24,17 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Cluster is what a broker needs of the cluster it belongs to. Its functions must not block.
+// Cluster connects a broker to the cluster it belongs to. Its functions must not block.
 type Cluster struct {
-	// Peers carries what brokers say to each other; what comes from another node goes to Broker.Receive.
+	// Peers carries messages between brokers. Messages from other nodes must be passed to [Broker.Receive].
 	Peers peers.Carrier
-	// Groups are the groups for durable queues, and where they are. Broker.Arrange changes them.
+	// Groups are the groups for durable queues and their placements. [Broker.Arrange] changes them.
 	Groups map[uint64]Placement
-	// Member is what the copies of groups need of this node.
+	// Member provides the node operations that the local copies of groups need.
 	Member copies.Member
-	// Release asks a group that is led here to do without a member whose copy is damaged; see raftlog.Host.Release.
+	// Release asks a group that this node leads to stop relying on a member whose copy is damaged; see raftlog.Host.Release.
 	Release func(group, node, term uint64, closed bool, done func(free bool))
-	// These are a Member function by function, for programs that have none.
+	// These functions stand in for the methods of Member, for programs that leave Member nil.
 	Left    func(group uint64) bool
 	Era     func(group uint64) uint64
 	Advance func(group, era uint64, keep bool, first []uint64) (advanced bool, err error)
@@ -45,45 +45,46 @@ type Cluster struct {
 	Look    func()
 	Spare   func()
 	Term    func(group uint64) (uint64, error)
-	// FirstSession is lower than the number of any session of this life of the node, and higher than all before.
+	// FirstSession is lower than every session number of this life of the node (this run of its process), and higher than those of all earlier lives.
 	FirstSession uint64
-	// Leader returns the node that is said to lead a group, 0 if nobody knows.
+	// Leader returns the node that is believed to lead a group, or 0 if that is unknown.
 	Leader func(group uint64) uint64
-	// Reachable reports whether this node has a connection to another. Nil: to all that live.
+	// Reachable reports whether this node has a connection to another. Nil: all live nodes are reachable.
 	Reachable func(node uint64) bool
-	// Aside carries questions and answers beside Peers, so that nothing waits behind them; they go to Broker.Receive too.
+	// Aside carries requests and responses separately from Peers, so that they delay no other traffic. They too must be passed to [Broker.Receive].
 	Aside peers.Carrier
-	// Size returns the size of the groups for queues that are to lie on so many nodes; 0: it was not said on how many.
+	// Size returns the group size for queues that are to be replicated on this many nodes. copies is 0 if a queue does not specify a number.
 	Size func(copies int64) int
-	// Want has groups of a size made, waits until there is one, and gives all groups.
+	// Want requests groups of a size, waits until one exists, and returns all groups.
 	Want func(ctx context.Context, size int) (map[uint64]Placement, error)
-	// Patience is how long a group may have no leader until what is new for its queues is refused. Default 10 s, at least 3:
-	// an ordinary change of leader takes less than 2.
+	// Patience is how long a group may have no leader before new publishes and requests for its queues are rejected. Default 10 s, minimum
+	// 3 s: an ordinary leader change takes less than 2 s.
 	Patience time.Duration
-	// Backlog is how many bytes may wait on this node for one group. Default 64 MiB, at least 1.
+	// Backlog is how many bytes may be pending on this node for one group. Default 64 MiB, minimum 1 MiB.
 	Backlog int
-	// Picture tells whether this node may route by its metadata. Nil: it always may.
+	// Picture reports whether this node's metadata is fresh enough to route by. Nil: it always is.
 	Picture Picture
-	// Others are the nodes that change the metadata, too. Nil: nobody waits for them.
+	// Others are the other nodes that change the metadata. Nil: changes do not wait for them.
 	Others topology.Others
-	// CaughtUp calls done, once, as soon as this node has all metadata that there were when it was called. Nil: it always has.
+	// CaughtUp calls done once, as soon as this node has all metadata that existed at the time of the call. Nil: it always has.
 	CaughtUp func(done func())
-	// Nodes is what the API is told of the cluster. The broker itself adds how it asks, and who leads.
+	// Nodes describes the cluster to the HTTP API. The broker itself fills in how to query other nodes, and which nodes lead the groups.
 	Nodes cluster.Cluster
 }
 
-// Picture is the node's picture of the metadata: whether somebody may have been told of something that it lacks.
+// Picture reports on the freshness of a node's view of the metadata. The node must not route by a view that may lack a change which was
+// already acknowledged to a client.
 type Picture interface {
-	// Holds reports whether the node may route by it now.
+	// Holds reports whether the node may route by its view now.
 	Holds() bool
-	// Wait waits until it may. It gives false once the node could not for as long as patience, or when stop is closed.
+	// Wait waits until the node may route by its view. It returns false once the node has been unable to for as long as patience, or when stop is closed.
 	Wait(stop <-chan struct{}, patience time.Duration) bool
 }
 
-// Placement is where a group is.
+// Placement specifies which nodes hold a group.
 type Placement = copies.Place
 
-// mayRoute is how sessions ask for the Picture; nil if there is none.
+// mayRoute returns the function by which sessions consult the Picture, or nil if there is none.
 func (c *Config) mayRoute() func(stop <-chan struct{}) bool {
 	if c.Cluster == nil || c.Cluster.Picture == nil {
 		return nil
@@ -92,7 +93,7 @@ func (c *Config) mayRoute() func(stop <-chan struct{}) bool {
 	return func(stop <-chan struct{}) bool { return picture.Holds() || picture.Wait(stop, patience) }
 }
 
-// nodes is the cluster as the API sees it.
+// nodes returns the HTTP API's view of the cluster.
 func (b *Broker) nodes() *cluster.Cluster {
 	links := b.groups.links
 	if b.peers == nil {
@@ -122,13 +123,13 @@ func (b *Broker) nodes() *cluster.Cluster {
 	return &nodes
 }
 
-// targets are what the quorum queues of a Catalog are to grow to, by their groups.
+// targets caches, by group, the replica counts that the quorum queues of a Catalog are to grow to.
 type targets struct {
 	revision int64
 	copies   map[uint64]int64
 }
 
-// TargetSizes gives, for each group with quorum queues, how many members the policies in force ask for; least if that is more.
+// TargetSizes returns, for each group with quorum queues, the number of members that the current policies ask for, and no less than least.
 func (b *Broker) TargetSizes(least int) map[uint64]int {
 	catalog, known := b.editor.Catalog(), b.targets.Load()
 	if known == nil || known.revision != catalog.Revision {
@@ -142,7 +143,7 @@ func (b *Broker) TargetSizes(least int) map[uint64]int {
 	return sizes
 }
 
-// places is where the groups are that the broker begins with.
+// places returns the initial placements of the groups.
 func (c *Config) places() map[uint64]Placement {
 	if c.Cluster != nil {
 		return c.Cluster.Groups
@@ -154,13 +155,13 @@ func (c *Config) places() map[uint64]Placement {
 	return groups
 }
 
-// Bounds of what a Cluster may say.
+// Minimum values of Cluster's fields.
 const (
 	patienceLeast = 3 * time.Second
 	backlogLeast  = 1 << 20
 )
 
-// validate fills in defaults and refuses what cannot be.
+// validate fills in defaults and rejects invalid values.
 func (c *Cluster) validate() error {
 	setIfZero(&c.Patience, link.DefaultPatience)
 	setIfZero(&c.Backlog, attach.DefaultBacklog)
@@ -173,7 +174,7 @@ func (c *Cluster) validate() error {
 	return nil
 }
 
-// membersOf returns the nodes that hold a group. One for queues that do not last is on the node in its number.
+// membersOf returns the nodes that hold a group. A group for transient queues is on the node encoded in its id.
 func (g *groups) membersOf(id uint64) []uint64 {
 	if owner := ownerOf(id); owner != 0 {
 		return []uint64{owner}
@@ -181,7 +182,7 @@ func (g *groups) membersOf(id uint64) []uint64 {
 	return g.copies.Layout().Of(id).Members
 }
 
-// ownerOf returns the node that a group lives and dies with, 0 if there is none.
+// ownerOf returns the node that a transient group lives and dies with, or 0 for other groups.
 func ownerOf(id uint64) uint64 {
 	if id >= transientBase {
 		return (id &^ transientBase) >> 16
@@ -194,7 +195,7 @@ func (c *Cluster) reaches(node uint64) bool {
 	return c == nil || c.Reachable == nil || c.Reachable(node)
 }
 
-// connect makes the way to all groups, and to the other brokers if there are any.
+// connect creates the links to all groups, and to the other brokers if there are any.
 func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
 		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf, Leader: ownerOf,
@@ -214,10 +215,10 @@ func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	b.groups.links = link.New(env)
 }
 
-// tallyPause is how long a node rests after it has told the others how many connections and channels it has.
+// tallyPause is the minimum interval at which a node sends its connection and channel counts.
 const tallyPause = 50 * time.Millisecond
 
-// tellTallies tells the other nodes how many connections and channels there are here, whenever that changes.
+// tellTallies sends this node's connection and channel counts to the other nodes whenever they change.
 func (b *Broker) tellTallies(stirred <-chan struct{}) {
 	for {
 		select {
@@ -233,7 +234,8 @@ func (b *Broker) tellTallies(stirred <-chan struct{}) {
 	}
 }
 
-// exchangeShares moves the limits of rates to the nodes where clients are. Until all nodes know of that, each has the limits for itself.
+// exchangeShares moves the shares of rate limits to the nodes that have the clients. Until the format supports that, each node applies the
+// full limits by itself.
 func (b *Broker) exchangeShares() {
 	pause := time.Tick(limits.ExchangePause)
 	for {
@@ -257,20 +259,20 @@ func (b *Broker) describe(id queue.ID) string {
 	return fmt.Sprintf("queue %d", id)
 }
 
-// Receive takes what another node's broker has given to its Cluster.Peers.
+// Receive handles a message that another node's broker has sent through its Cluster.Peers or Cluster.Aside.
 func (b *Broker) Receive(from uint64, data []byte) { b.peers.Receive(from, data) }
 
-// Found tells that a node can be reached, perhaps again.
+// Found notifies the broker that a node has become reachable, for the first time or again.
 func (b *Broker) Found(node uint64) { b.groups.links.Found(node) }
 
-// Lost tells that what was sent to a node may not have arrived.
+// Lost notifies the broker that messages sent to a node may not have arrived.
 func (b *Broker) Lost(node uint64) {
 	b.groups.noteLoss(node)
 	b.groups.links.Lost(node)
 }
 
-// Alive tells which nodes live, and the lowest number of a session of each one's life. What older sessions hold in the
-// groups that are led here goes back.
+// Alive passes the live nodes to the broker, each with the lowest session number of its current life. In the groups that this node leads,
+// messages held by older sessions are requeued.
 func (b *Broker) Alive(nodes map[uint64]uint64) {
 	here := func(nodes map[uint64]uint64) bool { _, lives := nodes[b.config.Node]; return lives }
 	if before := b.groups.alive.Swap(&nodes); before != nil && here(*before) && !here(nodes) {
@@ -284,12 +286,12 @@ func (b *Broker) Alive(nodes map[uint64]uint64) {
 	}
 }
 
-// belongs reports whether a node is one of the cluster, alive or not.
+// belongs reports whether a node is a member of the cluster, alive or not.
 func (b *Broker) belongs(node uint64) bool {
 	return slices.ContainsFunc(b.nodes().Nodes(), func(n cluster.Node) bool { return n.ID == node })
 }
 
-// bury ends the sessions of nodes that do not live, and of lives before, as soon as the group can be asked.
+// endDeadSessions ends the sessions of dead nodes and of earlier lives, as soon as the group can be queried.
 func (g *groups) bury(of *group.Group) {
 	_ = of.Ask(func(s *queue.Set) { // a closed log has no sessions
 		alive := g.alive.Load()
@@ -297,7 +299,7 @@ func (g *groups) bury(of *group.Group) {
 			return
 		}
 		_, here := (*alive)[g.node]
-		ends := ownerOf(of.ID) != 0 && !here // the others have taken this node for gone, and its own groups with it
+		ends := ownerOf(of.ID) != 0 && !here // the other nodes consider this node dead, and its transient groups with it
 		var b queue.Batch
 		oldest := s.Oldest()
 		for _, node := range slices.Sorted(maps.Keys(oldest)) {
@@ -320,14 +322,14 @@ func (g *groups) bury(of *group.Group) {
 	})
 }
 
-// Arrange tells which nodes hold which groups now. Groups that are to have a member here and have none are opened, those
-// that this node has left are closed and removed. Calls come one after another.
+// Arrange passes the current placements of the groups to the broker. Groups that are to have a member on this node are opened if they are
+// not yet, and those that this node has left are closed and removed. Calls must not be concurrent.
 func (b *Broker) Arrange(groups map[uint64]Placement) error { return b.groups.copies.Arrange(groups) }
 
-// replied takes a direct reply from another node.
+// replied handles a direct reply from another node.
 func (b *Broker) replied(name, props, body []byte) { b.env.Load().Replies.Take(name, props, body) }
 
-// others returns the other nodes that live.
+// others returns the other live nodes.
 func (g *groups) others() (list []uint64) {
 	if alive := g.alive.Load(); alive != nil {
 		for node := range *alive {
@@ -339,7 +341,7 @@ func (g *groups) others() (list []uint64) {
 	return list
 }
 
-// led begins or ends what a group does only where it is led.
+// leadershipChanged starts or stops the work that only a group's leader does.
 func (g *groups) led(of *group.Group, leading bool) {
 	if leading {
 		g.bury(of)

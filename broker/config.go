@@ -27,154 +27,152 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Config is everything a Broker can be told. The zero value of a field stands for its default.
+// Config configures a [Broker]. The zero value of a field selects its default.
 type Config struct {
-	// Listen is the address for AMQP connections. Default 127.0.0.1:5672; port 0 takes a free one.
+	// Listen is the address for AMQP connections. Default 127.0.0.1:5672; port 0 picks a free one.
 	Listen string
-	// Listeners are the addresses for AMQP connections with TLS and the PROXY protocol, in place of Listen.
+	// Listeners are the addresses for AMQP connections, optionally with TLS and the PROXY protocol. If set, they replace Listen.
 	Listeners []listen.Spec
-	// NoClients: there is no address for AMQP connections, whatever Listen and Listeners say.
+	// NoClients disables the AMQP listeners, regardless of Listen and Listeners.
 	NoClients bool
 	// Management are the addresses for the HTTP API. Default: none.
 	Management []listen.Spec
-	// ManagementPrefix stands before all paths of the HTTP API, on these addresses. Default: none.
+	// ManagementPrefix is prepended to all paths of the HTTP API on those addresses. Default: none.
 	ManagementPrefix string
-	// ManagementRules are what an operator may have set about it. Default: nothing.
+	// ManagementRules are the operator's settings for the HTTP API. Default: none.
 	ManagementRules management.Rules
 	// Metrics are the addresses for Prometheus. Default: none.
 	Metrics []listen.Spec
-	// MetricsIfFree lets the broker go on without them if their address is taken: nobody has asked for it.
+	// MetricsIfFree lets the broker start without metrics if their address is in use. It is meant for a default address that the operator did not ask for.
 	MetricsIfFree bool
-	// MetricsSettings say what Prometheus gets.
+	// MetricsSettings specify what is exported to Prometheus.
 	MetricsSettings metrics.Settings
-	// Tracer makes spans of messages that have a traceparent header. Default: there are none.
+	// Tracer creates spans for messages that have a traceparent header. Default: no tracing.
 	Tracer trace.Tracer
-	// Storage tells Prometheus what the disk has to do. Default: nothing is told.
+	// Storage returns the disk statistics for Prometheus. Default: none are exported.
 	Storage func() metrics.Storage
 	// Node is this node's id. Default 1.
 	Node uint64
-	// NodeName is how the node is called. Default rabbit@localhost, as clients' own tests expect it to begin.
+	// NodeName is the node's name. Default rabbit@localhost, because the tests of client libraries expect a name that begins that way.
 	NodeName string
 	// ClusterName is shown to clients. Default NodeName.
 	ClusterName string
 
-	// Log keeps the messages of durable queues. Default: memory, which forgets them when the broker ends.
+	// Log stores the messages of durable queues. Default: memory, so they are lost when the broker stops.
 	Log oplog.Host
-	// Meta keeps the metadata. Default: memory.
+	// Meta stores the metadata. Default: memory.
 	Meta meta.Store
-	// Groups is how many groups durable queues are spread over, where there is no Cluster. Default 2.
+	// Groups is how many groups durable queues are spread over if there is no Cluster. Default 2.
 	Groups int
-	// Upgrade says which format the broker writes, and how it goes over to a newer one. Default: it writes the newest.
+	// Upgrade specifies which format the broker writes, and how it moves to a newer one. Default: it writes the newest.
 	Upgrade format.Upgrade
-	// Cluster connects the broker with those of other nodes. Default: it is alone.
+	// Cluster connects the broker to those of other nodes. Default: it is standalone.
 	Cluster *Cluster
-	// TransientGroups is how many groups the other queues are spread over. Default 2.
+	// TransientGroups is how many groups the queues that end with their node are spread over. Default 2.
 	TransientGroups int
 
-	// Session bounds connections. Defaults: frame_max 131072 bytes, channel_max 2047, heartbeat 60 s, messages of at most
-	// 16 MiB, 10 s for the handshake.
+	// Session holds the limits of connections. Defaults: frame_max 131072 bytes, channel_max 2047, heartbeat 60 s, messages of at most 16
+	// MiB, 10 s for the handshake.
 	Session session.Settings
-	// NoHeartbeat suggests to clients that there be none, which Session.Heartbeat 0 does not.
+	// NoHeartbeat proposes to clients that heartbeats be disabled. Setting Session.Heartbeat to 0 selects the default instead.
 	NoHeartbeat bool
-	// MemoryLimit is from how many bytes of resident memory on publishers are blocked. What is on its way through the broker shares
-	// parts of it, and a message has a sixteenth at most. Default 0: no limit.
+	// MemoryLimit is the resident memory, in bytes, above which publishers are blocked. The budgets for data in transit are fractions of
+	// it, and a message may be at most a sixteenth of it. Default 0: no limit.
 	MemoryLimit uint64
-	// DiskFreeLimit is how many bytes must be free on the disk of DataDir, else publishers are blocked. Default 0: no limit.
+	// DiskFreeLimit is the free space, in bytes, on the disk of DataDir below which publishers are blocked. Default 0: no limit.
 	DiskFreeLimit uint64
-	// DiskReserve is how many bytes Log may still write once publishers are blocked: if that is more than DiskFreeLimit, and there is
-	// one, it holds instead. Default 0.
+	// DiskReserve is how many bytes Log may still write after publishers are blocked. It replaces DiskFreeLimit if that is set and smaller. Default 0.
 	DiskReserve uint64
 	// DataDir is where the disk's free space is measured.
 	DataDir string
-	// Stuck tells of damage that keeps Log from giving space back, for the doctor. Default: there is none.
+	// Stuck reports damage that prevents Log from reclaiming space, for the doctor. Default: none is reported.
 	Stuck func() error
-	// Stalled tells for how long writes to Log have waited for the disk in vain, for the doctor and the health checks. Default: they never do.
+	// Stalled returns how long writes to Log have been blocked on the disk, for the doctor and the health checks. Default: no stall is reported.
 	Stalled func() time.Duration
 
-	// MaxConnections is how many connections there may be. Default 0: no limit.
+	// MaxConnections is the maximum number of connections. Default 0: no limit.
 	MaxConnections int
-	// Caps bound what else there may be. Default: no limits.
+	// Caps limits the number of other resources. Default: see [Caps].
 	Caps Caps
 
-	// TargetNodes is how many nodes the cluster is to have, for a health check. Default 0: any.
+	// TargetNodes is the intended number of nodes in the cluster, for a health check. Default 0: any.
 	TargetNodes int
 
-	// Defaults is what an empty broker begins with. Default: vhost /, user guest with password guest and full rights.
+	// Defaults is the initial vhost and user of an empty broker. Default: vhost /, user guest with password guest and full rights.
 	Defaults topology.Defaults
-	// DefaultPassword is the password of Defaults.User if its record has no hash; the hash is made when it is needed.
+	// DefaultPassword is the password of Defaults.User if its record has no hash. It is hashed only when needed.
 	DefaultPassword string
-	// Newcomers are users that new vhosts bring with them. Default: none.
+	// Newcomers are users that are created together with new vhosts. Default: none.
 	Newcomers []topology.Newcomer
-	// VHostLimits and VHostPolicies are limits and operator policies that new vhosts begin with. Default: none.
+	// VHostLimits and VHostPolicies are the initial limits and operator policies of new vhosts. Default: none.
 	VHostLimits   []topology.VHostLimits
 	VHostPolicies []topology.VHostPolicy
-	// Encryption is for vhosts whose messages are sealed. Default: there are none.
+	// Encryption configures vhosts whose messages are encrypted. Default: there are none.
 	Encryption Encryption
-	// WithoutDefaults leaves an empty broker empty.
+	// WithoutDefaults prevents the creation of Defaults in an empty broker.
 	WithoutDefaults bool
-	// Definitions are imported at the start, in the form of the HTTP API's /api/definitions. Default: none.
+	// Definitions are imported at start-up, in the format of the HTTP API's /api/definitions. Default: none.
 	Definitions []byte
-	// DefinitionFiles are imported after them, in their order. Default: none.
+	// DefinitionFiles are imported in order, after Definitions. Default: none.
 	DefinitionFiles []Definitions
-	// DefinitionsMark tells the definitions from others: those with the mark of the last import are not imported again.
-	// Default: they are imported at every start.
+	// DefinitionsMark identifies the definitions, which are not imported again if it equals the mark of the last import. Default: they are
+	// imported at every start.
 	DefinitionsMark string
-	// LoopbackOnly are the users that may only come from this machine. Default: guest.
+	// LoopbackOnly are the users that may connect only from this machine. Default: guest.
 	LoopbackOnly []string
-	// PasswordHash is how new passwords are kept, by the names of package auth. Default: auth.Default, which is argon2id.
+	// PasswordHash is the hash algorithm for new passwords, as named in package auth. Default: auth.Default, which is argon2id.
 	PasswordHash string
-	// LoginLimits bound how often somebody may be wrong. Default: there is no bound.
+	// LoginLimits bound the number of failed logins. Default: no limit.
 	LoginLimits auth.Limits
-	// Anonymous is the user whom the mechanism ANONYMOUS logs in, if AnonymousPassword is right. Default: guest; "none"
-	// switches it off.
+	// Anonymous is the user that the ANONYMOUS mechanism logs in as, provided that AnonymousPassword is correct. Default: guest; "none"
+	// disables the mechanism.
 	Anonymous string
 	// AnonymousPassword is the password that ANONYMOUS logs in with. Default: guest.
 	AnonymousPassword string
-	// Mechanisms are the SASL mechanisms that clients may use, of auth.Mechanisms. Default: all.
+	// Mechanisms are the SASL mechanisms that clients may use, a subset of auth.Mechanisms. Default: all.
 	Mechanisms []string
-	// Logins say who else than the broker itself knows users. Default: nobody.
+	// Logins configures authentication other than by the broker's own users. Default: none.
 	Logins Logins
 	// DefaultQueueType is the type of a queue that does not name one. Default classic.
 	DefaultQueueType string
-	// ConsumerTimeout is how long a consumer of a quorum queue may take to acknowledge if neither queue nor policy says.
-	// Default 30 minutes; below 0 there is no bound.
+	// ConsumerTimeout is how long a consumer of a quorum queue may take to acknowledge, unless the queue or a policy specifies that.
+	// Default 30 minutes; negative: no limit.
 	ConsumerTimeout time.Duration
-	// Permit says which of RabbitMQ's deprecated features may be used, by name; what it does not name is as in RabbitMQ.
+	// Permit enables or disables RabbitMQ's deprecated features, by name. Features not listed have RabbitMQ's default.
 	Permit map[string]bool
 
-	// OwnVersion is Warren's, for Prometheus. Default: none.
+	// OwnVersion is Warren's version, for Prometheus. Default: none.
 	OwnVersion string
-	// LogFiles, ConfigFiles and Settings are shown by the HTTP API; Settings without secrets. Default: none.
+	// LogFiles, ConfigFiles and Settings are shown by the HTTP API. Settings must omit secrets. Default: none.
 	LogFiles, ConfigFiles []string
 	Settings              func() map[string]string
 
-	// Usage says whether it is counted what users use.
+	// Usage configures usage metering.
 	Usage UsageSettings
 
-	// Logger takes the broker's log. Default: nothing is logged.
+	// Logger receives the broker's log. Default: nothing is logged.
 	Logger *zerolog.Logger
 	// Area returns the logger of an area: connection, channel, queue, user. Default: Logger for all.
 	Area func(name string) zerolog.Logger
-	// Audit takes what matters for security. Default: nothing is recorded.
+	// Audit records security-relevant events. Default: nothing is recorded.
 	Audit *audit.Log
-	// Clock returns milliseconds since the epoch. Default: the machine's clock at the start, and from then on its monotonic
-	// clock, so that setting the clock expires nothing.
+	// Clock returns Unix time in milliseconds. Default: the system time at start-up, advanced by the monotonic clock, so that setting the
+	// system clock expires nothing.
 	Clock func() int64
-	// FirstSession is the number of this life's first session, above all of earlier lives with the same Log. Default: made of
-	// the clock, which does for a Log that keeps nothing, or a clock that is never set back.
+	// FirstSession is the first session number of this run. It must be higher than all session numbers of earlier runs with the same Log.
+	// Default: derived from Clock, which is safe if Log is not persistent or the clock is never set back.
 	FirstSession uint64
-	// Wrap is given every connection before anybody talks on it, and gives it back, perhaps wrapped, or nil to close it.
-	// It is for tests.
+	// Wrap is called with every accepted AMQP connection before any I/O. It returns the connection, possibly wrapped, or nil to close it. It is for tests.
 	Wrap func(net.Conn) net.Conn
-	// Nack is asked for every message that wants a confirm, and makes the answer basic.nack. It is for tests.
+	// Nack is called for every message published in confirm mode. If it returns true, the message is answered with basic.nack. It is for tests.
 	Nack func() bool
-	// Delivered is called once: a message of those that were there at the start has been delivered. Default: nobody is told.
+	// Delivered, if not nil, is called once, when the first of the messages that existed at start-up is delivered.
 	Delivered func()
-	// Fatal is called when the broker cannot go on. Default: panic.
+	// Fatal is called when the broker cannot continue. Default: panic.
 	Fatal func(error)
 }
 
-// Logins are ways to log in besides the broker's own users and their passwords. The fields are those of auth.Authority.
+// Logins are ways to log in other than with the broker's own users and passwords. The fields are those of auth.Authority.
 type Logins struct {
 	Chain, WebChain []auth.Step
 	Remember        time.Duration
@@ -184,37 +182,37 @@ type Logins struct {
 	Opened          auth.Opened
 }
 
-// Encryption says who keeps the master key of encrypted vhosts.
+// Encryption specifies the service that holds the master key of encrypted vhosts.
 type Encryption struct {
 	Service sealing.Service
-	// Always encrypts new vhosts unless somebody says that they are not to be.
+	// Always encrypts new vhosts unless their creator opts out.
 	Always bool
 }
 
-// UsageSettings are about what users pay for: see package usage.
+// UsageSettings configure the metering of usage for billing: see package usage.
 type UsageSettings struct {
 	On bool
-	// Keep is how long it is kept what was used in an hour. Default 35 days.
+	// Keep is how long the hourly usage records are retained. Default 35 days.
 	Keep time.Duration
 }
 
-// Caps are limits on what there may be; 0 is none. All nodes of a cluster want the same for what they share.
+// Caps are limits on the number of resources; 0 is no limit, except for Channels. All nodes of a cluster should have the same cluster-wide limits.
 type Caps struct {
 	VHosts, Exchanges, Queues int64 // in the whole cluster
-	// Channels is how many there may be on this node. Default: what MemoryLimit is good for.
+	// Channels is the maximum number of channels on this node. Default: derived from Config.MemoryLimit.
 	Channels int
 }
 
-// Definitions are a file of definitions.
+// Definitions holds the contents of a definitions file.
 type Definitions struct {
-	Name string // for errors
+	Name string // for error messages
 	Text []byte
 }
 
-// CompatibleVersion is the version of RabbitMQ whose behaviour Warren shows, for clients that look at it.
+// CompatibleVersion is the RabbitMQ version whose behaviour Warren matches. It is reported to clients that check the version.
 const CompatibleVersion = "4.3.6"
 
-// Validate fills in defaults and refuses what cannot be.
+// Validate fills in defaults and returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	c.setDefaults()
 	for _, l := range slices.Concat(c.Listeners, c.Management, c.Metrics) {
@@ -288,7 +286,7 @@ func (c *Config) setDefaults() {
 	c.defaultUser()
 }
 
-// consumerTimeoutMs is the timeout in milliseconds: 0 is the default, below 0 there is none.
+// consumerTimeoutMs returns the timeout in milliseconds: 0 for the default, negative for none.
 func (c *Config) consumerTimeoutMs() int64 {
 	if c.ConsumerTimeout < 0 {
 		return -1
@@ -304,7 +302,7 @@ func (c *Config) area(name string) zerolog.Logger {
 	return c.Area(name)
 }
 
-// defaultUser is guest, if nobody says who.
+// defaultUser fills in Defaults, with guest if no user is named.
 func (c *Config) defaultUser() {
 	d := &c.Defaults
 	setIfZero(&d.VHost, "/")
@@ -317,8 +315,7 @@ func (c *Config) defaultUser() {
 	}
 }
 
-// hashDefaultPassword completes the record of the first user. The password guest everybody knows: its hash needs no
-// hardening.
+// hashDefaultPassword completes the record of the initial user. The password guest is public, so it gets a cheap hash.
 func (c *Config) hashDefaultPassword() (err error) {
 	r := &c.Defaults.Record
 	if r.PasswordHash != "" || c.DefaultPassword == "" {
@@ -332,12 +329,12 @@ func (c *Config) hashDefaultPassword() (err error) {
 	return err
 }
 
-// steadyClock begins at the machine's time and follows its monotonic clock.
+// steadyClock returns a clock that starts at the system time and follows the monotonic clock.
 func steadyClock() func() int64 {
 	start := time.Now()
 	base := start.UnixMilli()
 	return func() int64 { return base + time.Since(start).Milliseconds() }
 }
 
-// old tells that the upgrade to format.V3 is not finalised.
+// old reports whether the upgrade to format.V3 is not yet finalised.
 func (c *Config) old() bool { return c.Upgrade.Format() < format.V3 }

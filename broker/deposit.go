@@ -17,11 +17,11 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// ErrNoQueue is returned, wrapped, for a message whose queue is not there.
+// ErrNoQueue is returned, wrapped, for a message whose queue does not exist.
 var ErrNoQueue = errors.New("there is no such queue")
 
-// Deposit puts messages into their queues, in order and without routing them again, and waits until they are as safe there as what is confirmed. It tells
-// which were refused by their queues. Nothing is put anywhere if one of the queues is missing.
+// Deposit appends messages directly to their queues, in order and without routing, and waits until they are as safe as confirmed messages.
+// It returns the indexes of those that their queues rejected. If any of the queues does not exist, nothing is deposited.
 func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused []int, err error) {
 	env := b.env.Load()
 	if cleared, reason := env.Alarms.Cleared(); cleared != nil {
@@ -64,7 +64,8 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 	return d.wait(ctx, len(list))
 }
 
-// depositedIn finds a message's queue, nil if there is none. Exports of the first release do not say that an exchange held a message: its delay does.
+// depositedIn returns a message's queue, or nil if there is none. Exports from the first release do not mark messages that an exchange
+// held, so those are recognised by their delay.
 func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 	v := c.VHost(m.VHost)
 	if q := v.Queue(m.Queue); q != nil && !m.Held {
@@ -78,15 +79,15 @@ func depositedIn(c *topology.Catalog, m *jsonline.Message) *topology.Queue {
 	return nil
 }
 
-// depositor waits for the confirms of what is deposited, as a group.Inbox.
+// depositor waits for the confirms of deposited messages. It implements group.Inbox.
 type depositor struct {
 	door     *dispatch.Door
-	fail     context.CancelCauseFunc // ends the waiting
-	answered chan struct{}           // closed when nothing is open
+	fail     context.CancelCauseFunc // ends the wait
+	answered chan struct{}           // closed when all messages are answered
 
 	mu      sync.Mutex // guards what follows
 	open    map[uint64]bool
-	refused []int // places in the list
+	refused []int // indexes into the list
 }
 
 // newDepositor begins a session that expects confirms for the numbers from 1 to count. leave ends it.
@@ -140,7 +141,7 @@ func (d *depositor) settle(e *queue.Effect) {
 // Room implements group.Inbox: nothing is delivered here.
 func (d *depositor) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// wait returns which messages were refused, when all have their answer.
+// wait waits until all messages are answered, and returns the indexes of the rejected ones.
 func (d *depositor) wait(ctx context.Context, count int) (refused []int, err error) {
 	if count == 0 {
 		return nil, nil
@@ -156,13 +157,13 @@ func (d *depositor) wait(ctx context.Context, count int) (refused []int, err err
 	return d.refused, nil
 }
 
-// leave lets the groups forget the session.
+// leave ends the session in the groups.
 func (d *depositor) leave(key queue.SessionKey) {
 	for _, id := range d.door.Visited() {
 		if b, err := d.door.Backend(id); err == nil {
 			b.Do(&queue.Down{Node: key.Node, First: key.Session, Last: key.Session + 1})
 		}
 	}
-	_ = d.door.Flush() // a group that takes nothing hears of it with the node's next life
+	_ = d.door.Flush() // if a group is unavailable, the node's next life ends the session
 	d.door.Close()
 }

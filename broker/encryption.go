@@ -17,7 +17,7 @@ import (
 var errNotFinalised = errors.New("older versions of Warren, which the way back is still open to, cannot read such messages: " +
 	"finalise the upgrade first (rabbitmqctl enable_feature_flag all)")
 
-// newVHostKey makes a key for a vhost that is encrypted, or is to be.
+// newVHostKey creates a key for a vhost that is or will be encrypted.
 func (b *Broker) newVHostKey(ctx context.Context, vhost string, has []topology.VHostKey) (topology.VHostKey, error) {
 	if b.config.old() {
 		return topology.VHostKey{}, errNotFinalised
@@ -25,17 +25,17 @@ func (b *Broker) newVHostKey(ctx context.Context, vhost string, has []topology.V
 	return sealing.NewKey(ctx, b.config.Encryption.Service, vhost, has)
 }
 
-// newsTime is how long news of the metadata are on their way to another node, at most.
+// newsTime is the longest that a metadata change takes to reach another node.
 const newsTime = 5 * time.Second
 
-// openKeys makes what the keys of vhosts are unwrapped by.
+// openKeys creates the key store that unwraps the vhost keys.
 func (b *Broker) openKeys() {
 	b.keys = sealing.New(sealing.Env{
 		Service: b.config.Encryption.Service, Catalog: b.editor.Catalog, Patience: newsTime, Logger: b.config.area("default"),
 		Closed: func(vhost string) {
 			b.registry.CloseVHost(vhost, protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is down", vhost))
 		},
-		Waits: func(v *topology.VHost, again time.Duration) { // no client can use its queues. Encrypted vhosts are as new as the command
+		Waits: func(v *topology.VHost, again time.Duration) { // no client can use its queues, so keep them from expiring. Any node with encryption knows Extend
 			for q := range v.Queues {
 				if q.Config.ExpiresMs != queue.None {
 					b.groups.sayUsed(q, &queue.Extend{Queue: queue.ID(q.ID), Ms: uint32(again.Milliseconds())})
@@ -46,19 +46,19 @@ func (b *Broker) openKeys() {
 	b.editor.Listen(b.keys.Follow)
 }
 
-// rewrapPause is how often it is looked at whether there is a newer master key, rewrapTime how long the service may take for one vhost.
+// rewrapPause is the interval between checks for a newer master key. rewrapTime is how long the key service may take for one vhost.
 const (
 	rewrapPause = 5 * time.Minute
 	rewrapTime  = 30 * time.Second
 )
 
-// keepWrapped wraps keys anew that are not wrapped with the newest master key.
+// keepWrapped periodically rewraps the keys that are not wrapped with the newest master key.
 func (b *Broker) keepWrapped() {
 	if b.config.Encryption.Service == nil {
 		return
 	}
 	for b.running.Err() == nil {
-		_ = b.Rewrap() // it is in the log
+		_ = b.Rewrap() // Rewrap logs the error
 		b.keys.Look()
 		select {
 		case <-b.masterChanged:
@@ -68,8 +68,8 @@ func (b *Broker) keepWrapped() {
 	}
 }
 
-// Rewrap wraps the keys of all vhosts with the newest master key, until the service does not answer. Unless it gives an error, which it
-// logs too, no older master key is needed any more. Any goroutine may call it.
+// Rewrap wraps the keys of all vhosts with the newest master key. It stops early if the key service does not answer. If it returns nil, no
+// older master key is needed any more; errors are also logged. It may be called from any goroutine.
 func (b *Broker) Rewrap() (failed error) {
 	if err := b.editor.CatchUp(b.running); err != nil {
 		failed = fmt.Errorf("other nodes may have wrapped keys with the old master key: %w", err)
@@ -99,7 +99,8 @@ func (b *Broker) Rewrap() (failed error) {
 	return failed
 }
 
-// rewrap does so for one vhost, and again if somebody changes its keys at that moment. It returns when they are on the disk, whoever has wrapped them.
+// rewrap rewraps the keys of one vhost, and retries if they are changed concurrently. It returns once they are durable, even if another
+// caller rewrapped them.
 func (b *Broker) rewrap(name string) error {
 	ctx, cancel := context.WithTimeout(b.running, rewrapTime)
 	defer cancel()
@@ -122,7 +123,7 @@ func (b *Broker) rewrap(name string) error {
 		if err = cmp.Or(err, b.editor.Settled(ctx)); err != nil {
 			return err
 		}
-		if same { // who reads the line deletes the old master key
+		if same { // an operator who sees this log line may delete the old master key
 			b.config.Logger.Info().Str("vhost", name).Str("by", renewed[0].By).Msg("the keys of the vhost are wrapped with the newest master key")
 			return nil
 		}
@@ -130,7 +131,7 @@ func (b *Broker) rewrap(name string) error {
 	return ctx.Err()
 }
 
-// forgetVHostKeys has the service delete what only the keys of a deleted vhost were wrapped with. It does not wait.
+// forgetVHostKeys asks the key service to delete the master key that wrapped only the keys of a deleted vhost. It does not wait.
 func (b *Broker) forgetVHostKeys(v *topology.VHost) {
 	service, vhost, by := b.config.Encryption.Service, v.Name, v.Keys[len(v.Keys)-1].By
 	if service == nil {

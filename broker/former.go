@@ -7,9 +7,9 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// forgetFormer removes the queues that went with an earlier life of this node, and the exchanges that had one behind them. A node that is killed leaves
-// them in the metadata until its lease ends. If it is back before that, whoever declares one anew would be told that it is there, and lose it with
-// the lease.
+// dropPreviousLife deletes the queues that ended with an earlier life of this node, and the exchanges that were backed by such a queue. A
+// killed node leaves them in the metadata until its lease expires. If it restarts before that, a client that declares one again would be
+// told that it exists, and then lose it when the lease expires.
 func (b *Broker) forgetFormer(ctx context.Context) {
 	queues := map[string][]uint64{} // by vhost
 	var behind []*topology.Queue

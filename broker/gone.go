@@ -8,8 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// queueGone removes the metadata of a queue that ended by itself. What waits for that goes on if the store takes no changes; the
-// removal is tried again.
+// queueGone deletes the metadata of a queue that ended by itself. If the store rejects the change, done is called anyway and the deletion is retried.
 func (b *Broker) queueGone(id queue.ID, done func()) {
 	q := b.editor.Catalog().QueueByID(uint64(id))
 	if q == nil {
@@ -22,7 +21,7 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 		if err == nil {
 			return
 		}
-		if b.lateQueues.Add(1) == 1 { // thousands may end at once
+		if b.lateQueues.Add(1) == 1 { // log only the first: thousands may end at the same time
 			b.config.Logger.Error().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).
 				Msg("a queue that ended is still in the metadata; its removal is tried again, as is that of others which end meanwhile")
 		}
@@ -33,12 +32,11 @@ func (b *Broker) queueGone(id queue.ID, done func()) {
 	}()
 }
 
-// lateEvery is how often the removal of a queue is tried.
+// lateEvery is the interval between attempts to delete such a queue.
 const lateEvery = time.Second
 
-// removeLate removes a queue that could not be removed when it ended, as soon as the store takes changes. Until then its name is
-// there, and a message for it brings it back, empty and with nobody to end it anew. If somebody consumes from it again it stays,
-// and ends with that consumer.
+// removeLate deletes a queue that could not be deleted when it ended, as soon as the store accepts changes. Until then its name exists, and
+// a message for it recreates it, empty and with nothing to end it again. If it has a consumer again it stays, and ends with that consumer.
 func (b *Broker) removeLate(q *topology.Queue) {
 	for next := time.Tick(lateEvery); b.await(next); {
 		counts, known := b.askQueue(b.running, q)

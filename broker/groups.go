@@ -21,30 +21,30 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// groups is the groups of this node, and the way to those of others.
+// groups holds this node's groups, and the links to those of other nodes.
 type groups struct {
 	copies    *copies.Copies // of the groups for durable queues
 	transient int
 	node      uint64
 	open      atomic.Pointer[map[uint64]*group.Group]
 	links     *link.Links
-	cluster   *Cluster // nil: this node belongs to none
+	cluster   *Cluster // nil: standalone
 	alive     atomic.Pointer[map[uint64]uint64]
-	losses    sync.Map // the last loss of each node, by its number
-	replayed  sync.Map // the replays that this node has made lately, by replayKey
+	losses    sync.Map // the last connection loss of each node, by node id
+	replayed  sync.Map // this node's recent replays, by replayKey
 	start     opening
-	closing   atomic.Bool  // the broker stops
-	followed  atomic.Int64 // revision of the last change that the groups were told. The Catalog shows it before its commands are proposed
+	closing   atomic.Bool  // the broker is stopping
+	followed  atomic.Int64 // revision of the last change passed to the groups. The Catalog shows it before its commands are proposed
 
 	workers    *jobs.Workers
 	env        *forward.Env
 	mu         sync.Mutex // guards what follows, and changes of open
 	forwarders map[uint64]*forward.Forwarder
 	running    sync.WaitGroup
-	complete   chan struct{} // closed once all groups serve: before, a target would not be found, or would not answer
+	complete   chan struct{} // closed once all groups serve: until then a target might be missing or not answer
 }
 
-// opening is what it takes to open a group.
+// openParams holds what is needed to open a group.
 type opening struct {
 	durable, direct oplog.Host
 	inboxes         *group.Inboxes
@@ -52,16 +52,16 @@ type opening struct {
 	logger          zerolog.Logger
 }
 
-// at returns a group that has a member here, nil if it has none.
+// at returns this node's member of a group, or nil if it has none.
 func (g *groups) at(id uint64) *group.Group { return (*g.open.Load())[id] }
 
-// transientBase is where the ids of groups begin whose queues live and die with their node: 1<<63, the node, the number.
+// transientBase is the lowest id of the groups whose queues live and die with their node. Such an id is 1<<63 | node<<16 | number.
 const transientBase = 1 << 63
 
 func (g *groups) transientID(i int) uint64 { return transientBase | g.node<<16 | uint64(i) }
 
-// place spreads queues evenly over the groups of the size they are to have, and leaves out groups that are damaged, and those
-// that wait for nodes. Those that are to be led where they were declared go to groups that are led here, if there are any.
+// place picks a group for a new queue. It spreads queues evenly over the groups of the right size, avoiding those that are damaged or lack
+// a quorum. A queue with the client-local leader locator goes to a group that this node leads, if there is one.
 func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	number := q.ID >> 1 // ids are odd
 	if !q.Lasting() {
@@ -88,7 +88,7 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	return ids[number%uint64(len(ids))]
 }
 
-// choose returns one of those that fit: the same for the same number, and all alike often.
+// choose returns one of the ids that fit. The choice is deterministic in number, and uniform.
 func choose(ids []uint64, number uint64, fits func(uint64) bool) (id uint64, ok bool) {
 	fitting := slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !fits(id) })
 	if len(fitting) == 0 {
@@ -97,7 +97,7 @@ func choose(ids []uint64, number uint64, fits func(uint64) bool) (id uint64, ok 
 	return fitting[number%uint64(len(fitting))], true
 }
 
-// begin opens all groups that have a member here.
+// begin opens all groups that have a member on this node.
 func (g *groups) begin(o opening) error {
 	g.start = o
 	g.copies.Groups, g.copies.Logger = g, o.logger
@@ -114,8 +114,8 @@ func (g *groups) begin(o opening) error {
 	return g.waitCurrent()
 }
 
-// waitCurrent waits until every group that is this node's alone has given back what sessions of an earlier life held: nobody
-// is served before. What others lead or may lead is waited for by whoever needs it.
+// waitCurrent waits until every group that exists only on this node has requeued what the sessions of an earlier life held. No client is
+// served before that. Groups that other nodes may lead are awaited when they are needed.
 func (g *groups) waitCurrent() error {
 	var current sync.WaitGroup
 	for id, opened := range *g.open.Load() {
@@ -146,7 +146,7 @@ func (g *groups) Counts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 	}
 }
 
-// sayUsed proposes the command by which a queue counts as used. It does not wait.
+// markUsed proposes the command that marks a queue as used. It does not wait.
 func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
 	to, err := g.links.Handle(q.Group)
 	if err == nil {
@@ -157,7 +157,7 @@ func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
 	}
 }
 
-// follow tells the groups what became of their queues.
+// follow passes a metadata change to the groups whose queues it affects.
 func (g *groups) follow(change topology.Change) {
 	defer g.followed.Store(change.Catalog.Revision)
 	for _, opened := range *g.open.Load() {
@@ -183,11 +183,11 @@ func (g *groups) follow(change topology.Change) {
 	}
 }
 
-// deadLetters wakes the forwarder of a group, which is made when it is first needed.
+// deadLetters wakes the forwarder of a group, creating it on first use.
 func (g *groups) deadLetters(from *group.Group, id queue.ID) {
 	g.mu.Lock()
 	f := g.forwarders[from.ID]
-	if f != nil && !f.Of(from) { // the group was closed, and is open again
+	if f != nil && !f.Of(from) { // the group was closed and reopened
 		f.Close()
 		f = nil
 	}
@@ -204,7 +204,7 @@ func (g *groups) deadLetters(from *group.Group, id queue.ID) {
 	f.Wake(id)
 }
 
-// refused returns a letter of a queue's outbox that its targets refuse, 0 if there is none.
+// refused returns a letter in a queue's outbox that its targets reject, or 0 if there is none.
 func (g *groups) refused(of uint64, id queue.ID) uint64 {
 	g.mu.Lock()
 	f := g.forwarders[of]
@@ -215,7 +215,7 @@ func (g *groups) refused(of uint64, id queue.ID) uint64 {
 	return f.Refused(id)
 }
 
-// awaitApplied waits until every group has applied what it was given.
+// awaitApplied waits until every group has applied all commands submitted so far.
 func (g *groups) awaitApplied(ctx context.Context) error {
 	open := *g.open.Load()
 	applied := make(chan struct{}, len(open))

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/broker/session"
 )
 
-// makeHTTP makes the HTTP API. Nobody reaches it from outside yet.
+// makeHTTP creates the HTTP API, without listening yet.
 func (b *Broker) makeHTTP() {
 	c := &b.config
 	b.management = management.New(management.Options{
@@ -35,19 +35,19 @@ func (b *Broker) makeHTTP() {
 	})
 }
 
-// startHTTP opens the addresses of the HTTP API, and lets it answer.
+// startHTTP opens the listeners of the HTTP API and serves them.
 func (b *Broker) startHTTP(ctx context.Context) (err error) {
 	if b.webs, err = b.open(ctx, "HTTP", "HTTPS", b.config.Management...); err != nil {
 		return err
 	}
-	if len(b.webs) > 0 || b.peers != nil { // other nodes ask too
+	if len(b.webs) > 0 || b.peers != nil { // other nodes query the samples too
 		b.sessions.Go(func() { b.management.Sample(b.running) })
 	}
 	b.serveHTTP(b.webs, "the management API", b.management.Serve)
 	return nil
 }
 
-// serveHTTP lets a server answer what comes to listeners.
+// serveHTTP runs an HTTP server on the listeners.
 func (b *Broker) serveHTTP(listeners []*listen.Listener, what string, serve func(net.Listener) error) {
 	for _, l := range listeners {
 		ready := &readyListener{Listener: l, conns: make(chan net.Conn), ended: b.running.Done()}
@@ -60,7 +60,7 @@ func (b *Broker) serveHTTP(listeners []*listen.Listener, what string, serve func
 	}
 }
 
-// startMetrics opens the addresses for Prometheus.
+// startMetrics opens the listeners for Prometheus and serves them.
 func (b *Broker) startMetrics(ctx context.Context) error {
 	c := &b.config
 	for _, spec := range c.Metrics {
@@ -86,7 +86,7 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 	return nil
 }
 
-// unreachable is how many other nodes of the cluster cannot be reached. The metadata alone cannot say: without a majority they stand still.
+// unreachable returns how many other nodes of the cluster are unreachable. The metadata alone cannot tell, since it does not change without a quorum.
 func (b *Broker) unreachable() (count int) {
 	for _, n := range b.nodes().Nodes() {
 		if n.ID != b.config.Node && (!n.Alive || !b.config.Cluster.reaches(n.ID)) {
@@ -96,7 +96,7 @@ func (b *Broker) unreachable() (count int) {
 	return count
 }
 
-// ways tells how the ways to groups are, for Prometheus.
+// routeStatuses returns the source of the statuses of the routes to groups, for Prometheus. It returns nil outside a cluster.
 func (b *Broker) ways() func() []link.RouteStatus {
 	if b.peers == nil {
 		return nil
@@ -104,7 +104,7 @@ func (b *Broker) ways() func() []link.RouteStatus {
 	return b.groups.links.RouteStatuses
 }
 
-// readyListener gives connections that can be talked on.
+// readyListener yields connections that are already prepared.
 type readyListener struct {
 	*listen.Listener
 	conns chan net.Conn
@@ -121,7 +121,7 @@ func (l *readyListener) Accept() (net.Conn, error) {
 	}
 }
 
-// prepare makes a connection ready, and hands it to the server.
+// prepare prepares a connection and passes it to the server.
 func (b *Broker) prepare(l *readyListener, conn net.Conn) {
 	ready, err := l.Prepare(b.running, conn)
 	if err != nil {
@@ -135,25 +135,26 @@ func (b *Broker) prepare(l *readyListener, conn net.Conn) {
 	}
 }
 
-// countQueues counts the queues that this node has made and removed. Others hear of them too, and a queue may have no leader just then.
+// countQueues counts the queues that this node has created and deleted. They are not counted from the metadata or the groups: all nodes see
+// each change, and a queue may have no leader at that moment.
 func (b *Broker) countQueues(created, deleted uint64) {
 	b.registry.Board.Churn.QueuesCreated.Add(created)
 	b.registry.Board.Churn.QueuesDeleted.Add(deleted)
 }
 
-// list returns the groups that are open on this node.
+// listLed returns the open groups that this node leads.
 func (g *groups) list() []*group.Group {
 	open := *g.open.Load()
 	list := make([]*group.Group, 0, len(open))
 	for id, opened := range open {
-		if g.links.Leading(id) { // others cannot be asked
+		if g.links.Leading(id) { // the others cannot be queried
 			list = append(list, opened)
 		}
 	}
 	return list
 }
 
-// stuck tells of damage that stays for as long as the data directory does, and what becomes of it.
+// stuck reports damage that lasts as long as the data directory, and its consequence.
 func (b *Broker) stuck() error {
 	if why := b.groups.copies.Stuck(); why != nil {
 		return fmt.Errorf("%w; the node begins anew as soon as its groups can do without it", why)
@@ -164,7 +165,7 @@ func (b *Broker) stuck() error {
 	return nil
 }
 
-// from is the broker's end of a connection to itself, on behalf of a peer.
+// localConn is the broker's end of a connection to itself, on behalf of a peer.
 type from struct {
 	net.Conn
 	peer net.Addr

@@ -2,10 +2,10 @@ package broker
 
 import "github.com/warrenmq/warren/cluster/copies"
 
-// member is a Cluster whose functions are set one by one, as a copies.Member.
+// member adapts the individual functions of a Cluster to copies.Member.
 type member struct{ *Cluster }
 
-// member returns what the copies of groups are told of the cluster, nil if there is none.
+// member returns the cluster's copies.Member, or nil if there is no cluster.
 func (c *Cluster) member() copies.Member {
 	switch {
 	case c == nil:
@@ -16,10 +16,10 @@ func (c *Cluster) member() copies.Member {
 	return member{c}
 }
 
-// Has implements copies.Member: such a Cluster has no function that would tell.
+// Has implements copies.Member. It returns false, since Cluster has no function for it.
 func (member) Has(uint64) bool { return false }
 
-// Left implements copies.Member, as do the others.
+// Left implements copies.Member.
 func (m member) Left(id uint64) bool { return m.Cluster.Left(id) }
 
 // Era implements copies.Member.

@@ -15,21 +15,21 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Message is a message as SendMessage takes it and ReceiveMessage gives it.
+// Message is a message for [Broker.SendMessage], or from [Broker.ReceiveMessage].
 type Message struct {
 	VHost      string // "/" if empty
 	Exchange   string // if empty, RoutingKey names a queue
 	RoutingKey string
-	Properties protocol.PropertyList // to be sent, only an empty one needs its flag in Present
+	Properties protocol.PropertyList // when sending, only a zero-valued property needs its flag in Present
 	Body       []byte
 }
 
-// ErrNoRoute is returned, wrapped, for a message that no queue takes.
+// ErrNoRoute is returned, wrapped, for a message that is routed to no queue.
 var ErrNoRoute = errors.New("no queue takes the message")
 
-// SendMessage publishes a message, and returns when all its queues have it as safely as what is confirmed to a client. It is persistent unless its
-// properties say otherwise. Each call opens and closes a connection within the process: a program that sends thousands a second is better off
-// with a client.
+// SendMessage publishes a message and waits for its confirm, which gives the same guarantee as for an AMQP client. The message is
+// persistent unless its properties specify otherwise. Each call opens and closes an in-process connection, so a program that sends
+// thousands of messages a second should use an AMQP client.
 func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	m.Properties.DeliveryMode = cmp.Or(m.Properties.DeliveryMode, persistent)
 	m.Properties.Present |= property.Given(&m.Properties)
@@ -51,7 +51,7 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	return nil
 }
 
-// overlong refuses a text for which AMQP has no room.
+// overlong returns an error if a string exceeds AMQP's length limit.
 func (m *Message) overlong() *protocol.Error {
 	refusal := cmp.Or(check.Overlong("vhost", m.VHost), check.Overlong("exchange", m.Exchange), check.Overlong("routing key", m.RoutingKey))
 	for _, p := range property.All {
@@ -62,9 +62,10 @@ func (m *Message) overlong() *protocol.Error {
 	return refusal
 }
 
-const persistent = 2 // as a delivery mode
+const persistent = 2 // delivery mode
 
-// Received is a message that its queue keeps until it is settled. One that is not settled when the broker ends goes back to its queue.
+// Received is a delivered message, which its queue keeps until [Received.Ack] or [Received.Requeue] settles it. A message that is unsettled
+// when the broker stops is requeued.
 type Received struct {
 	Message
 	Redelivered bool
@@ -72,10 +73,10 @@ type Received struct {
 	tag     uint64
 	conn    *ownConn
 	settled atomic.Bool
-	last    chan error // what the broker says last on the connection
+	last    chan error // the result of the last read from the connection
 }
 
-// ReceiveMessage waits for the next message of a queue, as long as the context lasts. The vhost is "/" if it is empty.
+// ReceiveMessage waits for the next message of a queue, until ctx is done. An empty vhost means "/".
 func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Received, error) {
 	if refusal := cmp.Or(check.Overlong("vhost", vhost), check.Overlong("queue", queue)); refusal != nil {
 		return nil, refusal
@@ -93,21 +94,21 @@ func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Rece
 		Message:     Message{c.vhost, string(d.Exchange), string(d.RoutingKey), d.Properties.Decode(), d.Body},
 		Redelivered: d.Redelivered, tag: d.DeliveryTag, conn: c, last: make(chan error, 1),
 	}
-	go func() { // somebody has to hear the broker, also when it ends
+	go func() { // the connection must be read, also when the broker stops
 		_, err := c.Next()
-		_ = c.raw.Close() // nothing comes any more
+		_ = c.raw.Close() // nothing more will arrive
 		r.last <- err
 	}()
 	return r, nil
 }
 
-// ErrSettled is returned for a message that was settled before.
+// ErrSettled is returned for a message that is already settled.
 var ErrSettled = errors.New("the message is settled already")
 
-// Ack says that the message is done with.
+// Ack acknowledges the message.
 func (r *Received) Ack() error { return r.settle(&protocol.BasicAck{DeliveryTag: r.tag}) }
 
-// Requeue gives the message back to its queue.
+// Requeue returns the message to its queue.
 func (r *Received) Requeue() error {
 	return r.settle(&protocol.BasicReject{DeliveryTag: r.tag, Requeue: true})
 }
@@ -125,12 +126,12 @@ func (r *Received) settle(how protocol.Method) error {
 	return <-r.last
 }
 
-// ownConn is a connection of the broker to itself that ends with a context.
+// ownConn is a connection of the broker to itself that is closed when a context ends.
 type ownConn struct {
 	*client.Conn
 	raw     net.Conn
 	vhost   string
-	release func() bool // from the context; false if that has ended
+	release func() bool // detaches it from the context; false if that has ended
 }
 
 func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, error) {
@@ -155,7 +156,7 @@ func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, er
 	return c, nil
 }
 
-// end closes the connection in order, if its context lasts.
+// end closes the connection, gracefully if its context has not ended.
 func (c *ownConn) end() {
 	c.Close()
 	c.release()

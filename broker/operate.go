@@ -14,16 +14,16 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// API is the HTTP API, for listeners that the Config does not know of.
+// API returns the handler of the HTTP API, for serving it on listeners that are not in the Config.
 func (b *Broker) API() http.Handler { return b.management }
 
-// Operator returns the credentials, for AMQP and HTTP, of whoever administers the broker from its own machine.
+// Operator returns the AMQP and HTTP credentials of the local operator, who administers the broker from its own machine.
 func (b *Broker) Operator() (user, password string) { return b.env.Load().Authority.Operator() }
 
-// ForgetLogins has back ends other than the broker itself asked anew about who somebody is, and what they may do.
+// ForgetLogins clears the cached authentication and authorisation answers of external back ends.
 func (b *Broker) ForgetLogins() { b.env.Load().Authority.Forget() }
 
-// SuspendListeners lets nobody in, on no address, until ResumeListeners. Connections that are open stay.
+// SuspendListeners stops accepting connections on all addresses until [Broker.ResumeListeners]. Open connections are unaffected.
 func (b *Broker) SuspendListeners() (err error) {
 	for _, l := range b.sockets() {
 		err = errors.Join(err, l.Suspend())
@@ -43,10 +43,10 @@ func (b *Broker) ResumeListeners(ctx context.Context) (err error) {
 	return err
 }
 
-// Maintenance is what clients hear whose node is put into maintenance mode, in RabbitMQ's words.
+// Maintenance is the reason sent to clients whose node enters maintenance mode, in RabbitMQ's wording.
 const Maintenance = "Node was put into maintenance mode"
 
-// maintain puts a broker that is alone into maintenance mode, in which it has no clients, or ends that. So does a restart.
+// maintain turns maintenance mode, in which a broker has no clients, on or off for a standalone broker. A restart also turns it off.
 func (b *Broker) maintain(ctx context.Context, on bool) error {
 	b.drained.Store(on)
 	if !on {
@@ -58,12 +58,12 @@ func (b *Broker) maintain(ctx context.Context, on bool) error {
 	return err
 }
 
-// shutdown is what clients are told when the broker stops.
+// shutdown returns the error that clients receive when the broker stops.
 func shutdown() *protocol.Error {
 	return protocol.Errorf(protocol.CodeConnectionForced, "broker forced connection closure with reason 'shutdown'")
 }
 
-// CloseConnections ends all connections of clients, in order, and tells how many.
+// CloseConnections closes all client connections gracefully, and returns their number.
 func (b *Broker) CloseConnections(reason string) (n int) {
 	b.registry.Each(func(s *session.Session) {
 		s.Close(protocol.Errorf(protocol.CodeConnectionForced, "%s", reason))
@@ -72,7 +72,7 @@ func (b *Broker) CloseConnections(reason string) (n int) {
 	return n
 }
 
-// importDefinitions makes what the Config's definitions say, before any client comes.
+// importDefinitions imports the Config's definitions, before any client connects.
 func (b *Broker) importDefinitions(ctx context.Context) error {
 	c := &b.config
 	files := c.DefinitionFiles
@@ -113,7 +113,7 @@ func (b *Broker) importFile(ctx context.Context, f Definitions) error {
 	return nil
 }
 
-// CallAPI asks the HTTP API as the Operator, within the process. path begins with /api.
+// CallAPI makes an in-process request to the HTTP API as the [Broker.Operator], and returns the status and body of the response. path begins with /api.
 func (b *Broker) CallAPI(ctx context.Context, method, path string, body []byte) (status int, said string, err error) {
 	r, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(body))
 	if err != nil {

@@ -17,33 +17,33 @@ import (
 	"github.com/warrenmq/warren/broker/peers"
 )
 
-// An operator of one node may mean another: what it asks goes over the way that nodes have to each other, and is answered by
-// what would answer an operator there.
+// An operator on one node may address another node. The request then travels over the cluster transport, and is handled there like a local
+// operator's request.
 
-// relayMax is how large a request of an operator to another node may be. Bytes.
+// relayMax is the maximum body size of a relayed request, in bytes.
 const relayMax = 64 << 20
 
-// relayedRequest is a request on its way.
+// relayedRequest is the wire form of a relayed request.
 type relayedRequest struct {
 	Method string      `json:"method"`
 	Target string      `json:"target"` // path and query
 	Header http.Header `json:"header"`
 	Body   []byte      `json:"body"`
-	// Raw asks for the body of the answer as it is, behind the JSON and a line feed: backups come this way. The first release ignores it.
+	// Raw asks for the response body unencoded, after the JSON and a line feed. Backups are transferred this way. The first release ignores it.
 	Raw bool `json:"raw,omitempty"`
 }
 
-// relayedAnswer is what comes back.
+// relayedAnswer is the wire form of the response.
 type relayedAnswer struct {
 	Status int         `json:"status"`
 	Header http.Header `json:"header"`
 	Body   []byte      `json:"body"`
 }
 
-// Operate sets who answers what operators of other nodes ask of this one. Without it, they are refused.
+// Operate sets the handler for operator requests that other nodes relay to this one. Without a handler they are rejected.
 func (b *Broker) Operate(h http.Handler) { b.operators.Store(&h) }
 
-// Relay lets another node answer the request of an operator, and writes what it says.
+// Relay forwards an operator's request to the named node, and writes that node's response to w.
 func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, relayMax))
 	if err != nil {
@@ -69,7 +69,7 @@ func (b *Broker) Relay(w http.ResponseWriter, r *http.Request, node string) erro
 		}
 		maps.Copy(w.Header(), a.Header)
 		w.WriteHeader(a.Status)
-		_, _ = w.Write(a.Body) // whoever asked may be gone
+		_, _ = w.Write(a.Body) // the client may have disconnected
 		return nil
 	}
 	return errors.New("there is no other node of that name")
@@ -90,7 +90,7 @@ func parseRelayed(said []byte) (a relayedAnswer, err error) {
 	return a, nil
 }
 
-// relayed answers what an operator of another node asks.
+// relayed handles an operator request from another node.
 func (b *Broker) relayed(ctx context.Context, asked []byte) (said []byte, ok bool) {
 	h := b.operators.Load()
 	var q relayedRequest
@@ -110,7 +110,7 @@ func (b *Broker) relayed(ctx context.Context, asked []byte) (said []byte, ok boo
 	var a api.Recorder
 	guarded := logs.Guard(b.config.area("default"), *h)
 	if bug := logs.Catch(func() { guarded.ServeHTTP(&a, r) }); bug != nil {
-		return nil, false // which the log has, and a part of an answer is none
+		return nil, false // the panic is logged, and a partial response is useless
 	}
 	answer := relayedAnswer{Status: cmp.Or(a.Status, http.StatusOK), Header: a.Headers}
 	if !q.Raw {

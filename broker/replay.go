@@ -14,20 +14,20 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A new binding of a recent-history exchange is given what that remembers by whoever leads the memory on hearing of the binding. At a change
-// of leader that may be nobody. So the node that has made the binding then asks the leader, which makes up for it unless it has replayed already.
-// It cannot know whether a leader before it has, and marks the messages as redelivered.
+// When a binding is added to a recent-history exchange, the leader of the exchange's memory replays the history to it on seeing the
+// binding. During a leader change no node may do that. So the node that created the binding then asks the leader, which replays unless it
+// already has. It cannot know whether an earlier leader has, so it marks the messages as redelivered.
 
-// replayKey names the replay for a binding: the memory of its exchange, and the binding's revision.
+// replayKey identifies the replay for a binding: the memory of its exchange, and the binding's revision.
 type replayKey struct {
 	memory   uint64
 	revision int64
 }
 
-// replayedTime is how long a replay is remembered: longer than anybody asks for it.
+// replayedTime is how long a replay is remembered: longer than any node asks for it.
 const replayedTime = time.Minute
 
-// replay gives new bindings of recent-history exchanges what these remember.
+// replay sends the history of recent-history exchanges to their new bindings.
 func (b *Broker) replay(change topology.Change) {
 	g := &b.groups
 	for _, e := range change.Bound {
@@ -45,7 +45,7 @@ func (b *Broker) replay(change topology.Change) {
 	}
 }
 
-// replayOnce runs on the goroutine of a group. It does nothing unless this node replays for it.
+// replayOnce runs on the goroutine of a group. It does nothing unless this node is responsible for the group's replays.
 func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange, e *topology.Edge, flags uint16) {
 	if !b.replays(of) {
 		return
@@ -64,7 +64,7 @@ func (b *Broker) replayOnce(of *group.Group, s *queue.Set, x *topology.Exchange,
 	behindAll(d.door, d.door.Visited(), func() { end(nil) })
 }
 
-// replays tells, on the goroutine of a group, that it is led here by a broker that has sessions.
+// replays reports whether this node leads a group and is ready for sessions. It runs on the group's goroutine.
 func (b *Broker) replays(of *group.Group) bool { return of.Leading() && b.env.Load() != nil }
 
 // behindAll is dispatch.Door.Behind for several groups.
@@ -78,7 +78,7 @@ func behindAll(door *dispatch.Door, groups []uint64, do func()) {
 
 // awaitReplay is topology.Options.AwaitReplay.
 func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revision int64) {
-	if b.config.old() || b.groups.links.Stays(memory.Group) { // the first release cannot be asked
+	if b.config.old() || b.groups.links.Stays(memory.Group) { // the first release does not know this request
 		return
 	}
 	le := binary.LittleEndian
@@ -94,7 +94,7 @@ func (b *Broker) awaitReplay(ctx context.Context, memory *topology.Queue, revisi
 	}
 }
 
-// answerReplay answers awaitReplay, which sends a replayKey as twice 8 bytes. A leader that has not heard of the binding is asked again.
+// answerReplay answers awaitReplay, which sends a replayKey as two 8-byte numbers. A leader that has not seen the binding yet is asked again.
 func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, bool)) {
 	if len(asked) != 16 {
 		done(nil, true)
@@ -112,7 +112,7 @@ func (b *Broker) answerReplay(of *group.Group, asked []byte, done func([]byte, b
 	}
 }
 
-// find returns the exchange and the binding, nil if that is not there.
+// find returns the exchange and the binding, or nil if the binding does not exist.
 func (k replayKey) find(c *topology.Catalog) (*topology.Exchange, *topology.Edge) {
 	memory := c.QueueByID(k.memory)
 	if memory == nil || !memory.Hidden() {

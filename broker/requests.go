@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// answers says who answers what other brokers ask of this one.
+// answers returns the handlers for requests from other brokers.
 func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 	return map[peers.Kind]peers.Answerer{
 		peers.Waits:   {Answer: b.answerWaits},
@@ -24,7 +24,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 	}
 }
 
-// requestTime is how long a request of another node is looked at.
+// requestTime is the timeout for handling another node's request.
 const requestTime = time.Minute
 
 func (b *Broker) slowly(answer func(ctx context.Context, asked []byte) ([]byte, bool)) func(peers.Request, func([]byte, bool)) {
@@ -35,7 +35,7 @@ func (b *Broker) slowly(answer func(ctx context.Context, asked []byte) ([]byte, 
 	}
 }
 
-// leading answers for a group if it is led here.
+// leading wraps a handler so that it runs only if this node leads the request's group.
 func (b *Broker) leading(answer func(g *group.Group, asked []byte, done func([]byte, bool))) func(peers.Request, func([]byte, bool)) {
 	return func(r peers.Request, done func([]byte, bool)) {
 		g := b.groups.at(r.Group)
@@ -47,11 +47,11 @@ func (b *Broker) leading(answer func(g *group.Group, asked []byte, done func([]b
 	}
 }
 
-// waitsTime is how long a node has to say whether somebody waits there.
+// waitsTime is how long a node has to answer whether a consumer waits there.
 const waitsTime = 3 * time.Second
 
-// waits asks a node whether somebody waits there for direct replies. Of one that is silent for too long it is taken for
-// granted: a reply too many does no harm. Of one that cannot be reached it is not: no reply gets there.
+// waits asks a node whether a consumer there waits for direct replies. On timeout it assumes so, since a surplus reply does no harm. For an
+// unreachable node it assumes not, since no reply would arrive.
 func (b *Broker) waits(node uint64, name []byte) bool {
 	if !slices.Contains(b.groups.others(), node) {
 		return false
@@ -65,7 +65,7 @@ func (b *Broker) waits(node uint64, name []byte) bool {
 	return len(said) == 1 && said[0] == 1
 }
 
-// answerWaits takes no time, and is never refused because others ask much: a reply that somebody waits for would not be sent.
+// answerWaits is fast, and is never rejected under load: otherwise an awaited reply would not be sent.
 func (b *Broker) answerWaits(r peers.Request, done func([]byte, bool)) {
 	done(yesOrNo(b.env.Load().Replies.Waits(r.Body)), true)
 }
@@ -81,7 +81,7 @@ func yesOrNo(is bool) []byte {
 func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 	asked := peers.Request{Kind: peers.Counts, Group: id, Body: binary.LittleEndian.AppendUint64(nil, uint64(q))}
 	g.links.AskLeader(asked, func(said []byte, err error) {
-		if err != nil || len(said) < 20 { // nobody could be asked, or there is no such queue
+		if err != nil || len(said) < 20 { // no leader answered, or there is no such queue
 			done(queue.Counts{Absent: err == nil}, err == nil)
 			return
 		}
@@ -90,7 +90,7 @@ func (g *groups) askCounts(id uint64, q queue.ID, done func(queue.Counts, bool))
 	})
 }
 
-// inTouch reports whether a node lives and can be reached, as far as is known.
+// inTouch reports whether a node is alive and reachable, as far as is known.
 func (g *groups) inTouch(node uint64) bool {
 	alive := g.alive.Load()
 	if alive == nil {
@@ -100,8 +100,8 @@ func (g *groups) inTouch(node uint64) bool {
 	return lives && g.cluster.reaches(node)
 }
 
-// answerCounts answers askCounts: 8 bytes ready messages, 8 unacked, 4 consumers; nothing if there is no such queue. A byte more says that
-// it is doomed, which the first release takes for no such queue.
+// answerCounts answers askCounts: 8 bytes for ready messages, 8 for unacked, 4 for consumers, or nothing if there is no such queue. An
+// extra byte means that the queue is doomed, which the first release reads as no such queue.
 func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bool)) {
 	answerOfQueue(g, asked, done, func(s *queue.Set, id queue.ID) []byte {
 		c := b.groups.counts(g, s, id)
@@ -117,7 +117,7 @@ func (b *Broker) answerCounts(g *group.Group, asked []byte, done func([]byte, bo
 	})
 }
 
-// answerOfQueue answers a request that names a queue in 8 bytes with what the group's machine says of it.
+// answerOfQueue answers a request that holds an 8-byte queue id, with the result of say on the group's machine.
 func answerOfQueue(g *group.Group, asked []byte, done func([]byte, bool), say func(*queue.Set, queue.ID) []byte) {
 	if len(asked) != 8 {
 		done(nil, true)
@@ -129,8 +129,8 @@ func answerOfQueue(g *group.Group, asked []byte, done func([]byte, bool), say fu
 	}
 }
 
-// releaseRequest asks whether a group does without a member: its node, 8 bytes, the newest term it knows of, 8 bytes, and 1 if it is
-// closed there. The answer is 1 or 0.
+// releaseRequest asks whether a group no longer needs a member. The body is the member's node (8 bytes), the newest term it knows (8
+// bytes), and 1 if the member is closed. The answer is 1 or 0.
 func releaseRequest(id, node, term uint64, closed bool) peers.Request {
 	le := binary.LittleEndian
 	return peers.Request{Kind: peers.Release, Group: id, Body: append(le.AppendUint64(le.AppendUint64(nil, node), term), yesOrNo(closed)...)}

@@ -14,17 +14,17 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 )
 
-// resealing has what this node keeps sealed anew after a vhost has got another key: each node goes through its own copies, one group after another.
+// resealing tracks the re-encryption of stored messages after a vhost's key is rotated. Each node processes its own copies, one group at a time.
 type resealing struct {
 	mu       sync.Mutex        // guards what follows
-	done     map[string]uint32 // the number of the newest key of a vhost when that was last finished
+	done     map[string]uint32 // by vhost: the newest key number at the last completed pass
 	progress cluster.Resealing
 }
 
-// Between two looks at whether there is something to be sealed anew. What was under way when the key changed has arrived by then.
+// resealPause is the interval between checks for messages to re-encrypt. Messages in flight when the key changed have arrived by then.
 const resealPause = 10 * time.Second
 
-// resealedFile is the file in the data directory that has what is done.
+// resealedFile is the file in the data directory that records the completed passes.
 const resealedFile = "sealed-anew.json"
 
 func (b *Broker) reseal() {
@@ -37,7 +37,7 @@ func (b *Broker) reseal() {
 	}
 }
 
-// resealAll goes through all groups, and tells whether that was all of them.
+// resealAll re-encrypts all groups, and reports whether it finished.
 func (b *Broker) resealAll(renewer *sealing.Renewer) bool {
 	list := slices.SortedFunc(maps.Values(*b.groups.open.Load()), func(a, b *group.Group) int { return int(a.ID) - int(b.ID) })
 	b.config.Logger.Info().Int("groups", len(list)).Msg("messages are sealed anew with the newest keys of their vhosts")
@@ -59,7 +59,7 @@ func (r *resealing) tell(groups int, messages, unreadable uint64) {
 	r.progress = cluster.Resealing{Groups: groups, Messages: messages, Unreadable: unreadable}
 }
 
-// has reports whether nothing is to be done.
+// has reports whether the passes for all wanted keys are complete.
 func (r *resealing) has(wanted map[string]uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +71,7 @@ func (r *resealing) has(wanted map[string]uint32) bool {
 	return true
 }
 
-// resealedPath is where it is kept what is done, "" if the broker keeps nothing.
+// resealedPath returns the path of resealedFile, or "" if the broker is not persistent.
 func (b *Broker) resealedPath() string {
 	if b.config.Log == nil || b.config.DataDir == "" {
 		return ""
@@ -79,7 +79,7 @@ func (b *Broker) resealedPath() string {
 	return filepath.Join(b.config.DataDir, resealedFile)
 }
 
-// load reads what is done. If that is not known it is done again.
+// load reads the completed passes. If the file is unreadable they are repeated.
 func (r *resealing) load(path string) {
 	var done map[string]uint32
 	if text, err := os.ReadFile(path); err == nil {
@@ -91,17 +91,17 @@ func (r *resealing) load(path string) {
 	maps.Copy(r.done, done)
 }
 
-// finish notes what is done, also for the next start.
+// finish records a completed pass, in memory and for the next start.
 func (r *resealing) finish(done map[string]uint32, path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.Copy(r.done, done)
 	if text, err := json.Marshal(r.done); err == nil && path != "" {
-		_ = os.WriteFile(path, text, 0o600) // without it, it is done again
+		_ = os.WriteFile(path, text, 0o600) // on failure the pass is repeated after a restart
 	}
 }
 
-// resealed tells how far it is.
+// resealed returns the progress of re-encryption for a vhost.
 func (b *Broker) resealed(vhost string) cluster.Resealing {
 	v := b.editor.Catalog().VHost(vhost)
 	b.resealing.mu.Lock()

@@ -9,14 +9,15 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A declaration waits revisitTime at most for a queue that has ended to leave the metadata, as one by AMQP does, and looks every revisitPause.
+// Like an AMQP declaration, a declaration here waits at most revisitTime for an ended queue to leave the metadata. It polls every revisitPause.
 const (
 	revisitTime  = 10 * time.Second
 	revisitPause = 20 * time.Millisecond
 )
 
-// revisit tells a queue that may end that it is declared again, and tells whether that came too late: it has then left the metadata, and is to
-// be made anew. One whose group cannot be asked counts as there. Sessions do the same in their own way, behind what their connection has done.
+// redeclare notifies a queue that can end by itself that it was declared again, and reports whether that came too late: the queue has then
+// left the metadata and must be recreated. A queue whose group is unavailable counts as existing. Sessions have their own version, which is
+// ordered after their connection's earlier commands.
 func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, err error) {
 	if !q.MayEnd(b.config.Cluster != nil) {
 		return false, nil
@@ -38,7 +39,7 @@ func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, er
 	return true, nil
 }
 
-// renewLease tells a queue that may not be unused for ever that it is used, and waits until it has heard that or cannot be told.
+// renewLease marks a queue that expires when unused as used, and waits until that is applied or has failed.
 func (b *Broker) renewLease(ctx context.Context, q *topology.Queue) {
 	lease := group.Lease(q, b.config.old())
 	if lease == nil {
@@ -59,7 +60,7 @@ func (b *Broker) renewLease(ctx context.Context, q *topology.Queue) {
 	}
 }
 
-// askQueue returns the counts of a queue. known is false if nobody can say, or has said before ctx ends.
+// askQueue returns the counts of a queue. known is false if the group is unavailable, or has not answered before ctx ends.
 func (b *Broker) askQueue(ctx context.Context, q *topology.Queue) (c queue.Counts, known bool) {
 	type answer struct {
 		queue.Counts

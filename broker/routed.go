@@ -11,8 +11,8 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// An outbox is looked at every routedPause. One whose oldest message stays for routedPatience waits for a queue that is full, or for a group
-// without a leader: taking that queue's binding away has to remain possible.
+// An outbox is polled every routedPause. If its oldest message stays for routedPatience, it is waiting for a full queue or a group without
+// a leader, and the wait ends: removing that queue's binding must remain possible.
 const (
 	routedPause    = 5 * time.Millisecond
 	routedPatience = 5 * time.Second
@@ -27,9 +27,9 @@ func (b *Broker) awaitRouted(ctx context.Context, memory *topology.Queue) error 
 	return ctx.Err()
 }
 
-// watchOutbox returns when an outbox has lost what it holds now, makes no progress, or is no longer waited for.
+// watchOutbox returns when an outbox has drained its current messages or makes no progress, or when ctx ends.
 func (b *Broker) watchOutbox(ctx context.Context, memory *topology.Queue) {
-	if b.config.old() && !b.groups.links.Stays(memory.Group) { // the first release cannot be asked
+	if b.config.old() && !b.groups.links.Stays(memory.Group) { // the first release does not know this request
 		return
 	}
 	oldest, end, known := b.askOutbox(ctx, memory)
@@ -53,7 +53,7 @@ func (b *Broker) watchOutbox(ctx context.Context, memory *topology.Queue) {
 	}
 }
 
-// askOutbox returns queue.Set.OutboxNumbers of the leader. known is false if that has not answered in time.
+// askOutbox returns the leader's queue.Set.OutboxNumbers. known is false if the leader does not answer in time.
 func (b *Broker) askOutbox(ctx context.Context, q *topology.Queue) (first, next uint64, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, routedPatience)
 	defer cancel()

@@ -7,14 +7,14 @@ import (
 	"github.com/warrenmq/warren/cluster/copies"
 )
 
-// The broker serves the groups of which copies.Copies has a copy here.
+// The broker serves the groups of which copies.Copies has a copy on this node.
 var _ copies.Groups = (*groups)(nil)
 
 // Open implements copies.Groups.
 func (g *groups) Open(id uint64, members []uint64) error {
 	host, hooks := g.start.durable, g.start.hooks
 	if id >= transientBase {
-		host, hooks.CaughtUp = g.start.direct, nil // nobody has led it before
+		host, hooks.CaughtUp = g.start.direct, nil // a transient group has had no earlier leader
 	}
 	opened, err := group.Open(id, host, members, g.start.inboxes, hooks, g.start.logger)
 	if err != nil {
@@ -37,7 +37,7 @@ func (g *groups) Close(id uint64) error {
 	g.open.Store(&all)
 	g.mu.Unlock()
 	err := opened.Close()
-	if g.links.Leading(id) { // it does not say so any more
+	if g.links.Leading(id) { // a closed group does not report the end of its leadership
 		g.links.Leads(opened, false)
 	}
 	return err

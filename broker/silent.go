@@ -11,10 +11,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// The clients of a node that dies or stops connect elsewhere before the cluster has given it up, and find their own queues and consumers in their way.
-// Many try only once. So they are not refused at once: they wait until it is known what has become of the node.
+// The clients of a node that dies or stops reconnect elsewhere before the cluster has declared it dead, and conflict with their own queues
+// and consumers. Many try only once. So they are not rejected immediately: they wait until the node's fate is known.
 
-// Somebody waits for silentTime at most, which is the default lease, and looks every silentEvery.
+// A client waits at most silentTime, which is the default lease, and the wait polls every silentEvery.
 const (
 	silentTime  = 10 * time.Second
 	silentEvery = 20 * time.Millisecond
@@ -45,15 +45,15 @@ func (g *groups) AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struc
 	}
 }
 
-// doubt is one wait for queues to end.
+// ownerWait is one wait for queues to end.
 type doubt struct {
 	*groups
 	stop <-chan struct{}
 	over time.Time
 }
 
-// stays reports whether a queue is not about to end, or is not waited for any longer. Its group is asked: a node that can be reached may be
-// stopping, or be in its next life before that is known.
+// stays reports whether a queue is not about to end, or the wait for it is over. It asks the queue's group: a reachable node may be
+// stopping, or may have restarted without that being known yet.
 func (d doubt) stays(q *topology.Queue) bool {
 	owner := ownerOf(q.Group)
 	var said chan bool
@@ -76,7 +76,7 @@ func (d doubt) stays(q *topology.Queue) bool {
 	return d.has(q)
 }
 
-// rests waits until it is time to look again, and tells whether anybody still waits.
+// sleep waits until the next poll, and returns false if the wait is cancelled.
 func (d doubt) rests() bool {
 	select {
 	case <-time.After(silentEvery):
@@ -88,15 +88,15 @@ func (d doubt) rests() bool {
 
 func (g *groups) has(q *topology.Queue) bool { return g.env.Catalog().QueueByID(q.ID) != nil }
 
-// counts returns the counts of a queue, on the goroutine of its group. One that is about to end is doomed: else it would be declared, and be gone when it
-// is bound.
+// counts returns the counts of a queue, on the goroutine of its group. A queue that is about to end is marked as doomed: otherwise it could
+// be declared and then vanish before it is bound.
 func (g *groups) counts(of *group.Group, s *queue.Set, id queue.ID) queue.Counts {
 	c := of.Counts(id)
 	c.Doomed = c.Doomed || s.EndsWith(id, g.seemsLost) || ownerOf(of.ID) != 0 && g.losesOwner(id)
 	return c
 }
 
-// losesOwner reports whether a queue that does not last is about to end with this node of a cluster, or with its connection.
+// losesOwner reports whether a transient queue is about to end with this cluster node, or with its connection.
 func (g *groups) losesOwner(id queue.ID) bool {
 	if g.cluster == nil {
 		return false
@@ -105,7 +105,7 @@ func (g *groups) losesOwner(id queue.ID) bool {
 	return g.closing.Load() || q != nil && q.Exclusive && session.Ends(g.start.inboxes, q.Owner.Session)
 }
 
-// seemsLost reports whether a session is of a node that cannot be reached, or may be of an earlier life of its node.
+// seemsLost reports whether a session belongs to an unreachable node, or may belong to an earlier life of its node.
 func (g *groups) seemsLost(key queue.SessionKey) bool {
 	alive := g.alive.Load()
 	if alive == nil || key.Node == g.node {
@@ -116,10 +116,10 @@ func (g *groups) seemsLost(key queue.SessionKey) bool {
 	return !g.inTouch(key.Node) || key.Session < life || last.life == life && time.Since(last.at) < restartTime
 }
 
-// A node that is restarted at once can be reached before its new life is known. One that stays away for longer than restartTime is given up.
+// A node that restarts immediately is reachable before its new life is known. One that stays away for longer than restartTime is declared dead.
 const restartTime = 3 * time.Second
 
-// loss is when the way to a node was lost, and in which of its lives.
+// loss records when the connection to a node was lost, and in which of its lives.
 type loss struct {
 	life uint64
 	at   time.Time

@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// fitting returns the groups in which queues may be that are to lie on so many nodes. A node that is alone has only one size.
+// fitting returns the groups that suit queues with this many replicas. A standalone node has only one group size.
 func (g *groups) fitting(copies int64) []uint64 {
 	l := g.copies.Layout()
 	if g.cluster == nil {
@@ -15,10 +15,11 @@ func (g *groups) fitting(copies int64) []uint64 {
 	return l.OfSize(g.cluster.Size(copies), g.cluster.Size(0))
 }
 
-// usualSize is that of groups where the operator has not chosen another.
+// usualSize is the group size unless the operator has chosen another.
 const usualSize = 3
 
-// copiesOf is on how many nodes a new queue is to lie. As in RabbitMQ, a stream of which nothing is said lies on all that run, as far as groups can.
+// copiesOf returns the number of replicas for a new queue. As in RabbitMQ, a stream that specifies none is replicated on all running nodes,
+// as far as group sizes allow.
 func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 	copies := q.Copies(c)
 	if copies != 0 || q.Type != "stream" || g.cluster == nil || g.cluster.Nodes.Nodes == nil || g.cluster.Size(0) != usualSize {
@@ -29,10 +30,10 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 			copies++
 		}
 	}
-	return max((copies-1)|1, usualSize) // odd, and no more than there are
+	return max((copies-1)|1, usualSize) // odd, and no more than there are nodes
 }
 
-// most reports whether most of a group's members live and can be reached, as far as is known. A lease outlasts its node by seconds.
+// hasQuorum reports whether a majority of a group's members are alive and reachable, as far as is known. A lease outlasts its node by seconds.
 func (g *groups) most(id uint64) bool {
 	members, lives := g.copies.Layout().Of(id).Members, 0
 	if g.alive.Load() == nil {
@@ -46,7 +47,7 @@ func (g *groups) most(id uint64) bool {
 	return 2*lives > len(members)
 }
 
-// prepare has groups made for queues that are to lie on so many nodes, and waits until there is one.
+// prepare requests groups for queues with this many replicas, and waits until one exists.
 func (g *groups) prepare(ctx context.Context, copies int64) error {
 	groups, err := g.cluster.Want(ctx, g.cluster.Size(copies))
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// storedPause is how often a node looks how much is kept of what has a quota.
+// storedPause is the interval at which a node measures quota usage.
 const storedPause = time.Second
 
-// watchStored tells the limits what the queues keep that are led here, as long as anybody has a quota.
+// watchStored reports to the limits how much the queues led by this node store, as long as any quota exists.
 func (b *Broker) watchStored() {
 	quotas, turn := limits.Quotas{}, int64(-1)
 	groups := map[uint64]limits.Led{}
@@ -30,7 +30,7 @@ func (b *Broker) watchStored() {
 	}
 }
 
-// countStored asks the groups that are led here. One that is busy counts as it did before.
+// countStored queries the groups that this node leads. A group that does not answer in time keeps its previous numbers.
 func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]limits.Led) map[uint64]limits.Led {
 	list := b.groups.list()
 	answers, now := make(chan limits.Led, len(list)), map[uint64]limits.Led{}
@@ -52,7 +52,7 @@ func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]limits.Led
 	return now
 }
 
-// storedBy adds up what the queues of a group keep. Kept is nil if it is not led here.
+// storedBy adds up what the queues of a group store. Kept is nil if this node does not lead the group.
 func (b *Broker) storedBy(g *group.Group, s *queue.Set, quotas *limits.Quotas) limits.Led {
 	if !g.Leading() {
 		return limits.Led{Group: g.ID}

@@ -7,13 +7,14 @@ import (
 	"github.com/warrenmq/warren/broker/listen"
 )
 
-// A node that was frozen finds requests in its sockets whose clients have given up, and have gone on through other nodes. A deletion or a purge
-// would now take what was confirmed since.
+// A node that was frozen finds requests in its sockets whose clients have given up and continued through other nodes. A deletion or a purge
+// would now remove messages that were confirmed since.
 
-// abandonedTime is for how long after a freeze requests may be from before its end. Later, who asks and leaves at once is served as ever.
+// abandonedTime is how long after a freeze a request may date from before its end. After that, a client that sends a request and
+// disconnects immediately is served as usual.
 const abandonedTime = 10 * time.Second
 
-// abandoned reports whether what is read from a connection may have waited through a freeze, and its client has left.
+// abandoned reports whether a connection's input may have waited through a freeze, and its client has disconnected.
 func (c *Config) abandoned(conn net.Conn) bool {
 	return c.Cluster != nil && c.Cluster.Nodes.Thawed != nil && c.Cluster.Nodes.Thawed(abandonedTime) && listen.HungUp(conn)
 }

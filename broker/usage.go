@@ -14,29 +14,29 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// accountant keeps this node's part of the bill: it hands what the node alone has counted to a group, and puts the hours that are over of
-// the groups that are led here into the metadata.
+// accountant does this node's part of usage metering. It submits the node's own counts to a group, and moves the completed hours of the
+// groups that this node leads into the metadata.
 type accountant struct {
 	*Broker
 	tally  usage.Tally
 	totals usage.Totals
 	ledger *usage.Ledger
 
-	mu      sync.Mutex // held while it works; guards what follows
+	mu      sync.Mutex // held during work; guards what follows
 	looked  time.Time
-	charges map[uint64]*charge // that may not be applied yet, by group
+	charges map[uint64]*charge // possibly not yet applied, by group
 }
 
 // Bounds of an accountant.
 const (
-	accountPause = 10 * time.Second // how much a node that is killed may lose of what it alone knows
-	filingTime   = 5 * time.Second  // how long the metadata may take, for all groups together
-	// spanMax is the most time that is counted at once. A node that was silent for longer stood still: its clients and its groups have
-	// gone to other nodes, and were counted there.
+	accountPause = 10 * time.Second // how much of its own counts a killed node may lose
+	filingTime   = 5 * time.Second  // timeout for the metadata writes of all groups together
+	// spanMax is the most time that is billed in one step. A node that was inactive for longer was frozen: its clients and groups have
+	// moved to other nodes, and were counted there.
 	spanMax = accountPause + filingTime
 )
 
-// account begins to count what users use, if that is wanted.
+// account starts usage metering, if it is enabled.
 func (b *Broker) account(ctx context.Context) (err error) {
 	if !b.config.Usage.On {
 		return nil
@@ -55,7 +55,7 @@ func (b *Broker) account(ctx context.Context) (err error) {
 	return nil
 }
 
-// usage is the bill as the API sees it.
+// usage returns the HTTP API's view of the usage.
 func (b *Broker) usage() *cluster.Usage {
 	if b.accountant == nil {
 		return nil
@@ -66,7 +66,7 @@ func (b *Broker) usage() *cluster.Usage {
 	}
 }
 
-// totals is what Prometheus gets of it.
+// totals returns the usage totals for Prometheus.
 func (b *Broker) totals() func(func(queue.Account, queue.Usage)) {
 	if b.accountant == nil {
 		return nil
@@ -74,14 +74,14 @@ func (b *Broker) totals() func(func(queue.Account, queue.Usage)) {
 	return b.accountant.totals.Each
 }
 
-// run works from time to time, until the broker ends.
+// run calls work periodically, until the broker stops.
 func (a *accountant) run() {
 	for next := time.Tick(accountPause); a.await(next); {
 		a.work(a.running)
 	}
 }
 
-// work does what there is to do.
+// work does one round of metering.
 func (a *accountant) work(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -89,7 +89,7 @@ func (a *accountant) work(ctx context.Context) {
 	since := min(now.Sub(a.looked), spanMax)
 	a.looked = now
 	if !a.tally.Counts() {
-		a.tally.Take(now) // nobody pays for the time before
+		a.tally.Take(now) // discard: the time before metering starts is not billed
 		return
 	}
 	a.totals.Keep(a.groups.links.Leading)
@@ -105,13 +105,13 @@ func (a *accountant) work(ctx context.Context) {
 	a.bill(now)
 }
 
-// knows reports whether the metadata have an account's user and vhost. Some requests are of no vhost.
+// knows reports whether an account's user and vhost exist in the metadata. Some requests have no vhost.
 func (a *accountant) knows(account queue.Account) bool {
 	c := a.editor.Catalog()
 	return c.User(account.User) != nil && (account.VHost == "" || c.VHost(account.VHost) != nil)
 }
 
-// ask takes from a group what only this node knows of it, and gives the hours that are to be filed.
+// ask collects the usage of a group that only this node knows, and returns the hours that are to be filed.
 func (a *accountant) ask(ctx context.Context, g *group.Group, since time.Duration) []queue.HourUsage {
 	hours, err := group.Asked(ctx, g, func(s *queue.Set) []queue.HourUsage {
 		a.countStored(s, since)
@@ -123,17 +123,17 @@ func (a *accountant) ask(ctx context.Context, g *group.Group, since time.Duratio
 		a.totals.Look(g.ID, all)
 		hours, due := s.ClosedUsage(a.config.Clock())
 		if due {
-			g.Tick() // an hour ends with the first entry behind it
+			g.Tick() // an hour is closed by the first entry after it
 		}
 		return hours
 	})
 	if err != nil {
-		return nil // the next time will do
+		return nil // the next round will retry
 	}
 	return hours
 }
 
-// countStored counts what the queues of a group keep, for who has declared them.
+// countStored bills the bytes that a group's queues store to the users who declared them.
 func (a *accountant) countStored(s *queue.Set, since time.Duration) {
 	c, kept := a.editor.Catalog(), map[queue.Account]int64{}
 	s.EachStored(func(id queue.ID, vhost string, _, bytes int64) {
@@ -146,7 +146,7 @@ func (a *accountant) countStored(s *queue.Set, since time.Duration) {
 	}
 }
 
-// takeOver counts here what a group has counted that does not outlast this node.
+// takeOver adds a transient group's usage to this node's counts.
 func (a *accountant) takeOver(hours []queue.HourUsage) {
 	for _, h := range hours {
 		for i := range h.Accounts {
@@ -155,7 +155,7 @@ func (a *accountant) takeOver(hours []queue.HourUsage) {
 	}
 }
 
-// file puts hours of a group into the metadata, and lets the group forget them. What is too old goes.
+// file writes completed hours of a group to the metadata, and lets the group forget them. Expired hours are deleted.
 func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.HourUsage) error {
 	if len(hours) == 0 {
 		return nil
@@ -174,8 +174,8 @@ func (a *accountant) file(ctx context.Context, g *group.Group, hours []queue.Hou
 	return a.ledger.Drop(ctx, g.ID, (a.config.Clock()-a.config.Usage.Keep.Milliseconds())/queue.HourMs)
 }
 
-// bill hands what was counted here to a group, as a session of its own, so that it counts once whoever leads. A group that has not applied
-// its last batch is passed over: it may have no quorum for long.
+// bill submits this node's counts to a group, as a session of its own, so that they are counted once even if the leader changes. A group
+// that has not applied its last batch is skipped: it may lack a quorum for a long time.
 func (a *accountant) bill(now time.Time) {
 	maps.DeleteFunc(a.charges, func(_ uint64, c *charge) bool { return c.over() })
 	list := a.tally.Take(now)
@@ -193,12 +193,12 @@ func (a *accountant) bill(now time.Time) {
 			return
 		}
 	}
-	for i := range list { // nobody takes it: it is tried again
+	for i := range list { // no group accepted it: keep it for the next round
 		a.tally.Add(list[i].Account, &list[i].Usage)
 	}
 }
 
-// finish hands over what the last connections have used.
+// finish submits the usage of the last connections.
 func (a *accountant) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

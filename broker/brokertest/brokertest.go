@@ -1,18 +1,20 @@
-// Package brokertest gives a test a broker of its own: in the process of the test, in a few milliseconds, with nothing on
-// the disk. Hundreds of them run side by side.
+// Package brokertest gives a test its own broker. The broker runs in the test's process, starts in a few milliseconds and writes nothing to
+// disk. Hundreds can run in parallel.
 //
-//		func TestOrders(t *testing.T) {
-//			b := brokertest.Start(t)
-//			conn, err := amqp.Dial(b.URL())
-//			...
-//		}
+//	func TestOrders(t *testing.T) {
+//		b := brokertest.Start(t)
+//		conn, err := amqp.Dial(b.URL())
+//		...
+//	}
 //
-//	 1. Start listens on a free port of 127.0.0.1 and returns when clients are accepted. The test's cleanup ends the broker.
-//	 2. The test talks to it with any AMQP 0-9-1 client. What it makes durable lasts as long as the broker.
-//	 3. Faults are asked for by methods: DropConnections, NackNext, Refuse, Delay, Block.
-//	 4. Messages shows what is in a queue without taking it, Refused what was not taken, RetryDeadLetters sends dead letters back.
-//	 5. With a Clock the broker's time stands still until Clock.Advance moves it: message TTLs, queue expiry, delays and
-//	    consumer timeouts come when the test says so.
+// A test uses it like this:
+//  1. Start listens on a free port of 127.0.0.1 and returns once clients are accepted. The test's cleanup stops the broker.
+//  2. The test connects with any AMQP 0-9-1 client. Durable queues and messages last as long as the broker.
+//  3. These methods inject faults: DropConnections, NackNext, Refuse, Delay, Block.
+//  4. Messages lists a queue's messages without consuming them, Refused lists the publishes that the broker rejected, and RetryDeadLetters
+//     sends dead letters back to their queues.
+//  5. With a Clock the broker's time stands still until Clock.Advance moves it, so the test controls message TTLs, queue expiry, delays and
+//     consumer timeouts.
 package brokertest
 
 import (
@@ -40,43 +42,42 @@ type Broker struct {
 	nackNext atomic.Int64
 }
 
-// Option is a wish about the broker.
+// Option configures the broker that [Start] starts.
 type Option func(*wishes)
 
-// wishes are what the options ask for.
+// startOptions collects the values of the options.
 type wishes struct {
 	config         broker.Config
 	user, password string
 	clock          *Clock
 }
 
-// WithUser makes the first user another one than guest with password guest. The user is an administrator with all
-// permissions.
+// WithUser sets the initial user, instead of guest with password guest. The user is an administrator with all permissions.
 func WithUser(name, password string) Option {
 	return func(w *wishes) { w.user, w.password = name, password }
 }
 
-// WithVHost makes the first vhost another one than /.
+// WithVHost sets the initial vhost, instead of "/".
 func WithVHost(name string) Option {
 	return func(w *wishes) { w.config.Defaults.VHost = name }
 }
 
-// WithClock gives the broker a clock that stands still until it is moved.
+// WithClock makes the broker use a manual clock, which stands still until [Clock.Advance] is called.
 func WithClock(c *Clock) Option {
 	return func(w *wishes) { w.clock = c }
 }
 
-// WithAPI lets the broker have its HTTP API, at APIURL.
+// WithAPI enables the HTTP API, at [Broker.APIURL].
 func WithAPI() Option {
 	return func(w *wishes) { w.config.Management = []listen.Spec{{Address: "127.0.0.1:0"}} }
 }
 
-// WithConfig changes whatever else can be configured.
+// WithConfig calls change with the broker's configuration before the start, for settings that have no option of their own.
 func WithConfig(change func(*broker.Config)) Option {
 	return func(w *wishes) { change(&w.config) }
 }
 
-// Start starts a broker that the test's cleanup ends. It fails the test if that is impossible.
+// Start starts a broker, which the test's cleanup stops. It fails the test if the broker cannot start.
 func Start(t testing.TB, options ...Option) *Broker {
 	t.Helper()
 	w := wishes{user: "guest", password: "guest"}
@@ -108,16 +109,15 @@ func Start(t testing.TB, options ...Option) *Broker {
 	return b
 }
 
-// Addr is the broker's address, such as 127.0.0.1:41231.
+// Addr returns the broker's AMQP address, such as 127.0.0.1:41231.
 func (b *Broker) Addr() string { return b.broker.Addr().String() }
 
-// URL is what a client library connects to: amqp://guest:guest@127.0.0.1:41231/%2F.
+// URL returns the URL for a client library, such as amqp://guest:guest@127.0.0.1:41231/%2F.
 func (b *Broker) URL() string {
 	return "amqp://" + b.user.String() + "@" + b.Addr() + "/" + url.PathEscape(b.vhost)
 }
 
-// APIURL is where the HTTP API is, with the first user's credentials: http://guest:guest@127.0.0.1:41232. It is "" without
-// WithAPI.
+// APIURL returns the URL of the HTTP API with the initial user's credentials, such as http://guest:guest@127.0.0.1:41232. It returns "" without [WithAPI].
 func (b *Broker) APIURL() string {
 	for _, l := range b.broker.Listeners() {
 		if l.Protocol == "http" {
@@ -127,7 +127,7 @@ func (b *Broker) APIURL() string {
 	return ""
 }
 
-// Close ends the broker before the test ends: clients are told 320 CONNECTION_FORCED, as by a broker that is shut down.
+// Close stops the broker before the test ends. Clients receive 320 CONNECTION_FORCED, as on any broker shutdown.
 func (b *Broker) Close() {
 	if b.closed.Swap(true) {
 		return
@@ -137,7 +137,7 @@ func (b *Broker) Close() {
 	}
 }
 
-// cleanUp ends the broker without waiting for clients.
+// cleanUp stops the broker without waiting for clients.
 func (b *Broker) cleanUp() {
 	if !b.closed.Load() {
 		b.Refuse(true)
@@ -146,8 +146,8 @@ func (b *Broker) cleanUp() {
 	b.Close()
 }
 
-// NackNext makes the broker answer the next n messages that are published in confirm mode with basic.nack, whatever
-// connection they come on. They go to no queue. NackNext(0) takes back what is left.
+// NackNext makes the broker answer the next n messages published in confirm mode, on any connection, with basic.nack. They reach no queue.
+// NackNext(0) cancels any remaining nacks.
 func (b *Broker) NackNext(n int) { b.nackNext.Store(int64(n)) }
 
 func (b *Broker) nack() bool {
@@ -162,5 +162,5 @@ func (b *Broker) nack() bool {
 	}
 }
 
-// Block raises the memory alarm, or clears it: publishers are told connection.blocked when they publish, and wait.
+// Block raises or clears the memory alarm. While it is raised, a client that publishes receives connection.blocked and waits.
 func (b *Broker) Block(blocked bool) { b.broker.Alarms().Set(limits.Memory, blocked) }

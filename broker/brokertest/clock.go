@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// Clock is a broker's time, moved by hand. Several brokers may have the same.
+// Clock is a manual clock for a broker. Several brokers may share one.
 type Clock struct {
 	mu      sync.Mutex // guards what follows
 	now     time.Time
 	brokers []*Broker
 }
 
-// NewClock makes a clock that shows a time and stands still.
+// NewClock returns a clock that is stopped at now.
 func NewClock(now time.Time) *Clock { return &Clock{now: now} }
 
-// Now is the time that the clock shows.
+// Now returns the clock's current time.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-// Advance moves the clock on. Whatever clients have been answered so far has happened at the earlier time.
-// What is due in a queue by the new time, such as a message's expiration, happens before anything that
-// a client asks of that queue afterwards. What follows from it elsewhere, dead letters on their way and the end of an
-// expired queue, is under way when Advance returns, and to be waited for.
+// Advance moves the clock forward by d. Every operation that the broker has already answered takes effect at the earlier time. Whatever is
+// due in a queue by the new time, such as a message's expiration, happens before any later client request to that queue. Effects elsewhere,
+// such as forwarding dead letters and deleting an expired queue, may still be in progress when Advance returns, so the test must wait for
+// them.
 func (c *Clock) Advance(d time.Duration) {
 	c.mu.Lock()
 	brokers := c.brokers
@@ -52,7 +52,7 @@ func (c *Clock) follow(b *Broker) {
 
 func (c *Clock) milliseconds() int64 { return c.Now().UnixMilli() }
 
-// awaitApplied waits until no command is on its way to the broker's queues.
+// awaitApplied waits until no command is in flight to the broker's queues.
 func (b *Broker) awaitApplied() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

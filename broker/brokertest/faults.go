@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// faults is what may go wrong with connections.
+// faults holds the injected connection faults.
 type faults struct {
 	refuse atomic.Bool
 	delay  atomic.Int64 // nanoseconds
@@ -42,7 +42,7 @@ func (c *faulty) Write(b []byte) (int, error) {
 	if d := c.faults.delay.Load(); d > 0 {
 		select {
 		case <-time.After(time.Duration(d)):
-		case <-c.closed: // whoever closes does not wait for the delay
+		case <-c.closed: // Close does not wait for the delay
 		}
 	}
 	return c.Conn.Write(b)
@@ -57,7 +57,7 @@ func (c *faulty) Close() error {
 	return c.Conn.Close()
 }
 
-// drop closes the connections that one wants closed, without a word to the client.
+// drop closes the connections that wanted selects, without notifying the client.
 func (f *faults) drop(wanted func(net.Conn) bool) (n int) {
 	f.mu.Lock()
 	var list []*faulty
@@ -68,29 +68,28 @@ func (f *faults) drop(wanted func(net.Conn) bool) (n int) {
 	}
 	f.mu.Unlock()
 	for _, c := range list {
-		_ = c.Close() // it may have ended by itself
+		_ = c.Close() // it may already be closed
 	}
 	return len(list)
 }
 
-// DropConnections cuts all connections, as a network does that fails. It gives their number.
+// DropConnections cuts all connections, as a network failure would, and returns their number.
 func (f *faults) DropConnections() int { return f.drop(func(net.Conn) bool { return true }) }
 
-// DropConnection cuts the connection that comes from an address, which is the client's LocalAddr. It tells whether there
-// was one.
+// DropConnection cuts the connection from an address, which is the client's LocalAddr. It reports whether there was one.
 func (f *faults) DropConnection(from net.Addr) bool {
 	return f.drop(func(c net.Conn) bool { return c.RemoteAddr().String() == from.String() }) > 0
 }
 
-// Connections is how many connections there are.
+// Connections returns the number of open connections.
 func (f *faults) Connections() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.open)
 }
 
-// Refuse makes the broker close every new connection at once, or accept them again. Connections that are there stay.
+// Refuse sets whether the broker closes every new connection immediately. Existing connections are unaffected.
 func (f *faults) Refuse(refuse bool) { f.refuse.Store(refuse) }
 
-// Delay makes the broker wait before everything it writes to a client. 0 is no delay.
+// Delay makes the broker wait for d before every write to a client. 0 is no delay.
 func (f *faults) Delay(d time.Duration) { f.delay.Store(int64(d)) }

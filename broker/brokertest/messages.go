@@ -11,16 +11,16 @@ import (
 
 // Message is a message in a queue.
 type Message struct {
-	State       string // ready, unacked, or delayed until it is tried again
+	State       string // "ready", "unacked", or "delayed" until a retry
 	Exchange    string
 	RoutingKey  string
 	Headers     map[string]any // numbers are float64
 	Body        []byte
-	Redelivered bool // its next delivery says so
+	Redelivered bool // its next delivery has the redelivered flag
 }
 
-// Messages returns the messages of a queue in the first vhost, oldest first, those of a consumer that has not acknowledged them too. It takes none:
-// nobody who consumes notices.
+// Messages returns the messages of a queue in the initial vhost, oldest first, including those that are delivered but not acknowledged. It
+// removes none, and consumers are unaffected.
 func (b *Broker) Messages(queue string) (all []Message) {
 	b.t.Helper()
 	for from := ""; ; {
@@ -30,7 +30,7 @@ func (b *Broker) Messages(queue string) (all []Message) {
 				Exchange    string
 				RoutingKey  string `json:"routing_key"`
 				Redelivered bool
-				Properties  json.RawMessage // a list, if there are none
+				Properties  json.RawMessage // a JSON array if there are no properties
 				Payload     []byte
 			}
 			Next string
@@ -47,8 +47,8 @@ func (b *Broker) Messages(queue string) (all []Message) {
 	}
 }
 
-// RetryDeadLetters sends the dead letters of a queue in the first vhost back to the queues in which they died, as an operator would do. It returns
-// when they are there, and tells how many. If a queue has no room for them the test fails, and says which.
+// RetryDeadLetters moves the dead letters of a queue in the initial vhost back to the queues that dead-lettered them, as an operator would.
+// It waits until they have arrived, and returns their number. If a target queue is full, it fails the test with that queue's name.
 func (b *Broker) RetryDeadLetters(queue string) int {
 	b.t.Helper()
 	type job struct {
@@ -75,7 +75,7 @@ func (b *Broker) RetryDeadLetters(queue string) int {
 	return j.Moved
 }
 
-// How long a dead letter may take: where the broker says what is wrong, and where it does not.
+// How long the move may make no progress: if the broker reports a problem, and if it does not.
 const (
 	stuckTime = 2 * time.Second
 	slowest   = time.Minute
@@ -85,10 +85,10 @@ func (b *Broker) queuePath(queue string) string {
 	return "/api/queues/" + url.PathEscape(b.vhost) + "/" + url.PathEscape(queue)
 }
 
-// call asks the broker for something that it has, and fails the test if it has not.
+// call makes an HTTP API request and decodes the response. It fails the test on any error.
 func (b *Broker) call(method, path string, body []byte, into any) {
 	b.t.Helper()
-	status, said, err := b.broker.CallAPI(context.Background(), method, path, body) // that of the test has ended in a cleanup
+	status, said, err := b.broker.CallAPI(context.Background(), method, path, body) // not the test's context, which is cancelled during cleanup
 	if err != nil || status/100 != 2 {
 		b.t.Fatalf("%s %s: %d %s %v", method, path, status, said, err)
 	}

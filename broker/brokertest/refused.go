@@ -10,24 +10,26 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Refusal is a message that a client has published, and that the broker has not taken.
+// Refusal is a published message that the broker did not accept.
 type Refusal struct {
 	Exchange, RoutingKey string
 	Body                 []byte
-	// Why is "returned: NO_ROUTE" for a mandatory message that no queue is bound for; "basic.nack" if a queue is full, or by NackNext; or the error
-	// that closed the channel, such as "404 NOT_FOUND - no exchange 'x' in vhost '/'": then the other fields are empty.
+	// Why is the reason:
+	//   - "returned: NO_ROUTE" for a mandatory message that was routed to no queue.
+	//   - "basic.nack" if a queue is full, or because of [Broker.NackNext].
+	//   - The error that closed the channel, such as "404 NOT_FOUND - no exchange 'x' in vhost '/'". The other fields are then empty.
 	Why string
 }
 
-// Refused returns the messages that the broker has not taken since it was started, in the order in which it said so. What a client has been told is in
-// it already.
+// Refused returns the messages that the broker has not accepted since it started, in the order in which it reported them. A refusal is
+// listed before the client receives it.
 func (b *Broker) Refused() []Refusal {
 	b.refusals.mu.Lock()
 	defer b.refusals.mu.Unlock()
 	return slices.Clone(b.refusals.list)
 }
 
-// refusals are those of all connections.
+// refusals collects the refusals of all connections.
 type refusals struct {
 	mu   sync.Mutex // guards the list
 	list []Refusal
@@ -40,7 +42,7 @@ func (r *refusals) note(one Refusal, why string) {
 	r.list = append(r.list, one)
 }
 
-// watch reads along what is said on a connection.
+// watch wraps a connection to parse its traffic in both directions.
 func (r *refusals) watch(conn net.Conn) net.Conn {
 	return &watched{Conn: conn, refusals: r, client: frames{skip: protocol.ProtocolHeaderSize}, channels: map[uint16]*watchedChannel{}}
 }
@@ -49,18 +51,18 @@ type watched struct {
 	net.Conn
 	refusals *refusals
 
-	mu             sync.Mutex // guards what follows: both sides talk at the same time
+	mu             sync.Mutex // guards what follows: reads and writes are concurrent
 	client, broker frames
 	channels       map[uint16]*watchedChannel
 }
 
-// watchedChannel is what a channel's messages wait for.
+// watchedChannel tracks a channel's messages that await an answer.
 type watchedChannel struct {
 	published, returned content
 	confirms            bool
-	last                uint64             // number of the newest message that wants a confirm
-	settled             uint64             // all messages up to this one are answered for
-	waiting             map[uint64]Refusal // for a confirm, by their numbers
+	last                uint64             // number of the newest message that awaits a confirm
+	settled             uint64             // all messages up to this one are answered
+	waiting             map[uint64]Refusal // awaiting a confirm, by number
 }
 
 // Read implements net.Conn.
@@ -105,7 +107,7 @@ func (w *watched) fromClient(f protocol.Frame) {
 
 func (w *watched) fromBroker(f protocol.Frame) {
 	c := w.channels[f.Channel]
-	if c == nil { // the connection's own
+	if c == nil { // channel 0
 		c = &watchedChannel{}
 	}
 	if f.Type != protocol.FrameMethod {
@@ -133,14 +135,14 @@ func (w *watched) fromBroker(f protocol.Frame) {
 	}
 }
 
-// closed notes the error of a channel or a connection, if it was for a message.
+// closed records the error that closed a channel or a connection, if basic.publish caused it.
 func (w *watched) closed(class, method, code uint16, text string) {
 	if class == protocol.BasicPublishID.Class() && method == protocol.BasicPublishID.Method() {
 		w.refusals.note(Refusal{}, fmt.Sprintf("%d %s", code, text))
 	}
 }
 
-// settle forgets a message that the broker has answered for, or all up to it.
+// settle forgets an acked or nacked message, or with multiple all up to it, and calls each for them.
 func (c *watchedChannel) settle(number uint64, multiple bool, each func(Refusal)) {
 	first := number
 	if multiple {
@@ -154,18 +156,18 @@ func (c *watchedChannel) settle(number uint64, multiple bool, each func(Refusal)
 	}
 }
 
-// content is a message on its way, in one direction.
+// content is a message being reassembled, in one direction.
 type content struct {
 	Refusal
 	begun   bool
-	missing uint64 // of its body. Bytes
+	missing uint64 // body bytes still to come
 }
 
 func begin(exchange, routingKey []byte) content {
 	return content{Refusal: Refusal{Exchange: string(exchange), RoutingKey: string(routingKey)}, begun: true}
 }
 
-// add takes a header or a part of a body, and tells whether the message is whole now. Those of deliveries belong to no message that has begun.
+// add consumes a header or body frame, and reports whether the message is complete. It ignores the frames of deliveries, for which no message was begun.
 func (c *content) add(f protocol.Frame) bool {
 	if !c.begun {
 		return false
@@ -180,11 +182,11 @@ func (c *content) add(f protocol.Frame) bool {
 	return !c.begun
 }
 
-// frames cuts what one side says into frames.
+// frames splits one direction of a connection into frames.
 type frames struct {
-	skip int    // octets before the first frame
-	part []byte // of a frame that is not whole yet
-	lost bool   // this is no AMQP, or no longer
+	skip int    // bytes before the first frame
+	part []byte // an incomplete frame
+	lost bool   // the stream is not AMQP, or framing was lost
 }
 
 func (s *frames) cut(said []byte, each func(protocol.Frame)) {

@@ -1,5 +1,5 @@
-// Package client is an AMQP client on a connection within the process: what the broker does for others who do not speak AMQP, such as users
-// of the HTTP API, goes the way of every client.
+// Package client is an AMQP client for in-process connections. The broker uses it on behalf of callers that do not speak AMQP, such as
+// users of the HTTP API, so that they take the same path as any client.
 package client
 
 import (
@@ -13,26 +13,26 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Conn is an AMQP connection with one channel. owner: whoever opened it
+// Conn is an AMQP connection with one channel. owner: the caller of Open
 type Conn struct {
 	conn net.Conn
-	in   []byte // bytes read and not used yet
-	size uint32 // of frames
+	in   []byte // bytes read but not yet parsed
+	size uint32 // maximum frame size
 }
 
-// Time is how long all that is done with a connection may take.
+// Time is the deadline for all work on a connection.
 const Time = 30 * time.Second
 
-// frameMost is the largest frame asked for.
+// frameMost is the largest frame size that the client requests.
 const frameMost = 131072
 
-// ErrVHost is the broker's refusal to let the user into the vhost.
+// ErrVHost means that the broker denied the user access to the vhost.
 var ErrVHost = errors.New("access to the vhost was refused")
 
 // Channel is the number of the channel.
 const Channel = 1
 
-// Open logs in on a connection, opens a vhost, and a channel there. It ends the connection if that fails.
+// Open logs in on a connection, and opens a vhost and a channel. It closes the connection on failure.
 func Open(conn net.Conn, mechanism, response, vhost string) (*Conn, error) {
 	c := &Conn{conn: conn, size: protocol.FrameMinSize}
 	if err := c.open(mechanism, response, vhost); err != nil {
@@ -77,13 +77,13 @@ func (c *Conn) open(mechanism, response, vhost string) error {
 	return err
 }
 
-// Prolong lets Time begin anew.
+// Prolong resets the deadline to Time from now.
 func (c *Conn) Prolong() error { return c.conn.SetDeadline(time.Now().Add(Time)) }
 
-// capabilities are those without which the broker would not say that a consumer is over.
+// capabilities makes the broker notify the client when a consumer is cancelled.
 var capabilities = protocol.Table{{Key: "capabilities", Value: protocol.Table{{Key: "consumer_cancel_notify", Value: true}}}}
 
-// Close ends the connection in order, unless it has ended by itself.
+// Close closes the connection gracefully, unless it has already ended.
 func (c *Conn) Close() {
 	_, _ = c.Call(0, &protocol.ConnectionClose{ReplyCode: protocol.CodeReplySuccess}) // nothing depends on the answer
 	_ = c.conn.Close()
@@ -95,7 +95,7 @@ func (c *Conn) Send(channel uint16, m protocol.Method) error {
 	return err
 }
 
-// Call sends a method and gives the next one that comes.
+// Call sends a method and returns the next one received.
 func (c *Conn) Call(channel uint16, m protocol.Method) (protocol.Method, error) {
 	if err := c.Send(channel, m); err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (c *Conn) Call(channel uint16, m protocol.Method) (protocol.Method, error) 
 	return c.Next()
 }
 
-// Next reads the next method. One that ends the channel or the connection is an error: its Refusal.
+// Next reads the next method. For one that closes the channel or the connection it also returns an error: see Refusal.
 func (c *Conn) Next() (protocol.Method, error) {
 	f, err := c.frame()
 	if err != nil {
@@ -117,12 +117,12 @@ func (c *Conn) Next() (protocol.Method, error) {
 		return nil, err
 	}
 	if m.ID() == protocol.ConnectionCloseID {
-		_ = c.Send(0, &protocol.ConnectionCloseOk{}) // it is over anyway
+		_ = c.Send(0, &protocol.ConnectionCloseOk{}) // the connection is closing anyway
 	}
 	return m, Refusal(m)
 }
 
-// Refusal gives the *protocol.Error for which a method ends the channel or the connection, nil for other methods.
+// Refusal returns the *protocol.Error of a channel.close or connection.close, and nil for other methods.
 func Refusal(m protocol.Method) error {
 	of := func(code uint16, text string) error {
 		return &protocol.Error{Code: code, Text: strings.TrimPrefix(text, protocol.Name(code)+" - ")}
@@ -136,7 +136,7 @@ func Refusal(m protocol.Method) error {
 	return nil
 }
 
-// frame reads the next frame but heartbeats. It is the caller's own.
+// frame reads the next frame, skipping heartbeats. The caller owns the payload.
 func (c *Conn) frame() (protocol.Frame, error) {
 	for {
 		f, n, err := protocol.ParseFrame(c.in, c.size)
@@ -160,7 +160,7 @@ func (c *Conn) frame() (protocol.Frame, error) {
 	}
 }
 
-// Content reads a message behind the method that announced it.
+// Content reads the header and body that follow a method with content.
 func (c *Conn) Content() (protocol.Properties, []byte, error) {
 	props, size, err := c.Header()
 	if err != nil {
@@ -170,7 +170,7 @@ func (c *Conn) Content() (protocol.Properties, []byte, error) {
 	return props, body, err
 }
 
-// Header reads the first part of it: its properties, and how large its body is.
+// Header reads a content header: the properties and the body size.
 func (c *Conn) Header() (props protocol.Properties, size uint64, err error) {
 	f, err := c.frame()
 	if err != nil {
@@ -180,10 +180,10 @@ func (c *Conn) Header() (props protocol.Properties, size uint64, err error) {
 	return h.Properties, h.BodySize, err
 }
 
-// bodyAhead is how much memory a body is given before it has come.
+// bodyAhead is the most memory allocated for a body before it has arrived.
 const bodyAhead = 16 << 20
 
-// Body reads the rest.
+// Body reads the body that follows a content header.
 func (c *Conn) Body(size uint64) ([]byte, error) {
 	body := make([]byte, 0, min(size, bodyAhead))
 	for uint64(len(body)) < size {
@@ -196,7 +196,7 @@ func (c *Conn) Body(size uint64) ([]byte, error) {
 	return body, nil
 }
 
-// Release returns the connection away once it is open: what was read and not used yet, and how large frames may be.
+// Release hands an open connection over to the caller, together with the unparsed bytes and the maximum frame size.
 func (c *Conn) Release() (conn net.Conn, rest []byte, frameMax uint32, err error) {
 	return c.conn, c.in, c.size, c.conn.SetDeadline(time.Time{})
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// ErrRejected is the broker's refusal to take a message.
+// ErrRejected means that the broker nacked a message.
 var ErrRejected = errors.New("the message was refused: a queue is full, or its nodes do not answer")
 
-// Publish waits until the message is where it shall be; routed is false if no queue takes it.
+// Publish publishes a message and waits for its confirm. routed is false if it reached no queue.
 func (c *Conn) Publish(exchange, key string, props protocol.Properties, body []byte) (routed bool, err error) {
 	if _, err := c.Call(1, &protocol.ConfirmSelect{}); err != nil {
 		return false, err
@@ -18,7 +18,7 @@ func (c *Conn) Publish(exchange, key string, props protocol.Properties, body []b
 		Exchange: []byte(exchange), RoutingKey: []byte(key), Mandatory: true,
 	})
 	frames = protocol.AppendContent(frames, 1, props, body, c.size)
-	sent := make(chan error, 1) // while it is sent the broker may have something to say
+	sent := make(chan error, 1) // the broker may write while the message is being sent
 	go func() {
 		_, err := c.conn.Write(frames)
 		sent <- err

@@ -13,7 +13,7 @@ type Delivery struct {
 	Body       []byte
 }
 
-// Receive waits for the next message of a queue, for as long as the connection may take. No other is reserved meanwhile.
+// Receive waits for the next message of a queue, until the connection's deadline. No other message is prefetched.
 func (c *Conn) Receive(queue string) (*Delivery, error) {
 	if _, err := c.Call(Channel, &protocol.BasicQos{PrefetchCount: 1}); err != nil {
 		return nil, err
