@@ -1,12 +1,12 @@
-// Package authority owns who belongs to a cluster: an authority that signs nodes' certificates, and what a node keeps of it.
+// Package authority owns who belongs to a cluster: a certificate authority that signs nodes' certificates, and the files that a node keeps for it.
 //
 //  1. Create makes the authority in a Dir, on one node; Issue gives that node a certificate.
-//  2. NewToken lets others come for an hour. A token holds the authority's fingerprint: who joins knows whom it talks to
-//     before it says anything. A node that has the Cookie fetches a token by itself.
-//  3. Join asks a node that can sign, over a connection for that alone (Server); Renew asks again, with the certificate it has.
-//  4. Identity is what connections are made with; it reads a renewed certificate by itself.
+//  2. NewToken lets other nodes join for an hour. A token holds the authority's fingerprint, so a joining node authenticates the server
+//     before it sends anything. A node that has the Cookie fetches a token by itself.
+//  3. Join asks a node that can sign, over a dedicated connection (Server); Renew asks again, with the current certificate.
+//  4. Identity provides the TLS configuration for connections; it reloads a renewed certificate by itself.
 //
-// It does not know what nodes say to each other, and starts none.
+// It does not know what nodes send to each other, and starts no node.
 package authority
 
 import (
@@ -28,13 +28,13 @@ import (
 	"time"
 )
 
-// Life is how long an authority is one.
+// Life is how long an authority's certificate is valid.
 const Life = 10 * 365 * 24 * time.Hour
 
-// NodeLife is how long a node's certificate holds, where nobody says it. It is renewed when two thirds are over.
+// NodeLife is the default validity of a node's certificate. It is renewed after two thirds of that time.
 const NodeLife = 90 * 24 * time.Hour
 
-// early is how much before now a certificate begins: clocks differ.
+// clockSkew is how far a certificate is backdated, because clocks differ.
 const early = time.Hour
 
 // Authority can sign certificates of nodes.
@@ -43,7 +43,7 @@ type Authority struct {
 	key         crypto.Signer
 }
 
-// Create makes an authority and keeps it in the directory. One that is there stays.
+// Create makes an authority and stores it in the directory. If there is one already, it returns that.
 func (d Dir) Create(now time.Time) (*Authority, error) {
 	if a, err := d.Authority(); err == nil || !errors.Is(err, ErrNone) {
 		return a, err
@@ -79,10 +79,10 @@ func serialNumber() (*big.Int, error) {
 	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }
 
-// Authority reads the one in the directory; ErrNone if this node cannot sign.
+// Authority reads the authority in the directory; ErrNone if this node cannot sign.
 func (d Dir) Authority() (*Authority, error) { return readAuthority(d.authorityFile()) }
 
-// Signer is Authority, but gives ErrNone for one that the node's certificate is not of: its cluster would refuse what that signs.
+// Signer is like Authority, but returns ErrNone for an authority that did not issue the node's certificate: the cluster would reject what it signs.
 func (d Dir) Signer() (*Authority, error) {
 	a, err := d.Authority()
 	if own, known := d.trusted(); err == nil && known && own != a.Fingerprint() {
@@ -103,7 +103,7 @@ func readAuthority(file string) (*Authority, error) {
 	return &Authority{p.Leaf, key}, nil
 }
 
-// Adopt keeps a copy of the authority in a file, so that this node can sign too. Another one that is there stays, with an error.
+// Adopt copies the authority from a file into the directory, so that this node can sign too. It fails if the directory has a different one.
 func (d Dir) Adopt(file string) (*Authority, error) {
 	a, err := readAuthority(file)
 	if err != nil {
@@ -128,7 +128,7 @@ func (d Dir) Adopt(file string) (*Authority, error) {
 // Fingerprint is the SHA-256 of the authority's certificate.
 func (a *Authority) Fingerprint() [sha256.Size]byte { return sha256.Sum256(a.certificate.Raw) }
 
-// sign makes a certificate for a node's key. It can listen under the names, and show itself to others.
+// sign makes a certificate for a node's key. It is valid as a server certificate for the names, and as a client certificate.
 func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration) ([]byte, error) {
 	if c := a.certificate; now.Before(c.NotBefore) || now.After(c.NotAfter) {
 		return nil, fmt.Errorf("the clock says %s, and the authority holds from %s to %s",
@@ -149,8 +149,7 @@ func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration
 	}, a.certificate, key, a.key)
 }
 
-// Issue gives the node of the directory a certificate for names, unless it has one that holds for a while yet. It tells
-// whether it did.
+// Issue gives the directory's node a certificate for names, unless it has one that is not yet due for renewal. It reports whether it did.
 func (d Dir) Issue(a *Authority, names Names, now time.Time, life time.Duration) (bool, error) {
 	if d.Holds(a.Fingerprint(), names, now) {
 		return false, nil
@@ -166,7 +165,7 @@ func (d Dir) Issue(a *Authority, names Names, now time.Time, life time.Duration)
 	return true, d.keep(key, signed, a.certificate.Raw)
 }
 
-// Reissue is Issue by the node's own Signer. A certificate that has the names keeps its further ones.
+// Reissue calls Issue with the node's own Signer. If the current certificate covers names, its additional names are kept.
 func (d Dir) Reissue(names Names, now time.Time, life time.Duration) (bool, error) {
 	a, err := d.Signer()
 	if err != nil {
@@ -178,7 +177,7 @@ func (d Dir) Reissue(names Names, now time.Time, life time.Duration) (bool, erro
 	return d.Issue(a, names, now, life)
 }
 
-// Names are what a node is reached under.
+// Names are the host names and IP addresses at which a node is reached.
 type Names struct {
 	DNS []string
 	IP  []net.IP
@@ -187,10 +186,10 @@ type Names struct {
 // namesMax is how many names a certificate has at most.
 const namesMax = 32
 
-// ErrNoAddress is returned for an address under which nobody can reach a node.
+// ErrNoAddress is returned for an address at which a node cannot be reached: its host is empty or a wildcard.
 var ErrNoAddress = errors.New("is no address under which others reach this node")
 
-// NamesOf are the hosts of addresses.
+// NamesOf returns the hosts of addresses.
 func NamesOf(addresses ...string) (n Names, err error) {
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
@@ -215,7 +214,7 @@ func (n *Names) add(host string, ip net.IP) {
 	}
 }
 
-// first is the name that a certificate is made out to, "" if there is none.
+// first returns the common name for a certificate, "" if there is none.
 func (n *Names) first() string { return cmp.Or(n.all()...) }
 
 // covered reports whether a certificate has all the names.
@@ -233,7 +232,7 @@ func (n *Names) covered(c *x509.Certificate) bool {
 	return true
 }
 
-// pair is a private key and certificates as one PEM text: they change together or not at all.
+// encodePEM encodes a private key and certificates as one PEM text, so that they are replaced atomically.
 func pair(key crypto.Signer, certificates ...[]byte) (text []byte, err error) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

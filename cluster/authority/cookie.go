@@ -15,19 +15,19 @@ import (
 	"time"
 )
 
-// CookieProtocol is that of a node that has the cluster's cookie, and asks for a token. It shows no certificate, but a proof in the question.
+// CookieProtocol is used by a node that has the cluster's cookie and asks for a token. It presents no certificate, but sends a proof in the question.
 const CookieProtocol = "warren-cookie/1"
 
 // Cookie is a secret that an operator gives to all nodes. It never crosses the network.
 type Cookie string
 
-// What a cookie has to have at least. Erlang makes one of twenty capital letters.
+// Minimum requirements for a cookie. Erlang generates one of twenty capital letters.
 const (
 	cookieLenLeast      = 20
 	cookieDistinctLeast = 8
 )
 
-// guessed are parts of cookies that stand in manuals and examples, or are typed without thought.
+// weakCookieParts are parts of cookies that appear in manuals and examples, or are typed without thought.
 var guessed = []string{
 	"cookie", "secret", "password", "changeme", "rabbit", "warren", "erlang", "abcdefgh", "12345678", "qwertyui", "swqokodsqalrpclnmeqg",
 }
@@ -43,10 +43,11 @@ func (c Cookie) Check() error {
 	return nil
 }
 
-// cookieRounds makes each guess cost who has been shown a proof. Both ends have to get through them within talkTime, also on a busy machine.
+// cookieRounds makes each guess expensive for an attacker who has seen a proof. Both ends must compute the rounds within exchangeTime, even
+// on a busy machine.
 const cookieRounds = 50_000
 
-// key is what proofs are made with in the cluster of an authority, whose certificate is given.
+// key derives the key for proofs from the cookie, salted with the authority's certificate.
 func (c Cookie) key(authority []byte) ([]byte, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func (c Cookie) key(authority []byte) ([]byte, error) {
 	return pbkdf2.Key(sha256.New, string(c), salt[:], cookieRounds, sha256.Size)
 }
 
-// proofs are what each end of a connection shows. They hold for that connection alone: nobody in between can pass them on.
+// proofs returns the proof of each end of a connection. They are bound to its TLS session, so a man in the middle cannot relay them.
 func proofs(conn *tls.Conn, key []byte) (asking, answering []byte, err error) {
 	state := conn.ConnectionState()
 	session, err := state.ExportKeyingMaterial("EXPORTER-"+CookieProtocol, nil, sha256.Size)
@@ -67,8 +68,8 @@ func proofs(conn *tls.Conn, key []byte) (asking, answering []byte, err error) {
 	return of('q'), of('a'), err
 }
 
-// Token gets a token from the node at an address, which has to have the same cookie and, unless name is "", that name. It gives
-// the address to join at with it: a node that cannot sign names others, and these are asked in turn.
+// Token gets a token from the node at an address, which must have the same cookie and, unless name is "", that name. It also returns the
+// address to join at: a node that cannot sign names others, which are asked in turn.
 func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signer string, err error) {
 	r, signer, err := c.findSigner(ctx, address, name, question{})
 	if err != nil {
@@ -78,7 +79,7 @@ func (c Cookie) Token(ctx context.Context, address, name string) (t Token, signe
 	return t, signer, err
 }
 
-// Name returns that of the node at an address, which has to have the same cookie.
+// Name returns the name of the node at an address, which must have the same cookie.
 func (c Cookie) Name(ctx context.Context, address string) (string, error) {
 	r, err := c.ask(ctx, address, question{})
 	return r.Node, err
@@ -116,8 +117,8 @@ func (c Cookie) ask(ctx context.Context, address string, q question) (reply, err
 	return r, err
 }
 
-// prove returns a connection on which both ends have proved the cookie. Who dials does so first, so that a node tells strangers nothing by
-// which they could guess.
+// prove returns a connection on which both ends have proved that they have the cookie. The client proves it first, so that a node reveals
+// nothing from which strangers could guess it.
 func (c Cookie) prove(ctx context.Context, address, protocol string, q question) (net.Conn, reply, error) {
 	if err := c.Check(); err != nil {
 		return nil, reply{}, err
@@ -153,13 +154,13 @@ func (s *Server) CookieTLS() *tls.Config {
 	return c
 }
 
-// ServeCookie answers who has the cookie.
+// ServeCookie serves a connection of CookieProtocol.
 func (s *Server) ServeCookie(conn *tls.Conn) { s.serve(conn, "shows a cookie", s.giveToken) }
 
 // errCookie does not tell a stranger whether this node has a cookie at all.
 var errCookie = errors.New("this node has another cookie, or none that lets nodes in")
 
-// cookieTokenLife is time enough for a node to leave its cluster and to come back with the token.
+// cookieTokenLife is long enough for a node to leave its cluster and come back with the token.
 const cookieTokenLife = 10 * time.Minute
 
 func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, err error) {
@@ -190,10 +191,10 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 	return r, names, err
 }
 
-// checkProof returns this node's proof to who has shown the right one.
+// checkProof verifies the client's proof, and returns this node's.
 func (s *Server) checkProof(conn *tls.Conn, shown []byte) ([]byte, error) {
 	now := s.Now()
-	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // what is none counts as one address
+	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // all unparsable addresses count as one
 	if !s.failures.may(from.Addr(), now) {
 		return nil, errors.New("too many wrong cookies came from there: try again in a minute")
 	}

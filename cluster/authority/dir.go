@@ -15,18 +15,18 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// Dir is the directory in which a node keeps what makes it one of a cluster:
+// Dir is the directory in which a node keeps its cluster credentials:
 //
 //	authority.pem   certificate and key of the authority; only on nodes that can sign
 //	ca.pem          certificate of the authority
 //	node.pem        this node's certificate, the authority's, and this node's key
 //	joined.json     Joined: what it was told when it joined
-//	tokens/ID       tokens that were given out
+//	tokens/ID       tokens that were issued
 //
-// Nobody but the broker's user may read any of it. Each file is whole, or not there.
+// Only the broker's user may read any of it. Each file is written atomically.
 type Dir string
 
-// ErrNone is returned for what is not there.
+// ErrNone is returned for a missing file.
 var ErrNone = errors.New("there is none")
 
 func (d Dir) authorityFile() string { return filepath.Join(string(d), "authority.pem") }
@@ -59,7 +59,7 @@ func (d Dir) Joined() (j Joined, err error) {
 	return j, nil
 }
 
-// Learn keeps what is known now, for the next start.
+// Learn stores j for the next start.
 func (d Dir) Learn(j Joined) error {
 	data, err := json.MarshalIndent(j, "", "  ")
 	if err != nil {
@@ -68,7 +68,7 @@ func (d Dir) Learn(j Joined) error {
 	return WriteFile(d.joinedFile(), append(data, '\n'))
 }
 
-// Holds reports whether the node has a certificate of an authority, for these names, that does not have to be renewed yet.
+// Holds reports whether the node has a certificate from the authority, for these names, that is not yet due for renewal.
 func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool {
 	p, err := readPair(d.NodeFile())
 	if err != nil || len(p.Certificate) != 2 || sha256.Sum256(p.Certificate[1]) != authority {
@@ -78,13 +78,13 @@ func (d Dir) Holds(authority [sha256.Size]byte, names Names, now time.Time) bool
 	return err == nil && !Due(p.Leaf, now) && names.covered(p.Leaf)
 }
 
-// Foreign reports whether the node has a certificate of another authority than that of a token.
+// Foreign reports whether the node's certificate is from a different authority than the token.
 func (d Dir) Foreign(t Token) bool {
 	own, known := d.trusted()
 	return known && own != t.fingerprint
 }
 
-// trusted returns the fingerprint of the authority that the node's certificate is of, by either file that has it.
+// trusted returns the fingerprint of the authority that issued the node's certificate, from node.pem or else ca.pem.
 func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
 	if p, err := readPair(d.NodeFile()); err == nil && len(p.Certificate) == 2 {
 		return sha256.Sum256(p.Certificate[1]), true
@@ -96,8 +96,8 @@ func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
 	return authority, false
 }
 
-// keep writes what the node shows to others. The authority's certificate is there before the node's is. The key of another authority
-// gets another name: the node would sign with it.
+// keep writes the node's certificate and key, after the authority's certificate. The key of a different authority is renamed, or the node
+// would sign with it.
 func (d Dir) keep(key crypto.Signer, signed, authority []byte) error {
 	both, err := pair(key, signed, authority)
 	if err != nil {
@@ -132,10 +132,10 @@ func readFile(file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-// unfinished begins the name of a file until all is in it.
+// unfinished is the prefix of a file's name while it is being written.
 const unfinished = ".new-"
 
-// WriteFile makes a file appear with all it holds, so that it outlives a power cut. Its directory is made if need be.
+// WriteFile writes a file atomically and durably. It creates the directory if necessary.
 func WriteFile(file string, data []byte) error {
 	dir := filepath.Dir(file)
 	if err := store.MakeDir(dir, 0o700); err != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// failures counts wrong tokens by where they came from, for a minute.
+// failures counts wrong tokens and cookies by source address, for a minute.
 type failures struct {
 	mu    sync.Mutex
 	since time.Time
@@ -14,8 +14,8 @@ type failures struct {
 }
 
 const (
-	failuresMax  = 10   // in a minute from one address; then it is refused unheard
-	addressesMax = 1024 // that are counted; those beyond share one count
+	failuresMax  = 10   // per minute and address; further attempts are rejected unchecked
+	addressesMax = 1024 // counted separately; the rest share one count
 )
 
 func (f *failures) may(from netip.Addr, now time.Time) bool {
@@ -30,7 +30,7 @@ func (f *failures) note(from netip.Addr, now time.Time) {
 	f.count[f.key(from, now)]++
 }
 
-// key is what an address is counted under. IPv6 gives everybody many addresses: a network of 64 bits counts as one.
+// key returns the key under which an address is counted. An IPv6 host has many addresses, so a /64 network counts as one.
 func (f *failures) key(from netip.Addr, now time.Time) netip.Addr {
 	if f.count == nil || now.Sub(f.since) >= time.Minute {
 		f.count, f.since = map[netip.Addr]int{}, now

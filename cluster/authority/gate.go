@@ -14,7 +14,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// OperatorProtocol is that of a tool that has a node's cookie. Both ends prove it as in CookieProtocol; what follows is not this package's.
+// OperatorProtocol is used by a tool that has a node's cookie. Both ends prove it as in CookieProtocol; the rest of the connection belongs to the caller.
 const OperatorProtocol = "warren-operator/1"
 
 // Gate lets in operators who have the cookie. It is safe for concurrent use.
@@ -23,7 +23,8 @@ type Gate struct {
 	config *tls.Config
 }
 
-// NewGate makes a Gate with a certificate of its own, since a node that was reset has none. Nobody relies on that: the proofs say who is there.
+// NewGate makes a Gate with a self-signed certificate, since a node that was reset has none. The certificate is not trusted: the proofs
+// authenticate both ends.
 func NewGate(cookie Cookie, logger zerolog.Logger) (*Gate, error) {
 	return newGate(cookie, OperatorProtocol, logger)
 }
@@ -49,15 +50,15 @@ func newGate(cookie Cookie, protocol string, logger zerolog.Logger) (*Gate, erro
 // TLS is how connections of OperatorProtocol are secured.
 func (g *Gate) TLS() *tls.Config { return g.config }
 
-// Admits reports whether who has dialed has proved the cookie, and was given this node's proof.
+// Admits reports whether the client has proved the cookie, and was sent this node's proof.
 func (g *Gate) Admits(conn *tls.Conn) bool { return g.tell(conn, "an operator", reply{}) }
 
-// tell gives an answer to who proves the cookie.
+// respond sends a reply to a client that proves the cookie, and reports whether it did.
 func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
 	over := time.AfterFunc(talkTime, func() { _ = conn.Close() })
 	defer over.Stop()
 	if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != g.config.NextProtos[0] {
-		return false // nodes go on calling one that is stopped
+		return false // not logged: nodes keep dialling a stopped node
 	}
 	r, _, err := g.server.answer(conn, func(conn *tls.Conn, q *question) (_ reply, _ Names, err error) {
 		told.Proof, err = g.server.checkProof(conn, q.Proof)
@@ -70,7 +71,7 @@ func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
 	return say(conn, r) == nil && err == nil
 }
 
-// Dial returns a connection that the Gate at an address has admitted, and has proved the cookie on.
+// Dial returns a connection to the Gate at an address, on which both ends have proved the cookie.
 func (c Cookie) Dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, _, err := c.prove(ctx, address, OperatorProtocol, question{})
 	return conn, err

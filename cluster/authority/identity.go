@@ -17,7 +17,7 @@ func RenewAt(c *x509.Certificate) time.Time {
 	return begins.Add(c.NotAfter.Sub(begins) * 2 / 3)
 }
 
-// Due reports whether a certificate is to be renewed now. So is one that does not hold yet: it was signed by a clock that was ahead.
+// Due reports whether a certificate is to be renewed now. That includes one that is not valid yet: the signer's clock was ahead.
 func Due(c *x509.Certificate, now time.Time) bool {
 	return now.Before(c.NotBefore) || !now.Before(RenewAt(c))
 }
@@ -25,21 +25,21 @@ func Due(c *x509.Certificate, now time.Time) bool {
 // Files are where an Identity is read from. Certificate and key may be in one file.
 type Files struct{ Certificate, Key, CA string }
 
-// Files are those of the node of the directory.
+// Files returns the files of the directory's node.
 func (d Dir) Files() Files { return Files{d.NodeFile(), d.NodeFile(), d.CAFile()} }
 
-// Identity is what a node shows to others, and by what it knows them. A file that changes is read again with the next
-// connection; while it cannot be used, the certificate from before is shown. It is safe for concurrent use.
+// Identity is a node's certificate, and the authorities by which it verifies others. A changed certificate or key is reloaded with the next
+// connection; while it is unusable, the previous certificate is presented. It is safe for concurrent use.
 type Identity struct {
-	// Failed is told once of files that have changed and cannot be used. It is set before the Identity is used; nil is nobody.
+	// Failed is called once when the files have changed and cannot be used. It is set before the Identity is used, and may be nil.
 	Failed func(error)
 
 	files Files
 	pool  *x509.CertPool
 
 	mu      sync.Mutex
-	seen    [sha256.Size]byte // of the files
-	broken  bool              // what was seen could not be used
+	seen    [sha256.Size]byte // checksum of the files
+	broken  bool              // the files with that checksum are unusable
 	current *tls.Certificate
 }
 
@@ -70,7 +70,7 @@ func (i *Identity) read() error {
 	return err
 }
 
-// Certificate is the one of now.
+// Certificate returns the current certificate.
 func (i *Identity) Certificate() *tls.Certificate {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -85,8 +85,8 @@ func (i *Identity) Certificate() *tls.Certificate {
 	return i.current
 }
 
-// TLS demands and shows a certificate of the cluster's authority, to listen and to dial. A node's has to hold the address
-// that it is dialed under.
+// TLS returns a configuration, to listen and to dial, that requires and presents a certificate of the cluster's authority. A node's
+// certificate must cover the address at which it is dialled.
 func (i *Identity) TLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: i.pool, RootCAs: i.pool,

@@ -20,40 +20,40 @@ import (
 	"github.com/warrenmq/warren/cluster/hosts"
 )
 
-// The protocols by which connections for certificates are told from those for messages. On each the node that has dialed
-// says a question, the other one an answer, and that is all. Both are JSON behind its length, 4 bytes, little endian.
+// The ALPN names that distinguish connections for certificates from those for messages. On each, the client sends one question and the
+// server one reply. Both are JSON, prefixed with its length: 4 bytes, little endian.
 const (
-	JoinProtocol  = "warren-join/1"  // who dials shows no certificate, but a token in the question
-	RenewProtocol = "warren-renew/1" // who dials shows the certificate that is to be renewed
+	JoinProtocol  = "warren-join/1"  // the client presents no certificate, but a token in the question
+	RenewProtocol = "warren-renew/1" // the client presents the certificate that is to be renewed
 )
 
-// saidMax bounds a question and an answer.
+// messageMax bounds a question and a reply.
 const saidMax = 16 << 10
 
-// talkTime bounds a connection for a certificate, from its beginning to its end.
+// exchangeTime bounds the whole of a connection for a certificate.
 const talkTime = 10 * time.Second
 
-// question is what a node asks.
+// question is a node's request.
 type question struct {
 	Number  []byte `json:"number,omitempty"` // of its token
 	Secret  []byte `json:"secret,omitempty"`
 	Request []byte `json:"request"`         // PKCS #10, in DER
 	Proof   []byte `json:"proof,omitempty"` // of its cookie
-	Signs   bool   `json:"signs,omitempty"` // with the cookie: it asks for the authority's key too
+	Signs   bool   `json:"signs,omitempty"` // with the cookie: it also asks for the authority's key
 }
 
-// reply is what it is told.
+// reply answers a question.
 type reply struct {
 	Error       string `json:"error,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"` // in DER
 	Joined      Joined `json:"joined"`
-	// Who has shown the cookie is told the node's proof of it, its name, and a token or else the addresses of other nodes.
+	// A client that has proved the cookie gets the node's proof, its name, and a token or else the addresses of other nodes.
 	Proof     []byte   `json:"proof,omitempty"`
 	Node      string   `json:"node,omitempty"`
 	Token     string   `json:"token,omitempty"`
 	Others    []string `json:"others,omitempty"`
-	Authority []byte   `json:"authority,omitempty"` // certificate and key in PEM, for who is to sign
-	Waiting   *Waiting `json:"waiting,omitempty"`   // in place of all that: the node is in no cluster yet
+	Authority []byte   `json:"authority,omitempty"` // certificate and key in PEM, for a node that is to sign
+	Waiting   *Waiting `json:"waiting,omitempty"`   // instead of a token: the node is in no cluster yet
 }
 
 func say(w io.Writer, what any) error {
@@ -84,8 +84,8 @@ func hear(r io.Reader, into any) error {
 	return json.Unmarshal(data, into)
 }
 
-// Join gets the node of the directory a certificate for names, from a node at an address that can sign, and keeps it with
-// what it was told. If it has one already that holds, nobody is asked.
+// Join gets the directory's node a certificate for names from the signing node at address, and stores it together with the reply's Joined.
+// It does nothing if the node has joined and has a valid one.
 func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now time.Time) error {
 	if _, err := d.Joined(); err == nil && d.Holds(t.fingerprint, names, now) {
 		return nil
@@ -102,7 +102,7 @@ func (d Dir) Join(ctx context.Context, t Token, address string, names Names, now
 	return d.ask(ctx, address, config, names, &question{Number: t.number[:], Secret: t.secret[:]}, func() []byte { return ca })
 }
 
-// verify finds the authority that a token is of among certificates, and demands that the first is one of its nodes'.
+// verify finds the token's authority in a chain, and checks that it has issued the first certificate.
 func (t Token) verify(chain []*x509.Certificate, now time.Time) ([]byte, error) {
 	for _, c := range chain[1:] {
 		if sha256.Sum256(c.Raw) != t.fingerprint {
@@ -128,7 +128,7 @@ func (d Dir) Renew(ctx context.Context, i *Identity, address string) error {
 	return d.ask(ctx, address, config, names, &question{}, func() []byte { return mine.Certificate[1] })
 }
 
-// SignedAt reports whether the node at an address renews certificates. What it signs for the trial is thrown away.
+// SignedAt reports whether the node at an address renews certificates. The trial certificate is discarded.
 func (i *Identity) SignedAt(ctx context.Context, address string) bool {
 	config, leaf := i.TLS(), i.Certificate().Leaf
 	config.NextProtos = []string{RenewProtocol}
@@ -136,7 +136,7 @@ func (i *Identity) SignedAt(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// request makes a key, and has it signed at an address. The key stays here.
+// request makes a key, and has it signed at an address. The private key is not sent.
 func request(ctx context.Context, address string, config *tls.Config, names Names, q *question) (key *ecdsa.PrivateKey, r reply, err error) {
 	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, r, err
@@ -151,10 +151,10 @@ func request(ctx context.Context, address string, config *tls.Config, names Name
 	return key, r, err
 }
 
-// as returns a question that is the same on any connection.
+// as returns q, whatever the connection.
 func (q *question) as(*tls.Conn) (*question, error) { return q, nil }
 
-// ask gets a key and its certificate, and keeps both.
+// ask gets a key and its certificate, and stores both.
 func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names Names, q *question, ca func() []byte) error {
 	key, r, err := request(ctx, address, config, names, q)
 	if err != nil {
@@ -169,7 +169,7 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	return d.Learn(r.Joined)
 }
 
-// fitting reports whether an answer is the certificate that was asked for.
+// checkIssued checks that a certificate is the one that was requested.
 func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	c, err := x509.ParseCertificate(signed)
 	if err != nil {
@@ -188,7 +188,7 @@ func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	return nil
 }
 
-// talk asks a question, which is made when the connection stands.
+// roundTrip sends a question and returns the reply. ask builds the question once the connection is established.
 func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (reply, error) {
 	conn, r, err := begin(ctx, address, config, ask)
 	if err == nil {
@@ -197,7 +197,7 @@ func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls
 	return r, err
 }
 
-// begin is talk that leaves the connection open, unless it fails.
+// dialAndAsk is like roundTrip, but leaves the connection open unless it fails.
 func begin(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (conn net.Conn, r reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, talkTime)
 	defer cancel()

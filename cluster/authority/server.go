@@ -17,18 +17,18 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Options are what a Server is told.
+// Options configure a Server.
 type Options struct {
 	Dir      Dir
 	Identity *Identity
-	Life     time.Duration    // of what it signs; 0: NodeLife
+	Life     time.Duration    // of the certificates that it signs; 0: NodeLife
 	Now      func() time.Time // nil: time.Now
-	Tell     func() Joined    // what who joins has to know
+	Tell     func() Joined    // what a joining node needs to know
 	Cookie   Cookie           // by which nodes get a token; "": none do
-	Shares   bool             // who has the cookie may have the authority's key
+	Shares   bool             // a node with the cookie may have the authority's key
 	Node     string           // this node's name
-	Others   func() []string  // where the other nodes listen, of which some may sign
-	Takes    func() error     // why no node gets a token by the cookie now; nil: there is never a reason
+	Others   func() []string  // addresses of the other nodes, some of which may sign
+	Takes    func() error     // fails while the cookie is to yield no token; may be nil
 	Logger   zerolog.Logger
 }
 
@@ -40,7 +40,7 @@ type Server struct {
 	cookieKey func() ([]byte, error)
 }
 
-// slotsMax is how many nodes are answered at a time; who comes beyond that is told to come again. Who has not asked yet takes no slot.
+// slotsMax is how many nodes are answered at a time; further ones are told to retry. A connection takes a slot only once its question has arrived.
 const slotsMax = 8
 
 // NewServer makes a Server, which waits to be handed connections.
@@ -56,7 +56,7 @@ func NewServer(o Options) *Server {
 	return &Server{Options: o, slots: make(chan struct{}, slotsMax), cookieKey: key}
 }
 
-// JoinTLS is how connections of JoinProtocol are secured: whoever comes has no certificate yet.
+// JoinTLS is how connections of JoinProtocol are secured: the client has no certificate yet.
 func (s *Server) JoinTLS() *tls.Config {
 	c := s.Identity.TLS()
 	c.NextProtos, c.ClientAuth = []string{JoinProtocol}, tls.NoClientCert
@@ -70,10 +70,10 @@ func (s *Server) RenewTLS() *tls.Config {
 	return c
 }
 
-// ServeJoin answers who has a token.
+// ServeJoin serves a node that has a token.
 func (s *Server) ServeJoin(conn *tls.Conn) { s.serve(conn, "joins", s.join) }
 
-// ServeRenew answers who has a certificate.
+// ServeRenew serves a node that has a certificate.
 func (s *Server) ServeRenew(conn *tls.Conn) { s.serve(conn, "renews its certificate", s.renew) }
 
 func (s *Server) serve(conn *tls.Conn, what string, answer func(*tls.Conn, *question) (reply, Names, error)) {
@@ -112,10 +112,10 @@ func (s *Server) answer(conn *tls.Conn, answer func(*tls.Conn, *question) (reply
 	return answer(conn, &q)
 }
 
-// join signs for who has a token. The request is not looked at before that is clear.
+// join signs for a node that has a token. The certificate request is parsed only after the token is verified.
 func (s *Server) join(conn *tls.Conn, q *question) (r reply, names Names, err error) {
 	now := s.Now()
-	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // what is none counts as one address
+	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // all unparsable addresses count as one
 	if !s.failures.may(from.Addr(), now) {
 		return r, names, errors.New("too many wrong tokens came from there: try again in a minute")
 	}
@@ -132,7 +132,7 @@ func (s *Server) join(conn *tls.Conn, q *question) (r reply, names Names, err er
 	return s.sign(request.PublicKey, names, now)
 }
 
-// renew signs for who has a certificate, with the names that stand in it: nobody gets other ones by asking.
+// renew signs for a node that has a certificate, with the names in that certificate: a node cannot obtain others by asking.
 func (s *Server) renew(conn *tls.Conn, q *question) (r reply, names Names, err error) {
 	request, _, err := read(q.Request)
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *Server) sign(key any, names Names, now time.Time) (r reply, _ Names, er
 	return r, names, err
 }
 
-// read reads a request, and refuses what no node asks for.
+// parseRequest parses a certificate request, and rejects what no genuine node would ask for.
 func read(der []byte) (*x509.CertificateRequest, Names, error) {
 	var names Names
 	request, err := x509.ParseCertificateRequest(der)

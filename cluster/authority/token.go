@@ -32,10 +32,10 @@ const (
 	tokenLen    = 8 + 16 + sha256.Size
 )
 
-// TokenLife is how long a token holds, where nobody says it.
+// TokenLife is the default validity of a token.
 const TokenLife = time.Hour
 
-// String is the token as it is handed on: with its secret.
+// String returns the token as text, including its secret.
 func (t Token) String() string {
 	data := slices.Concat(t.number[:], t.secret[:], t.fingerprint[:])
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(data)
@@ -60,10 +60,10 @@ type stored struct {
 	Ends time.Time `json:"ends"`
 }
 
-// ErrToken is returned for a token that lets nobody in. Whether it is unknown or its secret is wrong is not said.
+// ErrToken is returned for an invalid token. It does not reveal whether the token is unknown or its secret is wrong.
 var ErrToken = errors.New("the token is not known here, or has ended: warren cluster token gives another")
 
-// NewToken returns out a token, and forgets those that have ended.
+// NewToken issues a token, and removes expired ones.
 func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token, err error) {
 	if err := d.forget(now); err != nil {
 		return t, err
@@ -79,7 +79,7 @@ func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token,
 	return t, WriteFile(filepath.Join(d.tokens(), hex.EncodeToString(t.number[:])), append(data, '\n'))
 }
 
-// forget removes tokens that have ended, and what a crash left.
+// removeExpired removes expired tokens, and the leftovers of a crash.
 func (d Dir) forget(now time.Time) error {
 	list, err := os.ReadDir(d.tokens())
 	if errors.Is(err, os.ErrNotExist) {
@@ -89,7 +89,7 @@ func (d Dir) forget(now time.Time) error {
 		if !d.isSpent(entry, now) {
 			continue
 		}
-		if failed := os.Remove(filepath.Join(d.tokens(), entry.Name())); !errors.Is(failed, os.ErrNotExist) { // else another was quicker
+		if failed := os.Remove(filepath.Join(d.tokens(), entry.Name())); !errors.Is(failed, os.ErrNotExist) { // already removed by another caller
 			err = errors.Join(err, failed)
 		}
 	}
@@ -99,7 +99,7 @@ func (d Dir) forget(now time.Time) error {
 // writeTime is more than it takes to write a token.
 const writeTime = time.Minute
 
-// isSpent reports whether a file may go. One that is new, and does not have its name yet, is being written, perhaps by another process.
+// isSpent reports whether a file may be removed. A recent temporary file is still being written, possibly by another process.
 func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 	if strings.HasPrefix(file.Name(), unfinished) {
 		info, err := file.Info()
@@ -109,7 +109,7 @@ func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 	return err != nil || !now.Before(s.Ends)
 }
 
-// Revoke ends all tokens that were given out.
+// Revoke revokes all issued tokens.
 func (d Dir) Revoke() error { return d.forget(time.Unix(1<<60, 0)) }
 
 func (d Dir) stored(number string) (s stored, err error) {
@@ -120,7 +120,7 @@ func (d Dir) stored(number string) (s stored, err error) {
 	return s, json.Unmarshal(data, &s)
 }
 
-// admits reports whether a token that somebody shows is one that was given out.
+// checkToken returns ErrToken unless the token was issued here and has not expired.
 func (d Dir) admits(number [8]byte, secret []byte, now time.Time) error {
 	s, err := d.stored(hex.EncodeToString(number[:]))
 	if err != nil && !errors.Is(err, ErrNone) {

@@ -10,11 +10,11 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Waiting is what a node that is in no cluster yet tells those who have its cookie.
+// Waiting is the reply of a node that is in no cluster yet to peers that have its cookie.
 type Waiting struct {
 	Node    string `json:"node"`
 	Process string `json:"process"` // random: it tells two nodes of one name apart
-	Seed    string `json:"seed"`    // the node that it expects to begin the cluster
+	Seed    string `json:"seed"`    // the node that it expects to found the cluster
 }
 
 // Newcomer answers CookieProtocol for a node that is in no cluster yet. It is safe for concurrent use.
@@ -26,7 +26,7 @@ func NewNewcomer(cookie Cookie, logger zerolog.Logger) (*Newcomer, error) {
 	return &Newcomer{gate}, err
 }
 
-// Answer tells who has dialed that this node waits, if they prove the cookie.
+// Answer tells the client that this node is waiting, if the client proves the cookie.
 func (n *Newcomer) Answer(conn net.Conn, w Waiting) {
 	n.gate.tell(tls.Server(conn, n.gate.config), "a peer", reply{Node: w.Node, Waiting: &w})
 }
@@ -38,7 +38,7 @@ func (c Cookie) Meet(ctx context.Context, address string) (*Waiting, error) {
 }
 
 // Enter joins the cluster of the node at an address by the cookie. If that cluster shares its authority's key, this node can sign
-// afterwards. The key is kept last: with a certificate, and without word of a cluster, it is the mark of a node that has begun one.
+// afterwards. The key is stored last, because a key and a certificate without joined.json mark a node that has founded a cluster.
 func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Names, now time.Time) error {
 	r, signer, err := cookie.findSigner(ctx, address, "", question{Signs: true})
 	if err != nil {
@@ -54,7 +54,8 @@ func (d Dir) Enter(ctx context.Context, cookie Cookie, address string, names Nam
 	return WriteFile(d.authorityFile(), r.Authority)
 }
 
-// Belongs reports whether the node has begun a cluster or joined one. What a crash leaves of either is neither; what cannot be read counts.
+// Belongs reports whether the node has founded or joined a cluster. The leftovers of a crash during either do not count; an unreadable file
+// counts as present.
 func (d Dir) Belongs() bool {
 	has := func(file string) bool {
 		_, err := readFile(file)

@@ -16,7 +16,7 @@ import (
 // perOp is how much longer a Commit may take for each of its operations.
 const perOp = time.Millisecond
 
-// Commit implements meta.Store. What etcd does not take in one transaction goes in several, see divide.
+// Commit implements meta.Store. A transaction that is too large for etcd is split into several: see divide.
 func (s *Store) Commit(ctx context.Context, t meta.Txn, durable func(error)) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(len(t.Ops))*perOp)
 	defer cancel()
@@ -43,7 +43,7 @@ func (s *Store) commit(ctx context.Context, t meta.Txn) (revision int64, err err
 	}
 }
 
-// attempt commits t for what its owners are taken for. The error is errMoved if they are not that, and nothing was done.
+// attempt commits t, guarded by the assumed revisions of its owners. If one has changed, it writes nothing and returns errMoved.
 func (s *Store) attempt(ctx context.Context, t meta.Txn, owners owners) (revision int64, err error) {
 	ops, err := s.operations(ctx, t.Ops, owners)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Store) attempt(ctx context.Context, t meta.Txn, owners owners) (revisio
 	return revision, nil
 }
 
-// operations are the last ones for each key, in etcd's form.
+// operations converts the last op for each key to etcd's form.
 func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([]clientv3.Op, error) {
 	last := map[string]int{}
 	for i := range ops {
@@ -91,7 +91,7 @@ func (s *Store) operations(ctx context.Context, ops []meta.Op, owners owners) ([
 	return list, nil
 }
 
-// transact does one etcd transaction and waits until the mirror shows it, or what stood in its way.
+// transact runs one etcd transaction and waits until the mirror shows its result, or the conflicting change.
 func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv3.Op, owners owners) (int64, error) {
 	otherwise := make([]clientv3.Op, len(guards))
 	for i, g := range guards {
@@ -121,7 +121,7 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 		return 0, meta.ErrConflict
 	case changed(response.Responses):
 		err = s.mirror.wait(ctx, revision)
-	default: // what was to be removed was gone, and no event will say so
+	default: // the keys to delete were already gone, so no event will come
 		err = s.mirror.shows(ctx, revision, s.left(ops, response.Responses))
 		revision = min(revision, s.mirror.seen())
 	}
@@ -131,7 +131,7 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 	return revision, nil
 }
 
-// comparisons are guards in etcd's form.
+// comparisons converts guards to etcd's form.
 func (s *Store) comparisons(guards []meta.Guard) (list []clientv3.Cmp) {
 	for _, g := range guards {
 		list = append(list, clientv3.Compare(clientv3.ModRevision(s.Prefix+g.Key), "=", g.Revision))
@@ -142,7 +142,7 @@ func (s *Store) comparisons(guards []meta.Guard) (list []clientv3.Cmp) {
 	return list
 }
 
-// found are the revisions of the guarded pairs, 0 for one that is not there.
+// found returns the revisions of the guarded pairs, 0 for a missing one.
 func found(guards []meta.Guard, responses []*etcdserverpb.ResponseOp) map[string]int64 {
 	list := map[string]int64{}
 	for i, r := range responses {
@@ -164,7 +164,7 @@ func changed(responses []*etcdserverpb.ResponseOp) bool {
 	return false
 }
 
-// left are the revisions of what was to be removed and was not there, or was made anew meanwhile.
+// left returns the revisions of the keys that were not deleted: 0 if a key was missing, or its revision if it was recreated meanwhile.
 func (s *Store) left(ops []clientv3.Op, responses []*etcdserverpb.ResponseOp) map[string]int64 {
 	list := map[string]int64{}
 	for i := range ops {

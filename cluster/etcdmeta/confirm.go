@@ -10,20 +10,20 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The database of etcd has no checksums, and a read is answered by one member from its own. A flipped bit there would make a queue look deleted,
-// and a leader on this node would delete it on all others. So what was read is held against what other members have.
+// etcd's database has no checksums, and a read is served by one member from its own copy. A flipped bit there would make a queue look
+// deleted, and a leader on this node would delete it on all others. So the data that was read is compared with that of other members.
 
 var (
-	// ErrDiffers says that members of etcd have different data for one revision.
+	// ErrDiffers means that members of etcd have different data for one revision.
 	ErrDiffers = errors.New("the members of etcd differ, so the data of one are damaged")
-	// ErrOutvoted says that it is the member which was read: two others agree.
+	// ErrOutvoted means that the damaged member is the one that was read: two others agree with each other.
 	ErrOutvoted = errors.New("two others agree against it: replace that member")
 )
 
-// confirmLeast is how long other members have to answer, beside the time that reading takes.
+// confirmLeast is how long other members have to answer, in addition to the time that reading takes.
 const confirmLeast = 2 * time.Second
 
-// reading is what a member has under the prefix at some revision. The member is 0 if it has not answered.
+// reading is a hash of one member's pairs under the prefix at some revision. member is 0 if it did not answer.
 type reading struct {
 	member uint64
 	sum    [sha256.Size]byte
@@ -32,14 +32,14 @@ type reading struct {
 func readingOf(r *clientv3.GetResponse) reading {
 	h := sha256.New()
 	for _, kv := range r.Kvs {
-		_, _ = fmt.Fprintln(h, kv.ModRevision, kv.Lease, len(kv.Key), len(kv.Value)) // a hash takes everything
+		_, _ = fmt.Fprintln(h, kv.ModRevision, kv.Lease, len(kv.Key), len(kv.Value)) // writing to a hash cannot fail
 		_, _ = h.Write(kv.Key)
 		_, _ = h.Write(kv.Value)
 	}
 	return reading{r.Header.MemberId, [sha256.Size]byte(h.Sum(nil))}
 }
 
-// confirm is content with one other member that agrees, or with none that answers. took is how long the first reading has taken.
+// confirm compares a read with the other members. It succeeds if one agrees, or if none answers. took is the duration of the first read.
 func (s *Store) confirm(ctx context.Context, read *clientv3.GetResponse, took time.Duration) error {
 	if s.Members == nil {
 		return nil
@@ -72,7 +72,7 @@ func (s *Store) readAt(ctx context.Context, member clientv3.Config, revision int
 	return readingOf(response)
 }
 
-// judgeReadings holds up to so many answers against the first reading.
+// compareReadings compares up to count answers with the first reading.
 func judgeReadings(first reading, count int, answers <-chan reading) (err error) {
 	against := map[[sha256.Size]byte]uint64{}
 	for range count {

@@ -15,32 +15,32 @@ import (
 	"google.golang.org/grpc/backoff"
 )
 
-// EmbeddedMaxOps and EmbeddedMaxBytes are how much an embedded member takes in one transaction.
+// EmbeddedMaxOps and EmbeddedMaxBytes are an embedded member's limits for one transaction.
 const (
 	EmbeddedMaxOps   = 100_000
 	EmbeddedMaxBytes = 64 << 20
 )
 
-// EmbedOptions describe a member of etcd that lives in this process.
+// EmbedOptions describe a member of etcd that runs in this process.
 type EmbedOptions struct {
 	Name      string // of the member, as in Members
-	Dir       string // its data
+	Dir       string // its data directory
 	ClientURL string // where it listens for clients, such as "http://127.0.0.1:2379"
 	PeerURL   string // where it listens for other members
-	// Where others reach it, if that is not where it listens.
+	// The advertised URLs, if they differ from those it listens on.
 	ClientAddress, PeerAddress string
-	// Members is how the cluster begins: "name=peer URL" of all first members, with commas. Empty: this one alone.
+	// Members is the initial cluster: "name=peer URL" of each initial member, separated by commas. Empty: only this member.
 	Members string
 	// Joining: the cluster exists already and expects this member.
 	Joining bool
-	// Alone gives up all other members, whatever they have: this one goes on with its own data. They must not come back with theirs.
+	// Alone forces a new cluster of only this member, with its own data, whatever the others have. They must not return with their data.
 	Alone bool
-	TLS   *EmbedTLS // nil: in the clear
-	// Guard stands between PeerURL and whoever connects there. Nil: nothing does.
+	TLS   *EmbedTLS // nil: unencrypted
+	// Guard wraps the listener at PeerURL. Nil: it is not wrapped.
 	Guard func(*net.TCPListener) net.Listener
-	// MaxOps is how many operations the member takes in one transaction. Default EmbeddedMaxOps.
+	// MaxOps is the member's limit of operations in one transaction. Default EmbeddedMaxOps.
 	MaxOps uint
-	// MaxBytes is how many bytes the member takes in one transaction. Default EmbeddedMaxBytes.
+	// MaxBytes is the member's limit of bytes in one transaction. Default EmbeddedMaxBytes.
 	MaxBytes uint
 	// Quota is how many bytes the member's database may have. Default 8 GiB.
 	Quota  int64
@@ -50,21 +50,21 @@ type EmbedOptions struct {
 // Endpoint is where clients reach the member.
 func (o *EmbedOptions) Endpoint() string { return cmp.Or(o.ClientAddress, o.ClientURL) }
 
-// advertised is where others reach the member.
+// advertised returns the URLs at which others reach the member.
 func (o *EmbedOptions) advertised() (client, peer string) {
 	return o.Endpoint(), cmp.Or(o.PeerAddress, o.PeerURL)
 }
 
-// ErrNotLost is returned for a member that can reach most of the others.
+// ErrNotLost is returned for a member that can reach a quorum.
 var ErrNotLost = errors.New("most members of etcd can be reached from here: nothing is lost")
 
-// ErrRemoved is returned for a member that the others have taken out of their cluster.
+// ErrRemoved is returned for a member that the others have removed from their cluster.
 var ErrRemoved = errors.New("the cluster has forgotten this node, and removed its member of etcd")
 
-// lookTime is how long a member looks for the others before it gives them up.
+// lookTime is how long a member waits for a quorum before it gives up on the others.
 const lookTime = 10 * time.Second
 
-// GiveUpOthers makes a member that does not run the only one, with what it has, once it has looked for the others in vain.
+// GiveUpOthers turns a stopped member into a single-member cluster with its own data, after trying in vain to reach a quorum.
 func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
 	if o.Fresh() {
 		return fmt.Errorf("%s has no data of etcd", o.Dir)
@@ -74,7 +74,7 @@ func GiveUpOthers(ctx context.Context, o EmbedOptions) error {
 	e, err := Embed(looking, o)
 	if err == nil {
 		defer e.Close()
-		if e.decides() { // it is the only one
+		if e.decides() { // it is already the only voter
 			return nil
 		}
 		return ErrNotLost
@@ -98,10 +98,10 @@ func Dial(c clientv3.Config) (*clientv3.Client, error) {
 	if c.Logger == nil {
 		c.Logger = zap.NewNop()
 	}
-	if c.MaxCallSendMsgSize == 0 { // the client's own bound is below what servers take
+	if c.MaxCallSendMsgSize == 0 { // the client's default limit is below that of servers
 		c.MaxCallSendMsgSize = EmbeddedMaxBytes
 	}
-	c.DialOptions = append(c.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{ // leases end soon after etcd is back
+	c.DialOptions = append(c.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{ // leases expire soon after etcd is back
 		Backoff:           backoff.Config{BaseDelay: pauseLeast, Multiplier: 1.5, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: pauseMost,
 	}))

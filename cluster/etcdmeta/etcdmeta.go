@@ -1,12 +1,12 @@
 // Package etcdmeta owns the metadata of a cluster: meta.Store on etcd.
 //
-//  1. Open takes a lease for this node: what it writes as ephemeral goes when the node does.
-//  2. Load reads everything once and follows it with a watch; a mirror holds what the watch has said.
-//  3. Commit is one etcd transaction, compared by revisions, and returns when the mirror has seen it.
-//  4. A watch that fell behind etcd's compaction reads everything again, and says what is different as one event.
-//  5. While etcd is away, nodes pass on the events that only some of them were told: Position, Since, Learn.
+//  1. Open takes a lease for this node: its ephemeral pairs expire when the node dies.
+//  2. Load reads everything once and follows it with a watch; a mirror holds what the watch has delivered.
+//  3. Commit is one etcd transaction, guarded by revisions, and returns when the mirror has seen it.
+//  4. A watch that fell behind etcd's compaction reads everything again, and reports the difference as one event.
+//  5. While etcd is unavailable, nodes pass on the events that only some of them received: Position, Since, Learn.
 //
-// A revision is etcd's own.
+// Revisions are those of etcd.
 package etcdmeta
 
 import (
@@ -26,30 +26,29 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Options are what a Store is told.
+// Options configure a Store.
 type Options struct {
 	// Client is the connection to etcd. Close leaves it open.
 	Client *clientv3.Client
-	// Prefix is what all keys begin with, such as "/warren/". Two clusters in one etcd differ in it.
+	// Prefix is what all keys begin with, such as "/warren/". Two clusters in one etcd need different prefixes.
 	Prefix string
-	// TTL is how long ephemeral pairs outlive a node that is not heard of. Default 15 s.
+	// TTL is how long ephemeral pairs outlive a node that stops renewing its lease. Default 15 s.
 	TTL time.Duration
-	// LeaseOf is another Store of the node, which is closed later: the ephemeral pairs of both go together. Nil: it has a lease of its own.
+	// LeaseOf is another Store of the node, closed after this one, whose lease this one shares. Nil: it has a lease of its own.
 	LeaseOf *Store
-	// Timeout bounds a Commit; one with many operations has more time. Default 4 s: whoever declares hears within 5.
+	// Timeout bounds a Commit; one with many operations gets more time. Default 4 s, so that a declaring client has an answer within 5.
 	Timeout time.Duration
 	// OpenTimeout bounds each of the two steps of Open. Default: Timeout.
 	OpenTimeout time.Duration
-	// MaxOps is how many operations etcd takes in one transaction. Default 128, which is etcd's own default.
+	// MaxOps is etcd's limit of operations in one transaction. Default 128, which is etcd's own default.
 	MaxOps int
-	// MaxBytes is how many bytes etcd takes in one transaction. Default 1.5 MiB, which is etcd's own default.
+	// MaxBytes is etcd's limit of bytes in one transaction. Default 1.5 MiB, which is etcd's own default.
 	MaxBytes int
-	// SetBack is told, once, that etcd was restored from a snapshot: the Store is of no use any more. It must not wait. Nil: nobody
-	// wants to know.
+	// SetBack is called, once, if etcd was restored from a snapshot, which makes the Store unusable. It must not block. It may be nil.
 	SetBack func(error)
-	// Witness returns a pair, with its key in full, that is never removed and keeps its value: see CheckWitness. It may be nil, or give nil.
+	// Witness returns a pair, with its full key, that is never removed and keeps its value: see CheckWitness. It may be nil, or return nil.
 	Witness func() *meta.KV
-	// Members returns how the members of etcd are reached, each by one of the endpoints: see confirm.go. Nil: one member is believed.
+	// Members returns a client configuration with one endpoint for each member of etcd: see confirm.go. Nil: a single member is trusted.
 	Members func(context.Context) clientv3.Config
 	Logger  zerolog.Logger
 }
@@ -64,15 +63,15 @@ type Store struct {
 	mirror  mirror
 	lease   *lease
 	fence   fence
-	term    atomic.Uint64 // of etcd, as it has said last; 0: it has not
-	told    atomic.Bool   // SetBack was
-	watched atomic.Uint64 // the term of what was last read or watched
+	term    atomic.Uint64 // etcd's latest reported raft term; 0: none yet
+	told    atomic.Bool   // SetBack was called
+	watched atomic.Uint64 // the term of the last read or watch response
 }
 
-// DefaultTTL is how long a lease holds where Options say nothing.
+// DefaultTTL is the default of Options.TTL.
 const DefaultTTL = 15 * time.Second
 
-// Open connects a node to the metadata. ctx bounds the opening alone.
+// Open connects a node to the metadata. ctx bounds only the opening.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.TTL == 0 {
 		o.TTL = DefaultTTL
@@ -85,7 +84,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	o.MaxBytes, o.OpenTimeout = cmp.Or(o.MaxBytes, 3<<19), cmp.Or(o.OpenTimeout, o.Timeout)
 	s := &Store{Options: o, lease: &lease{}, fence: fence{due: make(chan struct{}, 1)}}
-	s.MaxOps, s.MaxBytes = s.MaxOps-1, s.MaxBytes-octetsOf([]meta.Guard{{Key: s.fenceKey()}}) // the fence takes the room of a guard
+	s.MaxOps, s.MaxBytes = s.MaxOps-1, s.MaxBytes-octetsOf([]meta.Guard{{Key: s.fenceKey()}}) // the fence counts as one guard
 	s.ctx, s.stop = context.WithCancel(clientv3.WithRequireLeader(context.WithoutCancel(ctx)))
 	s.mirror.init()
 	if o.LeaseOf != nil {
@@ -112,21 +111,20 @@ func (s *Store) Load(_ context.Context, watch func(meta.Event)) ([]meta.KV, int6
 	return pairs, revision, nil
 }
 
-// Reached calls do, which must not block or call the Store, once this node's watch has told everything up to revision.
+// Reached calls do, which must not block or call the Store, once this node's watch has delivered everything up to revision.
 func (s *Store) Reached(revision int64, do func()) { s.mirror.reached(revision, do) }
 
-// Revision is up to which revision this node's watch has told everything.
+// Revision returns the revision up to which this node's watch has delivered everything.
 func (s *Store) Revision() int64 { return s.mirror.seen() }
 
-// Changed is the revision of the newest change that this node's watch has told.
+// Changed returns the revision of the newest change that this node's watch has delivered.
 func (s *Store) Changed() int64 {
 	s.mirror.mu.Lock()
 	defer s.mirror.mu.Unlock()
 	return s.mirror.changed
 }
 
-// IsNewest asks etcd's leader, and tells whether this node's watch has told everything there was when it answered. The key, in full,
-// has to be there.
+// IsNewest asks etcd's leader for its revision, and reports whether this node's watch has reached it. The key, given in full, must exist.
 func (s *Store) IsNewest(ctx context.Context, key string) (bool, error) {
 	revision, there, err := s.ask(ctx, key)
 	if err != nil || !there {
@@ -135,7 +133,7 @@ func (s *Store) IsNewest(ctx context.Context, key string) (bool, error) {
 	return s.Reach(ctx, revision) == nil, nil
 }
 
-// CatchUp waits until this node's watch has told everything there is now.
+// CatchUp waits until this node's watch has reached etcd's current revision.
 func (s *Store) CatchUp(ctx context.Context) error {
 	revision, _, err := s.ask(ctx, s.Prefix)
 	if err != nil {
@@ -144,7 +142,7 @@ func (s *Store) CatchUp(ctx context.Context) error {
 	return s.Reach(ctx, revision)
 }
 
-// ask asks etcd's leader for the newest revision, and whether a key is there.
+// ask asks etcd's leader for the newest revision, and whether a key exists.
 func (s *Store) ask(ctx context.Context, key string) (revision int64, there bool, err error) {
 	seen := s.mirror.seen()
 	response, err := s.Client.Get(ctx, key, clientv3.WithKeysOnly())
@@ -157,7 +155,7 @@ func (s *Store) ask(ctx context.Context, key string) (revision int64, there bool
 	return response.Header.Revision, response.Count > 0, nil
 }
 
-// Reach waits until the watch has told everything up to a revision, though nothing need happen for that.
+// Reach waits until the watch has reached a revision. It requests a progress notification, so no change is needed for that.
 func (s *Store) Reach(ctx context.Context, revision int64) error {
 	if s.mirror.seen() < revision {
 		if err := s.Client.RequestProgress(s.ctx); err != nil {
@@ -167,7 +165,7 @@ func (s *Store) Reach(ctx context.Context, revision int64) error {
 	return unavailable(s.mirror.wait(ctx, revision))
 }
 
-// Answers asks an etcd something that it can say at once, whatever its disk and the other members do.
+// Answers checks that a member of etcd responds, with a serializable read that depends neither on its disk nor on the other members.
 func (s *Store) Answers(ctx context.Context) error {
 	response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithSerializable(), clientv3.WithKeysOnly())
 	if err == nil {
@@ -176,7 +174,7 @@ func (s *Store) Answers(ctx context.Context) error {
 	return unavailable(err)
 }
 
-// Close gives the node's lease back, so that what is ephemeral goes at once, and ends the watch. If etcd is away, the lease ends by itself.
+// Close revokes the node's lease, so that its ephemeral pairs go immediately, and ends the watch. If etcd is unavailable, the lease expires.
 func (s *Store) Close() error {
 	if s.ctx.Err() != nil {
 		return nil
@@ -224,7 +222,7 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	return nil
 }
 
-// value is never nil: that would say that a pair is gone.
+// value never returns nil, which would mean that a pair is deleted.
 func value(data []byte) []byte {
 	if data == nil {
 		return []byte{}
@@ -232,7 +230,7 @@ func value(data []byte) []byte {
 	return data
 }
 
-// Away reports whether an error says that etcd does not answer, and so may later. One that refuses this node answers.
+// Away reports whether an error means that etcd does not answer, so that a retry may succeed. A rejection of this node's credentials is an answer.
 func Away(err error) bool {
 	return (errors.Is(err, meta.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)) && !refused(err)
 }
@@ -241,7 +239,7 @@ func refused(err error) bool {
 	return errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrAuthFailed)
 }
 
-// unavailable says what kept etcd from answering.
+// unavailable wraps an error of etcd in meta.ErrUnavailable, with the reason.
 func unavailable(err error) error {
 	if err == nil || errors.Is(err, meta.ErrConflict) {
 		return err

@@ -11,24 +11,24 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// fence keeps a transaction that got no answer from taking effect later. A leader of etcd that was frozen hands what it finds in its buffers
-// on to its successor, and would so undo newer changes: an old policy or password would be back.
+// fence keeps an unanswered transaction from taking effect later. An etcd leader that was frozen forwards the requests in its buffers to
+// its successor, which would undo newer changes: an old policy or password would be back.
 //
-// The fence is a key beside the prefix. Every transaction demands that it was not written since a revision that was reached before the
-// transaction was sent. Who has missed an answer writes the key before anything else.
+// The fence is a key outside the prefix. Every transaction requires that the key was not written after a revision that was reached before
+// the transaction was sent. A node that has missed an answer writes the key before it sends anything else.
 type fence struct {
-	due chan struct{} // holds a token if a transaction was given up
+	due chan struct{} // holds a token if a transaction was abandoned
 
 	mu         sync.Mutex // guards what follows
-	reached    int64      // a revision from which on the key is not known to have been written
-	unanswered uint64     // how many transactions were
-	shutOut    uint64     // how many of these the key was written behind
+	reached    int64      // a revision after which the key is not known to have been written
+	unanswered uint64     // count of unanswered transactions
+	shutOut    uint64     // how many of these are fenced off by a later write of the key
 }
 
-// errFenced says that a transaction has done nothing, because the fence was raised while it was under way.
+// errFenced means that a transaction had no effect, because the fence was raised while it was in flight.
 var errFenced = errors.New("the fence was raised")
 
-// ShutOut has the fence raised for another node, which may be frozen or dead with a transaction under way. It does not wait.
+// ShutOut raises the fence on behalf of another node, which may be frozen or dead with a transaction in flight. It does not wait.
 func (s *Store) ShutOut() {
 	s.fence.noteUnanswered()
 	s.fence.raiseSoon()
@@ -54,15 +54,15 @@ func (f *fence) noteRaised(revision int64, shutOut uint64) {
 	f.reached, f.shutOut = max(f.reached, revision), max(f.shutOut, shutOut)
 }
 
-// raiseSoon has the fence raised though this node sends nothing more: the next change may be made through another.
+// raiseSoon has the fence raised even if this node sends nothing more: the next change may be made through another node.
 func (f *fence) raiseSoon() {
 	select {
 	case f.due <- struct{}{}:
-	default: // it is about to happen
+	default: // already requested
 	}
 }
 
-// sendFenced sends a transaction once, behind all of this Store that got no answer.
+// sendFenced sends a transaction once, after fencing off all unanswered transactions of this Store.
 func (s *Store) sendFenced(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
 	if err := s.raiseFence(ctx); err != nil {
 		return nil, err
@@ -88,14 +88,14 @@ func (s *Store) sendFenced(ctx context.Context, guards []clientv3.Cmp, then, oth
 	return response, nil
 }
 
-// raiseFence writes the key, if a transaction may still be under way.
+// raiseFence writes the key, if an unanswered transaction may still be in flight.
 func (s *Store) raiseFence(ctx context.Context) error {
 	_, unanswered, open := s.fence.state()
 	if !open {
 		return nil
 	}
 	response, err := s.sendOnce(ctx, nil, []clientv3.Op{clientv3.OpPut(s.fenceKey(), "")}, nil)
-	if errors.Is(err, rpctypes.ErrNoSpace) { // deletions have to get through, to make room
+	if errors.Is(err, rpctypes.ErrNoSpace) { // deletions must get through, to free space
 		return nil
 	}
 	if err == nil {
@@ -104,7 +104,7 @@ func (s *Store) raiseFence(ctx context.Context) error {
 	return err
 }
 
-// keepFence raises the fence behind transactions that were given up, as soon as etcd answers.
+// keepFence raises the fence after abandoned transactions, as soon as etcd answers.
 func (s *Store) keepFence() {
 	for {
 		select {

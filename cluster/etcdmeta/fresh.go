@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// A first start that ends too soon leaves a directory without a log, or a log without entries. etcd takes the first for a member that is to begin
-// a cluster, also if it was about to join one. With the second it knows of no member, not even itself, and waits for ever.
+// An interrupted first start leaves a directory without a log, or a log without entries. In the first case etcd bootstraps a new cluster,
+// even if the member was about to join one. In the second it knows of no member, not even itself, and waits for ever.
 
 // Fresh reports whether the member has no data yet.
 func (o *EmbedOptions) Fresh() bool {
@@ -18,7 +18,7 @@ func (o *EmbedOptions) Fresh() bool {
 	return errors.Is(err, os.ErrNotExist) || o.blank()
 }
 
-// checkReadable refuses data of which a part cannot be opened. etcd takes such a part for missing, and removes it to begin anew, or panics.
+// checkReadable fails if a file of the data cannot be opened. etcd would treat it as missing, and either remove it and start from scratch, or panic.
 func (o *EmbedOptions) checkReadable() error {
 	err := filepath.Walk(filepath.Dir(o.logDir()), func(path string, _ os.FileInfo, err error) error {
 		if err != nil {
@@ -38,18 +38,18 @@ func (o *EmbedOptions) checkReadable() error {
 
 func (o *EmbedOptions) logDir() string { return filepath.Join(o.Dir, "member", "wal") }
 
-// headRecords are those that etcd makes a log with, at once: a checksum, whose log it is, and an empty snapshot.
+// headRecords is the number of records with which etcd creates a log: a checksum, the member's identity, and an empty snapshot.
 const headRecords = 3
 
-// blank reports whether the member's log has nothing but its head: no vote was given, and no entry taken.
+// blank reports whether the member's log has only its head records: no vote and no entry.
 func (o *EmbedOptions) blank() bool {
 	f, err := os.Open(filepath.Join(o.logDir(), "0000000000000000-0000000000000000.wal"))
 	if err != nil {
 		return false
 	}
-	defer func() { _ = f.Close() }() // it was read
+	defer func() { _ = f.Close() }() // read only
 	for records := 0; records <= headRecords; records++ {
-		var length uint64 // its top byte tells of the padding, up to a multiple of 8
+		var length uint64 // the top byte encodes the padding to a multiple of 8
 		if err := binary.Read(f, binary.LittleEndian, &length); err != nil || length == 0 {
 			return err == nil && records == headRecords
 		}

@@ -15,17 +15,17 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// How long it rests before it tries again. etcd takes one new member at a time, and only when all it has are well.
+// Pauses between retries. etcd accepts one new member at a time, and only while all its members are healthy.
 const (
 	growPause = time.Second
 	votePause = 100 * time.Millisecond
 )
 
-// growTime bounds one try.
+// growTime bounds one attempt.
 const growTime = 5 * time.Second
 
-// Grow makes a member that has no data yet one of the etcd that the client is connected to: at first without a vote. It is
-// called before Embed, and does nothing for a member that has data. What was begun before a crash is gone on with.
+// Grow adds a member that has no data yet, as a learner, to the etcd that the client is connected to. It is called before Embed, and does
+// nothing for a member that has data. It resumes an addition that a crash interrupted.
 func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error {
 	if !o.Fresh() {
 		return nil
@@ -61,14 +61,14 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 	})
 }
 
-// absentees are members without a vote, by number, and since when nobody listens at their addresses. etcd takes no other new member while it has
-// one, and its node, which has not got into the cluster, cannot be forgotten.
+// absentees maps the IDs of learners to the time since which nothing listens at their addresses. etcd accepts no other new member while it
+// has a learner, and the learner's node cannot be forgotten, because it never joined the cluster.
 type absentees map[uint64]time.Time
 
-// absentTime is how long one of them is waited for.
+// absentTime is how long an absent learner is waited for.
 const absentTime = 20 * time.Second
 
-// remove takes those out of etcd that have been away for too long.
+// remove removes from etcd a learner that has been absent for too long.
 func (a absentees) remove(ctx context.Context, client *clientv3.Client, members []*etcdserverpb.Member) error {
 	for _, m := range members {
 		switch since, known := a[m.ID]; {
@@ -84,7 +84,7 @@ func (a absentees) remove(ctx context.Context, client *clientv3.Client, members 
 	return nil
 }
 
-// listens reports whether somebody does at a URL.
+// listens reports whether a URL accepts TCP connections.
 func listens(at string) bool {
 	_, address, _ := strings.Cut(at, "://")
 	conn, err := net.DialTimeout("tcp", address, growPause)
@@ -94,7 +94,7 @@ func listens(at string) bool {
 	return err == nil
 }
 
-// initial is how the cluster is told to a new member: all there are, with itself.
+// initial returns the initial cluster for a new member: all members, including itself.
 func (o *EmbedOptions) initial(members []*etcdserverpb.Member, peer string) string {
 	var list []string
 	for _, m := range members {
@@ -109,8 +109,8 @@ func (o *EmbedOptions) initial(members []*etcdserverpb.Member, peer string) stri
 	return strings.Join(list, ",")
 }
 
-// Vote gives the member its vote as soon as it has everything, and waits until it knows of that itself: before, it answers no
-// client. One that has it is left alone.
+// Vote promotes the learner as soon as it has caught up, and waits until it has learned of its promotion: until then it serves no clients.
+// It does nothing for a voter.
 func (e *Embedded) Vote(ctx context.Context, client *clientv3.Client) error {
 	return again(ctx, votePause, "giving a member of etcd its vote", func(ctx context.Context) (bool, error) {
 		learner, member := e.Learner()
@@ -122,8 +122,8 @@ func (e *Embedded) Vote(ctx context.Context, client *clientv3.Client) error {
 	})
 }
 
-// Readdress tells the other members where this one is now, if they know it by another address. They would never hear from it but in
-// answer to its own calls, and not at all once they have moved too.
+// Readdress updates this member's peer URL in etcd if it has changed. Otherwise the other members could only answer its calls, and would
+// lose contact altogether once they had moved too.
 func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, member uint64) error {
 	_, peer := o.advertised()
 	return again(ctx, growPause, "telling etcd the address of its member", func(ctx context.Context) (bool, error) {
@@ -135,7 +135,7 @@ func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, m
 	})
 }
 
-// again calls do until it is done or ctx ends.
+// retry calls do until it is done or ctx ends.
 func again(ctx context.Context, pause time.Duration, what string, do func(context.Context) (done bool, err error)) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, growTime)
@@ -154,7 +154,7 @@ func again(ctx context.Context, pause time.Duration, what string, do func(contex
 	}
 }
 
-// ClientURLs are where the members that vote are reached as clients.
+// ClientURLs returns the client URLs of the voters.
 func ClientURLs(ctx context.Context, client *clientv3.Client) (list []string, err error) {
 	members, err := client.MemberList(ctx)
 	if err != nil {
@@ -168,7 +168,7 @@ func ClientURLs(ctx context.Context, client *clientv3.Client) (list []string, er
 	return list, nil
 }
 
-// RemoveMember takes the member of a name out of etcd, and tells whether there is one. If stopped is set, one that listens is refused.
+// RemoveMember removes the named member from etcd, and reports whether it existed. If stopped is set, it fails for a member that still listens.
 func RemoveMember(ctx context.Context, client *clientv3.Client, name string, stopped bool) (found bool, err error) {
 	list, err := client.MemberList(ctx)
 	if err != nil {
@@ -188,5 +188,5 @@ func RemoveMember(ctx context.Context, client *clientv3.Client, name string, sto
 	})
 }
 
-// settleTime is how long a removal is tried that etcd finds unsafe: it does not count on a member that it has been connected to for less than 5 s.
+// settleTime is how long a removal that etcd finds unsafe is retried: etcd does not count a member that has been connected for less than 5 s.
 const settleTime = 7 * time.Second

@@ -11,11 +11,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// lease is what the node's ephemeral pairs hang on. Without one nothing ephemeral can be written.
+// lease is the etcd lease of the node's ephemeral pairs. Without one, nothing ephemeral can be written.
 type lease struct {
 	mu   sync.Mutex
 	now  clientv3.LeaseID
-	have chan struct{} // closed while there is one
+	have chan struct{} // closed while there is a lease
 }
 
 func (l *lease) set(id clientv3.LeaseID) {
@@ -63,8 +63,8 @@ func (s *Store) grant(ctx context.Context, within time.Duration) error {
 	return nil
 }
 
-// keepAlive renews the lease, and takes another when it is lost: then others have seen the node's ephemeral pairs go, and
-// so will the node.
+// keepAlive renews the lease, and takes a new one when it is lost. In that case other nodes have seen this node's ephemeral pairs expire,
+// and so will this node.
 func (s *Store) keepAlive() {
 	for s.ctx.Err() == nil {
 		answers, err := s.Client.KeepAlive(s.ctx, s.lease.id())
@@ -77,7 +77,7 @@ func (s *Store) keepAlive() {
 			continue
 		}
 		s.lease.set(0)
-		if errors.Is(s.CheckWitness(s.ctx), ErrSetBack) { // there, its number may be another node's
+		if errors.Is(s.CheckWitness(s.ctx), ErrSetBack) { // in a restored etcd, this node's number may be another's
 			return
 		}
 		s.Logger.Warn().Err(err).Msg("the node's lease is lost; taking another")
@@ -87,8 +87,8 @@ func (s *Store) keepAlive() {
 	}
 }
 
-// lives reports whether the lease still holds, once etcd can be asked: to this node it seems lost when etcd is away for as long as
-// it lasts, but etcd begins its time anew when it is back.
+// leaseAlive waits until etcd answers, and reports whether the lease still exists. The client considers it lost when etcd is unavailable
+// for a whole TTL, but etcd restarts the TTL when it is back.
 func (s *Store) lives() bool {
 	for pause := pauseLeast; s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 		ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
@@ -102,13 +102,13 @@ func (s *Store) lives() bool {
 	return false
 }
 
-// Renew renews the node's lease now. By itself that happens three times in its TTL.
+// Renew renews the node's lease immediately. Automatic renewal happens three times per TTL.
 func (s *Store) Renew(ctx context.Context) error {
 	_, err := s.Client.KeepAliveOnce(ctx, s.lease.id())
 	return unavailable(err)
 }
 
-// EndLease ends the lease of an ephemeral pair if it has not been renewed for more than some whole seconds, and tells whether it did.
+// EndLease revokes the lease of an ephemeral pair if it has not been renewed for longer than silent, in whole seconds, and reports whether it did.
 func (s *Store) EndLease(ctx context.Context, key string, silent time.Duration) bool {
 	s.mirror.mu.Lock()
 	id := clientv3.LeaseID(s.mirror.pairs[key].Life)

@@ -8,12 +8,12 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// mirror is the metadata as the watch has told it so far.
+// mirror is the metadata as the watch has delivered it so far.
 type mirror struct {
 	mu       sync.Mutex
 	pairs    map[string]meta.KV
-	revision int64  // up to which the watch has told everything
-	changed  int64  // of the newest change that it has told
+	revision int64  // up to which the watch has delivered everything
+	changed  int64  // revision of the newest delivered change
 	digest   uint64 // of the pairs: see digestOf
 	recent   recent
 	watches  []func(meta.Event)
@@ -21,7 +21,7 @@ type mirror struct {
 	waiting  []waiting
 }
 
-// waiting is what is to be done once a revision is reached.
+// waiting is a callback for when a revision is reached.
 type waiting struct {
 	revision int64
 	do       func()
@@ -29,7 +29,7 @@ type waiting struct {
 
 func (m *mirror) init() { m.pairs, m.told = map[string]meta.KV{}, make(chan struct{}) }
 
-// load returns all pairs and follows from there.
+// load returns all pairs, and registers watch for later events.
 func (m *mirror) load(watch func(meta.Event)) ([]meta.KV, int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,7 +44,7 @@ func (m *mirror) load(watch func(meta.Event)) ([]meta.KV, int64) {
 	return pairs, m.revision
 }
 
-// apply takes an event in. One that was seen before is ignored; one without changes only moves the revision.
+// apply applies an event. One that was seen before is ignored; one without changes only advances the revision.
 func (m *mirror) apply(e meta.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -55,7 +55,7 @@ func (m *mirror) advance(e meta.Event) {
 	if e.Revision <= m.revision {
 		return
 	}
-	if len(e.Changes) > 0 && m.revision > 0 { // the first event is all there is
+	if len(e.Changes) > 0 && m.revision > 0 { // the first event is the complete initial state
 		m.recent.add(step{m.digest, e})
 	}
 	for _, kv := range e.Changes {
@@ -72,7 +72,7 @@ func (m *mirror) advance(e meta.Event) {
 	m.tell(e)
 }
 
-// loses reports whether the mirror has a key that some pairs lack.
+// loses reports whether the mirror has a key that is missing from pairs.
 func (m *mirror) loses(pairs map[string]meta.KV) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,7 +84,7 @@ func (m *mirror) loses(pairs map[string]meta.KV) bool {
 	return false
 }
 
-// replace makes the mirror show these pairs, and tells the watches the difference.
+// replace replaces the mirror's pairs, and notifies the watches of the difference.
 func (m *mirror) replace(pairs map[string]meta.KV, revision int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,7 +130,7 @@ func (m *mirror) tell(e meta.Event) {
 	m.waiting = rest
 }
 
-// reached calls do once the watch has told everything up to revision.
+// reached calls do once the watch has delivered everything up to revision.
 func (m *mirror) reached(revision int64, do func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -147,13 +147,13 @@ func (m *mirror) seen() int64 {
 	return m.revision
 }
 
-// wait blocks until the watch has told everything up to revision.
+// wait blocks until the watch has delivered everything up to revision.
 func (m *mirror) wait(ctx context.Context, revision int64) error {
 	return m.until(ctx, func() bool { return m.revision >= revision })
 }
 
-// shows blocks until the watch has told what pairs looked like at revision, or later: by key the revision of each, 0 for one
-// that was not there. Nothing need happen for the watch to say that it has come as far as revision.
+// shows blocks until the mirror has reached revision, or shows the given pairs as they were then or later. pairs maps each key to its
+// revision, 0 if it was missing. The second condition is needed because without a change the watch may never report that revision.
 func (m *mirror) shows(ctx context.Context, revision int64, pairs map[string]int64) error {
 	return m.until(ctx, func() bool {
 		if m.revision >= revision {
@@ -168,7 +168,7 @@ func (m *mirror) shows(ctx context.Context, revision int64, pairs map[string]int
 	})
 }
 
-// until blocks until what is asked for holds. It is asked under the lock.
+// until blocks until holds returns true. holds is called under the lock.
 func (m *mirror) until(ctx context.Context, holds func() bool) error {
 	for {
 		m.mu.Lock()

@@ -7,24 +7,24 @@ import (
 	"errors"
 )
 
-// CanEmbed tells whether this build has an etcd of its own.
+// CanEmbed reports whether this build includes an etcd server.
 const CanEmbed = false
 
-// Embedded is what a build with the tag noetcd does not have.
+// Embedded is a stub in builds with the tag noetcd.
 type Embedded struct{}
 
-// Embed says so.
+// Embed always fails in this build.
 func Embed(context.Context, EmbedOptions) (*Embedded, error) {
 	return nil, errors.New("this build has no etcd of its own: unset etcd_embed, and give etcd_endpoints")
 }
 
-// Learner is never asked.
+// Learner is never called.
 func (*Embedded) Learner() (bool, uint64) { return false, 0 }
 
-// Follows is never asked.
+// Follows is never called.
 func (*Embedded) Follows(context.Context) error { return nil }
 
-// Others is never asked.
+// Others is never called.
 func (*Embedded) Others() []string { return nil }
 
 func (*Embedded) decides() bool { return false }

@@ -7,15 +7,15 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// owners are the pairs that ephemeral ones are to go with (meta.Op.With), by key. The mirror says what they were, which may be
-// out of date, so a transaction is guarded by their revisions. If one of them does not hold, etcd is asked, and it is tried again.
+// owners are, by key, the pairs whose leases ephemeral pairs are to share (meta.Op.With). They come from the mirror, which may be out of
+// date, so a transaction is guarded by their revisions. If such a guard fails, they are read from etcd and the transaction is retried.
 type owners map[string]meta.KV
 
-// errMoved is returned for a transaction that did not happen because an owner is not what it was taken for.
+// errMoved is returned for a transaction that failed because an owner has changed.
 var errMoved = errors.New("what a pair was to go with has changed")
 
-// ownersOf returns the owners that the mirror knows of; ok is false if one is missing. What is written by the same transaction is
-// this node's own.
+// ownersOf looks up the owners in the mirror; ok is false if one is missing. An owner that the same transaction writes is left out: it has
+// this node's lease.
 func (m *mirror) ownersOf(ops []meta.Op) (list owners, ok bool) {
 	list, ok = owners{}, true
 	for _, op := range ops {
@@ -38,10 +38,10 @@ func (m *mirror) ownersOf(ops []meta.Op) (list owners, ok bool) {
 	return list, ok
 }
 
-// find asks etcd for the owners. The error is meta.ErrConflict if one is gone: whoever looks again will see that.
+// find reads the owners from etcd. It returns meta.ErrConflict if one is gone, which the caller will see when it reads again.
 func (s *Store) find(ctx context.Context, list owners) error {
 	for key := range list {
-		response, err := s.Client.Get(ctx, s.Prefix+key) // keys alone would come without their leases
+		response, err := s.Client.Get(ctx, s.Prefix+key) // a keys-only read would omit the lease
 		if err != nil {
 			return unavailable(err)
 		}
@@ -54,7 +54,7 @@ func (s *Store) find(ctx context.Context, list owners) error {
 	return nil
 }
 
-// guard adds to guards that the owners are what they are taken for.
+// guard appends a guard on the revision of each owner.
 func (o owners) guard(guards []meta.Guard) []meta.Guard {
 	if len(o) == 0 {
 		return guards
@@ -66,7 +66,7 @@ func (o owners) guard(guards []meta.Guard) []meta.Guard {
 	return guards
 }
 
-// moved reports whether one of them has another revision now.
+// moved reports whether an owner's revision has changed.
 func (o owners) moved(now map[string]int64) bool {
 	for key, kv := range o {
 		if now[key] != kv.Revision {

@@ -6,16 +6,16 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// part is as much of a transaction as etcd takes at a time.
+// part is a piece of a transaction that fits etcd's limits.
 type part struct {
 	guards []meta.Guard
 	ops    []clientv3.Op
-	free   []bool // that have no guard of their own
+	free   []bool // for each op: it has no guard of its own
 }
 
-// divide makes parts of a transaction that is too large, in the order of its ops. The first decides: it goes under the guards
-// of what is not written at all, and so do the others, each under those of what it writes too. Who fails between two of them
-// leaves the rest undone, and whoever makes such transactions has to say what that means; topology.Editor does.
+// divide splits a transaction that is too large into parts, in the order of its ops. The first part decides. Every part carries the guards
+// of the keys that the transaction does not write, and those of the keys that the part writes. A failure between two parts leaves the rest
+// undone; the caller of such a transaction must define what that means, as topology.Editor does.
 func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	octets := octetsOf(guards)
 	for i := range ops {
@@ -24,11 +24,11 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	if len(ops) <= s.MaxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
 		return []part{{guards: guards, ops: ops}}
 	}
-	place := make(map[string]int, len(ops)) // of an op, by key
+	place := make(map[string]int, len(ops)) // index of an op, by key
 	for i := range ops {
 		place[string(ops[i].KeyBytes())] = i
 	}
-	own := make(map[int][]meta.Guard, len(guards)) // by the op that they are for
+	own := make(map[int][]meta.Guard, len(guards)) // by the index of the op that they guard
 	var whole []meta.Guard
 	for _, g := range guards {
 		if i, written := place[s.Prefix+g.Key]; written {
@@ -37,7 +37,7 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 			whole = append(whole, g)
 		}
 	}
-	most := s.MaxOps - compared(whole) - 1 // ops within ops count one more
+	most := s.MaxOps - compared(whole) - 1 // nested ops count one more
 	var list []part
 	octets, count := 0, 0
 	for i := range ops {
@@ -55,7 +55,7 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	return list
 }
 
-// compared is how many comparisons etcd makes for guards.
+// compared returns how many comparisons etcd makes for guards.
 func compared(guards []meta.Guard) int {
 	n := len(guards)
 	for i := range guards {
@@ -64,10 +64,10 @@ func compared(guards []meta.Guard) int {
 	return n
 }
 
-// around is more than what stands around a key or value in a request.
+// fieldOverhead is an upper bound of the encoding overhead of a key or value in a request.
 const around = 64
 
-// octetsIn is what an op takes in a request, at most: one that removes is put into a transaction of its own, see since.
+// opSize returns an upper bound of an op's size in a request. A delete may be wrapped in a transaction of its own: see since.
 func octetsIn(op *clientv3.Op) int {
 	if op.IsDelete() {
 		return 3 * (len(op.KeyBytes()) + around)
@@ -75,7 +75,7 @@ func octetsIn(op *clientv3.Op) int {
 	return len(op.KeyBytes()) + len(op.ValueBytes()) + around
 }
 
-// octetsOf is what guards take in a request, at most: each is compared, and read if it does not hold.
+// guardsSize returns an upper bound of the size of guards in a request: each is compared, and read if the transaction fails.
 func octetsOf(guards []meta.Guard) (octets int) {
 	for i := range guards {
 		octets += 2 * (len(guards[i].Key) + len(guards[i].Below) + around)
@@ -83,8 +83,8 @@ func octetsOf(guards []meta.Guard) (octets int) {
 	return octets
 }
 
-// since returns the ops of a part. What a later one removes is what was there when the first was done, at a revision: what was
-// made anew since then is somebody else's.
+// since returns the ops of a part. began is the revision of the first part, or 0 for the first part itself. Later parts delete only pairs
+// that existed at that revision: a pair that was recreated since belongs to another writer.
 func (p *part) since(began int64) []clientv3.Op {
 	if began == 0 {
 		return p.ops

@@ -20,15 +20,15 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
-// peerPort is where other members come in. etcd does not listen there itself: with TLS it stops accepting for good at the first error,
-// such as a moment in which the process has no file left, and it takes as many connections as come.
+// peerPort accepts the connections of other members. etcd's own listener is not used: with TLS it stops accepting for good at the first
+// error, such as a brief lack of file descriptors, and it does not limit connections.
 type peerPort struct {
 	listeners []net.Listener
 	server    http.Server
 	runs      sync.WaitGroup
 }
 
-// listenForPeers takes the addresses for other members out of a configuration, and listens there.
+// listenForPeers removes the peer URLs from a configuration, and listens on them.
 func listenForPeers(c *embed.Config, guard func(*net.TCPListener) net.Listener) (*peerPort, error) {
 	p := &peerPort{}
 	for _, u := range c.ListenPeerUrls {
@@ -62,16 +62,16 @@ func listenAt(u *url.URL, c *embed.Config, guard func(*net.TCPListener) net.List
 	return tls.NewListener(l, config), nil
 }
 
-// peerReadTime bounds a whole request, which may bring a snapshot. peerCloseTime is how long requests may go on when the member stops.
+// peerReadTime bounds a whole request, which may carry a snapshot. peerCloseTime is how long requests may continue when the member stops.
 const (
 	peerReadTime  = 5 * time.Minute
 	peerCloseTime = time.Second
 )
 
-// serve lets other members talk to one that has started.
+// serve serves peer requests for a member that has started.
 func (p *peerPort) serve(e *embed.Etcd) {
 	p.server.Handler, p.server.ReadTimeout = etcdhttp.NewPeerHandler(e.GetLogger(), e.Server), peerReadTime
-	p.server.ErrorLog = log.New(io.Discard, "", 0) // it would write past the broker's log
+	p.server.ErrorLog = log.New(io.Discard, "", 0) // it would bypass the broker's log
 	for _, l := range p.listeners {
 		p.runs.Go(func() {
 			if err := p.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -93,8 +93,8 @@ func (p *peerPort) close() {
 	}
 }
 
-// impatientListener gives connections that fail when the other side says or takes nothing for some seconds, as members expect. That
-// bounds the handshake too, which is part of the first Read.
+// timeoutListener returns connections that fail when a read or write blocks for some seconds, as members expect. That also bounds the
+// handshake, which is part of the first Read.
 type impatientListener struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -109,7 +109,7 @@ func (l impatientListener) Accept() (net.Conn, error) {
 type impatientConn struct{ net.Conn }
 
 func (c impatientConn) Read(into []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(rafthttp.ConnReadTimeout)) // if it is closed, Read says so
+	_ = c.SetReadDeadline(time.Now().Add(rafthttp.ConnReadTimeout)) // if it is closed, Read reports that
 	return c.Conn.Read(into)
 }
 

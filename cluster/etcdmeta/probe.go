@@ -15,14 +15,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrIdentity is returned by Probe: waiting does not help.
+// ErrIdentity is returned by Probe. Retrying does not help.
 var ErrIdentity = errors.New("etcd and this node do not know each other's certificates")
 
 // probeTime is how long one endpoint may take.
 const probeTime = 5 * time.Second
 
-// Probe tells at once if no endpoint lets this node in because of a certificate; etcd's client would only say, after a while,
-// that nobody answers. What else is wrong is left to that.
+// Probe fails immediately if the connection to every endpoint fails because of a certificate; etcd's client would only time out after a
+// while. Other failures are left to the client.
 func Probe(ctx context.Context, endpoints []string, secure *tls.Config) error {
 	if secure == nil {
 		secure = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -49,15 +49,14 @@ func Probe(ctx context.Context, endpoints []string, secure *tls.Config) error {
 	return fmt.Errorf("%w: %w", ErrIdentity, errors.Join(refused...))
 }
 
-// probes are how often an endpoint is tried that hangs up without a word that arrives: etcd closes at once when it refuses, and
-// what it says of that may be lost on the way.
+// probes is how often an endpoint is tried that resets the connection: etcd closes immediately when it rejects a certificate, and its alert may be lost.
 const probes = 20
 
 func cutOff(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "broken pipe") || strings.Contains(err.Error(), "connection reset"))
 }
 
-// probe asks an etcd how it is.
+// probe requests the status of a member of etcd.
 func probe(ctx context.Context, address string, secure *tls.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()

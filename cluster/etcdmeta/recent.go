@@ -10,17 +10,17 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// When etcd goes away it may have told a change to some nodes only. The others may not route until they have it (docs/design/012), so
-// each node keeps its recent events, and passes them on: Position, Since, Learn.
+// When etcd becomes unavailable, it may have sent a change to only some nodes. The others may not route until they have it
+// (docs/design/012), so each node keeps its recent events and passes them on: Position, Since, Learn.
 
 // recentBytes bounds the events that are kept. The oldest go first; the newest stays, however large.
 const recentBytes = 1 << 20
 
-// pairBytes is about what a pair takes beside its key and value.
+// pairBytes is the approximate size of a pair in addition to its key and value.
 const pairBytes = 96
 
-// step is an event, with the digest of the pairs that it changed. It is applied to no other pairs: after etcd was restored from a
-// snapshot, equal revisions do not mean equal metadata.
+// step is an event, with the digest of the mirror before it. It is applied only to a mirror with that digest: after etcd was restored from
+// a snapshot, equal revisions do not mean equal metadata.
 type step struct {
 	Before uint64
 	Event  meta.Event
@@ -48,7 +48,7 @@ func sizeOf(e meta.Event) (bytes int) {
 	return bytes
 }
 
-// digestOf is a pair's part in the digest of a mirror, which is the sum of them all.
+// digestOf hashes one pair. The digest of a mirror is the sum over all its pairs.
 func digestOf(kv meta.KV) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(append(binary.LittleEndian.AppendUint64(nil, uint64(kv.Revision)), kv.Key...)) // it never fails
@@ -58,7 +58,7 @@ func digestOf(kv meta.KV) uint64 {
 // positionBytes is the length of a position: revision and digest, 8 bytes each.
 const positionBytes = 16
 
-// Position says how far this node has come, for Since of another node.
+// Position returns this node's revision and digest, for another node's Since.
 func (s *Store) Position() []byte {
 	m := &s.mirror
 	m.mu.Lock()
@@ -66,7 +66,7 @@ func (s *Store) Position() []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(m.revision)), m.digest)
 }
 
-// Since returns the events behind another node's Position, for its Learn; nil if this node has none that lead on from there.
+// Since returns the events after another node's Position, for its Learn; nil if this node has none that continue from there.
 func (s *Store) Since(position []byte) ([]byte, error) {
 	if len(position) != positionBytes {
 		return nil, fmt.Errorf("a position in the metadata has %d bytes, not %d", len(position), positionBytes)
@@ -85,7 +85,7 @@ func (s *Store) Since(position []byte) ([]byte, error) {
 	return json.Marshal(sent)
 }
 
-// sentStep is a step between nodes. Keys go as bytes: they need not be UTF-8.
+// sentStep is the wire form of a step. Keys are sent as bytes: they need not be UTF-8.
 type sentStep struct {
 	Before   uint64
 	Revision int64
@@ -97,7 +97,7 @@ type sentPair struct {
 	Revision, Life, Created int64
 }
 
-// Learn takes in what Since of another node gave, as if the watch had told it.
+// Learn applies the result of another node's Since, as if the watch had delivered it.
 func (s *Store) Learn(events []byte) error {
 	var sent []sentStep
 	if err := json.Unmarshal(events, &sent); err != nil {
@@ -113,7 +113,7 @@ func (s *Store) Learn(events []byte) error {
 	return nil
 }
 
-// since returns the steps from a position on. The last has no changes: it says how far the mirror has come.
+// since returns the steps after a position. The last has no changes, and carries the mirror's revision.
 func (m *mirror) since(revision int64, digest uint64) []step {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +125,7 @@ func (m *mirror) since(revision int64, digest uint64) []step {
 	return steps[first:]
 }
 
-// learn takes a step, if it leads on from the mirror's pairs.
+// learn applies a step if it continues from the mirror's current state.
 func (m *mirror) learn(s step) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

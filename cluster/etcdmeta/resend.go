@@ -12,16 +12,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A member of etcd hands a transaction on to its leader. If that has just died, the transaction is lost, and the member says so only after
-// seconds. So one that is not answered is sent again as soon as another member leads, or its connection has broken. Should the first have
-// arrived after all, the second writes the same, or its guards do not hold. That the first does not arrive later is up to fence.go.
+// A member of etcd forwards a transaction to its leader. If the leader has just died, the transaction is lost, and the member reports that
+// only after seconds. So an unanswered transaction is resent as soon as another member leads, or its connection breaks. If the first did
+// arrive, the second writes the same, or its guards fail. The fence (fence.go) keeps the first from taking effect later.
 
-// termEvery is how often etcd is asked for its term while a transaction is not answered.
+// termEvery is how often etcd is polled for its term while a transaction is unanswered.
 const termEvery = 200 * time.Millisecond
 
 var errAgain = errors.New("etcd has another leader, or the connection to it broke")
 
-// send returns the answer to a transaction, under whichever leader.
+// send returns the answer to a transaction, resending it across leader changes.
 func (s *Store) send(ctx context.Context, guards []clientv3.Cmp, then, otherwise []clientv3.Op) (*clientv3.TxnResponse, error) {
 	for {
 		response, err := s.sendFenced(ctx, guards, then, otherwise)
@@ -56,7 +56,7 @@ func (s *Store) sendOnce(ctx context.Context, guards []clientv3.Cmp, then, other
 	return response, err
 }
 
-// awaitTerm ends a context when etcd is in a later term.
+// awaitTerm cancels a context when etcd is in a later term.
 func (s *Store) awaitTerm(ctx context.Context, term uint64, end context.CancelCauseFunc) {
 	for {
 		select {
@@ -74,5 +74,5 @@ func (s *Store) awaitTerm(ctx context.Context, term uint64, end context.CancelCa
 	}
 }
 
-// shared is the Store that keeps what all of the node know of etcd.
+// shared returns the Store that keeps the etcd term for all Stores of the node.
 func (s *Store) shared() *Store { return cmp.Or(s.LeaseOf, s) }

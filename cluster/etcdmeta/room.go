@@ -17,38 +17,38 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 )
 
-// etcd bounds its history by the number of revisions, not by their size. Its file never shrinks, and once that has reached the quota, an
-// alarm refuses new pairs and leases until somebody lifts it. Nobody administers an embedded member, so it does all of that itself. It needs
-// no lease for it: a node that starts while etcd is full gets in afterwards.
+// etcd bounds its history by the number of revisions, not by their size. Its file never shrinks, and once it has reached the quota, an
+// alarm rejects new pairs and leases until an operator disarms it. An embedded member has no operator, so it compacts, defragments and
+// disarms by itself. That needs no lease, so a node that starts while etcd is full gets in afterwards.
 
-// roomEvery is how often a member looks at its size.
+// roomEvery is how often a member checks its size.
 var roomEvery = 10 * time.Second
 
-// roomTime bounds what a look asks of the other members.
+// roomTime bounds the requests of one check to the other members.
 const roomTime = time.Minute
 
-// diskSpare is what has to stay free on the disk while the member's file is there twice.
+// diskSpare is how much disk space must stay free while defragmentation keeps two copies of the member's file.
 const diskSpare = 256 << 20
 
-// Parts of the quota.
+// Fractions of the quota.
 const (
 	historyMost = 1.0 / 8  // by how much the data may grow between two compactions
-	fileMost    = 3.0 / 4  // a larger file is rewritten; below the part at which the doctor warns
-	gainLeast   = 1.0 / 16 // if that frees this much: the member answers nobody meanwhile
+	fileMost    = 3.0 / 4  // a larger file is defragmented; below the doctor's warning threshold
+	gainLeast   = 1.0 / 16 // but only if that frees this much: it blocks the member
 )
 
-// room keeps a member within its quota. owner: the goroutine of keep
+// quotaKeeper keeps a member within its quota. owner: the goroutine of keep
 type room struct {
 	server *etcdserver.EtcdServer
 	quota  float64
-	disk   func() (vfs.DiskUsage, error) // on which its file lies
+	disk   func() (vfs.DiskUsage, error) // of the disk with the member's file
 	logger zerolog.Logger
 
-	revision int64   // at the last look: watches that are well have come so far
-	least    float64 // bytes in use, since the last compaction
+	revision int64   // at the last check: healthy watches have reached it
+	least    float64 // minimum of bytes in use since the last compaction
 }
 
-// keep looks from time to time, until ctx ends.
+// keep calls maintain periodically, until ctx ends.
 func (r *room) keep(ctx context.Context, every time.Duration) {
 	for next := time.Tick(every); ; {
 		select {
@@ -62,7 +62,7 @@ func (r *room) keep(ctx context.Context, every time.Duration) {
 	}
 }
 
-// look does what is needed now.
+// maintain compacts, defragments and disarms alarms, as needed.
 func (r *room) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roomTime)
 	defer cancel()
@@ -76,8 +76,8 @@ func (r *room) look(ctx context.Context) error {
 	return errors.Join(err, r.disarm(ctx))
 }
 
-// defragment writes the member's file anew, beside the old one. That must not fill the disk: the node's messages lie there too, and a write
-// of those that fails ends the process.
+// defragment rewrites the member's file alongside the old one. That must not fill the disk: the node's messages are stored there too, and a
+// failed write of those ends the process.
 func (r *room) defragment(file, used uint64) error {
 	if disk, err := r.disk(); err == nil && disk.AvailBytes < used+diskSpare {
 		return fmt.Errorf("its file is nearly as large as its quota; to rewrite it, free %d MB more on its disk", (used+diskSpare-disk.AvailBytes)/1e6+1)
@@ -86,13 +86,13 @@ func (r *room) defragment(file, used uint64) error {
 	return r.server.Defragment()
 }
 
-// sizes are the bytes of the member's file, and those of them that are in use.
+// sizes returns the size of the member's file, and how many of its bytes are in use.
 func (r *room) sizes() (file, used float64) {
 	b := r.server.Backend()
 	return float64(b.Size()), float64(b.SizeInUse())
 }
 
-// compact drops the history up to the last look, on all members, if it may be large or room is short.
+// compact drops the history up to the last check, on all members, if it may be large or space is short.
 func (r *room) compact(ctx context.Context) error {
 	upTo := r.revision
 	r.revision = r.server.KV().Rev()
@@ -109,12 +109,13 @@ func (r *room) compact(ctx context.Context) error {
 	return nil
 }
 
-// alarms are those of members that had no room.
+// alarms returns the NOSPACE alarms of all members.
 func (r *room) alarms() []*etcdserverpb.AlarmMember {
 	return slices.DeleteFunc(r.server.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.Alarm != etcdserverpb.AlarmType_NOSPACE })
 }
 
-// disarm lifts the alarms once this member has room. It lifts those of others too, which may be down: one that is still full raises its own again.
+// disarm clears the alarms once this member has space. It also clears those of other members, which may be down: one that is still full
+// raises its alarm again.
 func (r *room) disarm(ctx context.Context) error {
 	if file, _ := r.sizes(); file > (1-gainLeast)*r.quota {
 		return nil

@@ -29,17 +29,17 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// CanEmbed tells whether this build has an etcd of its own.
+// CanEmbed reports whether this build includes an etcd server.
 const CanEmbed = true
 
-// embeddedQuota is the most that etcd advises.
+// embeddedQuota is the largest quota that etcd recommends.
 const embeddedQuota = 8 << 30
 
 // Embedded is a member of etcd in this process.
 type Embedded struct {
 	server *embed.Etcd
 	peers  *peerPort
-	stop   context.CancelFunc // ends what runs
+	stop   context.CancelFunc // stops the goroutines of runs
 	runs   sync.WaitGroup
 }
 
@@ -78,13 +78,13 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	case err := <-server.Err():
 		defer e.Close()
 		select {
-		case <-server.Server.StoppingNotify(): // it stops by itself only when the others turn it away
+		case <-server.Server.StoppingNotify(): // it stops by itself only when the others reject it
 			return nil, ErrRemoved
 		default:
 			return nil, fmt.Errorf("the embedded etcd ended: %w", err)
 		}
 	case <-ctx.Done():
-		server.Server.HardStop() // Close would wait for what was waited for in vain
+		server.Server.HardStop() // Close would keep waiting for a quorum
 		e.Close()
 		return nil, fmt.Errorf("the embedded etcd finds no majority of its members: %w", ctx.Err())
 	}
@@ -98,11 +98,11 @@ func (e *Embedded) keepRoom(ctx context.Context, quota int64, logger zerolog.Log
 	e.runs.Go(func() { r.keep(ctx, every) })
 }
 
-// hurryEvery is how soon a member that is alone is asked again to lead.
+// hurryEvery is how often a sole voter is told to campaign.
 var hurryEvery = 5 * time.Millisecond
 
-// hurry has a member lead at once that nobody else can outvote: by itself it waits for up to a second, in which its clients
-// could do nothing. It is asked again until it does, since it may not know yet who its members are.
+// forceElection makes a sole voter campaign immediately: by itself it waits for up to a second, during which its clients are blocked. It
+// repeats that until the member is ready, since the member may not know its membership yet.
 func (e *Embedded) hurry(ctx context.Context) {
 	s := e.server.Server
 	ticker := time.NewTicker(hurryEvery)
@@ -117,19 +117,19 @@ func (e *Embedded) hurry(ctx context.Context) {
 		}
 		if e.replayed() && e.decides() {
 			self := uint64(s.MemberID())
-			_ = s.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // the next may be taken
+			_ = s.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // retried at the next tick
 		}
 	}
 }
 
-// replayed reports whether raft knows that the whole log is applied. Until then it would read the log before it campaigns, and panic
-// if the member has compacted it meanwhile. etcd shows the status of raft only as a variable, for the member that started last.
+// replayed reports whether raft knows that the whole log is applied. Until then it would read the log before it campaigns, and panic if the
+// member has compacted it meanwhile. etcd exposes the status of raft only as an expvar, for the member that started last.
 func (e *Embedded) replayed() bool {
 	status, _ := expvar.Get("raft.status").(expvar.Func)().(raft.Status)
 	return status.ID == uint64(e.server.Server.MemberID()) && status.Applied >= status.GetCommit()
 }
 
-// decides reports whether nobody but this member has a vote.
+// decides reports whether this member is the only voter.
 func (e *Embedded) decides() bool {
 	voters := slices.DeleteFunc(e.server.Server.Cluster().Members(), func(m *membership.Member) bool { return m.IsLearner })
 	return len(voters) == 1 && voters[0].ID == e.server.Server.MemberID()
@@ -173,7 +173,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		c.ClientTLSInfo.CertFile, c.ClientTLSInfo.KeyFile, c.ClientTLSInfo.TrustedCAFile = t.CertFile, t.KeyFile, t.CAFile
 		c.ClientTLSInfo.ClientCertAuth = true
 		c.PeerTLSInfo = c.ClientTLSInfo
-		// A member is one by its certificate, wherever its connections come from: addresses are translated on the way.
+		// A member is identified by its certificate, not by its source address, which may be translated (NAT).
 		c.PeerTLSInfo.SkipClientSANVerify = true
 	}
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(lastWords{o})))
@@ -195,7 +195,7 @@ func urls(list string) ([]url.URL, error) {
 	return all, nil
 }
 
-// Learner reports whether the member has no vote yet, and its number.
+// Learner reports whether the member is still a learner, and returns its ID.
 func (e *Embedded) Learner() (bool, uint64) {
 	return e.server.Server.IsLearner(), uint64(e.server.Server.MemberID())
 }
@@ -205,7 +205,7 @@ func (e *Embedded) Follows(ctx context.Context) error {
 	return e.server.Server.LinearizableReadNotify(ctx)
 }
 
-// Others returns the URLs at which the other members with a vote serve clients.
+// Others returns the client URLs of the other voters.
 func (e *Embedded) Others() (list []string) {
 	for _, m := range e.server.Server.Cluster().Members() {
 		if !m.IsLearner && m.ID != e.server.Server.MemberID() {
@@ -223,7 +223,7 @@ func (e *Embedded) Close() {
 	e.peers.close()
 }
 
-// lastWords adds to the panic of a member that finds that it has lost entries what an operator can do.
+// panicAdvice adds advice for the operator to the panic of a member that finds that it has lost entries.
 type lastWords struct{ *EmbedOptions }
 
 // OnWrite implements zapcore.CheckWriteHook.
@@ -235,7 +235,7 @@ func (w lastWords) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 	zapcore.WriteThenPanic.OnWrite(e, fields)
 }
 
-// zapCore gives etcd's warnings to the log; the rest is chat.
+// zapCore passes etcd's warnings and errors to the log, and drops the rest.
 type zapCore struct{ logger zerolog.Logger }
 
 // The methods of zapcore.Core.
@@ -249,8 +249,8 @@ func (c zapCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Check
 	return to
 }
 
-// chat is what every start warns of, and nobody has to do anything about. What a member that leads at once cannot say yet of
-// its storage, it looks for again every few seconds.
+// ignoredWarnings appear at every start and need no action. Those about the storage version come from a member that leads immediately; it
+// checks again every few seconds.
 var chat = []string{
 	"Running http and grpc server on single port", "exceeded recommended request limit", "simple token is not cryptographically signed",
 	"Failed to detect schema version", "failed to update storage version",

@@ -9,14 +9,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Revisions rise for ever, unless etcd is restored from a snapshot. Then its revision is one that was there before: the watch would not tell
-// of what changes until that is as high as it was, and what is committed would seem to be known already. So each answer of etcd's leader
-// is held against what the watch had told when it was asked.
+// Revisions only rise, unless etcd is restored from a snapshot. Then revisions repeat: the watch would deliver no changes until the old
+// revision is reached again, and new commits would seem to be in the mirror already. So each answer of etcd's leader is compared with the
+// revision that the watch had reached when the request was sent.
 
-// ErrSetBack says that etcd was restored from a snapshot: what is known here of the metadata may never have been.
+// ErrSetBack means that etcd was restored from a snapshot: this node may know of metadata that etcd does not have.
 var ErrSetBack = errors.New("etcd was set back to an earlier state")
 
-// judge looks at a revision that etcd's leader gives, and that is to be least at least.
+// checkRevision returns ErrSetBack if a revision from etcd's leader is lower than least.
 func (s *Store) judge(revision, least int64) error {
 	if revision >= least {
 		return nil
@@ -24,7 +24,7 @@ func (s *Store) judge(revision, least int64) error {
 	return s.setBack(fmt.Errorf("%w: it is at revision %d, and was at %d", ErrSetBack, revision, least))
 }
 
-// CheckWitness finds that etcd was set back though its revision is not lower: it was raised with the restore, or others have written since.
+// CheckWitness detects that etcd was set back even if its revision is not lower, because the restore raised it or others have written since.
 func (s *Store) CheckWitness(ctx context.Context) error {
 	if s.Witness == nil {
 		return nil
@@ -42,8 +42,8 @@ func (s *Store) CheckWitness(ctx context.Context) error {
 	return s.setBack(fmt.Errorf("%w: it lacks what was written to %s at revision %d", ErrSetBack, w.Key, w.Revision))
 }
 
-// checkTerm asks the witness before the watch tells anything from another term. The client resumes a watch without a word, also with an etcd
-// that was exchanged, and the node would act on a history that is not its own. If the witness does not answer, the watch is believed.
+// checkTerm checks the witness before the watch delivers anything from another term. The client resumes a watch silently, even with an etcd
+// that was replaced, and the node would act on a foreign history. If the witness cannot be read, the watch is trusted.
 func (s *Store) checkTerm(term uint64) error {
 	if term == s.watched.Load() {
 		return nil
@@ -55,7 +55,7 @@ func (s *Store) checkTerm(term uint64) error {
 	return nil
 }
 
-// setBack tells it, and gives it back.
+// setBack passes err to Options.SetBack, once, and returns it.
 func (s *Store) setBack(err error) error {
 	if s.SetBack != nil && s.told.CompareAndSwap(false, true) {
 		s.SetBack(err)
@@ -63,7 +63,7 @@ func (s *Store) setBack(err error) error {
 	return err
 }
 
-// suspect asks the leader, if what some member says is behind what is known here: it may only be slow.
+// verifyRevision asks the leader if a member reports a revision below the mirror's: that member may only be lagging.
 func (s *Store) suspect(revision int64) {
 	seen := s.mirror.seen()
 	if revision >= seen {
@@ -72,6 +72,6 @@ func (s *Store) suspect(revision int64) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
 	defer cancel()
 	if response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithKeysOnly()); err == nil {
-		_ = s.judge(response.Header.Revision, seen) // which tells it
+		_ = s.judge(response.Header.Revision, seen) // it calls SetBack
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Pauses before etcd is asked again.
+// Bounds of the pause before a retry.
 const (
 	pauseLeast = 50 * time.Millisecond
 	pauseMost  = 2 * time.Second
 )
 
-// fillMost is how much time reading everything anew gets at most. It gets more with each try that runs out of it: the metadata may be large.
+// fillMost is the longest timeout for a full reload. The timeout grows with each attempt that exceeds it: the metadata may be large.
 const fillMost = 2 * time.Minute
 
 // follow keeps the mirror up to date until the store is closed.
@@ -40,7 +40,7 @@ func (s *Store) follow() {
 	}
 }
 
-// refill reads everything anew, and gives the time for the next try.
+// refill reloads everything, and returns the timeout for the next attempt.
 func (s *Store) refill(within time.Duration) time.Duration {
 	err := s.fill(s.ctx, within)
 	if err == nil || s.ctx.Err() != nil {
@@ -53,7 +53,7 @@ func (s *Store) refill(within time.Duration) time.Duration {
 	return within
 }
 
-// watch takes in what changes from a revision on, until the watch breaks.
+// watch applies the changes from a revision on, until the watch breaks.
 func (s *Store) watch(from int64) error {
 	events := s.Client.Watch(s.ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithProgressNotify())
 	for response := range events {
@@ -71,10 +71,11 @@ func (s *Store) watch(from int64) error {
 	return s.ctx.Err()
 }
 
-// errEmptied ends a watch before it tells of that: reading anew asks the witness whether it was a node, or somebody who has emptied etcd.
+// errEmptied ends a watch before it delivers the deletion of all keys. The reload then checks the witness, to find out whether a node
+// deleted them or etcd was wiped.
 var errEmptied = errors.New("all keys were deleted at once")
 
-// emptiedBy reports whether some events delete all pairs that there are.
+// emptiedBy reports whether the events delete all pairs of the mirror.
 func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,7 +94,7 @@ func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
 	return false
 }
 
-// takeIn applies a response of the watch: the changes of a revision are one event.
+// applyResponse applies a response of the watch. The changes of one revision form one event.
 func (s *Store) takeIn(r *clientv3.WatchResponse) {
 	list := r.Events
 	for len(list) > 0 {
@@ -116,7 +117,7 @@ func (s *Store) takeIn(r *clientv3.WatchResponse) {
 	}
 }
 
-// sleep waits, but not for longer than the store is open.
+// sleep waits for d, or until the store is closed.
 func (s *Store) sleep(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

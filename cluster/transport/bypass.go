@@ -14,24 +14,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The link between two nodes may fail while both reach a third. Neither loses a majority by that, so no leader moves, and each would be
-// without what the other leads. So the third carries their connection, whose TLS stays theirs, until the link works again.
+// The link between two nodes may fail while both reach a third. Neither loses its quorum, so no leader moves, and each would be cut off
+// from the groups that the other leads. So the third node relays their connection, with TLS end to end, until the link works again.
 
 const (
-	// headerPeer says to which node a connection through another is to lead.
+	// headerPeer names the target node of a relayed connection.
 	headerPeer = "warren-peer"
-	// bypassesMost is how many nodes are asked in one attempt to connect: all nodes ask again and again for one that is down.
+	// bypassesMost is how many relays are tried in one attempt to connect. It is small because all nodes keep retrying a node that is down.
 	bypassesMost = 3
-	// bypassTime is how long each has to connect: one that has just frozen must not keep a peer waiting that has just started.
+	// bypassTime is how long each relay has to connect: one that has just frozen must not delay a peer that has just started.
 	bypassTime = connectTime / (bypassesMost + 1)
-	// mendedAfter is how often in a row a peer has to answer directly, a beat apart, before a bypass ends: a link that flaps is not taken again.
+	// mendedAfter is how many direct probes in a row, one heartbeat apart, must succeed before a bypass ends, so that a flapping link is not used.
 	mendedAfter = 4
-	// probeBytes is more than a jumbo frame holds: a link may lose only the packets that are full.
+	// probeBytes is larger than a jumbo frame: a link may lose only full-size packets.
 	probeBytes = 16 << 10
 )
 
-// connect connects to the peer directly if it can. A peer that has just started must not be reached through a node that has found it
-// sooner, so a bypass comes first only if the direct attempt before has left no time for one, or has stalled.
+// connect connects to the peer, directly if it can. A peer that has just started must not be reached through a node that found it sooner,
+// so a bypass is tried first only if the previous direct attempt left no time for one, or stalled.
 func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 	opened, wasDirect := p.opened.Swap(nil), p.bypass.Swap(nil) == nil
 	if p.mute.Swap(false) || wasDirect && opened != nil && p.transport.stalled(time.Since(*opened)) {
@@ -48,8 +48,8 @@ func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// stalled tells by how long a connection has lasted whether it fell silent soon after it opened. It does so on a link that loses large packets.
-// Only one end sees the silence, and closes: to the other that is an end like any.
+// stalled infers from a connection's lifetime whether it fell silent soon after it opened, as it does on a link that loses large packets.
+// Only one end sees the silence, and closes; the other sees an ordinary close.
 func (t *Transport) stalled(lasted time.Duration) bool {
 	return lasted > t.Silence/2 && lasted < 3*t.Silence
 }
@@ -60,7 +60,7 @@ type bypass struct {
 	through uint64
 }
 
-// goRound connects to the peer through another. It gives nil if none reaches it.
+// connectBypass connects to the peer through another node. It returns nil if none reaches it.
 func (p *peer) goRound(ctx context.Context) net.Conn {
 	others := slices.DeleteFunc(p.transport.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -82,10 +82,10 @@ func (t *Transport) allPeers() []*peer {
 	return slices.Collect(maps.Values(t.peers))
 }
 
-// direct reports whether the peer is heard, and not through another.
+// direct reports whether the peer is connected without a bypass.
 func (p *peer) direct() bool { return p.lanes[Raft].isOpen() && p.bypass.Load() == nil }
 
-// Bypassed returns the peers that are reached through another node, and that node.
+// Bypassed maps each peer that is reached through a bypass to the relaying node.
 func (t *Transport) Bypassed() map[uint64]uint64 {
 	list := map[uint64]uint64{}
 	for _, p := range t.allPeers() {
@@ -96,7 +96,7 @@ func (t *Transport) Bypassed() map[uint64]uint64 {
 	return list
 }
 
-// dialPeer connects another node to a peer that this one hears.
+// dialPeer connects, on behalf of another node, to a peer to which this node is directly connected.
 func (t *Transport) dialPeer(ctx context.Context, number string) (net.Conn, error) {
 	node, _ := strconv.ParseUint(number, 10, 64) // no peer has the number 0
 	p, err := t.peer(node)
@@ -125,10 +125,11 @@ func (p *peer) endWhenMended(conn *tunnel) {
 	}
 	p.transport.Logger.Info().Uint64("peer", p.node).Msg("a node is reached directly again")
 	p.mended.Store(true)
-	_ = conn.Close() // the lanes connect anew
+	_ = conn.Close() // the lanes reconnect
 }
 
-// answersDirectly sends the peer a probe: a proxy before it may take connections that lead nowhere. An older node says that it knows none.
+// answersDirectly sends the peer a probe, since a proxy may accept connections that lead nowhere. An older node answers Unimplemented,
+// which counts as an answer.
 func (p *peer) answersDirectly() bool {
 	ctx, cancel := context.WithTimeout(p.ctx, connectTime)
 	defer cancel()

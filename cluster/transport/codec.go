@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/store/scratch"
 )
 
-// codec leaves bytes as they are: it sends a [][]byte and receives a *[]byte, or a *mem.Buffer, which is to be freed.
+// codec passes bytes through unchanged: it sends a [][]byte, and receives into a *[]byte or a *mem.Buffer, which the caller must free.
 type codec struct{}
 
 // Name implements encoding.CodecV2.
@@ -40,7 +40,7 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-// buffers is the memory that gRPC reads into. Its own pool clears each buffer, which is filled at once.
+// buffers is the pool that gRPC reads into. gRPC's own pool zeroes each buffer, although it is overwritten immediately.
 type buffers struct{}
 
 // Get implements mem.BufferPool.

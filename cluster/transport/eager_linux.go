@@ -6,15 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rtoMax is the longest pause before TCP sends something again, in milliseconds: the shortest that Linux takes, since 6.15.
+// rtoMax caps TCP's retransmission timeout, in milliseconds. It is the lowest value that Linux accepts (since 6.15).
 const rtoMax = 1000
 
-// unsentMost is how many bytes wait in a socket that are not on their way yet. Heartbeats cannot overtake these, and Linux would take megabytes.
+// unsentMost is how many unsent bytes may wait in a socket. Heartbeats cannot overtake them, and Linux would buffer megabytes.
 const unsentMost = 256 << 10
 
-// eager has TCP send again sooner what was lost: it doubles its pause with every loss, and after a second or two of a bad link
-// the two ends would not find each other for as long again. A kernel that does not know how goes on as it does. conn is a
-// connection, or a listener, whose connections inherit it.
+// eager makes TCP retransmit sooner. TCP doubles its timeout with every loss, so after a second or two of a bad link, recovery would take
+// as long again. Options that the kernel lacks are ignored. conn is a connection, or a listener, whose connections inherit the options.
 func eager(conn any) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

@@ -2,5 +2,5 @@
 
 package transport
 
-// eager does nothing here: how soon TCP sends again what was lost is the system's choice.
+// eager does nothing here: the system's retransmission timing applies.
 func eager(any) {}

@@ -6,31 +6,32 @@ import (
 	"sync/atomic"
 )
 
-// ErrDropped is returned for a message that finds no open lane, or a full one.
+// ErrDropped is returned for a message whose lane is closed or full.
 var ErrDropped = errors.New("transport: the peer cannot be reached")
 
-// laneMax is how many bytes may wait by default on a lane beside the largest message, which may have more by itself. More means that the peer takes nothing: the connection is given up.
+// laneMax is the default limit of bytes queued on a lane, not counting the largest message, which may exceed it by itself. More means that
+// the peer is not reading, and the connection is given up.
 const laneMax = 256 << 20
 
-// sendMax is how many bytes of messages, or how large a one, are sent as one piece.
+// sendMax is how many bytes of messages are batched into one gRPC message. A larger message is sent alone.
 const sendMax = 4 << 20
 
-// laneOut is the messages that wait to be sent on a lane.
+// laneOut is the send queue of a lane.
 type laneOut struct {
 	mu      sync.Mutex
 	arrived *sync.Cond
-	waiting [][][]byte // of each message the parts
+	waiting [][][]byte // the parts of each message
 	bytes   int
-	most    int    // bytes: see laneMax
-	largest int    // of the messages since nothing waited
-	pushed  uint64 // messages
+	most    int    // limit in bytes: see laneMax
+	largest int    // size of the largest message since the queue was empty
+	pushed  uint64 // count of messages
 	marks   []mark
 	open    bool
 	full    bool
 	closed  bool
 }
 
-// mark is somebody who waits until so many messages have left.
+// mark is a callback for when a given count of messages has left the queue.
 type mark struct {
 	behind uint64
 	then   func()
@@ -38,7 +39,7 @@ type mark struct {
 
 func (l *laneOut) init(most int) { l.arrived, l.most = sync.NewCond(&l.mu), max(most, laneMax) }
 
-// length is that of a message.
+// length returns the size of a message.
 func length(parts [][]byte) (n int) {
 	for _, part := range parts {
 		n += len(part)
@@ -60,7 +61,7 @@ func (l *laneOut) push(message [][]byte) error {
 	return nil
 }
 
-// after calls then once what waits now has left, or is dropped.
+// after calls then once all messages that are queued now have been sent or dropped.
 func (l *laneOut) after(then func()) {
 	l.mu.Lock()
 	l.marks = append(l.marks, mark{l.pushed, then})
@@ -68,7 +69,7 @@ func (l *laneOut) after(then func()) {
 	l.passMarks()
 }
 
-// passMarks calls those for whom nothing waits any more.
+// passMarks calls the marks whose messages have all left the queue.
 func (l *laneOut) passMarks() {
 	l.mu.Lock()
 	n := 0
@@ -83,7 +84,7 @@ func (l *laneOut) passMarks() {
 	}
 }
 
-// take returns the oldest of what waits, as soon as something does; nil when the lane is closed or was given up.
+// take waits for messages and returns the oldest; nil when the lane is closed or was given up.
 func (l *laneOut) take() [][][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +110,7 @@ func (l *laneOut) take() [][][]byte {
 	return taken
 }
 
-// set opens the lane, or closes it until the next connection and drops what waits.
+// set opens the lane, or closes it until the next connection. Either drops the queued messages.
 func (l *laneOut) set(open bool) {
 	defer l.passMarks()
 	l.mu.Lock()
@@ -131,13 +132,13 @@ func (l *laneOut) end() {
 	l.arrived.Broadcast()
 }
 
-// laneIn is a lane from a peer. The stream of a connection that the peer has given up may still bring something when the next is open.
+// laneIn is a lane from a peer. The stream of a connection that the peer has abandoned may still deliver data after the next stream has opened.
 type laneIn struct {
-	newest  atomic.Uint64 // number of the one stream that is heard
-	handing sync.Mutex    // held while the handler is given messages: nobody waits for it but the next stream
+	newest  atomic.Uint64 // number of the only stream that is accepted
+	handing sync.Mutex    // held while the handler runs: only the next stream waits for it
 }
 
-// origin is which lane of which peer that is.
+// origin identifies a lane of a peer.
 type origin struct {
 	node uint64
 	lane Lane

@@ -23,7 +23,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// peer is a node that is sent to.
+// peer is a node that this node sends to.
 type peer struct {
 	transport *Transport
 	node      uint64
@@ -33,20 +33,20 @@ type peer struct {
 	conn      *grpc.ClientConn
 	lanes     [lanes]laneOut
 	attempts  atomic.Int64              // to connect, since a lane was last opened
-	mute      atomic.Bool               // the last direct attempt has opened no lane, and left no time for a bypass
-	opened    atomic.Pointer[time.Time] // when the connection's first lane was; nil: none yet
+	mute      atomic.Bool               // the last direct attempt opened no lane, and left no time for a bypass
+	opened    atomic.Pointer[time.Time] // when the connection's first lane opened; nil: none yet
 	bypass    atomic.Pointer[bypass]    // nil: the connection is direct
 	mended    atomic.Bool               // a bypass was ended on purpose
-	back      chan struct{}             // one place: the peer has connected to this node
+	back      chan struct{}             // capacity 1: signals that the peer has connected to this node
 }
 
-// A lane rests for retryPause after a connection that failed, and longer after each further one, up to retryPauseMax.
+// A lane waits for retryPause after a failed connection, and longer after each further one, up to retryPauseMax.
 const (
 	retryPause    = 20 * time.Millisecond
 	retryPauseMax = 200 * time.Millisecond
 )
 
-// unknownLanePause is after how long a lane that the peer does not know is tried again.
+// unknownLanePause is the retry interval for a lane that the peer does not know.
 const unknownLanePause = time.Second
 
 func newPeer(t *Transport, node uint64, address string) *peer {
@@ -64,7 +64,7 @@ func newPeer(t *Transport, node uint64, address string) *peer {
 // connectTime is how long an attempt to connect may take, with its handshake.
 const connectTime = 2 * time.Second
 
-// client is a connection to an address, which is made when it is needed.
+// client returns a gRPC client for an address. It connects on demand.
 func (t *Transport) client(address string, dial func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
 	secure := insecure.NewCredentials()
 	if t.TLS != nil {
@@ -101,7 +101,7 @@ func (p *peer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	return &heard{conn, p.transport.Silence}, nil
 }
 
-// hurry ends the pause before the next attempt to connect.
+// skipPause ends the pause before the next attempt to connect.
 func (p *peer) hurry() {
 	select {
 	case p.back <- struct{}{}:
@@ -114,7 +114,7 @@ func (p *peer) close() {
 	for i := range p.lanes {
 		p.lanes[i].end()
 	}
-	p.transport.runs.Go(func() { _ = p.conn.Close() }) // it waits for a write that is stuck, and the caller holds up all who send
+	p.transport.runs.Go(func() { _ = p.conn.Close() }) // Close waits for a stuck write, and the caller blocks all senders
 }
 
 // Headers of every stream.
@@ -122,7 +122,7 @@ const (
 	headerNode    = "warren-node"
 	headerCluster = "warren-cluster"
 	headerLane    = "warren-lane"
-	headerTo      = "warren-to" // the node that is meant: another may have its address by now
+	headerTo      = "warren-to" // the intended node: another may have taken over its address
 )
 
 // run keeps a lane open until the peer is closed.
@@ -140,16 +140,16 @@ func (p *peer) run(lane Lane) {
 	}
 }
 
-// complaint is what was said last of why there is no connection.
+// lastFailure is the last logged reason for which there is no connection.
 type complaint struct {
 	why string
 	at  time.Time
 }
 
-// complainEvery is how often the same is said.
+// complainEvery is how often the same reason is logged.
 const complainEvery = time.Minute
 
-// news reports whether an error is worth a line. What it ends with is what it is about: before that are ports of the moment.
+// shouldLog reports whether an error is to be logged. Only the end of its text is compared: the rest contains ephemeral ports.
 func (c *complaint) news(err error, now time.Time) bool {
 	text := status.Convert(err).Message()
 	why := strings.TrimRight(text[strings.LastIndex(text, ": ")+1:], `"`)
@@ -160,14 +160,14 @@ func (c *complaint) news(err error, now time.Time) bool {
 	return true
 }
 
-// rest waits until it is worth trying again: a connection that fails has a pause of its own.
+// backOff waits until it is worth retrying. A failing connection has a pause of its own.
 func (p *peer) rest(after error) {
 	if p.conn.GetState() == connectivity.TransientFailure {
 		p.conn.WaitForStateChange(p.ctx, connectivity.TransientFailure)
 		return
 	}
 	pause := retryPause
-	if status.Code(after) == codes.InvalidArgument { // an older version, which has not got the lane
+	if status.Code(after) == codes.InvalidArgument { // an older version, without this lane
 		pause = unknownLanePause
 	}
 	select {
@@ -188,7 +188,7 @@ func (p *peer) send(lane Lane) error {
 	if err != nil {
 		return err
 	}
-	if taken == nil { // the other side has refused the stream, and says why
+	if taken == nil { // the peer has rejected the stream; RecvMsg returns the reason
 		return stream.RecvMsg(&[]byte{})
 	}
 	if err := p.transport.understands(p.node, taken); err != nil {
@@ -204,7 +204,7 @@ func (p *peer) send(lane Lane) error {
 	out.set(true)
 	p.transport.Handler.Found(p.node, lane)
 	broken := make(chan error, 1)
-	go func() { // the peer sends nothing but beats on a lane
+	go func() { // the peer sends only heartbeats on a lane
 		var err error
 		for err == nil {
 			err = stream.RecvMsg(new([]byte))
@@ -224,7 +224,7 @@ func (p *peer) send(lane Lane) error {
 	return err
 }
 
-// framed puts the length before each message.
+// framed prefixes each message with its length.
 func framed(list [][][]byte) [][]byte {
 	parts := make([][]byte, 0, 3*len(list))
 	heads := make([]byte, 4*len(list))

@@ -11,13 +11,12 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// spoken is the number of the protocol between nodes: of all that they say to each other over a Transport, and of what is in the
-// logs that they share. Nodes of one number work together, whatever their versions: what is added so that those who do not know it
-// can do without changes nothing. The number rises when a node would misread another, or lack what it was told. Tests build nodes
-// that speak another.
+// spoken is the version of the protocol between nodes. It covers everything that they send over a Transport, and the contents of their
+// shared logs. Nodes with the same number work together, whatever their releases, so an addition that older nodes can ignore does not
+// change it. It rises when a node would misread another, or miss something that it was sent. Tests build nodes with another number.
 var spoken = "1"
 
-// Protocol is the number of the protocol that this program speaks with other nodes. Before there were numbers it was 0.
+// Protocol returns the version of the protocol that this program speaks with other nodes. Nodes that send none count as 0.
 func Protocol() uint64 {
 	n, err := strconv.ParseUint(spoken, 10, 64)
 	if err != nil {
@@ -26,10 +25,10 @@ func Protocol() uint64 {
 	return n
 }
 
-// headerProtocol says which protocol a node speaks: of every stream, and of the answer to it, before anything else is said.
+// headerProtocol carries a node's protocol version. It is sent with every stream and its answer, before any data.
 const headerProtocol = "warren-protocol"
 
-// understands gives an error, for both ends and their logs, if another node speaks something else.
+// checkProtocol returns an error, for both ends and their logs, if another node speaks another protocol version or fails checkFormat.
 func (t *Transport) understands(node uint64, headers metadata.MD) error {
 	said := "0"
 	if values := headers.Get(headerProtocol); len(values) > 0 {
@@ -42,17 +41,17 @@ func (t *Transport) understands(node uint64, headers metadata.MD) error {
 		"they do not hear each other until their versions go together", node, said, t.Node, t.protocol)
 }
 
-// headerKnows says which is the newest format that a node knows. One from before that was said knows format.V2.
+// headerKnows carries the newest format that a node knows. A node that does not send it knows format.V2.
 const headerKnows = "warren-format"
 
-// Require refuses nodes that do not know a format from now on: it is in force.
+// Require puts a format in force: from then on, nodes that do not know it are rejected.
 func (t *Transport) Require(v format.Version) { t.required.Store(uint32(v)) }
 
-// knows gives an error if another node does not know the format in force.
+// checkFormat returns an error if another node does not know the format in force.
 func (t *Transport) knows(node uint64, headers metadata.MD) error {
 	newest := uint64(format.V2)
 	if values := headers.Get(headerKnows); len(values) > 0 {
-		newest, _ = strconv.ParseUint(values[0], 10, 32) // what is no number is none
+		newest, _ = strconv.ParseUint(values[0], 10, 32) // 0 if it is not a number
 	}
 	required := format.Version(t.required.Load())
 	if format.Version(newest) >= required {
@@ -62,7 +61,7 @@ func (t *Transport) knows(node uint64, headers metadata.MD) error {
 		node, newest, required, format.Needs(required))
 }
 
-// refuse notes in the log that a node is not heard, once in a while.
+// refuse logs that a node is rejected, at a limited rate.
 func (t *Transport) refuse(node uint64, err error) {
 	t.refusing.Lock()
 	defer t.refusing.Unlock()

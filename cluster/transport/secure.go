@@ -12,24 +12,24 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// Door is who takes connections that are not for messages. Which one a connection is for stands in its first words (ALPN),
-// so that it never comes near the messages: those are for who shows a certificate.
+// Door serves connections that are not for messages. A connection selects its door by ALPN, so it never reaches the message service, which
+// requires a certificate.
 type Door struct {
 	// TLS is how such a connection is secured; its NextProtos are the door's name.
 	TLS *tls.Config
-	// Serve takes the connection; it is closed when Serve returns, and when the Transport is.
+	// Serve handles the connection, which is closed when Serve returns or the Transport closes.
 	Serve func(*tls.Conn)
-	// Take is in place of Serve for connections that outlive the Transport: they are handed over. It does not wait.
+	// Take replaces Serve for connections that outlive the Transport: they are handed over. It must not block.
 	Take func(*tls.Conn)
 }
 
-// handshakeTime is how long another node may take until it is clear who it is.
+// handshakeTime bounds the TLS handshake with another node.
 const handshakeTime = 10 * time.Second
 
-// plain is the name of the protocol that messages come with.
+// messageALPN is the ALPN name of connections for messages.
 const plain = "h2"
 
-// secured is TLS as the listener speaks it: it parts connections by what they are for, and says why one is refused.
+// secured is the listener's TLS: it dispatches connections by ALPN, and logs why one is rejected.
 type secured struct {
 	credentials.TransportCredentials
 	t      *Transport
@@ -39,7 +39,7 @@ type secured struct {
 
 func newSecured(t *Transport) *secured {
 	s := &secured{TransportCredentials: credentials.NewTLS(t.TLS), t: t, config: t.TLS.Clone()}
-	// Whoever tries doors fills no log.
+	// Port scans must not flood the log.
 	s.logger = t.Logger.Sample(&zerolog.BurstSampler{Burst: 20, Period: time.Minute})
 	s.config.NextProtos = []string{plain}
 	s.config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -48,7 +48,7 @@ func newSecured(t *Transport) *secured {
 				return door.TLS, nil
 			}
 		}
-		return nil, nil // the one that wants a certificate
+		return nil, nil // the default configuration, which requires a certificate
 	}
 	return s
 }
@@ -77,11 +77,11 @@ func (s *secured) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	}, nil
 }
 
-// hangUp closes a connection so that the other side can read why: what it has still under way must not undo that.
+// hangUp closes a connection so that the other side can still read the reason: its data in flight must not cause a reset.
 func hangUp(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(time.Second))
 	if c, ok := raw.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, io.LimitReader(raw, 64<<10)) // until it has gone
+		_, _ = io.Copy(io.Discard, io.LimitReader(raw, 64<<10)) // until the other side closes
 	}
 	_ = raw.Close()
 }
@@ -89,7 +89,7 @@ func hangUp(raw net.Conn) {
 // enter lets a door serve a connection.
 func (t *Transport) enter(door Door, conn *tls.Conn) {
 	if door.Take != nil {
-		_ = conn.SetDeadline(time.Time{}) // gRPC's, for the handshake
+		_ = conn.SetDeadline(time.Time{}) // clears gRPC's handshake deadline
 		door.Take(conn)
 		return
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// whose tells who opened a stream, and whether it belongs here.
+// identify returns the node and lane of a stream, or an error if the stream does not belong here.
 func (t *Transport) whose(stream grpc.ServerStream) (node uint64, lane Lane, err error) {
 	headers, _ := metadata.FromIncomingContext(stream.Context())
 	get := func(name string) string {
@@ -50,7 +50,7 @@ func (t *Transport) whose(stream grpc.ServerStream) (node uint64, lane Lane, err
 	return node, lane, nil
 }
 
-// serveMessages takes the messages of a peer on one lane.
+// serveMessages receives the messages of a peer on one lane.
 func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	from, lane, err := t.whose(stream)
 	if err != nil {
@@ -71,7 +71,7 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 	return receive(lane, stream, hear)
 }
 
-// takeOver makes a stream the one that is heard on a lane, and gives what hands its messages on until there is a newer one.
+// takeOver makes a stream the current one of a lane, and returns a function that passes its messages to the handler until a newer stream takes over.
 func (t *Transport) takeOver(from uint64, lane Lane) (hear func(data []byte) error) {
 	known, _ := t.incoming.LoadOrStore(origin{from, lane}, &laneIn{})
 	in := known.(*laneIn)
@@ -86,7 +86,7 @@ func (t *Transport) takeOver(from uint64, lane Lane) (hear func(data []byte) err
 	}
 }
 
-// receive has what comes on a lane heard, until it ends.
+// receive passes the data of a lane to hear, until the stream ends.
 func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) error {
 	for {
 		data, free, err := receiveSome(lane, stream)
@@ -103,7 +103,7 @@ func receive(lane Lane, stream grpc.ServerStream, hear func([]byte) error) error
 	}
 }
 
-// receiveSome returns bytes that came on a lane, until they are freed.
+// receiveSome returns the next bytes of a lane. They are valid until free is called.
 func receiveSome(lane Lane, stream grpc.ServerStream) (data []byte, free func(), err error) {
 	if lane != Raft {
 		err = stream.RecvMsg(&data)
@@ -116,7 +116,7 @@ func receiveSome(lane Lane, stream grpc.ServerStream) (data []byte, free func(),
 	return buffer.ReadOnlyData(), buffer.Free, nil
 }
 
-// unframe gives the handler the messages that came together.
+// unframe passes a batch of messages to the handler, one by one.
 func (t *Transport) unframe(from uint64, lane Lane, data []byte) error {
 	for len(data) > 0 {
 		if len(data) < 4 {
@@ -132,10 +132,10 @@ func (t *Transport) unframe(from uint64, lane Lane, data []byte) error {
 	return nil
 }
 
-// streamPart is how long the pieces of a Stream are.
+// streamPart is the size of the pieces of a Stream.
 const streamPart = 256 << 10
 
-// Stream sends what write writes to a peer, and waits for its verdict.
+// Stream sends what write writes to a peer, and waits for the peer's result.
 func (t *Transport) Stream(node uint64, write func(io.Writer) error) error {
 	p, err := t.peer(node)
 	if err != nil {
@@ -146,7 +146,7 @@ func (t *Transport) Stream(node uint64, write func(io.Writer) error) error {
 		return fmt.Errorf("a stream to node %d: %w", node, err)
 	}
 	w := &streamWriter{stream: stream}
-	if err := write(w); err != nil { // without its last piece the peer does not take what it has for the whole
+	if err := write(w); err != nil { // without the last piece, the peer does not treat the stream as complete
 		if said := verdict(stream); !errors.Is(said, io.EOF) {
 			return errors.Join(err, said)
 		}
@@ -161,7 +161,7 @@ func (t *Transport) Stream(node uint64, write func(io.Writer) error) error {
 	return nil
 }
 
-// verdict ends a stream, and gives what the peer says to it.
+// verdict ends a stream, and returns the peer's result.
 func verdict(stream grpc.ClientStream) error {
 	_ = stream.CloseSend()
 	return stream.RecvMsg(new([]byte))
@@ -194,7 +194,7 @@ func (w *streamWriter) flush(last bool) error {
 	return w.stream.SendMsg([][]byte{{mark}, part})
 }
 
-// serveStream takes what a peer sends with Stream.
+// serveStream receives what a peer sends with Stream.
 func (t *Transport) serveStream(_ any, stream grpc.ServerStream) error {
 	from, _, err := t.whose(stream)
 	if err != nil {
@@ -210,7 +210,7 @@ func (t *Transport) serveStream(_ any, stream grpc.ServerStream) error {
 	return stream.SendMsg([][]byte{{1}})
 }
 
-// streamReader reads the pieces of a stream. io.EOF comes only behind the last one.
+// streamReader reads the pieces of a stream. It returns io.EOF only after the last one.
 type streamReader struct {
 	stream grpc.ServerStream
 	part   []byte

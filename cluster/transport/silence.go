@@ -10,30 +10,30 @@ import (
 	"github.com/warrenmq/warren/cluster/hosts"
 )
 
-// A peer that vanishes without a word (its power is gone, a cable is) leaves connections that look open. So on every lane
-// something comes back while the peer lives: a beat, from whom the lane leads to. Whoever hears nothing closes the connection.
-// In the other direction gRPC's own pings do that; those of its clients are too rare.
+// A peer that vanishes (power loss, a pulled cable) leaves connections that look open. So the receiving end of every lane sends heartbeats
+// back, and the sending end closes the connection if nothing arrives. In the other direction the gRPC server's pings do that; those of gRPC
+// clients are too infrequent.
 
-// defaultSilence is Options.Silence where nobody says it.
+// defaultSilence is the default of Options.Silence.
 const defaultSilence = 5 * time.Second
 
-// beats are how many beats a peer sends in the time in which it has to be heard once.
+// beats is how many heartbeats a peer sends per Options.Silence.
 const beats = 4
 
-// heard is a connection that ends when nothing comes for too long.
+// idleTimeoutConn is a connection that ends when nothing arrives for too long.
 type heard struct {
 	net.Conn
 	silence time.Duration
 }
 
-// Read implements net.Conn. It closes a connection itself that is silent, or that the peer has ended: gRPC would first wait five seconds for a write that is stuck.
+// Read implements net.Conn. It closes a connection that is silent, or that the peer has ended: gRPC would first wait five seconds for a stuck write.
 func (h *heard) Read(p []byte) (int, error) {
 	if err := h.SetReadDeadline(time.Now().Add(h.silence)); err != nil {
 		return 0, err
 	}
 	n, err := h.Conn.Read(p)
 	if err != nil {
-		_ = h.Close() // the first error says why
+		_ = h.Close() // the read error is the one to report
 	}
 	return n, err
 }
@@ -52,7 +52,7 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 	return conn, nil
 }
 
-// beat sends beats on a lane that a peer has opened, until ctx ends.
+// beat sends heartbeats on a lane that a peer has opened, until ctx ends.
 func (t *Transport) beat(ctx context.Context, stream grpc.ServerStream) {
 	for every := time.Tick(t.Silence / beats); ; {
 		select {

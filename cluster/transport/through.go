@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// headerAddress says where a connection through another node is to lead.
+// headerAddress names the target address of a relayed connection.
 const headerAddress = "warren-address"
 
-// Through connects to an address through a peer, which decides whether it does that. ctx bounds the connecting.
+// Through connects to an address through a peer, which may refuse. ctx bounds the connecting.
 func (t *Transport) Through(ctx context.Context, node uint64, address string) (net.Conn, error) {
 	p, err := t.peer(node)
 	if err != nil {
@@ -28,10 +28,10 @@ func (t *Transport) Through(ctx context.Context, node uint64, address string) (n
 	return conn, nil
 }
 
-// tunnel is a connection that a peer carries.
+// tunnel is a connection that a peer relays.
 type tunnel struct {
 	net.Conn
-	ctx    context.Context // ends with it
+	ctx    context.Context // ends with the tunnel
 	cancel context.CancelFunc
 }
 
@@ -41,13 +41,13 @@ func (t *tunnel) Close() error {
 	return t.Conn.Close()
 }
 
-// tunnel has the peer connect to what a header says.
+// tunnel asks the peer to connect to the target that is given in a header.
 func (p *peer) tunnel(ctx context.Context, header, to string) (*tunnel, error) {
 	living, cancel := context.WithCancel(metadata.AppendToOutgoingContext(p.ctx, header, to))
 	stop := context.AfterFunc(ctx, cancel)
 	stream, err := p.conn.NewStream(living, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+service+"/Through")
 	if err == nil {
-		err = stream.RecvMsg(new([]byte)) // the peer is connected
+		err = stream.RecvMsg(new([]byte)) // arrives once the peer has connected
 	}
 	if err == nil && !stop() {
 		err = ctx.Err()
@@ -89,7 +89,7 @@ func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
 	return nil
 }
 
-// throughPart is how much goes through at once.
+// throughPart is how many bytes are relayed at a time.
 const throughPart = 32 << 10
 
 // byteStream is either end of a stream of bytes.
@@ -98,7 +98,7 @@ type byteStream interface {
 	RecvMsg(any) error
 }
 
-// splice hands on what comes on either side until one ends, and closes the connection. Nothing is sent once it has returned.
+// splice copies data in both directions until one side ends, and closes the connection. Nothing is sent once it has returned.
 func splice(stream byteStream, conn net.Conn) {
 	go func() {
 		var data []byte

@@ -1,12 +1,11 @@
-// Package transport owns the connections between nodes: streams of messages, and files of any length, over gRPC with a codec
-// that leaves bytes alone.
+// Package transport owns the connections between nodes: streams of messages, and files of any length, over gRPC with a codec that passes bytes through.
 //
-//  1. Listen accepts what other nodes send; Peer names a node to send to and where it is.
-//  2. Send queues a message on a lane. What is sent to one peer on one lane arrives in order, and complete as long as the
-//     connection lives. When it breaks, Lost is called, and whoever needs an answer asks again once Found is called.
-//  3. Stream sends something long, such as a snapshot, beside the lanes.
+//  1. Listen accepts what other nodes send; Peer registers a node to send to, with its address.
+//  2. Send queues a message on a lane. Messages to one peer on one lane arrive in order, and without gaps as long as the connection lasts.
+//     When it breaks, Lost is called, and a sender that needs an answer retries once Found is called.
+//  3. Stream sends something long, such as a snapshot, concurrently with the lanes.
 //
-// Each node dials every other: a connection carries messages one way, and beats the other. Where a link fails, a third node carries the connection.
+// Each node dials every other: a connection carries messages one way, and heartbeats the other. Where a link fails, a third node relays the connection.
 package transport
 
 import (
@@ -31,45 +30,45 @@ import (
 // Lane is a sequence of messages to a peer.
 type Lane uint8
 
-// The lanes: consensus does not wait behind what queues have to say.
+// The lanes are separate so that raft does not wait behind the traffic of queues.
 const (
 	Raft Lane = iota
 	Calls
-	Notes // what is short and must not wait behind what queues have to say
-	Asks  // questions of operators, and answers that may be long: no message waits behind them
+	Notes // short messages that must not wait behind the traffic of queues
+	Asks  // operators' requests and their possibly long answers, which must not delay messages
 	Pulse // heartbeats, votes and answers, which do not wait behind entries. Nodes of the first release refuse it
 	lanes
 )
 
-// Handler takes what other nodes send. Its methods may be called from several goroutines.
+// Handler receives what other nodes send. Its methods may be called from several goroutines.
 type Handler interface {
-	// Receive takes a message. The calls for one peer and lane come one after another; data is the handler's to keep, but on
-	// the lane Raft, where it is borrowed until Receive returns.
+	// Receive handles a message. The calls for one peer and lane are sequential. The handler may keep data, except on the lane Raft, where
+	// it is borrowed until Receive returns.
 	Receive(from uint64, lane Lane, data []byte)
-	// Found tells that a lane to a peer is open: what is sent from now on may arrive.
+	// Found reports that a lane to a peer is open: what is sent from now on may arrive.
 	Found(peer uint64, lane Lane)
-	// Lost tells that a lane to a peer is closed: of what was sent the end may be missing.
+	// Lost reports that a lane to a peer is closed: the last messages sent may not have arrived.
 	Lost(peer uint64, lane Lane)
-	// Stream takes what a peer sends with Stream. Its error is told to the sender.
+	// Stream receives what a peer sends with Stream. Its error is returned to the sender.
 	Stream(from uint64, r io.Reader) error
 }
 
-// Options are what a Transport is told.
+// Options configure a Transport.
 type Options struct {
 	Node    uint64 // id of this node
 	Cluster string // nodes of different clusters do not talk
 	Handler Handler
-	// TLS is used to listen and to dial; nil: in the clear. Verifying that a peer belongs to the cluster is its part.
+	// TLS is used to listen and to dial; nil: unencrypted. It must verify that a peer belongs to the cluster.
 	TLS *tls.Config
-	// Doors take connections to the listener that are not for messages, by the names of their protocols. They need TLS.
+	// Doors serve the listener's connections that are not for messages, by ALPN name. They need TLS.
 	Doors map[string]Door
-	// Silence is after how long a peer that says nothing is taken for gone. Default 5 s.
+	// Silence is how long a peer may be silent before it is considered gone. Default 5 s.
 	Silence time.Duration
-	// LaneBytes is how many bytes may wait on a lane before its connection is given up, if that is more than 256 MiB.
+	// LaneBytes is how many bytes may be queued on a lane before its connection is given up. It is at least 256 MiB.
 	LaneBytes int
-	// Dial connects to an address; nil: as hosts.Dial does.
+	// Dial connects to an address; nil: hosts.Dial.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Connect connects peers to an address that they cannot reach by themselves; nil: nobody is.
+	// Connect dials, on behalf of a peer, an address that the peer cannot reach by itself; nil: such requests are rejected.
 	Connect func(ctx context.Context, address string) (net.Conn, error)
 	Logger  zerolog.Logger
 }
@@ -80,7 +79,7 @@ type Transport struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	server   *grpc.Server
-	protocol string        // that it speaks
+	protocol string        // the version that it speaks
 	required atomic.Uint32 // see Require
 
 	mu    sync.RWMutex
@@ -93,7 +92,7 @@ type Transport struct {
 	refused  map[uint64]complaint // nodes that speak another protocol
 }
 
-// ErrUnknownPeer is returned for a node that was not named with Peer.
+// ErrUnknownPeer is returned for a node that was not registered with Peer.
 var ErrUnknownPeer = errors.New("transport: no such peer")
 
 // New makes a transport that neither listens nor dials yet.
@@ -123,7 +122,7 @@ func New(o Options) *Transport {
 
 const (
 	service      = "warren.Node"
-	receiveMax   = 1 << 30 // what sends is a node of the cluster
+	receiveMax   = 1 << 30 // large, since the sender is a node of the cluster
 	window       = 4 << 20
 	socketBuffer = 128 << 10
 )
@@ -138,7 +137,7 @@ func (t *Transport) Listen(l net.Listener) {
 	})
 }
 
-// Peer names a node and where it listens; a changed address takes effect with the next connection.
+// Peer registers a node and its address. If the address has changed, the connection is replaced.
 func (t *Transport) Peer(node uint64, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +154,7 @@ func (t *Transport) Peer(node uint64, address string) {
 	}
 }
 
-// Keep ends the connections to nodes other than these.
+// Keep closes and removes the peers for which nodes returns false.
 func (t *Transport) Keep(nodes func(node uint64) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,8 +176,7 @@ func (t *Transport) peer(node uint64) (*peer, error) {
 	return p, nil
 }
 
-// Send queues a message; the bytes of its parts are given away. It never blocks: a message that finds no open lane is dropped,
-// and the error says so.
+// Send queues a message; the bytes of its parts are handed over. It never blocks: if the lane is not open, it drops the message and returns an error.
 func (t *Transport) Send(node uint64, lane Lane, parts ...[]byte) error {
 	p, err := t.peer(node)
 	if err != nil {
@@ -187,7 +185,7 @@ func (t *Transport) Send(node uint64, lane Lane, parts ...[]byte) error {
 	return p.lanes[lane].push(parts)
 }
 
-// After calls then once what is queued on a lane now has been sent or dropped: at once, or from another goroutine. It must not block.
+// After calls then once everything that is now queued on a lane has been sent or dropped: immediately, or from another goroutine. then must not block.
 func (t *Transport) After(node uint64, lane Lane, then func()) {
 	p, err := t.peer(node)
 	if err != nil {
