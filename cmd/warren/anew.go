@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// damage is what was heard of damage that cannot be removed from the disk.
+// damage records reports of damage that cannot be removed from the disk.
 type damage struct {
 	mu       sync.Mutex
 	met      error
-	hopeless chan error // one place: the node has given up its groups because of it
+	hopeless chan error // capacity 1: the node has given up its groups because of it
 }
 
-// note keeps the first.
+// note keeps the first error.
 func (d *damage) note(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -36,12 +36,12 @@ func (d *damage) stuck() error {
 func (d *damage) anew(why error) {
 	select {
 	case d.hopeless <- why:
-	default: // it is about to happen
+	default: // already requested
 	}
 }
 
-// again ends everything and starts the program again in this process. The directory, which is damaged or an old copy, is set aside, unless
-// only etcd was set back.
+// reexec closes everything and executes the program again in this process. The data directory, which is damaged or an old copy, is set
+// aside, unless only etcd was set back.
 func (p *program) again(why error) error {
 	dir := p.values.Text("data_dir")
 	self, err := os.Executable()
@@ -60,8 +60,8 @@ func (p *program) again(why error) error {
 	return errors.Join(why, syscall.Exec(self, os.Args, os.Environ())) //nolint:gosec // itself
 }
 
-// beginAnew sets aside what a node of a cluster can no longer read: the others have it. A node that has lost what it promised
-// must not be the one that it was, so its identity goes too.
+// setAsideDamaged sets aside the data that a node of a cluster cannot read: the other nodes have copies. A node that has lost what it
+// acknowledged must not keep its identity, so that is set aside too.
 func (s *server) beginAnew(dir string, damage error) error {
 	to, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...)
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// RabbitMQ's nodes on one machine differ in name and port, and share a base directory. Here the first has that directory itself, and says so in
-// a file. One that differs from it in both gets a directory below. One that differs in either is the same node, renamed or moved.
+// RabbitMQ's nodes on one machine differ in name and port, and share a base directory. Here the first node uses that directory itself, and
+// claims it in a file. A node that differs from it in both name and port gets a subdirectory. One that differs in only one of them is the
+// same node, renamed or moved.
 
-// claimOf returns that file, and what it says if this node is the first; "" if the node shares its directory with nobody.
+// claimOf returns the claim file, and its contents if this node is the first; "" if the node does not share its directory.
 func claimOf(v *settings.Values) (file, claim string) {
 	if v.DirBeside() == "" || v.Boolean("ephemeral") {
 		return "", ""
@@ -22,7 +23,7 @@ func claimOf(v *settings.Values) (file, claim string) {
 	return filepath.Join(v.Text("data_dir"), "first-node"), filepath.Base(v.DirBeside()) + " " + cmp.Or(v.Text("node_port"), "5672") + "\n"
 }
 
-// settle reads the settings of a node that is about to start, and makes it a directory of its own if it needs one.
+// loadAndClaim reads the settings of a node that is about to start, and creates a directory of its own for it if it needs one.
 func settle(from settings.Sources) (*settings.Values, error) {
 	v, err := loadSettings(from)
 	if err != nil {
@@ -32,14 +33,14 @@ func settle(from settings.Sources) (*settings.Values, error) {
 	if file == "" {
 		return v, nil
 	}
-	if files, _ := os.ReadDir(filepath.Dir(file)); len(files) == 0 { // of nodes that start at once, one gets it; the store says what is wrong
+	if files, _ := os.ReadDir(filepath.Dir(file)); len(files) == 0 { // of nodes that start together, one wins; the store reports errors
 		_ = store.MakeDir(filepath.Dir(file), 0o700)
 		if f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			_, _ = f.WriteString(claim)
 			_, _ = f.Sync(), f.Close() // keepClaim will find it written
 		}
 	}
-	text, _ := os.ReadFile(file) // without it the data are this node's
+	text, _ := os.ReadFile(file) // without it, the data are this node's
 	first, own := strings.Fields(string(text)), strings.Fields(claim)
 	if len(first) != 2 || first[0] == own[0] || first[1] == own[1] {
 		return v, nil
@@ -50,7 +51,7 @@ func settle(from settings.Sources) (*settings.Values, error) {
 	return loadSettings(from)
 }
 
-// keepClaim notes that the data directory, which the node holds, is its own.
+// keepClaim records that the data directory, which the node has locked, is its own.
 func keepClaim(v *settings.Values) error {
 	file, claim := claimOf(v)
 	if text, _ := os.ReadFile(file); string(text) == claim {

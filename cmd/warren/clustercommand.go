@@ -23,7 +23,7 @@ import (
 
 var errClusterUsage = errors.New("usage: warren cluster init [--authority FILE] [FLAGS] | token [--valid TIME] [--revoke] [FLAGS] | join TOKEN ADDRESS [FLAGS] | recover [--force] [FLAGS]")
 
-// clusterCall is a warren cluster command: its own flags, what it is about, and the settings of the node.
+// clusterCall is a warren cluster command: its own flags, its arguments, and the settings of the node.
 type clusterCall struct {
 	authority string // a file to adopt
 	valid     time.Duration
@@ -35,7 +35,7 @@ type clusterCall struct {
 	out       io.Writer
 }
 
-// clusterCommand makes this node's directory one of a cluster's.
+// clusterCommand runs warren cluster, which prepares this node's directory for a cluster.
 func clusterCommand(args []string, out io.Writer) error {
 	if len(args) == 0 {
 		return errClusterUsage
@@ -58,7 +58,7 @@ func clusterCommand(args []string, out io.Writer) error {
 	return errClusterUsage
 }
 
-// parse reads the flags of the command and those of the node, before, between and behind what it is about.
+// parse reads the flags of the command and those of the node, before, between and after the arguments.
 func (c *clusterCall) parse(args []string) error {
 	args, err := c.own(args)
 	if err != nil {
@@ -79,7 +79,7 @@ func (c *clusterCall) parse(args []string) error {
 	if c.values, err = settings.Load(from); err != nil {
 		return err
 	}
-	if _, err := store.FinishAside(c.values.Text("data_dir")); err != nil { // or it would take along what the command makes
+	if _, err := store.FinishAside(c.values.Text("data_dir")); err != nil { // or a later one would move the command's files aside too
 		return err
 	}
 	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far
@@ -137,7 +137,7 @@ func certifiedNames(v *settings.Values) (authority.Names, error) {
 	return names, err
 }
 
-// init makes the authority, or takes the one it is given, and this node's certificate. What is there already stays.
+// init creates the authority, or adopts the given one, and issues this node's certificate. Existing ones are kept.
 func (c *clusterCall) init() error {
 	names, err := certifiedNames(c.values)
 	if err != nil {
@@ -171,7 +171,7 @@ func (c *clusterCall) init() error {
 	return nil
 }
 
-// create returns the node's authority, or makes that of a new cluster. A node that has a certificate would be cut off by another.
+// create returns the node's authority, or creates one for a new cluster. It refuses if the node has a certificate: a new authority would cut the node off.
 func (c *clusterCall) create() (*authority.Authority, error) {
 	if a, err := c.dir.Signer(); !errors.Is(err, authority.ErrNone) {
 		return a, err
@@ -183,7 +183,7 @@ func (c *clusterCall) create() (*authority.Authority, error) {
 	return c.dir.Create(time.Now())
 }
 
-// token gives out a token, or takes all back.
+// token issues a token, or revokes all.
 func (c *clusterCall) token() error {
 	if c.revoke {
 		return c.dir.Revoke()
@@ -208,7 +208,7 @@ func (c *clusterCall) token() error {
 	return nil
 }
 
-// join gets this node its certificate. The token may be in a file, so that it stands in no list of processes: @FILE.
+// join gets this node its certificate. The token may be given as @FILE, to keep it out of the process list.
 func (c *clusterCall) join() error {
 	text := c.args[0]
 	if file, ok := strings.CutPrefix(text, "@"); ok {
@@ -222,7 +222,7 @@ func (c *clusterCall) join() error {
 	if err != nil {
 		return err
 	}
-	if dir := c.values.Text("data_dir"); clustered.Known(dir) && c.dir.Foreign(t) { // it would keep its etcd, and lose the way to its peers
+	if dir := c.values.Text("data_dir"); clustered.Known(dir) && c.dir.Foreign(t) { // it would keep its etcd, but could not reach its peers
 		return fmt.Errorf("%s is a node of another cluster than the token's: run rabbitmqctl stop_app and reset first, or join with an empty "+
 			"data directory. If it is of the token's cluster, and only its certificates are wrong, move %s away", dir, c.dir)
 	}
@@ -237,7 +237,7 @@ func (c *clusterCall) join() error {
 	return nil
 }
 
-// recover makes this node's member of etcd the only one, when most are lost for good.
+// recover makes this node's member of etcd the only one, when the majority is lost for good.
 func (c *clusterCall) recover() error {
 	o, _, err := clusterOptions(c.values, nil)
 	if err != nil {

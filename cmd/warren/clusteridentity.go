@@ -18,17 +18,17 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
 )
 
-// clusterDir is where a node keeps what makes it one of its cluster.
+// clusterDir returns the directory of a node's cluster credentials.
 func clusterDir(v *settings.Values) authority.Dir {
 	return authority.Dir(filepath.Join(v.Text("data_dir"), "cluster"))
 }
 
-// namedFiles are those that the settings below cluster_tls or etcd_tls name; the zero value if they name none.
+// namedFiles returns the files named by the settings under cluster_tls or etcd_tls; the zero value if they name none.
 func namedFiles(v *settings.Values, prefix string) authority.Files {
 	return authority.Files{Certificate: v.Text(prefix + ".certfile"), Key: v.Text(prefix + ".keyfile"), CA: v.Text(prefix + ".cacertfile")}
 }
 
-// clusterIdentity opens the files that the settings name, else those of warren cluster init and join, which are the node's own; nil if there are none.
+// clusterIdentity opens the files that the settings name, or else those of warren cluster init and join, in which case own is true; nil if there are none.
 func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err error) {
 	if f := namedFiles(v, "cluster_tls"); f != (authority.Files{}) {
 		i, err = authority.Open(f)
@@ -44,7 +44,7 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 	return i, true, nil
 }
 
-// reissue gives a node that can sign the certificate that it needs to start: its own may have ended, be lost, or be for another address.
+// reissue lets a node that can sign issue itself the certificate that it needs to start: its own may be expired, lost, or for another address.
 func (s *server) reissue() {
 	names, err := certifiedNames(s.values)
 	if err != nil || !clustered.Known(s.dir) || s.values.Text("cluster_tls.certfile") != "" {
@@ -58,7 +58,7 @@ func (s *server) reissue() {
 	}
 }
 
-// etcdTLS is how etcd is spoken to: as the nodes are, unless the settings say otherwise.
+// etcdTLS returns the TLS configuration for etcd: that between nodes, unless the settings name other files.
 func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Config, error) {
 	f := namedFiles(v, "etcd_tls")
 	if f == (authority.Files{}) {
@@ -72,7 +72,7 @@ func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Co
 	return i.TLS(), nil
 }
 
-// inTheClear finds what would be said where others could listen; "" is nothing.
+// exposedPlaintext describes an unencrypted listener or endpoint that is not on loopback; "" if there is none.
 func inTheClear(o *clustered.Options) string {
 	if o.TLS == nil && !loopback(o.Listen) {
 		return "cluster_listen " + o.Listen
@@ -84,7 +84,7 @@ func inTheClear(o *clustered.Options) string {
 	for _, text := range urls {
 		u, err := url.Parse(text)
 		if err != nil || u.Host == "" {
-			u = &url.URL{Scheme: "http", Host: text} // etcd's client takes an address alone
+			u = &url.URL{Scheme: "http", Host: text} // etcd's client accepts a bare address
 		}
 		host := u.Host
 		if u.Port() == "" {
@@ -97,13 +97,13 @@ func inTheClear(o *clustered.Options) string {
 	return ""
 }
 
-// How long it rests before it looks at its certificate again, or tries again to have it renewed.
+// Bounds of the pause before the certificate is checked again, or its renewal retried.
 const (
 	renewLeast = time.Second
 	renewMost  = time.Hour
 )
 
-// renewIn is how long a node rests. Where renewing fails, it tries ten times and more in what is left of the certificate.
+// renewIn returns the pause before the next check. If renewal fails, it is retried ten times or more before the certificate expires.
 func renewIn(c *x509.Certificate, now time.Time, failed bool) time.Duration {
 	wait := authority.RenewAt(c).Sub(now)
 	if failed {
@@ -123,7 +123,7 @@ type signing struct {
 	cookie   authority.Cookie
 }
 
-// doors are where nodes that want a certificate come in, and operators.
+// doors returns the doors for nodes that want a certificate, and for operators.
 func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
 	a := authority.NewServer(authority.Options{
@@ -159,7 +159,7 @@ func (s *signing) run(ctx context.Context) {
 			return
 		}
 		if !authority.Due(s.identity.Certificate().Leaf, time.Now()) {
-			failed = false // perhaps somebody has called warren cluster join
+			failed = false // the operator may have run warren cluster join
 			continue
 		}
 		err := s.renew(ctx)
@@ -171,7 +171,7 @@ func (s *signing) run(ctx context.Context) {
 	}
 }
 
-// renew signs the certificate here, or asks those that can.
+// renew signs the certificate here, or asks the nodes that can sign.
 func (s *signing) renew(ctx context.Context) error {
 	leaf := s.identity.Certificate().Leaf
 	_, err := s.dir.Reissue(authority.Names{DNS: leaf.DNSNames, IP: leaf.IPAddresses}, time.Now(), s.settings().Duration("cluster_tls.lifetime"))

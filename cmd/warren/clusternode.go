@@ -81,8 +81,8 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	return s.noteBegun(&o)
 }
 
-// tryListeners finds an address that the broker could not listen at, before the cluster counts on the node: its member of etcd would be
-// missed in the majority, and the groups that it is given would be away.
+// tryListeners detects an address that the broker cannot listen on, before the cluster relies on the node: its member of etcd would be
+// missing from the quorum, and the groups assigned to it would be unavailable.
 func (s *server) tryListeners(c *broker.Config) error {
 	specs := c.Management
 	if !c.NoClients {
@@ -95,7 +95,7 @@ func (s *server) tryListeners(c *broker.Config) error {
 	if s.values.Boolean("etcd_embed") {
 		addresses = append(addresses, s.values.Address("etcd_listen"), s.values.Address("etcd_peer_listen"))
 	}
-	for _, address := range addresses { // so that none of these is given twice. Who listens there later says if one is not free
+	for _, address := range addresses { // held to detect duplicates; if one is in use, its real listener reports that
 		if l, err := net.Listen("tcp", address); err == nil {
 			defer func() { _ = l.Close() }()
 		}
@@ -105,12 +105,12 @@ func (s *server) tryListeners(c *broker.Config) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = l.Close() }() // the broker will say if the address is not free
+		defer func() { _ = l.Close() }() // the broker reports it if the address is not free
 	}
 	return nil
 }
 
-// tryReadyFile finds, for the same reason, that the ready file could not be written.
+// tryReadyFile checks, for the same reason, that the ready file can be written.
 func tryReadyFile(file string) error {
 	if file == "" {
 		return nil
@@ -127,7 +127,8 @@ const discoveredJoinTime = 5 * time.Minute
 // errNeedsReset is why a node that was forgotten does not start.
 var errNeedsReset = errors.New("run rabbitmqctl reset here, which sets its data aside, then join_cluster if it is to come back, and start_app")
 
-// openNode waits for the others. If that is in vain, it names the ports that peer discovery has chosen: a firewall made for RabbitMQ lacks two.
+// openNode waits for the other nodes. If it times out, the error names the ports that peer discovery has chosen: a firewall set up for
+// RabbitMQ blocks two of them.
 func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*clustered.Node, error) {
 	patience, chosen := joinTime, !v.Said("cluster_listen")
 	if chosen {
@@ -149,7 +150,7 @@ func openNode(ctx context.Context, v *settings.Values, o clustered.Options) (*cl
 	return node, err
 }
 
-// inBackground runs f until what it gives is called, which waits for it.
+// inBackground runs f in a goroutine. The returned function cancels it and waits for it.
 func inBackground(f func(context.Context)) func() error {
 	ctx, stop := context.WithCancel(context.Background())
 	var runs sync.WaitGroup
@@ -161,11 +162,11 @@ func inBackground(f func(context.Context)) func() error {
 	}
 }
 
-// reconciliation begins the names of RabbitMQ's settings by which quorum queues grow.
+// reconciliation is the prefix of RabbitMQ's settings by which quorum queues grow.
 const reconciliation = "quorum_queue.continuous_membership_reconciliation."
 
-// clusterOptions are what the settings say of the cluster, and what warren cluster left in the directory. The Identity is nil
-// for a node whose certificate is not Warren's to renew. failed is told of certificates that change and cannot be used; it may be nil.
+// clusterOptions builds the cluster's options from the settings, and from what warren cluster left in the directory. The Identity is nil
+// for a node whose certificate Warren does not renew. failed is called for certificates that change and cannot be used; it may be nil.
 func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options, own *authority.Identity, err error) {
 	o = clustered.Options{
 		Dir: v.Text("data_dir"), Name: v.Text("node_name"), Zone: v.Text("zone"), Leads: v.Boolean("zone_leads"), Frontend: v.Text("role") == "frontend", Listen: v.Address("cluster_listen"), Advertise: v.Text("cluster_address"),
@@ -196,7 +197,7 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 	return o, own, nil
 }
 
-// etcdOptions are where etcd is: in this process, where the settings say, where a node that joined was told.
+// etcdOptions sets where etcd is: in this process, at the endpoints of the settings, or at those that the node was told when it joined.
 func etcdOptions(v *settings.Values, o *clustered.Options) error {
 	joined, err := clusterDir(v).Joined()
 	if err != nil && !errors.Is(err, authority.ErrNone) {
@@ -245,9 +246,9 @@ func etcdURL(secure *tls.Config, address string) string {
 }
 
 func loopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address) // what is none has no host
+	host, _, _ := net.SplitHostPort(address) // an invalid address yields no host
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// backlogBytes is the setting cluster_backlog, so far as an int can count the four backlogs that may wait for one node.
+// backlogBytes returns the setting cluster_backlog, capped so that the four backlogs that may wait for one node fit in an int.
 func backlogBytes(v *settings.Values) int { return int(min(v.Size("cluster_backlog"), math.MaxInt/4)) }

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// config shows settings: all there are, or those in force.
+// config lists all settings, or those in force.
 func config(args []string) error {
 	if len(args) == 0 {
 		return fmt.Errorf("warren config wants one of list, effective")

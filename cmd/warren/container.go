@@ -9,11 +9,10 @@ import (
 	"syscall"
 )
 
-// names are the commands that the binary is, by the name it is called.
+// names are RabbitMQ's commands that the binary acts as when it is called by that name.
 var names = []string{"rabbitmq-server", "rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-plugins", "rabbitmqadmin", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade"}
 
-// entrypoint runs what a container is told to run: one of our commands, or any other program in its place. Flags alone are
-// the server's.
+// entrypoint runs a container's command: one of Warren's, or any other program, which replaces this process. Flags without a command go to the server.
 func entrypoint(args []string) int {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		args = slices.Concat([]string{"rabbitmq-server"}, args)

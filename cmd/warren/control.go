@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// control runs one of the tools that administer a broker. Where the local one can be reached is a setting.
+// control runs one of the tools that administer a broker. The settings say how to reach the local one.
 func control(tool string, args []string, from settings.Sources) int {
 	i := ctl.Invocation{
 		Tool: tool, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Nearby: nodes.OwnList(),
@@ -30,7 +30,7 @@ func control(tool string, args []string, from settings.Sources) int {
 	values, err := loadSettings(from)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "warren:", err)                                             // the broker may have other settings
-		if dir := cmp.Or(from.Flags["data_dir"], os.Getenv("WARREN_DATA_DIR")); dir != "" { // which no file overrules
+		if dir := cmp.Or(from.Flags["data_dir"], os.Getenv("WARREN_DATA_DIR")); dir != "" { // no file overrides these
 			i.Socket = filepath.Join(dir, configure.SocketName)
 		}
 		return ctl.Run(i)
@@ -43,18 +43,18 @@ func control(tool string, args []string, from settings.Sources) int {
 	return ctl.Run(i)
 }
 
-// namedSocket is that of the node on this machine that has the name of the settings, unless they say where it is.
+// namedSocket returns the socket of the node on this machine that has the configured name; "" if the settings specify a location.
 func namedSocket(v *settings.Values, nearby nodes.List) string {
 	if v.Said("data_dir") || v.Said("control_socket") {
 		return ""
 	}
-	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // of several, none is taken
+	if n, _ := nearby.Find(v.Text("node_name"), ""); n != nil { // nil if several match
 		return n.Socket
 	}
 	return ""
 }
 
-// dataDir takes --data-dir out of a tool's arguments, as the setting that it is to the broker.
+// dataDir takes --data-dir out of a tool's arguments, and returns it as the setting data_dir.
 func dataDir(args []string) (flags map[string]string, rest []string) {
 	for i, text := range args {
 		value, assigned := strings.CutPrefix(text, "--data-dir=")
@@ -70,14 +70,14 @@ func dataDir(args []string) (flags map[string]string, rest []string) {
 	return nil, args
 }
 
-// The sockets of a broker that systemd has started by our unit, and of rabbitmq-server, which the image runs.
+// The sockets of a broker that systemd has started with Warren's unit, and of rabbitmq-server, which the image runs.
 const (
 	serviceSocket = "/var/lib/warren/control.sock"
 	serverSocket  = "/var/lib/rabbitmq/mnesia/control.sock"
 )
 
-// localSocket is where the tools find the local broker: where the settings say, or, if they say nothing and nobody is there, at one of the usual
-// places. One that has no socket is never taken for another.
+// localSocket returns where the tools find the local broker: at the configured socket or, if that is only the default and does not exist,
+// at one of the usual places. If the socket is disabled, no other is substituted.
 func localSocket(v *settings.Values, usual ...string) string {
 	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, there)
 	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || there(socket) || found < 0 {
@@ -91,7 +91,7 @@ func there(path string) bool {
 	return err == nil
 }
 
-// pluginsFile is the file of RabbitMQ's plugins that are enabled.
+// pluginsFile returns the path of RabbitMQ's file of enabled plugins.
 func pluginsFile() string {
 	return cmp.Or(os.Getenv("RABBITMQ_ENABLED_PLUGINS_FILE"), "/etc/rabbitmq/enabled_plugins")
 }

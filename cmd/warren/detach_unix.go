@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// detach starts rabbitmq-server anew in a session of its own, without a terminal, and does not wait for it.
+// detach starts rabbitmq-server again in a session of its own, without a terminal, and does not wait for it.
 func detach(args []string) error {
 	self, err := os.Executable()
 	if err != nil {

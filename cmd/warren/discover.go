@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// loadSettings reads the settings, with the addresses that nobody has to say if peer discovery or a command has made the node one of a cluster.
+// loadSettings reads the settings, and adds default cluster addresses if peer discovery or a command has made the node part of a cluster.
 func loadSettings(from settings.Sources) (*settings.Values, error) {
 	v, err := settings.Load(from)
 	if err != nil || v.Said("cluster_listen") {
@@ -44,8 +44,8 @@ func inCluster(v *settings.Values) bool {
 	return clustered.Known(v.Text("data_dir")) || clusterDir(v).Belongs()
 }
 
-// whyAlone says what keeps peer discovery from making the node one of a cluster. That is fatal for a new node that is clearly
-// meant to have peers: it would take messages that it has to give up to join them.
+// whyAlone returns what keeps peer discovery from making the node part of a cluster. That is fatal for a new node that is clearly meant to
+// have peers: it would accept messages that it would have to give up to join them.
 func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) {
 	if inCluster(v) {
 		return plan.Obstacle, false
@@ -66,7 +66,7 @@ func whyAlone(v *settings.Values, plan *discovery.Plan) (why error, fatal bool) 
 	return err, plan.Listed || plan.Size > 1
 }
 
-// search is a new node that waits for its peers before it starts a broker.
+// search is the state of a new node that waits for its peers before it starts a broker.
 //
 // owner: program.run
 type search struct {
@@ -85,7 +85,7 @@ func (p *program) openSearch() (*search, error) {
 	}
 	switch why, fatal := whyAlone(v, plan); {
 	case why == nil:
-	case v.Said("cluster_listen") || plan.Solitary(): // other settings say what cluster it is of, or it misses nobody
+	case v.Said("cluster_listen") || plan.Solitary(): // other settings name its cluster, or it has no peers
 		return nil, nil
 	case fatal:
 		return nil, fmt.Errorf("%s: this node is to be in a cluster, and cannot: %w; or remove cluster_formation.* to run one node", plan.Where, why)
@@ -108,7 +108,7 @@ func (p *program) openSearch() (*search, error) {
 	return &search{Search: s, next: time.NewTimer(0)}, nil
 }
 
-// prepareDir makes a data directory without a store, which would be that of a broker alone. It refuses one of another program.
+// prepareDir creates a data directory without a store, since a store would mark it as that of a single broker. It refuses another program's directory.
 func prepareDir(dir string) error {
 	s, err := store.Open(dir, store.Options{ReadOnly: true})
 	if err == nil {
@@ -120,7 +120,7 @@ func prepareDir(dir string) error {
 	return store.MakeDir(dir, 0o700)
 }
 
-// due tells when the peers are to be asked; never, if there is no search.
+// due fires when the peers are to be asked; never, if there is no search.
 func (s *search) due() <-chan time.Time {
 	if s == nil {
 		return nil
@@ -128,7 +128,7 @@ func (s *search) due() <-chan time.Time {
 	return s.next.C
 }
 
-// Bounds of the pause between two rounds of asking, and of that between two lines of the log that give the same reason.
+// The minimum pause between two rounds of asking, and that between two log lines with the same reason.
 const (
 	askPauseLeast = 50 * time.Millisecond
 	logPause      = time.Minute
@@ -152,7 +152,7 @@ func (p *program) askPeers(ctx context.Context) error {
 	return nil
 }
 
-// findCluster gets the node its certificate, or says why it has to wait.
+// findCluster gets the node its certificate, or returns why it has to wait.
 func (p *program) findCluster(ctx context.Context) error {
 	if inCluster(p.values) { // the operator has run warren cluster init or join
 		return nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// greeting is what somebody wants to know who has just started a broker on a terminal.
+// greeting returns the summary that is printed when a broker is started on a terminal.
 func (s *server) greeting() string {
 	var text strings.Builder
 	line := func(what, value string) { fmt.Fprintf(&text, "  %-9s %s\n", what, value) }
@@ -31,7 +31,7 @@ func (s *server) greeting() string {
 	return text.String() + "\n"
 }
 
-// reachable is an address as somebody on this machine types it.
+// reachable returns an address as a user on this machine would type it.
 func reachable(listener net.Addr) string {
 	host, port, err := net.SplitHostPort(listener.String())
 	if ip := net.ParseIP(host); err == nil && (ip.IsUnspecified() || ip.IsLoopback()) {
@@ -40,7 +40,7 @@ func reachable(listener net.Addr) string {
 	return listener.String()
 }
 
-// firstUser says who can log in to a broker that is new. Passwords that somebody has chosen are not shown.
+// firstUser describes who can log in to a new broker. A configured password is not shown.
 func (s *server) firstUser() string {
 	name := s.values.Text("default_user")
 	switch {
@@ -52,7 +52,7 @@ func (s *server) firstUser() string {
 	return fmt.Sprintf("%s, with the password %s unless somebody has changed it", name, s.values.Text("default_pass"))
 }
 
-// dataDir is where the data lies, for people.
+// dataDir describes where the data is stored.
 func (s *server) dataDir() string {
 	if s.values.Boolean("ephemeral") {
 		return "in memory only: gone when the broker stops"

@@ -19,7 +19,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// clusterBySettings reports whether the settings say which cluster the node is of: it is in that one whenever it starts.
+// clusterBySettings reports whether the settings name the node's cluster, so that it is in that cluster whenever it starts.
 func clusterBySettings(v *settings.Values) bool {
 	return v.Text("etcd_members") != "" || v.Text("etcd_endpoints") != "" && !v.Boolean("etcd_embed")
 }
@@ -37,7 +37,7 @@ func cookieOf(v *settings.Values) (authority.Cookie, error) {
 	return authority.Cookie(strings.TrimSpace(string(plaintext.Of(data)))), err
 }
 
-// goodCookie is cookieOf that gives none which can be guessed, but says so.
+// goodCookie is like cookieOf, but returns an error instead of a cookie that can be guessed.
 func goodCookie(v *settings.Values) (authority.Cookie, error) {
 	cookie, err := cookieOf(v)
 	if err == nil && cookie != "" {
@@ -49,7 +49,8 @@ func goodCookie(v *settings.Values) (authority.Cookie, error) {
 	return cookie, nil
 }
 
-// found makes a new node with an etcd of its own and a cookie a cluster of one, as warren cluster init does: others can join it, and it them.
+// foundCluster turns a new node with an embedded etcd and a cookie into a cluster of one, as warren cluster init does. Others can then join
+// it, and it can join them.
 func (s *server) found(cookie authority.Cookie) error {
 	v, dir := s.values, clusterDir(s.values)
 	if cookie == "" && !s.founds || !v.Boolean("etcd_embed") || clusterBySettings(v) || v.Boolean("cluster_insecure") ||
@@ -59,13 +60,13 @@ func (s *server) found(cookie authority.Cookie) error {
 	return beginCluster(v)
 }
 
-// begunFile marks the certificates of a first node whose cluster exists. Without it they are those of one that has yet to begin it.
+// begunFile marks the certificates of a first node whose cluster exists. Without it, the node has yet to found its cluster.
 func begunFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "begun") }
 
-// begins reports whether the node would begin a cluster if its member of etcd had no data.
+// begins reports whether the node would found a cluster if its member of etcd had no data.
 func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0 }
 
-// checkBegun refuses a first node of which only the certificates are left. The others would take its new etcd for their member.
+// checkBegun refuses a first node of which only the certificates are left. The other nodes would mistake its new etcd for their member.
 func checkBegun(v *settings.Values, o *clustered.Options) error {
 	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !there(begunFile(v)) {
 		return nil
@@ -75,7 +76,7 @@ func checkBegun(v *settings.Values, o *clustered.Options) error {
 		o.Dir, clusterDir(v), o.Name, begunFile(v))
 }
 
-// noteBegun makes the mark, if the node needs it. It is of no format: a version that does not know it never looks at it.
+// noteBegun writes begunFile, if the node needs it. That needs no new format: a version that does not know the file ignores it.
 func (s *server) noteBegun(o *clustered.Options) error {
 	if !begins(o) || !there(clusterDir(s.values).NodeFile()) || there(begunFile(s.values)) {
 		return nil
@@ -97,8 +98,8 @@ func beginCluster(v *settings.Values) error {
 	return err
 }
 
-// join makes the node one of another node's cluster. Nothing is stopped or set aside before that node has taken the cookie. A broker that ran
-// is started again.
+// join makes the node part of another node's cluster. Nothing is stopped or set aside before that node has accepted the cookie. A broker
+// that was running is started again.
 func (p *program) join(ctx context.Context, o order) (string, error) {
 	name, address, far, err := p.locate(o.Node)
 	if err != nil {
@@ -110,7 +111,7 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	cookie, noCookie := p.joiningCookie(o)
 	known := cmp.Or(name, o.Node)
 	if name == "" { // an address has many spellings
-		called, _ := cookie.Name(ctx, address) // what is wrong is said later
+		called, _ := cookie.Name(ctx, address) // errors are reported later
 		known = cmp.Or(called, known)
 	}
 	switch v := p.values; {
@@ -127,7 +128,7 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	case noCookie != nil:
 		return "", noCookie
 	}
-	p.joining.Store(true) // before the other node is asked: of two that join each other, one at least is refused
+	p.joining.Store(true) // before the other node is asked: of two that join each other, at least one is refused
 	defer p.joining.Store(false)
 	enter, err := p.admission(ctx, cookie, address, order{Node: name, From: p.values.Text("node_name"), Far: far})
 	if err != nil {
@@ -142,7 +143,7 @@ func (p *program) join(ctx context.Context, o order) (string, error) {
 	return said, err
 }
 
-// takesNodes refuses those who would join while this node is about to leave its cluster for another. Any goroutine may call it.
+// takesNodes rejects joining nodes while this node is about to leave its cluster for another. Any goroutine may call it.
 func (p *program) takesNodes(name string) error {
 	if p.joining.Load() {
 		return fmt.Errorf("%s is joining a node itself: let one node join at a time", name)
@@ -179,7 +180,7 @@ func (p *program) changeCluster(ctx context.Context, enter func() error) (string
 	return said, nil
 }
 
-// admission makes sure that the node at an address takes this one, and gives what joins it.
+// admission checks that the node at an address accepts this one, and returns the function that joins it.
 func (p *program) admission(ctx context.Context, cookie authority.Cookie, address string, o order) (enter func() error, err error) {
 	v, err := p.readyForCluster(o.Far)
 	if err != nil {
@@ -191,7 +192,7 @@ func (p *program) admission(ctx context.Context, cookie authority.Cookie, addres
 	}
 	_, signer, err := cookie.Token(ctx, address, o.Node)
 	op, _ := errors.AsType[*net.OpError](err)
-	if op != nil && op.Op == "remote error" { // TLS says that only operators are let in there
+	if op != nil && op.Op == "remote error" { // a TLS alert: that port only admits operators
 		if err = askToBeFirst(ctx, cookie, address, o); err == nil {
 			_, signer, err = cookie.Token(ctx, address, o.Node)
 		}
@@ -216,7 +217,7 @@ func (p *program) locate(node string) (name, address string, far bool, err error
 	case err != nil:
 		return "", "", false, fmt.Errorf("%w; write HOST:PORT", err)
 	case near == nil:
-		own, _ := asMember(p.values) // what is in the way is said later
+		own, _ := asMember(p.values) // obstacles are reported later
 		name, address = nodes.Address(node, clusterAddress(own))
 		return name, address, !nodes.OnThisMachine(address), nil
 	case near.Address == "" && near.Name != p.values.Text("node_name"):
@@ -228,7 +229,7 @@ func (p *program) locate(node string) (name, address string, far bool, err error
 const whoListens = "a node listens once it has started with a cookie that cannot be guessed " +
 	"(RABBITMQ_ERLANG_COOKIE, or for rabbitmq-server ~/.erlang.cookie), if its port is free"
 
-// clusterAddress is where the settings say that other nodes reach this one.
+// clusterAddress returns the configured address at which other nodes reach this one.
 func clusterAddress(v *settings.Values) string { return reachedAt(v, "cluster") }
 
 // reachedAt is where others reach a listener: cluster, etcd or etcd_peer.

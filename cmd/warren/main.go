@@ -1,4 +1,4 @@
-// Command warren is the broker, and what one administers it with. It answers to the names of RabbitMQ's commands too.
+// Command warren is the broker and its administration tools. It also answers to the names of RabbitMQ's commands.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/talk"
 )
 
-// began is when the process did, as near as Go code can tell.
+// began is when the process started, as near as Go code can tell.
 var began = time.Now()
 
 func main() {
@@ -28,14 +28,14 @@ func main() {
 	os.Exit(call(name, os.Args[1:]))
 }
 
-// subcommands are those that take their arguments as they are, and give an error.
+// subcommands are the commands that take their arguments unchanged, and return an error.
 var subcommands = map[string]func(args []string) error{
 	"config": config, "cluster": func(args []string) error { return clusterCommand(args, os.Stdout) },
 	"store": datatools.Store, "backup": datatools.Backup, "restore": datatools.Restore,
 	"send": talk.Send, "receive": talk.Receive, "perf": perf.Run,
 }
 
-// call does what the command of that name does, and gives the exit code.
+// call runs the command of that name, and returns the exit code.
 func call(name string, args []string) int {
 	switch name {
 	case "docker-entrypoint.sh":
@@ -80,10 +80,10 @@ func call(name string, args []string) int {
 	return complain(fmt.Errorf("unexpected argument %q; see warren --help", command))
 }
 
-// complain says on standard error what went wrong, in one line.
+// reportError prints an error to standard error, in one line, and returns the exit code.
 func complain(err error) int {
 	switch {
-	case err == nil, errors.Is(err, pflag.ErrHelp): // which pflag has printed
+	case err == nil, errors.Is(err, pflag.ErrHelp): // pflag has printed the help
 		return 0
 	case errors.Is(err, settings.ErrHelp):
 		help()
@@ -112,13 +112,13 @@ func help() {
        warren version
 
 `)
-	_ = settings.WriteHelp(os.Stdout) // nobody is left to tell
+	_ = settings.WriteHelp(os.Stdout) // a write error cannot be reported
 	fmt.Print(`
 Every setting has a flag, a variable WARREN_... and a key for a configuration file in RabbitMQ's form: warren config list.
 `)
 }
 
-// version is what the module's version control knows of the binary.
+// version returns the binary's version from its build information.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

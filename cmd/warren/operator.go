@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
-// operator is what a running broker answers on the control socket: the HTTP API, and under /control what is about this node alone.
+// operator serves a running broker's requests on the control socket: the HTTP API, and under /control those that concern only this node.
 type operator struct{ server *server }
 
 func (o *operator) handler() http.Handler {
@@ -44,7 +44,7 @@ func (o *operator) handler() http.Handler {
 	return o.relay(own)
 }
 
-// atHome leaves to operators of the node itself what writes files.
+// denyLocalOnly rejects requests that write files, which only operators on the node itself may make.
 func atHome(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/control/backup" {
@@ -55,7 +55,7 @@ func atHome(next http.Handler) http.Handler {
 	})
 }
 
-// relay hands on requests that are for another node.
+// relay forwards requests that are for another node.
 func (o *operator) relay(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		node := r.Header.Get(datatools.HeaderNode)
@@ -70,7 +70,7 @@ func (o *operator) relay(next http.Handler) http.Handler {
 	})
 }
 
-// authorise lets requests be the operator's, unless they bring credentials of their own to be checked.
+// authorise runs requests as the operator, unless they carry credentials of their own to be checked.
 func (o *operator) authorise(next http.Handler) http.Handler {
 	user, password := o.server.broker.Operator()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -82,7 +82,7 @@ func (o *operator) authorise(next http.Handler) http.Handler {
 	})
 }
 
-// reload does what SIGHUP does, and answers when that is done: whoever changes the master key deletes the old one next.
+// reload does what SIGHUP does, and answers only when that is done: an operator who changes the master key deletes the old one next.
 func (o *operator) reload(w http.ResponseWriter, r *http.Request) {
 	err := o.server.inTurn(r.Context(), o.server.hangUp)
 	if _, reread := o.server.master.(*sealing.Master); reread && err == nil {
@@ -100,7 +100,7 @@ func (o *operator) setLogLevel(w http.ResponseWriter, r *http.Request) {
 	answer(w, err)
 }
 
-// answer says that something is done, or why not.
+// answer responds with 204, or with 400 and the error.
 func answer(w http.ResponseWriter, err error) {
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
@@ -120,5 +120,5 @@ func giveJSON(w http.ResponseWriter, value any, err error) {
 func reply(w http.ResponseWriter, status int, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
+	_ = json.NewEncoder(w).Encode(value) // the client may be gone
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// overridable are the settings that an operator may change while the broker runs, and what a share of the memory is called.
+// overridable are the settings that an operator may change while the broker runs. A relative setting maps to its absolute counterpart.
 var overridable = map[string]string{
 	"vm_memory_high_watermark.absolute": "", "vm_memory_high_watermark.relative": "vm_memory_high_watermark.absolute",
 	"disk_free_limit.absolute": "", "disk_free_limit.relative": "disk_free_limit.absolute",
 }
 
-// override gives settings other values until the process ends, or refuses them; one without a value is again what it was at the start. The rest
-// is read again, as by SIGHUP. They are in force when it succeeds, and forgotten when it fails.
+// override changes settings until the broker stops; an empty value restores that of the start. The other settings are reloaded, as by
+// SIGHUP. The new values are in force if it succeeds, and discarded if it fails.
 func (s *server) override(ctx context.Context, wishes map[string]string) error {
 	set := map[string]string{}
 	for key, value := range wishes {
@@ -53,8 +53,7 @@ func (s *server) override(ctx context.Context, wishes map[string]string) error {
 	})
 }
 
-// shareOfMemory returns so many times the memory there is, in bytes. 0 is one byte: a limit that is always reached, and not
-// none.
+// shareOfMemory returns ratio times the total memory, in bytes. 0 yields one byte: a limit that is always reached, rather than no limit.
 func shareOfMemory(v *settings.Values, key, ratio string) (uint64, error) {
 	r, err := strconv.ParseFloat(ratio, 64)
 	if err != nil || r < 0 || math.IsNaN(r) || math.IsInf(r, 0) {

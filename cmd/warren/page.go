@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// addPage puts the web page at the address of the HTTP API, unless the settings leave it out.
+// addPage serves the web page at the address of the HTTP API, unless the settings disable it.
 func (s *server) addPage(config *broker.Config) {
 	if !s.values.Boolean("management.page") {
 		return
@@ -30,7 +30,7 @@ func (s *server) addPage(config *broker.Config) {
 	})
 }
 
-// issuersOf returns the origins that a page gets tokens from, by what it is told.
+// issuersOf returns the origins from which the page gets tokens, according to its login settings.
 func issuersOf(login map[string]any) (origins []string) {
 	servers, _ := login["oauth_resource_servers"].(map[string]any)
 	for _, server := range servers {
@@ -46,11 +46,11 @@ func issuersOf(login map[string]any) (origins []string) {
 	return slices.Compact(origins)
 }
 
-// sessionKeyName is where the metadata has the key. What the broker does not know there it leaves alone.
+// sessionKeyName is the key's name in the metadata. The broker ignores names there that it does not know.
 const sessionKeyName = "page/session-key"
 
-// sessionKey is the key that the page's sessions are sealed with. It lies in the metadata, so that a session holds on all nodes, and is
-// seen on its way to the broker. Until it is there the node has one of its own.
+// sessionKey is the key that the page's sessions are sealed with. It is stored in the metadata, so that a session is valid on all nodes,
+// and is picked up by wrapping the broker's meta.Store. Until it is there, the node uses a key of its own.
 type sessionKey struct {
 	meta.Store // nil: nothing is kept
 	upgrade    format.Upgrade
@@ -86,10 +86,10 @@ func (k *sessionKey) get() [page.KeySize]byte {
 	return k.current
 }
 
-// agreeTime is how long somebody who logs in waits for the metadata. If they cannot be changed, sessions hold on this node.
+// agreeTime is how long a login waits for the metadata. If they cannot be changed, sessions are valid only on this node.
 const agreeTime = 2 * time.Second
 
-// agree puts the key of this node into the metadata, unless there is one. Versions before format.V3 would find what they do not know.
+// agree puts the key of this node into the metadata, unless there is one. It waits for format.V3: earlier versions do not know the key.
 func (k *sessionKey) agree(ctx context.Context) {
 	k.mu.Lock()
 	own, shared := k.current, k.shared
@@ -99,7 +99,7 @@ func (k *sessionKey) agree(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, agreeTime)
 	defer cancel()
-	_, _ = k.Commit(ctx, meta.Txn{ // whoever was first is seen by see
+	_, _ = k.Commit(ctx, meta.Txn{ // see picks up the key of whichever node was first
 		Guards: []meta.Guard{{Key: sessionKeyName}}, Ops: []meta.Op{{Key: sessionKeyName, Value: own[:]}},
 	}, nil)
 }

@@ -31,24 +31,24 @@ import (
 // owner: program.run
 type program struct {
 	from    settings.Sources
-	values  *settings.Values // as they were read last
+	values  *settings.Values // as last read
 	journal *journal.Journal
 	logger  zerolog.Logger
 	stop    context.CancelFunc
 	hangups chan os.Signal
-	orders  chan func(context.Context) // of the operator
+	orders  chan func(context.Context) // the operator's requests
 	damage  damage
 	socket  *controlSocket // nil: there is none
 	remote  *remote
 	opened  func() error   // calls open the first time
-	booting atomic.Bool    // a broker is being started; any goroutine may look
-	joining atomic.Bool    // it is on its way into the cluster of another node; any goroutine may look
+	booting atomic.Bool    // a broker is being started; any goroutine may read it
+	joining atomic.Bool    // it is joining another node's cluster; any goroutine may read it
 	address string         // where other nodes reach this one; "": nowhere
-	unlist  func()         // takes the node out of the list of this machine; nil: it is not in it
+	unlist  func()         // removes the node from this machine's list; nil: it is not listed
 	running *server        // nil: the broker is stopped
 	search  *search        // nil: the node does not wait for its peers
-	last    clustered.Last // of the cluster that the stopped node is of
-	founds  bool           // it was reset with its certificate, and makes another one when it starts
+	last    clustered.Last // what the stopped node last knew of its cluster
+	founds  bool           // a reset removed its certificate; it makes a new one when it starts
 	undo    []func() error // in the order in which they were opened
 }
 
@@ -72,7 +72,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	defer stop()
 	p.stop = stop
 	signal.Notify(p.hangups, syscall.SIGHUP)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // whoever reads the log may go; to ignore it would hold for commands that are run, too
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the log's reader may exit; ignoring the signal would be inherited by child processes
 	if p.journal, err = journal.Open(p.values); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	if errors.Is(err, membership.ErrOldCopy) || errors.Is(err, etcdmeta.ErrSetBack) {
 		return p.again(err)
 	}
-	if errors.Is(err, errNeedsReset) && p.socket != nil { // which takes a process
+	if errors.Is(err, errNeedsReset) && p.socket != nil { // the reset needs a running process
 		p.logger.Error().Msgf("the broker stays stopped: %v", err)
 		p.remote.hold()
 		p.tellSupervisor(daemon.SdNotifyReady) // for commands, as after stop_app
@@ -117,7 +117,7 @@ func (p *program) begin(ctx context.Context) (err error) {
 	return nil
 }
 
-// open opens what is the process's, once its first broker holds the data directory, or the node waits for its peers.
+// open opens the resources of the process, once its first broker holds the data directory, or the node waits for its peers.
 func (p *program) open() (err error) {
 	if err := keepClaim(p.values); err != nil {
 		return err
@@ -139,12 +139,12 @@ func (p *program) open() (err error) {
 	return nil
 }
 
-// run does what signals and the operator ask for, one thing at a time.
+// run handles signals and the operator's requests, one at a time.
 func (p *program) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		select {
 		case <-p.hangups:
-			_ = p.reload() // it is in the log
+			_ = p.reload() // errors are logged
 		case order := <-p.orders:
 			order(ctx)
 		case <-p.search.due():
@@ -163,7 +163,7 @@ func (p *program) run(ctx context.Context) error {
 	return p.close()
 }
 
-// startBroker starts a broker, and says that it is ready. If that fails, nothing of the broker is left open.
+// startBroker starts a broker, and announces that it is ready. If that fails, nothing of the broker is left open.
 func (p *program) startBroker(ctx context.Context) error {
 	s := &server{
 		from: p.from, typed: p.from.Flags, values: p.values, journal: p.journal, logger: p.logger,
@@ -171,7 +171,7 @@ func (p *program) startBroker(ctx context.Context) error {
 		takesNodes: p.takesNodes,
 	}
 	s.inTurn = func(ctx context.Context, do func() error) error { return p.inTurn(ctx, s, do) }
-	s.waits = func() error { // probes have to be answered, or the others may never be started
+	s.waits = func() error { // probes must be answered, or the other nodes may never be started
 		err := p.opened()
 		p.enlist(clusterAddress(p.values))
 		return err
@@ -209,7 +209,7 @@ func (p *program) expose(s *server) (err error) {
 	return s.announce(p.socket)
 }
 
-// enlist lets tools and other nodes on this machine find the node by its name. address is where it listens for nodes, if it does.
+// register lets tools and other nodes on this machine find the node by its name. address is where it listens for nodes, if it does.
 func (p *program) enlist(address string) {
 	if p.address = address; p.socket == nil {
 		return
@@ -221,7 +221,7 @@ func (p *program) enlist(address string) {
 	}
 }
 
-// startApp starts the broker again, with what the settings say now.
+// startApp starts the broker again, with the current settings.
 func (p *program) startApp(ctx context.Context) error {
 	if p.running != nil {
 		return nil
@@ -242,7 +242,7 @@ func (p *program) startApp(ctx context.Context) error {
 	return err
 }
 
-// stopApp stops the broker as SIGTERM does, and leaves the process.
+// stopApp stops the broker as SIGTERM does, but leaves the process running.
 func (p *program) stopApp() error {
 	s := p.running
 	if s == nil && p.search != nil {
@@ -261,7 +261,7 @@ func (p *program) stopApp() error {
 	return err
 }
 
-// readSettings reads the settings again for a broker that is to start. Its data stay where the control socket was opened for.
+// readSettings rereads the settings for a broker that is to start. The data directory and name, for which the control socket was opened, must not change.
 func (p *program) readSettings() error {
 	values, err := loadSettings(p.from)
 	if err != nil {
@@ -276,7 +276,7 @@ func (p *program) readSettings() error {
 	return p.journal.Reload(values)
 }
 
-// reload opens the log files anew, whatever the settings say now, and reads these again. It logs what fails, and tells who has asked.
+// reload reopens the log files, even if the new settings are invalid, and rereads the settings. It logs failures and returns them.
 func (p *program) reload() error {
 	reopened := p.journal.Reopen()
 	if reopened != nil {
@@ -298,7 +298,7 @@ func (p *program) reload() error {
 	return errors.Join(reopened, err)
 }
 
-// inTurn has run do something for a broker, unless that has stopped by then. Any goroutine but that of run may call it.
+// inTurn calls do on the goroutine of run, unless the broker s has stopped by then. Any other goroutine may call it.
 func (p *program) inTurn(ctx context.Context, s *server, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, operatorTime) // a broker that is being stopped waits for the request
 	defer cancel()
@@ -318,14 +318,14 @@ func (p *program) inTurn(ctx context.Context, s *server, do func() error) error 
 	}
 }
 
-// tellSupervisor tells systemd, if it has started the broker, what state that is in.
+// tellSupervisor reports a state to systemd, if systemd has started the broker.
 func (p *program) tellSupervisor(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		p.logger.Warn().Err(err).Msg("systemd cannot be told: " + state)
 	}
 }
 
-// close ends the broker, and then what is the process's.
+// close closes the broker, and then the resources of the process.
 func (p *program) close() (err error) {
 	if p.running != nil {
 		err = p.running.close()
@@ -336,7 +336,7 @@ func (p *program) close() (err error) {
 	return errors.Join(err, p.endSearch(), closeAll(p.undo))
 }
 
-// closeAll ends what is open, the last first.
+// closeAll calls the close functions in reverse order.
 func closeAll(opened []func() error) (err error) {
 	for _, end := range slices.Backward(opened) {
 		err = errors.Join(err, end())

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// reload takes what the sources say now, as far as a running broker can. If it fails, nothing has changed.
+// reload rereads the settings, and applies those that a running broker can change. If it fails, nothing has changed.
 func (s *server) reload(from settings.Sources) error {
 	values, err := loadSettings(from)
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *server) reload(from settings.Sources) error {
 	return nil
 }
 
-// take changes nothing before all that may be refused has been read.
+// applySettings changes nothing until everything that may be rejected has been read.
 func (s *server) take(values *settings.Values) error {
 	config, err := configure.Broker(values, nil)
 	if err != nil {

@@ -15,23 +15,23 @@ import (
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
-// remote is the way of operators on other machines to what the control socket serves: through the cluster's port, by the cookie. It is a
-// net.Listener of those who have proved it. Their connections outlive the broker, which they may stop and start.
+// remote gives operators on other machines access to what the control socket serves, through the cluster port and by the cookie. It is a
+// net.Listener for connections that have proved the cookie. They outlive the broker, which they may stop and start.
 type remote struct {
 	logger   zerolog.Logger
 	admitted chan net.Conn
 	open     context.Context // ends with Close
 	close    context.CancelFunc
-	entering chan struct{} // a place for each who has not been admitted yet; who finds none is hung up on
+	entering chan struct{} // a slot for each connection not yet admitted; without a slot it is closed
 	runs     sync.WaitGroup
 
 	// owner: program.run
-	gate    *authority.Gate // of the broker that started last; nil: it admits nobody
-	address string          // the cluster port of that one
-	standIn net.Listener    // there, unless a node of a cluster listens itself
+	gate    *authority.Gate // of the last started broker; nil: it admits no one
+	address string          // that broker's cluster port
+	standIn net.Listener    // listens there, unless a cluster node does so itself
 }
 
-// Bounds for those who come in.
+// Limits for connections that are not yet admitted.
 const (
 	enteringMax = 64
 	enterTime   = 20 * time.Second
@@ -43,7 +43,7 @@ func newRemote(logger zerolog.Logger) *remote {
 	return r
 }
 
-// admitBy lets in who has a cookie at an address from now on; "" admits nobody.
+// admitBy sets the cookie that admits operators, and the address to listen on; "" admits no one.
 func (r *remote) admitBy(cookie authority.Cookie, address string) (err error) {
 	r.release()
 	defer r.hold()
@@ -61,7 +61,7 @@ func (r *remote) addDoor(doors map[string]transport.Door) {
 	}
 }
 
-// hold listens for operators alone, until release.
+// hold listens on the cluster port for operators only, until release.
 func (r *remote) hold() {
 	gate := r.gate
 	if gate == nil || r.standIn != nil {
@@ -87,12 +87,12 @@ func (r *remote) hold() {
 // release frees the port for a broker.
 func (r *remote) release() {
 	if r.standIn != nil {
-		_ = r.standIn.Close() // the broker will say if the port is not free
+		_ = r.standIn.Close() // the broker reports it if the port is not free
 		r.standIn = nil
 	}
 }
 
-// enter hands a connection to Accept if it proves the cookie, and does not wait for that.
+// enter passes a connection to Accept if it proves the cookie. It does not block.
 func (r *remote) enter(gate *authority.Gate, conn *tls.Conn) {
 	select {
 	case r.entering <- struct{}{}:
@@ -102,7 +102,7 @@ func (r *remote) enter(gate *authority.Gate, conn *tls.Conn) {
 	}
 	r.runs.Go(func() {
 		defer func() { <-r.entering }()
-		defer context.AfterFunc(r.open, func() { _ = conn.NetConn().Close() })() // a stranger does not delay the end of the process
+		defer context.AfterFunc(r.open, func() { _ = conn.NetConn().Close() })() // a stranger must not delay the exit
 		if !gate.Admits(conn) || !r.handOn(conn) {
 			_ = conn.Close()
 		}
@@ -111,7 +111,7 @@ func (r *remote) enter(gate *authority.Gate, conn *tls.Conn) {
 
 func (r *remote) handOn(conn *tls.Conn) bool {
 	select {
-	case r.admitted <- struct{ net.Conn }{conn}: // net/http hangs up on TLS with a protocol that it does not know
+	case r.admitted <- struct{ net.Conn }{conn}: // hides the TLS: net/http closes connections with an unknown ALPN name
 		r.logger.Info().Stringer("from", conn.RemoteAddr()).Msg("an operator has shown the cookie")
 		return true
 	case <-r.open.Done():
@@ -139,14 +139,14 @@ func (r *remote) Close() error {
 	return nil
 }
 
-// end waits for all who were coming in. No broker runs any more.
+// end closes r and waits for pending admissions. It is called when no broker runs.
 func (r *remote) end() error {
 	r.release()
 	defer r.runs.Wait()
 	return r.Close()
 }
 
-// guardRemote returns those who come over the network no more than operators of other nodes have.
+// guardRemote gives network clients no more rights than operators of other nodes have.
 func guardRemote(next http.Handler) http.Handler {
 	limited := atHome(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -16,10 +16,10 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// departTime bounds asking the cluster to do without this node.
+// departTime bounds asking the cluster to remove this node.
 const departTime = 30 * time.Second
 
-// reset takes the stopped node out of its cluster, and sets its data aside. It says where to.
+// reset takes the stopped node out of its cluster, and sets its data aside. It returns a message that says where.
 func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	if p.running != nil || p.search != nil {
 		return "", errors.New("the broker is running: stop it with rabbitmqctl stop_app")
@@ -36,7 +36,7 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 		return "", fmt.Errorf("%s: %w (%w)", dir, store.ErrInUse, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	var names []string // of what goes with the data
+	var names []string // of the files that are set aside with the data
 	if !clusterBySettings(p.values) {
 		names = []string{"etcd"} // a first start in a cluster may have failed
 	}
@@ -59,7 +59,7 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 	return fmt.Sprintf("What the node held is in %s: remove that when you no longer need it.", to), nil
 }
 
-// finishAside sets the rest of the data aside, if that was cut short. The settings depend on what the directory holds, and are read again.
+// finishAside completes an interrupted setting aside of the data. The settings depend on the directory's contents, so they are read again.
 func (p *program) finishAside() error {
 	if p.values.Boolean("ephemeral") {
 		return nil
@@ -77,7 +77,7 @@ func (p *program) finishAside() error {
 	return err
 }
 
-// depart leaves the cluster, and gives what of the data directory belongs to it.
+// depart leaves the cluster, and returns the names in the data directory that belong to that cluster.
 func (p *program) depart(ctx context.Context, force bool) (names []string, err error) {
 	o, identity, err := clusterOptions(p.values, nil)
 	if err != nil {
@@ -106,7 +106,7 @@ func (p *program) depart(ctx context.Context, force bool) (names []string, err e
 	return names, nil
 }
 
-// othersSign refuses to take the only key of the authority out of a cluster, whose certificates would run out.
+// othersSign fails unless another node can sign, so that the authority's only key does not leave a cluster, whose certificates would then expire.
 func (p *program) othersSign(ctx context.Context, identity *authority.Identity, others []string) error {
 	dir := clusterDir(p.values)
 	if _, err := dir.Authority(); errors.Is(err, authority.ErrNone) {

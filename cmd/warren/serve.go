@@ -40,21 +40,21 @@ type server struct {
 	logger     zerolog.Logger
 	broker     *broker.Broker
 	store      *store.Store    // nil if nothing is kept on disk
-	dir        string          // where that is, whatever the settings say later
-	logs       *raftlog.Host   // of the groups in it
+	dir        string          // the store's directory, whatever the settings say later
+	logs       *raftlog.Host   // of the groups in the store
 	cluster    *clustered.Node // nil if the node is alone
 	closeAll   []func() error  // in the order in which they were opened
 	pacer      *budget.Pacer
 	damage     *damage
 	remote     *remote
-	founds     bool                                      // it makes itself a certificate if it is new, also without a cookie
+	founds     bool                                      // if it is new, it issues itself a certificate even without a cookie
 	master     sealing.Service                           // nil: there are no encrypted vhosts
 	trusted    *truststore.Store                         // nil: only authorities are trusted
-	inTurn     func(context.Context, func() error) error // does something between the signals and orders of the process, and waits for it
-	hangUp     func() error                              // what SIGHUP does; it is called in turn
-	from       settings.Sources                          // of the settings in force; it is used in turn
-	waits      func() error                              // is told that the node holds its data directory, and may wait long for the others
-	takesNodes func(name string) error                   // tells why no node can join this one now
+	inTurn     func(context.Context, func() error) error // runs a function on the goroutine of program.run, and waits for it
+	hangUp     func() error                              // what SIGHUP does; called through inTurn
+	from       settings.Sources                          // of the settings in force; used only through inTurn
+	waits      func() error                              // called when the node holds its data directory and may wait long for other nodes
+	takesNodes func(name string) error                   // fails while no node can join this one
 	typed      map[string]string                         // the flags at the start
 
 	mu     sync.Mutex // guards what follows
@@ -68,7 +68,7 @@ func (s *server) settings() *settings.Values {
 	return s.values
 }
 
-// shown is every setting in force, without secrets.
+// shown returns every setting in force, without secrets.
 func (s *server) shown() map[string]string {
 	shown := map[string]string{}
 	for _, v := range s.settings().All() {
@@ -132,10 +132,10 @@ func (s *server) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// logStart says with which files the broker starts, and what is odd in them.
+// logStart logs the configuration files, and warnings about them.
 func (s *server) logStart() {
 	for _, file := range s.values.Files {
-		s.logger.Info().Msg("config file(s) : " + file) // as RabbitMQ says it: tests of others look for that
+		s.logger.Info().Msg("config file(s) : " + file) // RabbitMQ's wording: third-party tests look for it
 	}
 	for _, warning := range s.values.Warnings {
 		s.logger.Warn().Msg(warning)
@@ -148,7 +148,7 @@ func (s *server) logStart() {
 	}
 }
 
-// warn logs trouble that the broker lives with.
+// warn logs a problem that the broker can tolerate.
 func (s *server) warn(err error) { s.logger.Warn().Msg(err.Error()) }
 
 // configure makes the broker's Config, and begins to read what its listeners need.
@@ -166,7 +166,7 @@ func (s *server) configure() (c broker.Config, err error) {
 	return c, err
 }
 
-// announce lets the operator in, over the socket if there is one, and writes the file that others wait for.
+// announce attaches the broker to the control socket, if there is one, and writes the ready file.
 func (s *server) announce(socket *controlSocket) error {
 	if socket != nil {
 		o := &operator{s}
@@ -188,7 +188,7 @@ func (s *server) announce(socket *controlSocket) error {
 	return nil
 }
 
-// readyText is what a ready file holds: NAME=ADDRESS for each listener, and from the second of a kind on NAME_2=ADDRESS.
+// readyText returns the contents of a ready file: NAME=ADDRESS for each listener, and NAME_2=ADDRESS and so on for further ones of a kind.
 func (s *server) readyText() (text string) {
 	seen := map[string]int{}
 	for _, l := range s.broker.Listeners() {
@@ -207,7 +207,7 @@ var readyNames = map[string]string{
 	"http/prometheus": "METRICS", "https/prometheus": "METRICSS",
 }
 
-// writeWhole makes a file appear with all it holds.
+// writeAtomic writes a file atomically, by renaming.
 func writeWhole(file, text string) error {
 	unfinished := fmt.Sprintf("%s.%d", file, os.Getpid())
 	if err := os.WriteFile(unfinished, []byte(text), 0o644); err != nil { //nolint:gosec // it holds no secret
@@ -218,7 +218,7 @@ func writeWhole(file, text string) error {
 
 func (s *server) close() error { return closeAll(s.closeAll) }
 
-// lastWordsTime is how long a process that cannot go on tries to say why: perhaps nobody reads it.
+// fatalLogTime bounds logging a fatal error: the log's reader may be stuck.
 const lastWordsTime = 2 * time.Second
 
 // fatal ends the process: its state can no longer be relied on.
@@ -235,7 +235,7 @@ const lifeSessions = 1 << 40
 // readPatience is how long a file may fail with an input/output error before its messages are given up.
 const readPatience = 30 * time.Second
 
-// openStore opens the data directory with its part of the memory, and lets the broker keep its messages and metadata there.
+// openStore opens the data directory with its share of the memory, and configures the broker to keep its messages and metadata there.
 func (s *server) openStore(ctx context.Context, dir string, memory uint64, config *broker.Config) error {
 	options := store.Options{
 		Fatal: config.Fatal, Stuck: s.damage.note, Log: func(format string, args ...any) { s.logger.Error().Msgf("store: "+format, args...) },
@@ -246,7 +246,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	config.DiskReserve = budget.FitDisk(budget.DiskSize(dir), &options)
 	alone := s.values.Text("cluster_listen") == ""
 	if !alone {
-		options.Begins = format.V2 // the cluster says in which format it is
+		options.Begins = format.V2 // the cluster determines the format
 	}
 	if err := config.Validate(); err != nil {
 		return err
@@ -289,24 +289,24 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	if err != nil {
 		return err
 	}
-	if len(groups) > 0 { // what was restored may have more than others begin with
+	if len(groups) > 0 { // restored data may have more groups than the default
 		config.Groups = max(config.Groups, int(slices.Max(groups)))
 	}
 	config.Meta, config.Log = metadata, s.logs
 	return nil
 }
 
-// openData opens the store, and what of it is this node's alone.
+// openData opens the store and the node's local metadata, and starts a new life.
 func (s *server) openData(ctx context.Context, dir string, o *store.Options, config *broker.Config) (metadata *metadb.DB, err error) {
 	if s.store, err = store.Open(dir, *o); err != nil {
 		return nil, err
 	}
 	begin := s.store.BeginLife
-	if s.values.Text("cluster_listen") != "" { // whose cluster may know of a newer life
+	if s.values.Text("cluster_listen") != "" { // the cluster may know of a newer life
 		begin = s.store.NextLife
 	}
 	if metadata, err = metadb.Open(ctx, s.store); err == nil {
-		chance := rand.Uint64N(broker.SessionsOf(1)) // two copies of a directory are not to begin the same life
+		chance := rand.Uint64N(broker.SessionsOf(1)) // two copies of a directory must not begin the same life
 		config.FirstSession, err = begin(broker.SessionsOf(config.Clock())+chance, lifeSessions+chance)
 	}
 	if err != nil {

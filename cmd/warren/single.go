@@ -21,23 +21,23 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/discovery"
 )
 
-// A single broker with a cookie lets in operators who have it. A node that wants to join is one of them: it has the broker start again as the
-// first node of a cluster.
+// A single broker with a cookie admits operators who have it. A node that wants to join connects as an operator, and asks the broker to
+// restart as the first node of a cluster.
 
-// chosenFile marks the directory of a node whose addresses in its cluster are in no setting. It goes with the certificates, and holds the
-// interface: the others have to find the node there, wherever it listens for clients later.
+// byCookieFile marks the directory of a node whose cluster addresses are not in any setting. It is kept with the certificates, and holds
+// the interface address: other nodes must find the node there, wherever it listens for clients later.
 func chosenFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "by-cookie") }
 
-// noteChosen makes the mark, if the node needs it.
+// markByCookie writes byCookieFile, if the node needs it.
 func noteChosen(v *settings.Values) error {
 	if v.Said("cluster_listen") {
 		return nil
 	}
-	ip, _, _ := net.SplitHostPort(v.Address("cluster_listen")) // it was chosen
+	ip, _, _ := net.SplitHostPort(v.Address("cluster_listen")) // a generated address, so it is valid
 	return authority.WriteFile(chosenFile(v), []byte(ip))
 }
 
-// asMember returns the settings that a node has in a cluster, and what keeps it from being in one.
+// asMember returns the settings that a node has in a cluster, and any obstacle to its being in one.
 func asMember(v *settings.Values) (*settings.Values, error) {
 	if v.Said("cluster_listen") {
 		return v, nil
@@ -53,7 +53,7 @@ func asMember(v *settings.Values) (*settings.Values, error) {
 	return v.WithDefaults(plan.Defaults), plan.Obstacle
 }
 
-// listenAlone lets operators reach a single broker by its cookie, and gives where; "" if they cannot.
+// listenAlone lets operators reach a single broker by its cookie, and returns the address; "" if they cannot.
 func (p *program) listenAlone() (address string, err error) {
 	v := p.values
 	cookie, why := goodCookie(v)
@@ -71,8 +71,8 @@ func (p *program) listenAlone() (address string, err error) {
 	return chosen["cluster_address"], nil
 }
 
-// readyForCluster returns the settings by which this node can be in a cluster, having tried the addresses that are new in them. far: with nodes
-// on other machines.
+// readyForCluster returns the settings with which this node can be in a cluster, after testing the addresses that are new in them. far:
+// with nodes on other machines.
 func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 	v, err := asMember(p.values)
 	switch {
@@ -98,7 +98,7 @@ func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 
 var errNoEtcd = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
 
-// try reports whether this process could listen, and reach itself at an address.
+// tryAddress checks that this process can listen on listen, and reach itself at address.
 func try(listen, address string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
@@ -111,7 +111,7 @@ func try(listen, address string) error {
 	return errors.Join(err, l.Close())
 }
 
-// becomeFirst starts a single broker again as a cluster of one, with its data. Nothing is stopped before all is prepared.
+// becomeFirst restarts a single broker as a cluster of one, with its data. Nothing is stopped before everything is prepared.
 func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 	name := p.values.Text("node_name")
 	switch {
@@ -145,7 +145,7 @@ func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 	return "", err
 }
 
-// checkDurable finds messages that a restart would lose, and that are not bound to a connection anyway.
+// checkDurable fails if a restart would lose messages, other than those of exclusive queues.
 func (s *server) checkDurable(ctx context.Context) error {
 	_, said, err := s.broker.CallAPI(ctx, http.MethodGet, "/api/queues?columns=name,vhost,durable,exclusive,messages", nil)
 	var queues []struct {
@@ -177,7 +177,7 @@ func askToBeFirst(ctx context.Context, cookie authority.Cookie, address string, 
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	wish, _ := json.Marshal(o) // it has only strings and truth values
+	wish, _ := json.Marshal(o) // it has only strings and booleans
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/control/become-first", bytes.NewReader(wish))
 	if err == nil {
 		err = r.Write(conn)

@@ -23,15 +23,15 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
-// controlSocket is where the user that runs the process, and root, administer it without a password. It answers what is about the process
-// itself, and hands the rest to the broker while one runs.
+// controlSocket lets the process's user, and root, administer it without a password. It serves the requests about the process itself, and
+// passes the rest to the broker while one runs.
 type controlSocket struct {
 	node    string
 	path    string
 	booting *atomic.Bool
 	http    *http.Server
 	serving sync.WaitGroup
-	closing chan struct{} // closed when no order is taken any more
+	closing chan struct{} // closed when no more orders are accepted
 
 	mu     sync.Mutex // guards what follows
 	broker *attached  // nil: it is stopped
@@ -41,23 +41,23 @@ type controlSocket struct {
 type attached struct {
 	handler  http.Handler
 	requests sync.WaitGroup
-	ctx      context.Context // ends them
+	ctx      context.Context // cancels the requests
 }
 
 // socketPathMax is the longest path that a socket can have on every system.
 const socketPathMax = 100
 
-// noSockets are what file systems answer that have no sockets, such as shares of Windows and folders that are shared with a virtual machine; and
-// what systems answer that give the process no such sockets at all.
+// noSockets are the errors of file systems without sockets, such as Windows shares and folders shared with a virtual machine, and of
+// systems that give the process no Unix sockets at all.
 var noSockets = []error{syscall.EPERM, syscall.EOPNOTSUPP, syscall.EINVAL, syscall.ENOSYS, syscall.EAFNOSUPPORT, winsockNoFamily, winsockNotSupported}
 
 // Windows has numbers of its own for EAFNOSUPPORT and EOPNOTSUPP.
 const winsockNoFamily, winsockNotSupported syscall.Errno = 10047, 10045
 
-// operatorTime is how long a request's head may take, and a request when the broker ends.
+// operatorTime bounds reading a request's header, and requests in progress when the broker stops.
 const operatorTime = 5 * time.Second
 
-// openSocket listens; it gives nil if there is to be no socket. A data directory that cannot have one is no reason not to start.
+// openSocket listens; it returns nil if there is to be no socket. A data directory that cannot have one is no reason not to start.
 func (p *program) openSocket(path string, listen func(string) (net.Listener, error)) (*controlSocket, error) {
 	if len(path) > socketPathMax {
 		p.logger.Warn().Str("path", path).Msg("there is no control socket: its path is too long; set control_socket")
@@ -98,7 +98,7 @@ func removeIfThere(file string) error {
 	return nil
 }
 
-// listenAt makes a socket for this user alone, in place of one that nobody listens at.
+// listenAt creates a socket that only this user can open, replacing a stale one.
 func listenAt(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func listenAt(path string) (net.Listener, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: the control socket is in use by another process", path)
 	}
-	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 { // a copy may make an empty file of a socket
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 { // copying may turn a socket into an empty file
 		return nil, fmt.Errorf("%s is a file, and stays as it is: give control_socket another path", path)
 	}
 	if err := removeIfThere(path); err != nil {
@@ -123,7 +123,7 @@ func listenAt(path string) (net.Listener, error) {
 	return l, nil
 }
 
-// trustedListener accepts only who runs as the same user as the broker, or as root.
+// trustedListener accepts only clients that run as the broker's user, or as root.
 type trustedListener struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -137,11 +137,11 @@ func (l trustedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// order is what the operator says with a request about the process.
+// order holds the parameters of an operator's request about the process.
 type order struct {
 	Force        bool   // reset: without asking the cluster
-	Node, Cookie string // join: whom, and by what if not by the settings
-	Far          bool   // become-first: for a node on another machine, which takes this one for Node
+	Node, Cookie string // join: the node to join, and a cookie that overrides the settings
+	Far          bool   // become-first: the joining node is on another machine; it expects this one to be Node
 	From         string // become-first: the name of the node that joins
 }
 
@@ -159,7 +159,7 @@ func (p *program) routes(c *controlSocket) http.Handler {
 		mux.Handle("POST /control/"+path, audit.Handler(p.journal.Audit, p.ordered(c, do)))
 	}
 	mux.HandleFunc("POST /control/stop", func(w http.ResponseWriter, r *http.Request) {
-		if a := c.enter(); a != nil { // the broker notes who asks, and knows the other nodes
+		if a := c.enter(); a != nil { // the broker records who asks, and knows the other nodes
 			a.serve(w, r)
 			return
 		}
@@ -169,7 +169,7 @@ func (p *program) routes(c *controlSocket) http.Handler {
 	return mux
 }
 
-// ordered has program.run carry out a request, and answers with what it says of it.
+// ordered has program.run carry out a request, and responds with its message.
 func (p *program) ordered(c *controlSocket, do func(context.Context, order) (string, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var o order
@@ -199,7 +199,7 @@ func (p *program) ordered(c *controlSocket, do func(context.Context, order) (str
 	}
 }
 
-// attach hands requests to a broker until what it gives is called. That waits for those under way, and after operatorTime cancels them.
+// attach passes requests to a broker until detach is called. detach waits for the requests in progress, and cancels them after operatorTime.
 func (c *controlSocket) attach(handler http.Handler) (detach func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &attached{handler: handler, ctx: ctx}
@@ -226,7 +226,7 @@ func (c *controlSocket) set(a *attached) {
 	c.broker = a
 }
 
-// enter returns the broker that has to serve a request, nil if it is stopped.
+// enter counts a request and returns the broker that must serve it; nil if it is stopped.
 func (c *controlSocket) enter() *attached {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,14 +10,14 @@ import (
 	"syscall"
 )
 
-// imageUser is who runs the broker in a container that was started as root.
+// imageUser is the user that runs the broker in a container that was started as root.
 const imageUser = "rabbitmq"
 
-// stepDown runs the container's command anew as imageUser, who gets what lies in the data directory first: a volume that was made by root, or by another
-// image with other numbers, is no obstacle. It returns only if that cannot be done, or if the image has no such user.
+// stepDown executes the container's command again as imageUser, who is first made the owner of the data directory: a volume may have been
+// created by root, or by another image with other IDs. It returns only if that fails, or if the image has no such user.
 func stepDown(args []string) error {
 	who, err := user.Lookup(imageUser)
-	dir := os.Getenv("RABBITMQ_DATA_DIR") // the image has it, and other machines with such a user do not
+	dir := os.Getenv("RABBITMQ_DATA_DIR") // set in the image, but not on other machines with such a user
 	if err != nil || dir == "" {
 		return nil //nolint:nilerr // a container of somebody else's making: root it is
 	}
@@ -31,7 +31,7 @@ func stepDown(args []string) error {
 	}
 	if args[0] == "rabbitmq-server" {
 		if err := give(dir, uid, gid); err != nil {
-			fmt.Fprintln(os.Stderr, "warren:", err) // the broker will say what it cannot write
+			fmt.Fprintln(os.Stderr, "warren:", err) // the broker reports what it cannot write
 		}
 	}
 	self, err := os.Executable()
@@ -44,7 +44,7 @@ func stepDown(args []string) error {
 	return syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()) //nolint:gosec // it is this program
 }
 
-// give makes somebody the owner of a directory and of all that is in it, but for what links lead to.
+// chownTree changes the owner of a directory and everything in it, without following links.
 func give(dir string, uid, gid int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

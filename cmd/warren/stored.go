@@ -22,7 +22,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/datatools"
 )
 
-// Under /control/stored a backup is shown what the node has stored: see backup.Source. Operators of other nodes are too.
+// The routes under /control/stored give a backup access to the node's stored data: see backup.Source. Operators of other nodes may use them too.
 
 // showStored adds the routes.
 func (o *operator) showStored(mux *http.ServeMux) {
@@ -62,7 +62,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 			answer(w, err)
 			return
 		}
-		_, _ = w.Write(blocks) // whoever asked may be gone
+		_, _ = w.Write(blocks) // the client may be gone
 	})
 	mux.HandleFunc("POST /control/stored/end", func(w http.ResponseWriter, r *http.Request) {
 		source.End(r.FormValue("name"))
@@ -70,7 +70,7 @@ func (o *operator) showStored(mux *http.ServeMux) {
 	})
 }
 
-// holders are the names of the nodes that hold groups and live, this one's first.
+// holders returns the names of the live nodes that hold groups, this node's first.
 func (s *server) holders() []string {
 	if s.cluster == nil {
 		return []string{s.settings().Text("node_name")}
@@ -78,7 +78,7 @@ func (s *server) holders() []string {
 	return append([]string{s.cluster.Self.Name}, s.cluster.Holders()...)
 }
 
-// backup copies the data directory of this process to where the request says.
+// backup copies the data directory of this process to the path in the request.
 func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
 	to := r.PostFormValue("to")
@@ -90,7 +90,7 @@ func (o *operator) backup(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// copyData copies the data directory, unless it is known that there is no room for it.
+// copyData copies the data directory, unless it is known that there is not enough space.
 func (s *server) copyData(to string) error {
 	switch {
 	case !filepath.IsAbs(to):
@@ -115,7 +115,7 @@ const (
 	importTime = time.Minute
 )
 
-// importLines puts the messages of a request into their queues: all, or none if something is wrong with one.
+// importLines puts the messages of a request into their queues; none of them if one is invalid.
 func (o *operator) importLines(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, importMost))
 	var list []jsonline.Message

@@ -21,14 +21,14 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// spansTime is how long the last spans have to leave.
+// spansTime bounds exporting the last spans.
 const spansTime = 2 * time.Second
 
-// tracesPath is where a receiver takes spans, if its URL does not say.
+// tracesPath is the default path of a receiver's URL.
 const tracesPath = "/v1/traces"
 
-// openTracer makes what spans go to, nil if nobody wants any. What the setting does not say, OpenTelemetry's own variables
-// do. close waits for the last spans to leave.
+// openTracer creates the tracer; nil if no endpoint is configured. OpenTelemetry's own variables supply what the setting does not. closing
+// waits for the last spans to be exported.
 func openTracer(ctx context.Context, v *settings.Values, node string, logger zerolog.Logger) (t trace.Tracer, closing func() error, err error) {
 	endpoint := v.Text("tracing.otlp.endpoint")
 	asked := endpoint != "" || os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT") != "" || os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != ""

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// knowsPeers says that trusted needs no help from the mode of the socket's file.
+// knowsPeers means that trusted does not rely on the mode of the socket's file.
 const knowsPeers = true
 
 // trusted reports whether the other end of a unix socket is root or the user of this process.

@@ -6,5 +6,5 @@ import "net"
 
 const knowsPeers = false
 
-// trusted leaves it to the file's mode: only the user of this process and root can open the socket.
+// trusted relies on the file's mode: only the user of this process and root can open the socket.
 func trusted(net.Conn) bool { return true }

@@ -12,11 +12,11 @@ import (
 	"github.com/warrenmq/warren/broker/truststore"
 )
 
-// trustStore answers with the certificates that are trusted for their own sake, read anew if that is wanted.
+// trustStore lists the certificates of the trust store, or on POST reloads them.
 func (o *operator) trustStore(w http.ResponseWriter, r *http.Request) {
 	store := o.server.trusted
 	if store == nil {
-		store = &truststore.Store{} // there is nothing in it
+		store = &truststore.Store{} // an empty one
 	}
 	if r.Method == http.MethodPost {
 		store.Refresh()

@@ -6,8 +6,8 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// upgrade is how a broker that is alone goes over to a newer format, as a format.Upgrade: by the second start in a row with this
-// version, unless finalise_upgrade says otherwise.
+// upgrade is the format.Upgrade of a single broker. It switches to a newer format at the second start in a row with this version, unless
+// finalise_upgrade says otherwise.
 type upgrade struct{ *server }
 
 // Choices of finalise_upgrade.
@@ -17,7 +17,7 @@ const (
 	finaliseManual      = "manual"
 )
 
-// begin goes over to the newest format if it is time for that.
+// begin switches to the newest format if that is due.
 func (u upgrade) begin() error {
 	now := u.store.Format()
 	if now == format.Newest {
@@ -41,7 +41,7 @@ func (u upgrade) begin() error {
 // Format implements format.Upgrade.
 func (u upgrade) Format() format.Version { return u.store.Format() }
 
-// Raised implements format.Upgrade: nobody else leads the groups.
+// Raised implements format.Upgrade. It does nothing: no other node leads the groups.
 func (u upgrade) Raised(format.Version) {}
 
 // Held implements format.Upgrade.

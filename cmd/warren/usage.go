@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// usage is what the disk has to do, for Prometheus.
+// usage returns the storage metrics, for Prometheus.
 func usage(s *store.Store, host *raftlog.Host) metrics.Storage {
 	u := s.Usage()
 	m := metrics.Storage{
@@ -29,10 +29,10 @@ func usage(s *store.Store, host *raftlog.Host) metrics.Storage {
 	return m
 }
 
-// answerTime is how long a new leader waits before it takes a member that has said nothing for one that has nothing.
+// answerTime is how long a new leader waits before it counts a silent member as having no entries.
 const answerTime = 2 * time.Second
 
-// progressOf is how far a group is, its other members too if it is led here.
+// progressOf returns a group's progress, including that of its other members if it is led here.
 func progressOf(p *raftlog.Progress, s *raftlog.Status, node uint64) metrics.GroupProgress {
 	g := metrics.GroupProgress{
 		Group: p.Group, Term: p.Term, Written: p.Written, Snapshot: p.Snapshot, Latency: p.Latency, Committed: p.Committed,
