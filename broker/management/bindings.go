@@ -25,7 +25,7 @@ func bindingRoutes() []route {
 	}
 }
 
-// implicit is the binding that every queue has: its name at the default exchange.
+// implicit returns the binding that every queue has: to the default exchange, with the queue's name as its key.
 func implicit(q *topology.Queue) *topology.Edge {
 	return &topology.Edge{VHost: q.VHost, Destination: q.Name, Key: q.Name}
 }
@@ -41,7 +41,7 @@ func bindingObject(e *topology.Edge) api.Object {
 	}
 }
 
-// propertiesKey is how a path names a binding among those between the same ends.
+// propertiesKey identifies a binding in a path, among the bindings with the same source and destination.
 func propertiesKey(e *topology.Edge) string {
 	key := strings.ReplaceAll(url.QueryEscape(e.Key), "~", "%7E")
 	if len(e.Arguments) == 0 {
@@ -57,7 +57,7 @@ func bindingList(edges []*topology.Edge) *api.List {
 	})
 }
 
-// outgoing returns the bindings that begin at an exchange.
+// outgoing returns the bindings whose source is the exchange.
 func outgoing(v *topology.VHost, x *topology.Exchange) (list []*topology.Edge) {
 	if x.Name == "" {
 		for q := range v.Queues {
@@ -78,7 +78,7 @@ func (q *request) listBindings(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(bindingList(all))
 }
 
-// listBindingsFrom returns nothing for an exchange that is not there.
+// listBindingsFrom returns an empty list if the exchange does not exist.
 func (q *request) listBindingsFrom() (*api.Answer, error) {
 	x, err := q.Exchange()
 	if err != nil {
@@ -107,7 +107,7 @@ func (q *request) listQueueBindings() (*api.Answer, error) {
 	return api.OK(bindingList(incoming(one)))
 }
 
-// between returns the bindings between the ends that the path names.
+// between returns the bindings between the source and the destination in the path.
 func (q *request) between() ([]*topology.Edge, error) {
 	v := q.Catalog.VHost(q.Values["vhost"])
 	source, destination := api.ExchangeName(q.Values["source"]), api.ExchangeName(q.Values["destination"])
@@ -143,8 +143,8 @@ func (q *request) binding() (*topology.Edge, error) {
 	return nil, api.ErrNotFound
 }
 
-// named finds the binding that a path means by its last word, which is given as decoded too; -1 is none. A client that does
-// not encode a properties_key once more is understood as well, if no other binding is meant so.
+// findBinding returns the index of the binding named by the last segment of path, or -1; decoded is that segment unescaped. A
+// properties_key that the client did not escape a second time is accepted too, unless the decoded form matches another binding.
 func named(edges []*topology.Edge, decoded, path string) int {
 	if i := slices.IndexFunc(edges, func(e *topology.Edge) bool { return propertiesKey(e) == decoded }); i >= 0 {
 		return i
@@ -171,7 +171,7 @@ func (q *request) bind(body api.Object) (*api.Answer, error) {
 	return &api.Answer{Status: 201, Location: strings.ReplaceAll(location, "%7E", "~"), Body: nil}, nil
 }
 
-// makeBinding makes a binding as JSON describes it.
+// makeBinding creates a binding from its JSON description.
 func (q *request) makeBinding(vhost string, body api.Object) (*topology.Edge, error) {
 	e := &topology.Edge{VHost: vhost, ToExchange: body["destination_type"] == "exchange"}
 	var wrong [3]error
@@ -189,7 +189,7 @@ func (q *request) makeBinding(vhost string, body api.Object) (*topology.Edge, er
 	return e, q.Act(func(by topology.Actor) error { return q.Editor.Bind(q.Context(), bindingRequest(e), by, nil) })
 }
 
-// bindingRequest is what the Editor is asked for, to make the binding or to take it away.
+// bindingRequest returns the request for the Editor to create or delete the binding.
 func bindingRequest(e *topology.Edge) topology.BindingRequest {
 	return topology.BindingRequest{
 		VHost: e.VHost, Source: e.Source, ToExchange: e.ToExchange, Destination: e.Destination, Key: e.Key, Arguments: e.Arguments,

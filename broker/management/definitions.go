@@ -57,7 +57,7 @@ func (q *request) exportAll() (*api.Answer, error) {
 	return &api.Answer{Status: 200, Body: o, Download: q.download()}, nil
 }
 
-// download is the name under which a browser shall save the answer, if it asks for that.
+// download returns the file name under which a browser should save the response, if the request specifies one.
 func (q *request) download() string {
 	name := q.HTTP.URL.Query().Get("download")
 	return strings.Map(func(r rune) rune {
@@ -76,10 +76,10 @@ func (q *request) vhostDefinition(v *topology.VHost) api.Object {
 	return o
 }
 
-// limitsOf returns the limits of a vhost that RabbitMQ knows too, an empty object if it has none.
+// limitsOf returns those limits of a vhost that RabbitMQ also supports, or an empty object.
 func limitsOf(v *topology.VHost) map[string]int64 { return knownLimits(v.Limits, true) }
 
-// metadata is what a vhost says of itself.
+// metadata returns the "metadata" object of a vhost's definition.
 func (q *request) metadata(v *topology.VHost) api.Object {
 	o := q.vhostObject(v)
 	inner, _ := o["metadata"].(api.Object)
@@ -106,12 +106,12 @@ func (q *request) exportVHost() (*api.Answer, error) {
 	return &api.Answer{Status: 200, Body: o, Download: q.download()}, nil
 }
 
-// exported is lists of definitions by their names.
+// exported holds lists of definitions, by list name.
 type exported map[string][]api.Object
 
 func (e exported) add(list string, o ...api.Object) { e[list] = append(e[list], o...) }
 
-// into puts lists into an object, empty ones too, but for those that only Warren knows.
+// into copies the lists into o. Empty lists are included, except for the Warren-specific ones.
 func (e exported) into(o api.Object, lists ...string) {
 	for _, name := range []string{ownUserLimits, ownVHostLimits, ownPolicies, ownTopicPermissions} {
 		if len(e[name]) > 0 {
@@ -123,7 +123,8 @@ func (e exported) into(o api.Object, lists ...string) {
 	}
 }
 
-// topicPermissions adds those of a vhost. One that has outlived its exchange would have RabbitMQ refuse the file.
+// topicPermissions adds the topic permissions of a vhost. Those whose exchange was deleted go into Warren's own list, because RabbitMQ
+// would reject the file.
 func (e exported) topicPermissions(v *topology.VHost) {
 	for _, o := range topicPermissionsOf(v, nil) {
 		list := "topic_permissions"
@@ -134,7 +135,7 @@ func (e exported) topicPermissions(v *topology.VHost) {
 	}
 }
 
-// contents adds what is in a vhost; whole tells that objects name it.
+// contents adds the contents of a vhost. If whole is set, each object includes the vhost's name.
 func (e exported) contents(v *topology.VHost, whole bool) {
 	add := func(list string, o api.Object) {
 		if !whole {
@@ -168,7 +169,7 @@ func (e exported) contents(v *topology.VHost, whole bool) {
 				"name": x.Name, "vhost": x.VHost, "type": x.Type, "durable": x.Durable, "auto_delete": x.AutoDelete,
 				"arguments": fields.Object(x.Table),
 			}
-			if x.Internal { // RabbitMQ leaves these out, and then does not take its own bindings back
+			if x.Internal { // RabbitMQ omits these, and then cannot import the bindings it exported
 				o["internal"] = true
 			}
 			add("exchanges", o)
@@ -183,13 +184,13 @@ func (e exported) contents(v *topology.VHost, whole bool) {
 	}
 }
 
-// definitions is a file of definitions: its lists, and the file.
+// definitions is a definitions file: its lists and its raw bytes.
 type definitions struct {
 	lists map[string]json.RawMessage
 	file  []byte
 }
 
-// objects returns a list in the file; what is absent is empty.
+// objects returns the named list of the file. A missing list is empty.
 func (d definitions) objects(name string) ([]api.Object, error) {
 	raw, given := d.lists[name]
 	if !given {
@@ -219,8 +220,8 @@ func (d definitions) objects(name string) ([]api.Object, error) {
 
 var errUnreadable = api.BadRequest("failed_to_parse_json")
 
-// Definitions are for RabbitMQ too, which refuses limits and settings that it does not know, and passes over lists that it does not
-// know. So what is Warren's own stands in lists of its own.
+// Definitions must also be importable by RabbitMQ, which rejects unknown limits and settings but ignores unknown lists. Warren-specific
+// items therefore go into separate lists.
 const (
 	ownUserLimits       = "warren_user_limits"
 	ownVHostLimits      = "warren_vhost_limits"
@@ -228,7 +229,7 @@ const (
 	ownTopicPermissions = "warren_topic_permissions"
 )
 
-// knownLimits are the limits that RabbitMQ knows too, or the others.
+// knownLimits returns the limits that RabbitMQ also supports, or, if known is false, the others.
 func knownLimits(limits map[string]int64, known bool) map[string]int64 {
 	some := map[string]int64{}
 	for name, n := range limits {
@@ -239,7 +240,7 @@ func knownLimits(limits map[string]int64, known bool) map[string]int64 {
 	return some
 }
 
-// addPolicy adds a policy with what RabbitMQ knows of it. If that is not all, it stands as a whole in Warren's own list too.
+// addPolicy adds a policy with the settings that RabbitMQ supports. If it has other settings, the complete policy is also added to Warren's own list.
 func addPolicy(p *topology.Policy, add func(list string, o api.Object)) {
 	known := api.Object{}
 	for name, value := range p.Values() {
@@ -271,7 +272,7 @@ func (q *request) importOwnTopicPermission(_ api.Object, w []string) error {
 	return q.Editor.RestoreTopicPermission(q.Context(), w[0], w[1], w[2], w[3], w[4])
 }
 
-// importUserLimits leaves those of a protected user as they are, as importUser does.
+// importUserLimits skips protected users, as importUser does.
 func (q *importing) importUserLimits(o api.Object, w []string) error {
 	if q.protectsIn(q.before, w[0]) {
 		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and keeps its limits")

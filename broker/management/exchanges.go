@@ -31,7 +31,7 @@ func (q *request) listExchanges(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(api.NewList(all, name, q.exchangeObjects).Pages())
 }
 
-// exchangeObjects shows exchanges; those that delay messages with how many they hold.
+// exchangeObjects describes exchanges. Delayed-message exchanges include the number of messages they hold.
 func (q *request) exchangeObjects(list []*topology.Exchange) []api.Object {
 	var behind []*topology.Queue
 	for _, x := range list {
@@ -52,7 +52,7 @@ func (q *request) exchangeObjects(list []*topology.Exchange) []api.Object {
 	return out
 }
 
-// delayedType is the type of exchanges that hold messages back.
+// delayedType is the type of exchanges that delay messages.
 const delayedType = "x-delayed-message"
 
 func exchangeObject(x *topology.Exchange) api.Object {
@@ -76,7 +76,7 @@ func (q *request) putExchange(body api.Object) (*api.Answer, error) {
 	return api.Created(q.declareExchange(q.Values["vhost"], api.ExchangeName(q.Values["name"]), body))
 }
 
-// declareExchange declares an exchange as JSON describes it.
+// declareExchange declares an exchange from its JSON description.
 func (q *request) declareExchange(vhost, name string, body api.Object) (created bool, err error) {
 	d := topology.ExchangeDeclaration{VHost: vhost, Name: name}
 	if d.Type, err = api.Text(body, "type", "direct"); err != nil {

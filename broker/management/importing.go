@@ -25,10 +25,10 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// definitionsMax is the largest file there may be. Bytes.
+// definitionsMax is the maximum size of a definitions file, in bytes.
 const definitionsMax = 256 << 20
 
-// readDefinitions reads the file: the body, or a part named file of a form. A form may name it in a field of its own.
+// readDefinitions reads the definitions file from a JSON body, or from the part named "file" of a multipart form.
 func (q *request) readDefinitions() (d definitions, err error) {
 	data, err := q.Raw(definitionsMax)
 	if err != nil {
@@ -50,7 +50,7 @@ func (q *request) readDefinitions() (d definitions, err error) {
 	return d, nil
 }
 
-// formFile returns the part of a form that is called file.
+// formFile returns the part named "file" of a multipart form.
 func formFile(data []byte, boundary string) ([]byte, error) {
 	r := multipart.NewReader(bytes.NewReader(data), boundary)
 	for {
@@ -64,15 +64,15 @@ func formFile(data []byte, boundary string) ([]byte, error) {
 	}
 }
 
-// imported is a list of a file: what each of its objects has to have, and how one is taken.
+// listSpec describes one list of a definitions file: the keys its objects require, and how to import one.
 type imported struct {
 	list    string
-	inVHost bool // its objects are in a vhost, and may be imported into a single one
+	inVHost bool // its objects belong to a vhost, so a single-vhost import includes it
 	needed  []string
 	take    func(q *importing, o api.Object, needed []string) error
 }
 
-// allImported are the lists in the order in which they are taken: what is named in an object has to be there.
+// importOrder has the lists in the order of import: whatever an object refers to must exist already.
 var allImported = []imported{
 	{"users", false, []string{"name"}, (*importing).importUser},
 	{"vhosts", false, []string{"name"}, (*importing).importOneVHost},
@@ -92,7 +92,7 @@ var allImported = []imported{
 
 func (q *request) importAll() (*api.Answer, error) { return q.take("") }
 
-// importVHost imports into one vhost: objects need not name it, and if they do it does not count.
+// importVHost imports into one vhost. Any vhost named in the objects is ignored.
 func (q *request) importVHost() (*api.Answer, error) {
 	if q.Catalog.VHost(q.Values["vhost"]) == nil {
 		return nil, api.ErrNoVHost
@@ -100,14 +100,14 @@ func (q *request) importVHost() (*api.Answer, error) {
 	return q.take(q.Values["vhost"])
 }
 
-// take imports what is in the file, or what of it can be in a vhost if one is given.
+// runImport imports the file. If vhost is not empty, it imports only the per-vhost lists, into that vhost.
 func (q *request) take(vhost string) (*api.Answer, error) {
 	q.Actor = importer{auth.System, q.Principal.Name()}
 	d, err := q.readDefinitions()
 	if err != nil {
 		return nil, err
 	}
-	if err := q.Editor.CatchUp(q.Context()); err != nil { // what is there is skipped
+	if err := q.Editor.CatchUp(q.Context()); err != nil { // existing objects are skipped
 		return nil, err
 	}
 	q.nameUnknown(d)
@@ -128,7 +128,7 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 	return api.Done(q.Editor.PutPolicies(q.Context(), work.policies))
 }
 
-// takeList takes the objects of one list.
+// importList imports the objects of one list.
 func (q *importing) takeList(d definitions, of imported, vhost string) error {
 	objects, err := d.objects(of.list)
 	if err != nil {
@@ -149,7 +149,7 @@ func (q *importing) takeList(d definitions, of imported, vhost string) error {
 	return nil
 }
 
-// takeInOrder takes objects up to the first that is refused, and gives its index.
+// importInOrder imports objects until one is rejected, and returns that object's index.
 func (q *importing) takeInOrder(of imported, objects []api.Object) (refused int, err error) {
 	for _, i := range byPriority(objects) {
 		if err := of.takeOne(q, objects[i]); err != nil {
@@ -167,8 +167,8 @@ func (of *imported) takeOne(q *importing, o api.Object) error {
 	return of.take(q, o, words)
 }
 
-// byPriority returns the indexes of a list's objects in the order in which they are taken: policies from the highest priority down. Where they
-// are too many for one transaction, an early one would drop messages of a queue that a later one is meant for.
+// byPriority returns the indexes of a list's objects in import order: policies by descending priority. Otherwise, if they need several
+// transactions, a low-priority policy could drop messages of a queue that a later policy is meant to govern.
 func byPriority(objects []api.Object) []int {
 	order, priorities := make([]int, len(objects)), make([]float64, len(objects))
 	for i, o := range objects {
@@ -177,13 +177,13 @@ func byPriority(objects []api.Object) []int {
 		}
 		number, _ := o["priority"].(json.Number)
 		order[i] = i
-		priorities[i], _ = number.Float64() // none is 0
+		priorities[i], _ = number.Float64() // missing: 0
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(priorities[b], priorities[a]) })
 	return order
 }
 
-// nameUnknown says which lists of a file nothing here takes. RabbitMQ passes over them, too; their names may be misspelt.
+// warnUnknownLists logs the lists of a file that are not imported, since their names may be misspelt. RabbitMQ ignores them too.
 func (q *request) nameUnknown(d definitions) {
 	for _, name := range slices.Sorted(maps.Keys(d.lists)) {
 		known := slices.ContainsFunc(allImported, func(of imported) bool { return of.list == name })
@@ -193,7 +193,7 @@ func (q *request) nameUnknown(d definitions) {
 	}
 }
 
-// located adds to a refusal where the element stands that it is about.
+// withLocation adds the position of the offending element in the file to a bad-request error.
 func located(err error, d definitions, list string, index int) error {
 	f, is := errors.AsType[*api.Failure](err)
 	if !is || f.Status != http.StatusBadRequest {
@@ -213,7 +213,7 @@ func located(err error, d definitions, list string, index int) error {
 	return api.BadRequest(fmt.Sprintf("%s the element at %s, in %s%s", reason, placeOf(d.file, list, index), list, fault))
 }
 
-// inTerms is what is wrong with a definition, as RabbitMQ tells it: in Erlang's terms.
+// erlangError rewords an error in a definition as RabbitMQ reports it: as an Erlang term.
 func inTerms(err error, o api.Object) error {
 	var pattern *pattern.Error
 	var refusal *protocol.Error
@@ -240,7 +240,7 @@ func inTerms(err error, o api.Object) error {
 	return err
 }
 
-// asTerm makes a reason that is a list an Erlang tuple.
+// asTerm formats a reason that is a two-element list as an Erlang tuple.
 func asTerm(f *api.Failure) *api.Failure {
 	parts, isList := f.Reason.([]any)
 	if !isList || len(parts) != 2 {
@@ -249,7 +249,7 @@ func asTerm(f *api.Failure) *api.Failure {
 	return api.BadRequest(fmt.Sprintf("{%v,%s}", parts[0], erlang.Term(parts[1])))
 }
 
-// where adds which parameter or policy a fault is in.
+// errorContext returns a suffix that identifies the parameter or policy with the error.
 func where(o api.Object) string {
 	if o["component"] != nil {
 		return fmt.Sprintf(" (vhost: \"%v\" / component: \"%v\" / key: \"%v\")", o["vhost"], o["component"], o["name"])
@@ -257,7 +257,7 @@ func where(o api.Object) string {
 	return fmt.Sprintf(" (vhost: \"%v\" key: \"%v\")", o["vhost"], o["name"])
 }
 
-// importer is whom imported objects are declared by: the user who imports, who may declare everything.
+// importer is the actor that declares imported objects. It has the importing user's name and may declare anything.
 type importer struct {
 	topology.Actor
 	name string
@@ -266,7 +266,7 @@ type importer struct {
 // Name implements topology.Actor.
 func (i importer) Name() string { return i.name }
 
-// importUser leaves a protected user as it is: an export has such users too, and has to come back.
+// importUser skips a protected user without an error: an export contains such users, and must be importable.
 func (q *importing) importUser(o api.Object, w []string) error {
 	if q.protectsIn(q.before, w[0]) {
 		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and stays as it is")
@@ -306,7 +306,7 @@ func (q *importing) importParameter(o api.Object, w []string) error {
 	return err
 }
 
-// importGlobal skips what belongs to the cluster that the file comes from.
+// importGlobal skips the parameters that are specific to the cluster that exported the file.
 func (q *request) importGlobal(o api.Object, w []string) error {
 	if w[0] == topology.ClusterID || w[0] == topology.ImportedMark {
 		return nil
@@ -315,8 +315,8 @@ func (q *request) importGlobal(o api.Object, w []string) error {
 	return err
 }
 
-// cutKey shortens the routing key for dead letters in a policy or in arguments. Older versions took keys that no client could be told, and a
-// broker that imports its definitions at each start has to start.
+// truncateKey shortens the dead-letter routing key in a policy or in arguments. Older versions accepted keys too long to be sent to a
+// client, and a broker that imports its definitions at every start must still start.
 func (q *request) cutKey(settings any, name string) {
 	of, _ := settings.(api.Object)
 	key, _ := of[name].(string)
@@ -326,7 +326,7 @@ func (q *request) cutKey(settings any, name string) {
 	}
 }
 
-// importQueue leaves a queue that is there as it is, and those alone that only the broker names.
+// importQueue skips existing queues and names reserved for the broker.
 func (q *request) importQueue(o api.Object, w []string) error {
 	q.Catalog = q.Editor.Catalog()
 	if q.Catalog.VHost(w[0]) == nil {
@@ -336,29 +336,29 @@ func (q *request) importQueue(o api.Object, w []string) error {
 	} else if has, err := q.Editor.HasQueue(q.Context(), w[0], w[1]); has || err != nil {
 		return err
 	}
-	if w[1] == "" { // each import would make another
+	if w[1] == "" { // each import would create another
 		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")
 		return nil
 	}
 	lasting(o)
-	delete(o, "node") // of a list of queues: where it was
+	delete(o, "node") // in a queue listing: the node it was on
 	q.cutKey(o["arguments"], "x-dead-letter-routing-key")
 	_, err := q.queues.Declare(q.Request, w[0], w[1], o)
-	if check.IsDeprecated(err) { // as in RabbitMQ the rest does not depend on it
+	if check.IsDeprecated(err) { // as in RabbitMQ, the import continues
 		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[1]).Err(err).Msg("a queue of the definitions is left out")
 		return nil
 	}
 	return err
 }
 
-// lasting lets what does not say otherwise survive a restart.
+// defaultDurable makes an object durable unless it specifies otherwise.
 func lasting(o api.Object) {
 	if o["durable"] == nil {
 		o["durable"] = true
 	}
 }
 
-// importExchange does the same for exchanges.
+// importExchange skips existing exchanges and names reserved for the broker.
 func (q *request) importExchange(o api.Object, w []string) error {
 	q.Catalog = q.Editor.Catalog()
 	if q.Catalog.VHost(w[0]) == nil {
@@ -376,7 +376,7 @@ func (q *request) importExchange(o api.Object, w []string) error {
 	return err
 }
 
-// importBinding makes a binding. Those of the default exchange are there by themselves.
+// importBinding creates a binding. Bindings of the default exchange are implicit, and are skipped.
 func (q *request) importBinding(o api.Object, w []string) error {
 	if w[1] == "" {
 		return nil
@@ -393,7 +393,7 @@ func (q *request) importBinding(o api.Object, w []string) error {
 	return err
 }
 
-// ends demands that both ends of a binding are there: vhost, source, destination, and its kind. v may be nil.
+// checkEndpoints checks that the source and the destination of a binding exist. w holds the vhost, source, destination and destination type. v may be nil.
 func ends(v *topology.VHost, w []string) error {
 	var absent []string
 	lack := func(kind, name string) {
@@ -425,9 +425,9 @@ func ends(v *topology.VHost, w []string) error {
 	return api.BadRequest(line)
 }
 
-// Definitions are files that people edit: what is wrong with one is said with its place.
+// People edit definitions files by hand, so errors include the position in the file.
 
-// lineOf is where something stands in a text, as people count.
+// lineOf formats an offset as a line and a column, both counted from 1.
 func lineOf(data []byte, offset int64) string {
 	before := data[:min(max(offset, 0), int64(len(data)))]
 	line := 1 + bytes.Count(before, []byte("\n"))
@@ -435,7 +435,7 @@ func lineOf(data []byte, offset int64) string {
 	return fmt.Sprintf("line %d, column %d", line, column)
 }
 
-// unreadable says why a file is no JSON, and where.
+// unreadable returns an error that explains why a file is not valid JSON, and where.
 func unreadable(data []byte, err error) error {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
@@ -456,7 +456,8 @@ func unreadable(data []byte, err error) error {
 	return errUnreadable
 }
 
-// placeOf finds an element of a list in a file that was read before, or with index -1 the list; "" if it is not there.
+// placeOf returns the position of a list element, or with index -1 of the list, in a file that has been parsed before. It returns "" if
+// there is no such element.
 func placeOf(data []byte, list string, index int) string {
 	d := json.NewDecoder(bytes.NewReader(data))
 	if _, err := d.Token(); err != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// importLanes is how many queues, exchanges or bindings a cluster imports at a time, so that they share transactions of etcd.
+// importLanes is how many queues, exchanges or bindings a cluster imports concurrently, so that they share etcd transactions.
 const importLanes = 128
 
-// takeInLanes is takeInOrder, for many objects at a time. Some of those behind the refused one may have been taken.
+// importInLanes is the concurrent form of importInOrder. Some objects after the rejected one may have been imported.
 func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int, err error) {
 	var lanes [importLanes][]int
 	for i, o := range objects {
@@ -28,7 +28,7 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 		return i < refused
 	}
 	take := func(lane []int) {
-		own := *q.Request // has the Catalog that the lane has seen last
+		own := *q.Request // each lane keeps the latest Catalog it has seen
 		for n := 0; n < len(lane) && due(lane[n]); n++ {
 			failed := of.takeOne(&importing{request: &request{&own, q.Server}}, objects[lane[n]])
 			mu.Lock()
@@ -45,8 +45,8 @@ func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int,
 	return refused, err
 }
 
-// laneOf returns the same number to objects whose order counts: those of one name, of which the first is taken, and the bindings of an exchange that
-// goes by their order.
+// laneOf returns the same number for objects whose order matters: objects with the same name, of which the first wins, and the bindings of
+// an exchange that routes by binding order.
 func (q *importing) laneOf(list string, o api.Object, index int) uint32 {
 	vhost, _ := o["vhost"].(string)
 	name, _ := o["name"].(string)

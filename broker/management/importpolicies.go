@@ -7,14 +7,15 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// importing is a request that imports a file.
+// importing is a request that imports a definitions file.
 //
-// A limit drops what is above it as soon as it holds. So the policies of the file are checked where they stand, and written together: one may
-// lift another's limit, or give it a dead-letter exchange. They are written last, when that exchange has its bindings; but see putEarlyPolicies.
+// A limit drops the messages above it as soon as it takes effect. The file's policies are therefore validated in their turn but written
+// together, since one may lift another's limit or add a dead-letter exchange. They are written last, when that exchange has its bindings;
+// but see putEarlyPolicies.
 type importing struct {
 	*request
 	policies []topology.PlannedPolicy // not written yet
-	before   *topology.Catalog        // when the file was read: a protected user that the file brings is not in it
+	before   *topology.Catalog        // as of the start of the import, so without the file's own protected users
 }
 
 func (q *importing) importPolicy(o api.Object, w []string) error {
@@ -27,7 +28,8 @@ func (q *importing) importOwnPolicy(o api.Object, w []string) error {
 	return q.planPolicy(w[0], w[1], operator, o)
 }
 
-// planPolicy checks a policy, and keeps it. Operator policies that may not be changed stay as they are: an export has them too, and has to come back.
+// planPolicy validates a policy and saves it for later. If operator policies may not be changed, they are skipped without an error: an
+// export contains them, and must be importable.
 func (q *importing) planPolicy(vhost, name string, operator bool, o api.Object) error {
 	if operator && q.FixedOperatorPolicies && !q.Principal.IsOperator() {
 		q.Logger.Warn().Str("vhost", vhost).Str("name", name).Msg("an operator policy of the definitions is left out: they may not be changed over HTTP")
@@ -40,7 +42,8 @@ func (q *importing) planPolicy(vhost, name string, operator bool, o api.Object) 
 	return err
 }
 
-// putEarlyPolicies writes the policies of the vhosts where they go before the queues: there is no backlog to lose, or they place new queues.
+// putEarlyPolicies writes the policies of those vhosts in which they should precede the queues: the vhost has no backlog to lose, or a
+// policy controls the placement of new queues.
 func (q *importing) putEarlyPolicies() error {
 	catalog, first := q.Editor.Catalog(), map[string]bool{}
 	for _, p := range q.policies {

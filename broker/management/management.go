@@ -1,11 +1,10 @@
-// Package management owns the HTTP API: what RabbitMQ's management API answers, this one answers. It decides nothing
-// itself: it changes metadata through the topology.Editor, asks auth who somebody is, and speaks AMQP to the broker when
-// it handles messages.
+// Package management implements the HTTP API, which is compatible with RabbitMQ's management API. It decides nothing itself: it changes
+// metadata through the topology.Editor, authenticates through auth, and speaks AMQP to the broker to handle messages.
 //
-//  1. New puts the rooms of the API together, and their routes. Those here are of what is declared: vhosts, users, exchanges, policies, …
-//  2. Serve takes connections; ServeHTTP finds the route of a request, and refuses whom it is not for before anything is looked at.
-//  3. The route's handler reads body and path, asks or changes the broker, and gives an answer or a failure.
-//  4. Meanwhile the sampler notes the numbers of everything every few seconds, for rates (Sample).
+//  1. New assembles the routes of all subpackages. This package's own routes cover declared objects: vhosts, users, exchanges, policies, …
+//  2. Serve accepts connections; ServeHTTP finds a request's route and authorises the user before anything else is read.
+//  3. The route's handler reads the body and the path, queries or changes the broker, and returns an answer or a failure.
+//  4. In the background the sampler records all statistics every few seconds, to compute rates (Sample).
 package management
 
 import (
@@ -33,15 +32,15 @@ import (
 	"github.com/warrenmq/warren/broker/usage"
 )
 
-// Options are what the API needs, and what an operator has set about it.
+// Options are the API's dependencies and the operator's settings.
 type Options struct {
 	cluster.Broker
 	Rules
-	// PathPrefix stands before all paths that Serve answers.
+	// PathPrefix is the prefix of all paths that Serve handles.
 	PathPrefix string
-	// Budgets have the memory for large requests and answers. Nil: there is any amount.
+	// Budgets limit the memory for large requests and responses. Nil: unlimited.
 	Budgets *limits.Budgets
-	// Abandoned reports whether the client of a connection has left while the node was frozen. Nil: none has.
+	// Abandoned reports whether the client of a connection disconnected while the node was frozen. Nil: never.
 	Abandoned func(net.Conn) bool
 }
 
@@ -53,7 +52,7 @@ type Server struct {
 	history *history.Sampler
 	queues  *queues.API
 	router  *api.Router
-	guarded http.Handler // serve
+	guarded http.Handler // wraps serve
 	web     *http.Server
 
 	abandoned func(net.Conn) bool
@@ -63,7 +62,7 @@ type Server struct {
 	askUsage     *cluster.Question[struct{}, []usage.GroupUsage]
 }
 
-// Bounds on what a client may do to the server. A request has its time to arrive, and an answer to leave.
+// Limits on HTTP clients. Reading a request and writing a response each have a timeout.
 const (
 	headerTime = 10 * time.Second
 	idleTime   = 2 * time.Minute
@@ -71,7 +70,7 @@ const (
 	connsMax   = 1024 // connections at a time; more wait to be accepted
 )
 
-// New makes the API. Serve lets clients reach it.
+// New creates the API. Call Serve to accept clients.
 func New(o Options) *Server {
 	self := cluster.NewSelf(o.Broker)
 	s := &Server{Self: self, Rules: o.Rules, budgets: o.Budgets}
@@ -95,7 +94,7 @@ func New(o Options) *Server {
 	return s
 }
 
-// Serve answers what comes to the listener, until Close.
+// Serve serves the listener's connections until Close.
 func (s *Server) Serve(l net.Listener) error {
 	err := s.web.Serve(&boundedListener{Listener: l, places: make(chan struct{}, connsMax)})
 	if errors.Is(err, http.ErrServerClosed) {
@@ -104,10 +103,10 @@ func (s *Server) Serve(l net.Listener) error {
 	return err
 }
 
-// Sample notes the numbers of everything from time to time, until the context ends.
+// Sample records all statistics periodically, until the context ends.
 func (s *Server) Sample(ctx context.Context) { s.history.Run(ctx) }
 
-// Close ends the API. Requests under way have a moment to end.
+// Close shuts the API down. Requests in progress get a second to finish.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -189,14 +188,14 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// What is left of a body when the answer is made is read and dropped, so much and for so long: a client that still sends would find
-// its connection reset, and no answer.
+// After the response, the unread rest of the request body is discarded, up to this size and time. Otherwise a client that is still sending
+// would get a connection reset instead of the response.
 const (
 	dropMax  = 64 << 20
 	dropTime = 5 * time.Second
 )
 
-// unread is a body, and whether its end was reached.
+// trackedBody is a request body that records whether it was read to the end.
 type unread struct {
 	io.ReadCloser
 	ended bool
@@ -209,11 +208,12 @@ func (u *unread) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// letGo lets the answer leave before the body is there, and gives what to do when it is made.
+// drainLater allows the response to be sent before the request body is complete. It returns a function that drains the body, to be called
+// after the response.
 func letGo(w http.ResponseWriter, r *http.Request) func() {
 	control := http.NewResponseController(w)
 	if control.EnableFullDuplex() != nil {
-		return func() {} // no connection of HTTP/1
+		return func() {} // not an HTTP/1 connection
 	}
 	body := &unread{ReadCloser: r.Body}
 	r.Body = body
@@ -227,7 +227,7 @@ func letGo(w http.ResponseWriter, r *http.Request) func() {
 	}
 }
 
-// outside answers what is asked about nothing in the API: whether somebody is here, and where to read on.
+// serveNonAPI handles paths that match no route: it shows that the server is up, and points to the API description.
 func (s *Server) outside(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "", "/", "/index.html":

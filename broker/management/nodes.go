@@ -16,9 +16,9 @@ import (
 	"github.com/warrenmq/warren/broker/matching"
 )
 
-// nodeAsked is a question for what a node tells of itself.
+// nodeAsked asks a node to describe itself.
 type nodeAsked struct {
-	Memory bool   `json:"memory,omitempty"` // what its memory is used for, or else all the rest
+	Memory bool   `json:"memory,omitempty"` // true: only its memory breakdown; false: everything else
 	Query  string `json:"query"`
 }
 
@@ -30,7 +30,7 @@ func (s *Server) nodeHere(_ context.Context, asked nodeAsked) (api.Object, error
 	return s.nodeObject(history.AgesOf(asked.Query)), nil
 }
 
-// nodeObjects describes nodes. One that does not live, or does not answer, has a few fields only, as RabbitMQ has it.
+// nodeObjects describes nodes. As in RabbitMQ, a node that is down or does not answer has only a few fields.
 func (q *request) nodeObjects(nodes []cluster.Node) []api.Object {
 	s, asked := q.Server, nodeAsked{Query: q.HTTP.URL.RawQuery}
 	questions := map[uint64]nodeAsked{}
@@ -61,7 +61,7 @@ func (q *request) getNode(n cluster.Node) (*api.Answer, error) {
 	return api.OK(q.nodeObjects([]cluster.Node{n})[0])
 }
 
-// memoryOf is what the memory of a node is used for. Bytes.
+// memoryOf returns the memory breakdown of a node, in bytes.
 func (q *request) memoryOf(n cluster.Node) (parts api.Object, total uint64, err error) {
 	said, err := q.askNode.Of(q.Context(), n.ID, nodeAsked{Memory: true})
 	if err != nil {
@@ -87,7 +87,7 @@ func overviewRoutes() []route {
 	}
 }
 
-// retention is for how many seconds samples are kept, by what they are of.
+// retention is how many seconds samples are kept, by kind of sample.
 var retention = api.Object{"global": []int{600, 3600, 28800, 86400}, "basic": []int{600, 3600}, "detailed": []int{600}}
 
 func (q *request) overview() (*api.Answer, error) {
@@ -115,7 +115,7 @@ func (q *request) overview() (*api.Answer, error) {
 	return api.OK(o)
 }
 
-// platform is what RabbitMQ tells of Erlang, in terms of Go.
+// platform returns RabbitMQ's fields about Erlang, filled with Go's equivalents.
 func (s *Server) platform() api.Object {
 	return api.Object{
 		"rabbitmq_version": s.Version, "erlang_version": runtime.Version(),
@@ -130,7 +130,7 @@ func exchangeTypes() []api.Object {
 	})
 }
 
-// notNil makes no list an empty one.
+// notNil replaces a nil slice with an empty one.
 func notNil[T any](list []T) []T {
 	if list == nil {
 		return []T{}
@@ -161,10 +161,10 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 	return o
 }
 
-// goroutinesMax is how many there may be, for those who compare: Go has no limit, memory has.
+// goroutinesMax is a nominal limit for tools that compare usage against it. In Go the only limit is memory.
 const goroutinesMax = 1 << 20
 
-// nothingCounted are numbers of Erlang's runtime and of RabbitMQ's stores.
+// alwaysZero are the statistics of Erlang's runtime and of RabbitMQ's stores, which are reported as 0.
 var nothingCounted = []string{
 	"gc_num", "gc_bytes_reclaimed", "context_switches", "io_read_count", "io_read_bytes", "io_read_avg_time",
 	"io_write_count", "io_write_bytes", "io_write_avg_time", "io_sync_count", "io_sync_avg_time", "io_seek_count",
@@ -172,12 +172,12 @@ var nothingCounted = []string{
 	"msg_store_write_count", "queue_index_write_count", "queue_index_read_count",
 }
 
-// orAll is a limit on memory; without one it is all there is.
+// limitOrTotal returns the memory limit, or the total memory if there is no limit.
 func orAll(limit uint64) uint64 {
 	if limit > 0 {
 		return limit
 	}
-	total, _ := limits.TotalMemory() // what cannot be measured is 0
+	total, _ := limits.TotalMemory() // 0 if it cannot be measured
 	return total
 }
 
@@ -198,13 +198,13 @@ func (s *Server) mechanisms() (list []api.Object) {
 	return list
 }
 
-// erlangParts are parts of RabbitMQ's memory that clients expect to be named, and that are nothing here.
+// erlangParts are categories of RabbitMQ's memory breakdown that clients expect. They are always 0.
 var erlangParts = []string{
 	"atom", "metadata_store", "metadata_store_ets", "mnesia", "msg_index", "other_ets", "quorum_ets", "quorum_queue_dlx_procs",
 	"stream_queue_coordinator_procs", "stream_queue_replica_reader_procs",
 }
 
-// memoryParts is what Go knows of the process's memory. Bytes.
+// memoryParts returns the memory breakdown of the process according to the Go runtime, in bytes.
 func memoryParts() (parts api.Object, total uint64) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

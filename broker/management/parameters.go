@@ -34,10 +34,10 @@ func parameterObject(vhost, component, name string, value any) api.Object {
 	return api.Object{"vhost": vhost, "component": component, "name": name, "value": value}
 }
 
-// limitsName is the one parameter that the component of vhost limits has.
+// limitsName is the name of the only parameter of the vhost limits component.
 const limitsName = "limits"
 
-// notNilLimits makes no limits an empty object in JSON, not null.
+// notNilLimits replaces nil with an empty map, so that JSON shows an empty object instead of null.
 func notNilLimits(limits map[string]int64) map[string]int64 {
 	if limits == nil {
 		return map[string]int64{}
@@ -45,7 +45,7 @@ func notNilLimits(limits map[string]int64) map[string]int64 {
 	return limits
 }
 
-// parametersOf returns the parameters of a vhost that are of some components, those too that are stored as something else.
+// parametersOf returns a vhost's parameters of the wanted components, including limits and policies, which are stored separately.
 func parametersOf(v *topology.VHost, wanted func(component string) bool) (list []api.Object) {
 	add := func(component, name string, value any) {
 		if wanted(component) {
@@ -55,7 +55,7 @@ func parametersOf(v *topology.VHost, wanted func(component string) bool) (list [
 	if len(v.Limits) > 0 {
 		add(topology.ComponentLimits, limitsName, v.Limits)
 	} else if v.ListsLimits() {
-		add(topology.ComponentLimits, limitsName, []any{}) // how Erlang writes none
+		add(topology.ComponentLimits, limitsName, []any{}) // Erlang's encoding of an empty object
 	}
 	for _, p := range policiesOf(v, true) {
 		add(topology.ComponentOperator, p.Name, policyValue(p))
@@ -69,7 +69,7 @@ func parametersOf(v *topology.VHost, wanted func(component string) bool) (list [
 	return list
 }
 
-// listParameters lists all but policies, or those of one component.
+// listParameters lists the parameters of one component, or of all components except policies.
 func (q *request) listParameters(vhosts []*topology.VHost) (*api.Answer, error) {
 	component, one := q.Values["component"]
 	all := []api.Object{}
@@ -89,13 +89,13 @@ func (q *request) getParameter(v *topology.VHost) (*api.Answer, error) {
 }
 
 func (q *request) putParameter(body api.Object) (*api.Answer, error) {
-	if check.Moves(q.Values["component"]) { // as a RabbitMQ without its plugin: nobody shall wait for a shovel
+	if check.Moves(q.Values["component"]) { // rejected as by RabbitMQ without the plugin: the shovel would never run
 		return nil, check.NoComponent(q.Values["component"])
 	}
 	return api.Created(q.setParameter(q.Values["vhost"], q.Values["component"], q.Values["name"], body["value"]))
 }
 
-// setParameter sets a parameter where it belongs.
+// setParameter stores a parameter as an operator policy, as vhost limits or as a plain parameter, depending on its component.
 func (q *request) setParameter(vhost, component, name string, value any) (created bool, err error) {
 	switch component {
 	case topology.ComponentPolicy:

@@ -32,7 +32,7 @@ func permissionRoutes() []route {
 	}
 }
 
-// rightsIn gives the permissions in a vhost, or the topic permissions: of one user, or with nil of all.
+// rightsIn returns the permissions or topic permissions in a vhost: of one user, or of all users if user is nil.
 type rightsIn func(v *topology.VHost, user *string) []api.Object
 
 func permissionsOf(v *topology.VHost, user *string) []api.Object {
@@ -59,7 +59,7 @@ func topicPermissionsOf(v *topology.VHost, user *string) []api.Object {
 	})
 }
 
-// rights returns permissions, or topic permissions: of the vhost and of the user of the path, as far as it names them.
+// rights returns permissions or topic permissions, filtered by the vhost and the user in the path, if it has them.
 func (q *request) rights(of rightsIn) []api.Object {
 	var user *string
 	if name, ofUser := q.Values["user"]; ofUser {
@@ -75,7 +75,7 @@ func (q *request) rights(of rightsIn) []api.Object {
 	return all
 }
 
-// listRights lists them, if there are such a vhost and such a user.
+// listRights returns a handler that lists permissions. The vhost and the user in the path must exist.
 func listRights(of rightsIn) func(*request) (*api.Answer, error) {
 	return func(q *request) (*api.Answer, error) {
 		vhost, inVHost := q.Values["vhost"]
@@ -87,7 +87,8 @@ func listRights(of rightsIn) func(*request) (*api.Answer, error) {
 	}
 }
 
-// someRights finds those of the user and the vhost of the path, who has to have some: topic permissions for all exchanges, even if it names one.
+// someRights finds the permissions of the user and the vhost in the path, and fails if there are none. It returns the topic permissions for
+// all exchanges, even if the path names one.
 func someRights(of rightsIn) func(*request) ([]api.Object, error) {
 	return func(q *request) ([]api.Object, error) {
 		if found := q.rights(of); len(found) > 0 {
@@ -99,7 +100,7 @@ func someRights(of rightsIn) func(*request) ([]api.Object, error) {
 
 func (q *request) getPermission(found []api.Object) (*api.Answer, error) { return api.OK(found[0]) }
 
-// texts reads the texts that an object has to have. lacks is the reason for refusing one that is not there.
+// texts reads required string fields of an object. lacks returns the error reason for a missing one.
 func texts(o api.Object, keys []string, lacks func(key string) any) ([]string, error) {
 	list := make([]string, len(keys))
 	for i, key := range keys {
@@ -112,7 +113,7 @@ func texts(o api.Object, keys []string, lacks func(key string) any) ([]string, e
 	return list, nil
 }
 
-// patterns reads patterns in a body.
+// patterns reads required patterns from a request body.
 func patterns(body api.Object, names ...string) ([]string, error) {
 	return texts(body, names, func(name string) any { return []any{"not_string", name} })
 }
@@ -126,7 +127,7 @@ func (q *request) putPermission(body api.Object) (*api.Answer, error) {
 	return api.Created(created, nobodyThere(err))
 }
 
-// nobodyThere makes a missing vhost or user what RabbitMQ makes of it.
+// missingAsBadRequest turns a missing vhost or user into a bad request, as RabbitMQ does.
 func nobodyThere(err error) error {
 	if errors.Is(err, topology.ErrNoVHostOrUser) {
 		return api.BadRequest(topology.ErrNoVHostOrUser.Text)
@@ -160,7 +161,7 @@ func (q *request) putTopicPermission(body api.Object) (*api.Answer, error) {
 	return api.Created(!had, nobodyThere(err))
 }
 
-// deleteTopicPermissions takes them back; for an exchange that has none there is nothing to do.
+// deleteTopicPermissions revokes topic permissions. It succeeds if the exchange has none.
 func (q *request) deleteTopicPermissions([]api.Object) (*api.Answer, error) {
 	var only *string
 	if exchange, given := q.Values["exchange"]; given {

@@ -24,7 +24,7 @@ func policyRoutes() []route {
 	}
 }
 
-// policyValue is what a policy says, without its name and vhost.
+// policyValue returns a policy's fields, without its name and vhost.
 func policyValue(p *topology.Policy) api.Object {
 	return api.Object{"pattern": p.Pattern, "apply-to": p.ApplyTo, "priority": p.Priority, "definition": p.Definition}
 }
@@ -35,12 +35,12 @@ func policyObject(p *topology.Policy) api.Object {
 	return o
 }
 
-// policiesOf returns the policies of a vhost by name.
+// policiesOf returns the policies of a vhost, sorted by name.
 func policiesOf(v *topology.VHost, operator bool) []*topology.Policy {
 	return slices.SortedFunc(slices.Values(v.Policies(operator)), func(a, b *topology.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Policies and operator policies have the same routes: operator says which are meant.
+// Policies and operator policies share their handlers; operator selects between them.
 
 func listPolicies(operator bool) func(*request) (*api.Answer, error) {
 	return api.InVHosts(api.VHostUser, func(_ *request, vhosts []*topology.VHost) (*api.Answer, error) {
@@ -75,7 +75,7 @@ func deletePolicy(operator bool) func(*request) (*api.Answer, error) {
 	}
 }
 
-// policyWish is what a body, or a definition, says of a policy.
+// policyWish extracts the requested policy from a request body or a definition.
 func policyWish(body api.Object) topology.PolicyWish {
 	value := func(key string) any {
 		if v, given := body[key]; !given || v != nil {

@@ -18,11 +18,11 @@ type request struct {
 	*Server
 }
 
-// route is a route of RabbitMQ's resources.
+// route is a route handled by this package.
 type route = api.RouteOf[*request]
 
-// awaitTurn waits until the request may be heard, by the limits of its user and of the vhost that it is about. It gives the limit that
-// forbids it. An operator on the machine always is heard.
+// awaitRateLimit waits until the request rate limits of the user and the vhost admit the request. If they reject it, it returns the
+// exceeded limit. The local operator is exempt.
 func (q *request) awaitTurn() (refused *limits.Rate) {
 	if q.Principal.Name() == "" || q.Principal.IsOperator() {
 		return nil
@@ -30,7 +30,7 @@ func (q *request) awaitTurn() (refused *limits.Rate) {
 	return q.Registry.Rates.Admit(q.Catalog, topology.RequestRate, q.Principal.Name(), q.Values["vhost"], q.HTTP.Context().Done())
 }
 
-// isKept reports whether the Catalog has the user, who can be given permissions there.
+// isCatalogUser reports whether the user is in the Catalog, and so can be granted permissions there.
 func (q *request) isKept() bool {
 	return !q.Principal.IsOperator() && q.Editor.Catalog().User(q.Principal.Name()) != nil
 }
@@ -38,31 +38,31 @@ func (q *request) isKept() bool {
 // node finds the node of the path.
 func (q *request) node() (cluster.Node, error) { return q.NodeOf(q.Request) }
 
-// Rules are what an operator may have set about the API. The zero value is how it is without a word.
+// Rules are the operator's settings for the API. The zero value is the default.
 type Rules struct {
-	// BodyMax is the largest body there may be, in bytes, also that of definitions. 0: 20 MiB, and 256 MiB of definitions, which are
-	// the most in any case.
+	// BodyMax is the maximum size of a request body in bytes, including definitions. 0: 20 MiB, and 256 MiB for definitions, which are also
+	// the upper bounds.
 	BodyMax int64
-	// Headers are set in every answer.
+	// Headers are set in every response.
 	Headers map[string]string
-	// PrivateReference shows the description of the API to users alone.
+	// PrivateReference restricts the API description to logged-in users.
 	PrivateReference bool
-	// FixedOperatorPolicies refuses changes of operator policies to all but who administers the broker from its own machine.
+	// FixedOperatorPolicies allows only the local operator to change operator policies.
 	FixedOperatorPolicies bool
 	// FixedReplicas does the same for adding and removing replicas of queues.
 	FixedReplicas bool
-	// Login is what a page has to know to log its user in. Nil: by name and password.
+	// Login is what the web page needs to log its user in. Nil: by name and password.
 	Login map[string]any
-	// Tokens answers below TokensPath, where a page gets tokens with a secret that it does not know. Nil: nobody does.
+	// Tokens serves the paths below TokensPath, where the web page obtains tokens without knowing the client secret. Nil: disabled.
 	Tokens http.Handler
-	// Page makes of the API a handler that answers what a browser asks for besides, and hands on the rest. Nil: there is no page.
+	// Page wraps the API in a handler that serves the web page and passes other requests on. Nil: there is no page.
 	Page func(api http.Handler) http.Handler
 }
 
-// TokensPath is where pages look for that, as they do with RabbitMQ.
+// TokensPath is where the web page requests tokens, as with RabbitMQ.
 const TokensPath = "/js/oidc-oauth/token-endpoint/"
 
-// authorise refuses whom a route is not for, and tells the audit log who has logged in.
+// authorise checks that the user may use the route, and reports the user's name to the audit log.
 func (q *request) authorise(r *api.Route) *api.Failure {
 	f := q.Authorise(q.Authority, q.need(r))
 	if name := q.Principal.Name(); name != "" {
@@ -71,13 +71,13 @@ func (q *request) authorise(r *api.Route) *api.Failure {
 	return f
 }
 
-// need is what somebody has to be for a route.
+// need returns the access level that the route requires for this request.
 func (q *request) need(r *api.Route) api.Need {
 	if r.Need == api.Nobody && q.PrivateReference && r.Path == referencePath {
 		return api.AnyUser
 	}
 	ofOperator := q.Values["component"] == topology.ComponentOperator || q.Values["component"] == topology.ComponentLimits
-	if ofOperator && r.Method != http.MethodGet { // as at their own routes: they bind those who make policies
+	if ofOperator && r.Method != http.MethodGet { // as on their own routes: they restrict policymakers
 		return api.Administrator
 	}
 	return r.Need
@@ -85,14 +85,14 @@ func (q *request) need(r *api.Route) api.Need {
 
 const referencePath = "/openapi.json"
 
-// isFixed reports whether a request would change what nobody may change over this API.
+// isFixed reports whether the request would make a change that FixedOperatorPolicies or FixedReplicas forbids.
 func (q *request) isFixed(r *api.Route) bool {
 	operatorPolicy := strings.HasPrefix(r.Path, "/operator-policies/") || q.Values["component"] == topology.ComponentOperator
 	fixed := q.FixedOperatorPolicies && operatorPolicy || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
 	return fixed && r.Method != http.MethodGet && !q.Principal.IsOperator()
 }
 
-// howToLogIn tells a page how its user logs in.
+// howToLogIn tells the web page how its user logs in.
 func (q *request) howToLogIn() (*api.Answer, error) {
 	if q.Login == nil {
 		return api.OK(api.Object{"oauth_enabled": false})
@@ -100,15 +100,15 @@ func (q *request) howToLogIn() (*api.Answer, error) {
 	return api.OK(q.Login)
 }
 
-// wholeObjectBytes is what one object takes in an answer that is made as a whole, until it is sent.
+// bufferedObjectBytes is the memory that one object of a buffered response occupies until the response is sent.
 const wholeObjectBytes = 1500
 
-// isWhole reports whether a route's answer is made as a whole.
+// isBuffered reports whether a route's response is built completely in memory.
 func isWhole(r *api.Route) bool {
 	return r.Method == http.MethodGet && (strings.HasPrefix(r.Path, "/definitions") || r.Path == "/all-configuration" || strings.HasPrefix(r.Path, "/consumers"))
 }
 
-// claim takes the memory for such an answer.
+// claim reserves the memory for a buffered response.
 func (q *request) claim(r *api.Route) error {
 	if !isWhole(r) {
 		return nil
@@ -120,7 +120,7 @@ func (q *request) claim(r *api.Route) error {
 	return q.ClaimAnswer(objects*wholeObjectBytes, api.AnswerTime)
 }
 
-// routes are those of RabbitMQ's resources. Other rooms have more.
+// routes returns this package's routes. The subpackages add their own.
 func (s *Server) routes() []api.Route {
 	return api.Bind(slices.Concat(
 		overviewRoutes(), definitionRoutes(), parameterRoutes(), policyRoutes(), exchangeRoutes(), bindingRoutes(), vhostRoutes(), userRoutes(),
@@ -128,7 +128,7 @@ func (s *Server) routes() []api.Route {
 	), func(q *api.Request) *request { return &request{q, s} })
 }
 
-// openAPI describes the routes: the description is made of them, so it cannot say anything else than they do.
+// openAPI returns the API description. It is generated from the routes, so it always matches them.
 func (q *request) openAPI() (*api.Answer, error) {
 	return api.OK(api.Object{
 		"openapi": "3.1.0",

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 )
 
-// boundedListener accepts only so many connections at a time.
+// boundedListener limits the number of concurrent connections.
 type boundedListener struct {
 	net.Listener
 	places chan struct{}
@@ -31,13 +31,13 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	return p, nil
 }
 
-// placed gives its place back when it is closed.
+// slotConn releases its slot in the boundedListener when it is closed.
 type placed struct {
 	net.Conn
 	leave func()
 }
 
-// NetConn returns the connection below.
+// NetConn returns the underlying connection.
 func (p *placed) NetConn() net.Conn { return p.Conn }
 
 // Close implements net.Conn.
@@ -46,7 +46,7 @@ func (p *placed) Close() error {
 	return p.Conn.Close()
 }
 
-// placedTLS is a placed whose handshake is done.
+// slotTLSConn is a slotConn whose TLS handshake is complete.
 type placedTLS struct {
 	*placed
 	secure *tls.Conn
@@ -55,7 +55,7 @@ type placedTLS struct {
 // ConnectionState is where net/http takes Request.TLS from.
 func (p *placedTLS) ConnectionState() tls.ConnectionState { return p.secure.ConnectionState() }
 
-// connKey is where a request's context has its connection.
+// connKey is the context key for a request's connection.
 type connKey struct{}
 
 // WithConn is the ConnContext of an http.Server that hands requests to the API.
@@ -63,8 +63,8 @@ func WithConn(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, conn)
 }
 
-// unlessAbandoned serves no request whose client has left while the node was frozen: it may have gone on elsewhere, and the request would undo
-// that. The request's context ends too late to tell.
+// unlessAbandoned rejects a request whose client disconnected while the node was frozen: the client may have continued on another node, and
+// the request would undo that work. The request's context is cancelled too late to detect this.
 func (s *Server) unlessAbandoned(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if conn, has := r.Context().Value(connKey{}).(net.Conn); has && s.abandoned != nil && s.abandoned(conn) {

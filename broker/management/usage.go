@@ -20,7 +20,7 @@ func usageRoutes() []route {
 	return []route{api.Get("/usage", api.Monitor, (*request).usage, "What users have used of vhosts, by the hour; as JSON or CSV")}
 }
 
-// usageHere returns what the groups that are led here have not handed over to the metadata.
+// usageHere returns the usage that the groups led on this node have not yet written to the metadata.
 func (s *Server) usageHere(ctx context.Context, _ struct{}) (list []usage.GroupUsage, err error) {
 	if s.Usage == nil {
 		return nil, nil
@@ -41,14 +41,14 @@ func (s *Server) usageHere(ctx context.Context, _ struct{}) (list []usage.GroupU
 	return list, nil
 }
 
-// pay counts the request for its user. Whoever administers the broker from its own machine does not pay.
+// countRequest bills the request to its user. The local operator is not billed.
 func (q *request) pay() {
 	u := q.Usage
 	if u == nil || q.Principal.Name() == "" || q.Principal.IsOperator() || !u.Tally.Counts() {
 		return
 	}
 	account := queue.Account{User: q.Principal.Name()}
-	if vhost := q.Values["vhost"]; q.Catalog.VHost(vhost) != nil { // else each name that somebody makes up would be kept, for weeks
+	if vhost := q.Values["vhost"]; q.Catalog.VHost(vhost) != nil { // otherwise every made-up vhost name would be kept for weeks
 		account.VHost = vhost
 	}
 	u.Tally.Add(account, &queue.Usage{Requests: 1})
@@ -76,7 +76,7 @@ func (q *request) usage() (*api.Answer, error) {
 	return api.OK(rows)
 }
 
-// usageAsked reads the query. Without a word it is about everything that is kept.
+// usageAsked parses the query. By default it covers the entire retention period.
 func (q *request) usageAsked() (asked usage.Query, err error) {
 	query := q.HTTP.URL.Query()
 	by := "vhost,user"
@@ -97,7 +97,7 @@ func (q *request) usageAsked() (asked usage.Query, err error) {
 	return asked, nil
 }
 
-// moment reads a time: a day, a time of RFC 3339, or seconds since the epoch.
+// parseTime parses a date, an RFC 3339 time, or seconds since the epoch.
 func moment(text string, otherwise time.Time) (time.Time, error) {
 	if text == "" {
 		return otherwise, nil
@@ -113,8 +113,8 @@ func moment(text string, otherwise time.Time) (time.Time, error) {
 	return otherwise, fmt.Errorf("%q is no time: it is like 2026-12-31 or 2026-12-31T23:00:00Z", text)
 }
 
-// unfiled returns what all groups have not handed over, and waits for what they have. A bill without one of them would be wrong: there is
-// none then.
+// unfiled returns the usage that the groups have not yet written to the metadata, and waits until this node sees what they have written. It
+// fails if any group does not answer, because the bill would be wrong.
 func (q *request) unfiled() ([]usage.GroupUsage, error) {
 	s, newest := q.Server, map[uint64]usage.GroupUsage{}
 	said, _ := s.askUsage.Everywhere(q.Context(), struct{}{}) // this node always answers

@@ -50,8 +50,8 @@ func (q *request) user() (*topology.User, error) { return api.Found(q.Catalog.Us
 
 func (q *request) getUser(u *topology.User) (*api.Answer, error) { return api.OK(userObject(u)) }
 
-// protects reports whether a user has the tag that leaves changing and deleting it to who administers the broker from its own machine.
-// It asks the newest Catalog: the body of a request may have taken any time to come.
+// protects reports whether a user has the tag "protected", so that only the local operator may change or delete it. It uses the newest
+// Catalog, because the request body may have taken a long time to arrive.
 func (q *request) protects(user string) bool { return q.protectsIn(q.Editor.Catalog(), user) }
 
 func (q *request) protectsIn(c *topology.Catalog, user string) bool {
@@ -78,7 +78,7 @@ func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	return api.Created(created, err)
 }
 
-// setUser makes or changes a user as JSON describes it.
+// setUser creates or updates a user from its JSON description.
 func (q *request) setUser(name string, body api.Object) (created bool, err error) {
 	change, err := readUser(body, q.Authority)
 	if err != nil {
@@ -90,8 +90,8 @@ func (q *request) setUser(name string, body api.Object) (created bool, err error
 	return created, err
 }
 
-// readFirstPermissions reads the permissions that a user gets if it is new: configure, write and read, by vhosts. They are checked here, for a
-// second try would find the user there and set none.
+// readFirstPermissions reads the initial permissions of a new user: configure, write and read, by vhost. They are validated up front,
+// because a retry would find that the user exists and set none.
 func (q *request) readFirstPermissions(value any) (map[string][]string, error) {
 	byVHost, isObject := api.OrNone(value)
 	if !isObject {
@@ -131,8 +131,8 @@ func (q *request) setUserLimits(user string, value any) error {
 	return nil
 }
 
-// readUser reads what a user is to be like: tags, and a password, its hash, or neither for one who cannot log in with one.
-// a says how a password is kept that comes without an algorithm, and whether it is good enough.
+// readUser reads a user's description: tags, and a password, a password hash, or neither for a user without password login. a supplies the
+// default hashing algorithm and the password validation.
 func readUser(body api.Object, a *auth.Authority) (change func(*topology.UserRecord) error, err error) {
 	tagsGiven, given := body["tags"]
 	if legacy, isFlag := body["administrator"].(bool); !given && isFlag {
@@ -250,7 +250,7 @@ func (q *request) putUserLimit(body api.Object) (*api.Answer, error) {
 func (q *request) deleteUserLimit() (*api.Answer, error) {
 	err := q.Editor.ClearUserLimit(q.Context(), q.Values["user"], q.Values["limit"])
 	if errors.Is(err, topology.ErrNoUser) {
-		return nil, api.ErrNoVHost // RabbitMQ's words for it
+		return nil, api.ErrNoVHost // RabbitMQ's error for this case
 	}
 	return api.Done(err)
 }

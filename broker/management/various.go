@@ -63,7 +63,7 @@ func (q *request) extensions() (*api.Answer, error) {
 	return api.OK([]api.Object{{"javascript": "dispatcher.js"}})
 }
 
-// formMax is the largest form there may be. Bytes.
+// formMax is the maximum size of the login form, in bytes.
 const formMax = 64 << 10
 
 // logIn checks the credentials in a form, as the web page sends them.
@@ -97,7 +97,7 @@ func (q *request) listAttempts(cluster.Node) (*api.Answer, error) {
 	}))
 }
 
-// listAttemptsBySource: as in RabbitMQ without auth_attempt_source_tracking. log.audit has them.
+// listAttemptsBySource returns an empty list, like RabbitMQ without auth_attempt_source_tracking. The sources are in log.audit.
 func (q *request) listAttemptsBySource(cluster.Node) (*api.Answer, error) { return q.nothing() }
 
 func (q *request) forgetAttempts(cluster.Node) (*api.Answer, error) {
@@ -105,7 +105,7 @@ func (q *request) forgetAttempts(cluster.Node) (*api.Answer, error) {
 	return api.Done(nil)
 }
 
-// messageSizes tells how large the messages were that were published on the node.
+// messageSizes returns the size histogram of the messages published on this node.
 func (q *request) messageSizes() (*api.Answer, error) {
 	sizes, list := q.Registry.Board.Flow.Sizes.Load(), []api.Object{}
 	for i, n := range sizes.Buckets {
@@ -118,7 +118,7 @@ func (q *request) messageSizes() (*api.Answer, error) {
 	return api.OK(list)
 }
 
-// hashPassword hashes as the broker is set to, if RabbitMQ knows that way.
+// hashPassword uses the broker's configured algorithm if RabbitMQ supports it, and SHA-256 otherwise.
 func (q *request) hashPassword() (*api.Answer, error) {
 	algorithm := q.Authority.Algorithm()
 	if algorithm == auth.Argon2 {
@@ -155,13 +155,13 @@ func (q *request) listDeprecated() (*api.Answer, error) {
 	return q.deprecated(func(string) bool { return true })
 }
 
-// listUsedDeprecated knows of transient queues only: who uses the others leaves no trace.
+// listUsedDeprecated detects only transient queues: using the other features leaves no trace.
 func (q *request) listUsedDeprecated() (*api.Answer, error) {
 	transient := slices.ContainsFunc(q.AllQueues(), func(one *topology.Queue) bool { return !one.Durable && !one.Exclusive })
 	return q.deprecated(func(name string) bool { return transient && name == "transient_nonexcl_queues" })
 }
 
-// deprecated lists the deprecated features that are asked for.
+// deprecated lists the deprecated features that asked selects.
 func (q *request) deprecated(asked func(name string) bool) (*api.Answer, error) {
 	list := []api.Object{}
 	for _, f := range []struct{ name, phase string }{
@@ -188,7 +188,7 @@ const partitionsMax = 1000
 
 var errPartitions = api.BadRequest(fmt.Sprintf("there may be 1 to %d partitions", partitionsMax))
 
-// putSuperStream declares a stream for each partition, and a direct exchange before them.
+// putSuperStream declares a stream for each partition, and a direct exchange that routes to them.
 func (q *request) putSuperStream(body api.Object) (*api.Answer, error) {
 	vhost, name := q.Values["vhost"], q.Values["name"]
 	keys, err := partitionKeys(body)
@@ -219,7 +219,7 @@ func (q *request) putSuperStream(body api.Object) (*api.Answer, error) {
 	return api.Done(nil)
 }
 
-// partitionKeys are the routing keys of a super stream: given between commas, or as many numbers.
+// partitionKeys returns the routing keys of a super stream: the comma-separated binding keys, or the partition numbers.
 func partitionKeys(body api.Object) ([]string, error) {
 	if given, isText := body["binding-keys"].(string); isText && given != "" {
 		keys, err := readTags(given)
@@ -229,7 +229,7 @@ func partitionKeys(body api.Object) ([]string, error) {
 		return keys, err
 	}
 	n := int64(3)
-	if given := body["partitions"]; given != nil { // a number, or a text that is one
+	if given := body["partitions"]; given != nil { // a number, or a numeric string
 		var err error
 		if n, err = strconv.ParseInt(fmt.Sprint(given), 10, 64); err != nil {
 			return nil, api.BadRequest("partitions should be a number")

@@ -42,7 +42,7 @@ func (q *request) getVHost(v *topology.VHost) (*api.Answer, error) {
 	return api.OK(q.vhostObjects([]*topology.VHost{v})[0])
 }
 
-// vhostObjects shows vhosts, with what the nodes have counted of them.
+// vhostObjects describes vhosts, with the statistics of all nodes.
 func (q *request) vhostObjects(vhosts []*topology.VHost) []api.Object {
 	out := api.Each(vhosts, q.vhostObject)
 	q.history.AddVHosts(q.Request, out, vhosts)
@@ -68,14 +68,14 @@ func (q *request) vhostObject(v *topology.VHost) api.Object {
 }
 
 func (q *request) putVHost(body api.Object) (*api.Answer, error) {
-	delete(body, "metadata") // that is how definitions say it
+	delete(body, "metadata") // only definitions files use this key
 	if body["default_queue_type"] == nil {
 		body["default_queue_type"] = body["defaultqueuetype"] // its old name
 	}
 	return api.Created(q.setVHost(q.Values["vhost"], body))
 }
 
-// setVHost makes or changes a vhost as JSON describes it. In a new one whoever makes it may do everything.
+// setVHost creates or updates a vhost from its JSON description. The creator of a new vhost gets full permissions in it.
 func (q *request) setVHost(name string, body api.Object) (created bool, err error) {
 	change, err := readVHost(body)
 	if err != nil {
@@ -88,8 +88,8 @@ func (q *request) setVHost(name string, body api.Object) (created bool, err erro
 	return created, err
 }
 
-// readVHost reads what a vhost is to be like, from its metadata or else itself. What is not mentioned is as in a new one, but
-// for tracing.
+// readVHost reads a vhost's settings from the body's "metadata" object, or else from the body itself. Omitted settings are reset to their
+// defaults, except for tracing, deletion protection and encryption.
 func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) {
 	inner, _ := body["metadata"].(api.Object)
 	field := func(key string) any {
@@ -109,7 +109,7 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 	}
 	saysTracing := body
 	if _, given := body["tracing"]; !given {
-		saysTracing = inner // as an export has it
+		saysTracing = inner // where an export puts it
 	}
 	tracing, wrong := api.Flag(saysTracing, "tracing")
 	protected, wrong2 := api.Flag(inner, "protected_from_deletion")
@@ -145,7 +145,7 @@ func readQueueType(value any) (string, error) {
 	return name, nil
 }
 
-// readTags reads tags: a list, or words between commas.
+// readTags reads tags from a list or a comma-separated string.
 func readTags(value any) (tags []string, err error) {
 	tags = []string{}
 	switch v := value.(type) {
@@ -212,12 +212,12 @@ func (s *Server) resealingHere(_ context.Context, vhost string) (cluster.Reseali
 	return p, nil
 }
 
-// renewVHostKey has messages sealed with a new key from now on.
+// renewVHostKey creates a new key, with which messages are sealed from then on.
 func (q *request) renewVHostKey() (*api.Answer, error) {
 	return api.Done(q.Editor.RenewVHostKey(q.Context(), q.Values["vhost"]))
 }
 
-// getVHostKey shows how many keys a vhost has, and how far the nodes are with the newest.
+// getVHostKey returns the number of keys of a vhost, and each node's progress in resealing with the newest.
 func (q *request) getVHostKey(v *topology.VHost) (*api.Answer, error) {
 	if !v.Encrypted() {
 		return nil, protocol.PreconditionFailed("vhost '%s' is not encrypted", v.Name)

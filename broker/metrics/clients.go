@@ -11,7 +11,7 @@ func connectionLabels(c *session.Info) string { return label("connection", c.Nam
 
 func exchangeLabels(x *exchangeRow) string { return label("vhost", x.vhost, "exchange", x.name) }
 
-// counted is a count of a channel, and of the node.
+// counted returns the metric for a counter that both channels and the node keep.
 func counted(name, help string, k stats.Kind) metric[channelRow] {
 	return metric[channelRow]{
 		name, counter, help, func(c *channelRow) float64 { return float64(c.Counts[k]) },
@@ -19,7 +19,7 @@ func counted(name, help string, k stats.Kind) metric[channelRow] {
 	}
 }
 
-// channelFamilies are the numbers of channels. Their counters, added up, are those of channels that are closed too.
+// channelFamilies are the channel metrics. Aggregated counters include closed channels.
 var channelFamilies = []family[channelRow]{
 	{"channel_metrics", []metric[channelRow]{
 		{"channel_consumers", gauge, "How many consumers a channel has", func(c *channelRow) float64 { return float64(c.Consumers) }, nil},
@@ -47,7 +47,7 @@ var channelFamilies = []family[channelRow]{
 	}},
 }
 
-// connectionFamilies are the numbers of connections.
+// connectionFamilies are the connection metrics.
 var connectionFamilies = []family[session.Info]{
 	{"connection_coarse_metrics", []metric[session.Info]{
 		{"connection_incoming_bytes_total", counter, "Bytes received on a connection", func(c *session.Info) float64 { return float64(c.OctetsIn) },
@@ -64,7 +64,7 @@ var connectionFamilies = []family[session.Info]{
 	}},
 }
 
-// ofExchange is a count of an exchange, and the one of the node that stands for all exchanges.
+// ofExchange returns the metric for an exchange's counter own, whose aggregate is the node's counter whole.
 func ofExchange(name, help string, own, whole stats.Kind) metric[exchangeRow] {
 	return metric[exchangeRow]{
 		name, counter, help, func(x *exchangeRow) float64 { return float64(x.counts[own]) },
@@ -72,7 +72,7 @@ func ofExchange(name, help string, own, whole stats.Kind) metric[exchangeRow] {
 	}
 }
 
-// exchangeFamilies are the numbers of exchanges.
+// exchangeFamilies are the exchange metrics.
 var exchangeFamilies = []family[exchangeRow]{
 	{"exchange_metrics", []metric[exchangeRow]{
 		ofExchange("exchange_messages_published_total", "Messages published into an exchange", stats.PublishIn, stats.Publish),

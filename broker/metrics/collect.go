@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// picture is what is known of the node at a moment, but for its queues.
+// nodeView is the state of the node at one moment, except for its queues.
 type picture struct {
 	catalog     *topology.Catalog
 	board       *stats.Board
@@ -27,14 +27,14 @@ type picture struct {
 // channelRow is an open channel.
 type channelRow struct {
 	session.ChannelInfo
-	name string // the connection's, and the number
+	name string // the connection's name and the channel number
 }
 
-// queueRow is a queue, its numbers, and what its type is.
+// queueRow is a queue and its statistics.
 type queueRow struct {
 	*topology.Queue
 	info queue.Info
-	head float64 // timestamp of the first message, in seconds since the epoch; not a number: none, or not asked for
+	head float64 // timestamp of the first message, in seconds since the epoch; NaN: none, or not requested
 }
 
 // exchangeRow is an exchange.
@@ -43,7 +43,7 @@ type exchangeRow struct {
 	counts      stats.Counts
 }
 
-// look takes the picture.
+// collect reads the node's current state.
 func (s *Server) look() *picture {
 	all := &picture{catalog: s.Catalog(), board: s.Registry.Board, volume: s.Registry.Volume()}
 	all.total = all.board.Total()
@@ -64,7 +64,7 @@ func (s *Server) look() *picture {
 	return all
 }
 
-// eachQueue visits the queues of a group that anybody may see, on its goroutine.
+// eachQueue visits the queues of a group that are not hidden. It runs on the group's goroutine.
 func eachQueue(c *topology.Catalog, set *queue.Set, visit func(*queueRow)) {
 	set.EachStats(func(id queue.ID, _ string, _ queue.Counts, _ *queue.Stats) {
 		q := c.QueueByID(uint64(id))
@@ -77,7 +77,7 @@ func eachQueue(c *topology.Catalog, set *queue.Set, visit func(*queueRow)) {
 	})
 }
 
-// sums adds up the numbers of all queues, by family, without keeping any.
+// sums adds up the metrics of all queues, by family, without keeping per-queue data.
 func (s *Server) sums(ctx context.Context, c *topology.Catalog, families []family[queueRow]) [][]float64 {
 	all := zeros(families)
 	for _, g := range s.Groups() {
@@ -110,7 +110,7 @@ func zeros[T any](families []family[T]) [][]float64 {
 	return list
 }
 
-// queues returns the queues that are wanted, and the timestamps of their first messages if heads says so.
+// queues returns the queues that pass the filter, with the timestamps of their first messages if heads is set.
 func (s *Server) queues(ctx context.Context, c *topology.Catalog, f *filter, heads bool) (rows []queueRow) {
 	for _, g := range s.Groups() {
 		part, _ := group.Asked(ctx, g, func(set *queue.Set) (part []queueRow) {
@@ -129,7 +129,7 @@ func (s *Server) queues(ctx context.Context, c *topology.Catalog, f *filter, hea
 	return rows
 }
 
-// addHeads adds the timestamps of first messages to queues of a group. As in RabbitMQ, classic queues have them.
+// addHeads adds the timestamps of first messages to queues of a group. As in RabbitMQ, only classic queues have them.
 func (s *Server) addHeads(ctx context.Context, g *group.Group, rows []queueRow) {
 	var ids []queue.ID
 	for i := range rows {
@@ -145,7 +145,7 @@ func (s *Server) addHeads(ctx context.Context, g *group.Group, rows []queueRow) 
 	}
 }
 
-// exchanges returns the exchanges that messages were published to, and are wanted.
+// exchanges returns the exchanges that have been published to and pass the filter.
 func (all *picture) exchanges(f *filter) (rows []exchangeRow) {
 	all.board.Exchanges(func(vhost, name string, c stats.Counts) {
 		if f.wants(vhost) && all.catalog.VHost(vhost) != nil {

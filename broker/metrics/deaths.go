@@ -5,10 +5,10 @@ import (
 	"github.com/warrenmq/warren/broker/stats"
 )
 
-// strategies are RabbitMQ's names for what queues do with messages that die.
+// strategies are RabbitMQ's names for the dead-letter strategies.
 var strategies = [stats.Strategies]string{"disabled", "at_most_once", "at_least_once"}
 
-// deaths writes how many messages have died, for each reason and in each way that they can.
+// deaths writes the number of dead-lettered messages for each possible combination of reason, queue type and strategy.
 func deaths(p *page, d *stats.Deaths) {
 	const prefix = "rabbitmq_global_messages_dead_lettered_"
 	labels := func(t stats.QueueType, s stats.Strategy) string {

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// held is the limits of rates that hold clients back on this node.
+// held writes the rate limits that are throttling clients on this node, and the use of quotas.
 func (s *Server) held(p *page) {
 	const name = "warren_limit_held_seconds"
 	now := time.Now()

@@ -1,12 +1,11 @@
-// Package metrics owns what Prometheus reads: the numbers of a node in its text format, by the names and labels that
-// RabbitMQ's plugin has for them, so that dashboards and alerts for RabbitMQ work.
+// Package metrics serves a node's metrics in Prometheus's text format. It uses the names and labels of RabbitMQ's plugin, so that
+// dashboards and alerts for RabbitMQ work.
 //
-//  1. Serve takes connections; ServeHTTP finds out which of the pages is asked for: the node's numbers (aggregated), those of
-//     each object, or some families of them (detailed).
-//  2. collect reads what others keep: counters of stats, the machines of the groups, the open connections.
-//  3. A family is a table of metrics over objects of a kind; it is written object by object, or added up.
+//  1. Serve accepts connections; ServeHTTP selects the page: the node's totals (aggregated), all metrics per object, or selected families (detailed).
+//  2. collect.go reads what other packages keep: the counters of stats, the machines of the groups, the open connections.
+//  3. A family is a table of metrics for one kind of object. It is written per object, or aggregated.
 //
-// Nothing is gathered between two requests, and nothing is counted here.
+// Nothing is gathered between requests, and nothing is counted here.
 package metrics
 
 import (
@@ -38,23 +37,23 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Options are what the numbers are read from.
+// Options are the sources of the metrics.
 type Options struct {
 	Catalog  func() *topology.Catalog
 	Registry *session.Registry
 	Alarms   *limits.Alarms
 	Groups   func() []*group.Group
-	// Authority checks passwords, if Authenticate wants them.
+	// Authority checks passwords if Authenticate is set.
 	Authority *auth.Authority
-	// Storage tells what the disk has to do; nil if nothing is kept there.
+	// Storage returns the disk statistics; nil if nothing is stored on disk.
 	Storage func() Storage
-	// Usage visits what users have used of vhosts since the start, counted by groups that were led here; nil: nobody pays.
+	// Usage visits the usage per user and vhost since the start, as counted by groups while they were led here; nil: usage is not counted.
 	Usage func(visit func(queue.Account, queue.Usage))
-	// Keys are of encrypted vhosts; nil: there are none.
+	// Keys are the keys of encrypted vhosts; nil: there are none.
 	Keys *sealing.Keys
-	// Ways tells how the ways to the groups are; nil if there are no other nodes.
+	// Ways returns the status of the routes to the groups; nil if there are no other nodes.
 	Ways func() []link.RouteStatus
-	// Unreachable tells how many other nodes of the cluster cannot be reached.
+	// Unreachable returns how many other nodes of the cluster cannot be reached.
 	Unreachable func() int
 	Settings
 	Identity
@@ -63,45 +62,45 @@ type Options struct {
 	Logger zerolog.Logger
 }
 
-// Settings are what an operator decides.
+// Settings are the operator's settings.
 type Settings struct {
 	Path         string // of the pages. Default /metrics
-	PerObject    bool   // Path gives the numbers of each object
-	Authenticate bool   // only users with the tag monitoring or administrator may look
+	PerObject    bool   // Path serves per-object metrics
+	Authenticate bool   // only users with the tag monitoring or administrator have access
 }
 
-// Identity is what the node tells of itself.
+// Identity is what the node reports about itself.
 type Identity struct {
-	Node, Cluster string // Cluster as long as nobody has named it otherwise
+	Node, Cluster string // Cluster applies unless a user has set another name
 	Version       string // of RabbitMQ, as clients expect it
 	Own           string // Warren's
 	DataDir       string
 	Started       time.Time
 }
 
-// Storage is what a node's disk has had to do since the start. Counters, but for those that say "now".
+// Storage is a node's disk statistics. The fields are counters since the start, except those marked "current".
 type Storage struct {
 	Syncs       uint64
 	SyncSeconds float64
 	LogBytes    uint64 // written to the log
-	Written     uint64 // bytes written at all
-	DiskBytes   uint64 // taken now
-	HeldBytes   uint64 // of entries, now
+	Written     uint64 // all bytes written
+	DiskBytes   uint64 // current disk usage
+	HeldBytes   uint64 // current size of the retained entries
 	Groups      []GroupProgress
 }
 
-// GroupProgress is how far the log of a group has come.
+// GroupProgress is the progress of a group's log.
 type GroupProgress struct {
 	Group              uint64
 	Term               uint64
 	Written            uint64        // index of the newest entry that is on the disk
 	Snapshot           uint64        // index of the newest snapshot
-	Latency            time.Duration // from writing an entry to its commit, as it was a moment ago
+	Latency            time.Duration // from writing an entry to its commit, for a recent entry
 	Committed, Applied uint64        // indexes
 	Entries, Bytes     uint64        // applied
 	ColdReads          uint64        // of entries that were not in memory
-	// Leads tells that the group is led here, by one of so many Members that vote. Behind is how many entries the slowest of the
-	// others lacks, Silent since when nothing was heard of the one that was heard longest ago.
+	// Leads means that the group is led here; it has Members voters. Behind is how many entries the slowest other member lacks. Silent is
+	// the longest time since the last message from any other member.
 	Leads   bool
 	Members int
 	Behind  uint64
@@ -112,11 +111,11 @@ type GroupProgress struct {
 type Server struct {
 	Options
 	http  *http.Server
-	turn  chan struct{} // requests that are being answered
+	turn  chan struct{} // semaphore for the requests in progress
 	heads *browse.Heads
 }
 
-// Bounds on what a client may do. More requests than asked at a time wait.
+// Limits on HTTP clients. Requests beyond requestsMax wait.
 const (
 	readTime  = 10 * time.Second
 	writeTime = 2 * time.Minute
@@ -126,7 +125,7 @@ const (
 	filterMax = 1024 // bytes of a pattern
 )
 
-// New makes a server. Serve lets Prometheus reach it.
+// New creates a server. Call Serve to accept scrapes.
 func New(o Options) *Server {
 	o.Path = cmp.Or(o.Path, "/metrics")
 	s := &Server{Options: o, turn: make(chan struct{}, asked), heads: browse.NewHeads()}
@@ -137,7 +136,7 @@ func New(o Options) *Server {
 	return s
 }
 
-// Serve answers what comes to the listener, until Close.
+// Serve serves the listener's connections until Close.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -145,7 +144,7 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Close ends the server. Requests under way have a moment to end.
+// Close shuts the server down. Requests in progress get a second to finish.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -194,14 +193,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.send(w, r, func(p *page) { write(s, p, f) })
 }
 
-// send writes a page, packed if whoever asks understands it.
+// send writes a page, compressed if the client accepts gzip.
 func (s *Server) send(w http.ResponseWriter, r *http.Request, write func(*page)) {
 	w.Header().Set("Content-Type", contentType)
 	out := io.Writer(w)
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		w.Header().Set("Content-Encoding", "gzip")
-		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is one
-		defer func() { _ = z.Close() }()               // whoever asked is gone
+		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+		defer func() { _ = z.Close() }()               // fails only if the client is gone
 		out = z
 	}
 	p := &page{ctx: r.Context(), out: out}
@@ -209,7 +208,7 @@ func (s *Server) send(w http.ResponseWriter, r *http.Request, write func(*page))
 	p.flush()
 }
 
-// mayLook reports whether a request comes from somebody who monitors.
+// mayLook reports whether a request comes from a monitoring user or an administrator.
 func (s *Server) mayLook(r *http.Request) bool {
 	peer := &net.TCPAddr{}
 	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
@@ -219,7 +218,7 @@ func (s *Server) mayLook(r *http.Request) bool {
 	return err == nil && principal.HasTag(s.Catalog(), "administrator", "monitoring")
 }
 
-// filter is what of the objects is wanted. The zero value wants all, of no family.
+// filter selects families and objects. The zero value selects all objects and no family.
 type filter struct {
 	families map[string]bool
 	vhosts   []string       // nil: all
@@ -247,7 +246,7 @@ func readFilter(r *http.Request) (f filter, err error) {
 	return f, nil
 }
 
-// wants reports whether an object of a vhost is asked for; of queues, only those whose name fits.
+// wants reports whether the filter selects the objects of a vhost. For queues, wantsQueue also matches the name.
 func (f *filter) wants(vhost string) bool { return f.vhosts == nil || slices.Contains(f.vhosts, vhost) }
 
 func (f *filter) wantsQueue(vhost, name string) bool {

@@ -13,7 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// number is a number of the node.
+// number is a node-wide metric and its value.
 type number struct {
 	name  string
 	kind  kind
@@ -27,7 +27,7 @@ func (p *page) numbers(prefix string, list []number) {
 	}
 }
 
-// churn is what came and went.
+// churn returns the counts of opened and closed connections and channels, and of declared, created and deleted queues.
 func churn(c *stats.Churn) []number {
 	return []number{
 		{"connections_opened_total", counter, "Connections that were opened", float64(c.ConnectionsCreated.Load())},
@@ -40,7 +40,7 @@ func churn(c *stats.Churn) []number {
 	}
 }
 
-// coarse is what the process takes now. What cannot be measured is 0.
+// coarse returns the process's current resource usage. A value that cannot be measured is 0.
 func (s *Server) coarse() []number {
 	files, _ := limits.OpenFiles()
 	memory, _ := limits.ResidentMemory()
@@ -52,10 +52,10 @@ func (s *Server) coarse() []number {
 	}
 }
 
-// bounds is what the process may take.
+// bounds returns the process's resource limits and its uptime.
 func (s *Server) bounds() []number {
 	memory, disk := s.Limits()
-	if memory == 0 { // no bound but what there is
+	if memory == 0 { // no limit: report the total memory
 		memory, _ = limits.TotalMemory()
 	}
 	return []number{
@@ -66,7 +66,7 @@ func (s *Server) bounds() []number {
 	}
 }
 
-// persister is what the disk had to do.
+// persister returns the disk I/O counters.
 func (s *Server) persister() []number {
 	if s.Storage == nil {
 		return nil
@@ -79,7 +79,7 @@ func (s *Server) persister() []number {
 	}
 }
 
-// queueCount is how many queues are led here: each counts once in a cluster.
+// queueCount returns the number of queues that are led here, so that each counts once in a cluster.
 func (s *Server) queueCount(c *topology.Catalog) (count int) {
 	led := map[uint64]bool{}
 	for _, g := range s.Groups() {
@@ -93,7 +93,7 @@ func (s *Server) queueCount(c *topology.Catalog) (count int) {
 	return count
 }
 
-// totals is how many there are.
+// totals writes the numbers of connections, channels, consumers, queues and unreachable nodes.
 func (s *Server) totals(p *page, all *picture) {
 	p.numbers("rabbitmq_", []number{
 		{"connections", gauge, "Clients that are connected to the node", float64(len(all.connections))},
@@ -104,10 +104,10 @@ func (s *Server) totals(p *page, all *picture) {
 	})
 }
 
-// amqp is the label of the protocol that is counted.
+// amqp is the protocol label.
 const amqp = `protocol="amqp091"`
 
-// global is what went through the node, by protocol and type of queue.
+// global writes the node's message counters, by protocol and queue type.
 func global(p *page, all *picture) {
 	for _, n := range []number{
 		{"messages_received_total", counter, "Messages received from publishers", float64(all.total[stats.Publish])},
@@ -149,7 +149,7 @@ func global(p *page, all *picture) {
 	confirms(p, &all.board.Confirms)
 }
 
-// logins is how often clients have tried to log in, by protocol.
+// logins writes the login attempts, by protocol.
 func (s *Server) logins(p *page, prefix string) {
 	each(p, prefix, []metric[auth.Attempts]{
 		{"auth_attempts_total", counter, "Logins that were tried", func(t *auth.Attempts) float64 { return float64(t.Succeeded + t.Failed) }, nil},
@@ -158,7 +158,7 @@ func (s *Server) logins(p *page, prefix string) {
 	}, s.Authority.Attempts(), func(t *auth.Attempts) string { return label("protocol", t.Protocol) })
 }
 
-// sizeLabels are the bounds of the sizes of messages, as RabbitMQ's dashboard asks for them.
+// sizeLabels are the bucket bounds for message sizes, spelled as RabbitMQ's dashboard expects.
 var sizeLabels = [...]string{"100.0", "1000.0", "10000.0", "100000.0", "1e+06", "1e+07", "5e+07", "1e+08", "+Inf"}
 
 func sizes(p *page, c stats.Sizes) {
@@ -173,7 +173,7 @@ func sizes(p *page, c stats.Sizes) {
 	p.series(name+"_sum", amqp, float64(c.Sum))
 }
 
-// confirms tells how long publishers wait for confirms.
+// confirms writes the histogram of confirm latency.
 func confirms(p *page, l *stats.Latencies) {
 	const name = "warren_confirm_seconds"
 	p.head(name, histogram, "Time from a message being read until its publisher is sent the confirm, of some messages")
@@ -199,21 +199,21 @@ func (s *Server) alarms(p *page) {
 	})
 }
 
-// identity says which node this is, and which page.
+// identity writes the metrics that identify the node and the page.
 func (s *Server) identity(p *page, c *topology.Catalog, endpoint string) {
 	p.head("rabbitmq_build_info", untyped, "RabbitMQ and runtime version info")
 	p.series("rabbitmq_build_info", label("rabbitmq_version", s.Version, "prometheus_plugin_version", s.Version,
 		"prometheus_client_version", s.Version, "erlang_version", runtime.Version(), "product_version", s.Own, "product_name", "Warren"), 1)
 	permanent := ""
 	if g := c.Global(topology.ClusterID); g != nil {
-		_ = json.Unmarshal(g.Value, &permanent) // another value is no id
+		_ = json.Unmarshal(g.Value, &permanent) // a value that is not a string is ignored
 	}
 	p.head("rabbitmq_identity_info", untyped, "Always 1; the labels name the node, its cluster and this page")
 	p.series("rabbitmq_identity_info", label("rabbitmq_node", s.Node, "rabbitmq_cluster", c.ClusterName(s.Cluster),
 		"rabbitmq_cluster_permanent_id", permanent, "rabbitmq_endpoint", endpoint), 1)
 }
 
-// own is what only Warren has.
+// own writes the Warren-specific metrics.
 func (s *Server) own(p *page) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -7,17 +7,17 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// pages are what can be asked for, by what stands behind the path.
+// pages maps the part of the URL path after Settings.Path to the function that writes the page.
 var pages = map[string]func(*Server, *page, filter){
 	"":           func(s *Server, p *page, _ filter) { s.overall(p, s.PerObject) },
 	"per-object": func(s *Server, p *page, _ filter) { s.overall(p, true) },
 	"detailed":   (*Server).detailed,
 }
 
-// prefix begins RabbitMQ's names.
+// prefix is the prefix of RabbitMQ's metric names.
 const prefix = "rabbitmq_"
 
-// overall writes everything: added up, or object by object.
+// overall writes all metrics, aggregated or per object.
 func (s *Server) overall(p *page, objects bool) {
 	all := s.look()
 	s.identity(p, all.catalog, map[bool]string{true: "per-object", false: "aggregated"}[objects])
@@ -38,7 +38,7 @@ func (s *Server) overall(p *page, objects bool) {
 	s.own(p)
 }
 
-// addedUp writes the families of objects as numbers of the node.
+// aggregated writes the object families as node-wide totals.
 func (s *Server) addedUp(p *page, all *picture) {
 	sums := s.sums(p.ctx, all.catalog, queueFamilies)
 	for i := range queueFamilies {
@@ -61,7 +61,7 @@ func total[T any](p *page, all *picture, families []family[T], objects []T) {
 	}
 }
 
-// everyObject writes the families of objects, object by object.
+// everyObject writes the object families per object.
 func (s *Server) everyObject(p *page, all *picture) {
 	everything := &filter{}
 	queues := s.queues(p.ctx, all.catalog, everything, true)
@@ -72,7 +72,7 @@ func (s *Server) everyObject(p *page, all *picture) {
 	wanted(p, prefix, nil, exchangeFamilies, all.exchanges(everything), exchangeLabels)
 }
 
-// wanted writes the families that are asked for, or all.
+// writeFamilies writes the named families, or all if names is nil.
 func wanted[T any](p *page, prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
 	for i := range families {
 		if names == nil || names[families[i].name] {
@@ -86,12 +86,12 @@ func anyOf[T any](names map[string]bool, families []family[T]) bool {
 	return slices.ContainsFunc(families, func(f family[T]) bool { return names[f.name] })
 }
 
-// detailed writes the families that are asked for, of the objects that are.
+// detailed writes the requested families, for the requested objects.
 func (s *Server) detailed(p *page, f filter) {
 	const prefix = "rabbitmq_detailed_"
 	all := s.look()
 	names := f.families
-	if names["queue_metrics"] { // has those too
+	if names["queue_metrics"] { // it includes these metrics
 		names["queue_consumer_count"] = true
 	}
 	for name, numbers := range map[string]func() []number{

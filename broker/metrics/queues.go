@@ -4,7 +4,7 @@ import "github.com/warrenmq/warren/broker/stats"
 
 func queueLabels(q *queueRow) string { return label("vhost", q.VHost, "queue", q.Name) }
 
-// unlessStream is a number of what is in memory: streams keep nothing there.
+// unlessStream returns n, or 0 for a stream, which keeps no messages in memory.
 func (q *queueRow) unlessStream(n float64) float64 {
 	if q.Type == "stream" {
 		return 0
@@ -12,7 +12,7 @@ func (q *queueRow) unlessStream(n float64) float64 {
 	return n
 }
 
-// lasting is a number of messages, 0 for a queue that is not durable.
+// ifDurable returns n, or 0 for a queue that is not durable.
 func (q *queueRow) lasting(n float64) float64 {
 	if !q.Durable {
 		return 0
@@ -24,7 +24,7 @@ func (q *queueRow) messages() float64 { return float64(q.info.Messages()) }
 
 func (q *queueRow) bytes() float64 { return float64(q.info.MessageBytes()) }
 
-// capacity is the share of the consumers that have room now, and the whole if no message waits.
+// capacity is the fraction of the consumers that can accept a message. It is 1 if some can and no message is waiting.
 func (q *queueRow) capacity() float64 {
 	switch i := &q.info; {
 	case i.Open == 0:
@@ -36,7 +36,7 @@ func (q *queueRow) capacity() float64 {
 	}
 }
 
-// overTypes adds up what queues of all types, also those that are no more, have counted.
+// overTypes adds up a counter over all queue types, including deleted queues.
 func overTypes(k stats.Kind) func(*picture) float64 {
 	return func(all *picture) (sum float64) {
 		for t := range all.types {
@@ -46,7 +46,7 @@ func overTypes(k stats.Kind) func(*picture) float64 {
 	}
 }
 
-// queueFamilies are the numbers of queues.
+// queueFamilies are the queue metrics.
 var queueFamilies = []family[queueRow]{
 	{"queue_coarse_metrics", []metric[queueRow]{
 		{"queue_messages_ready", gauge, "Messages that wait in a queue", func(q *queueRow) float64 { return float64(q.info.Ready) }, nil},
@@ -85,7 +85,7 @@ var queueFamilies = []family[queueRow]{
 	{"queue_exchange_metrics", published("queue_exchange_messages_published_total")},
 }
 
-// published is what came into a queue. RabbitMQ has it under two names, by channel and exchange and by exchange alone.
+// published returns the metric for messages published to a queue. RabbitMQ has it under two names: by channel and exchange, and by exchange alone.
 func published(name string) []metric[queueRow] {
 	return []metric[queueRow]{{
 		name, counter, "Messages that came into a queue", func(q *queueRow) float64 { return float64(q.info.Stats.Published) },
@@ -93,7 +93,7 @@ func published(name string) []metric[queueRow] {
 	}}
 }
 
-// queueInfo tells the types of queues.
+// queueInfo writes the type of each queue.
 func queueInfo(p *page, prefix string, rows []queueRow) {
 	p.head(prefix+"queue_info", gauge, "Always 1; the labels tell the type of a queue")
 	for i := range rows {

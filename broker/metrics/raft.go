@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// raftMetrics are what RabbitMQ's dashboard for raft shows of each of its quorum queues; here the logs of groups have them.
+// raftMetrics are what RabbitMQ's raft dashboard shows per quorum queue. Warren reports them per group.
 var raftMetrics = []metric[GroupProgress]{
 	{"raft_term", counter, "The current term", func(g *GroupProgress) float64 { return float64(g.Term) }, nil},
 	{"raft_commit_index", counter, "The current commit index", func(g *GroupProgress) float64 { return float64(g.Committed) }, nil},
@@ -23,7 +23,7 @@ var memberMetrics = []metric[GroupProgress]{
 	{"member_silent_seconds", gauge, "Time since the other member was heard of which nothing was heard for the longest", func(g *GroupProgress) float64 { return g.Silent.Seconds() }, nil},
 }
 
-// members writes how far the other members are of the groups that are led here: each group of the cluster is on one node's page.
+// members writes the progress of the other members of the groups led here, so each group appears on one node's page.
 func members(p *page, groups []GroupProgress) {
 	led := slices.DeleteFunc(slices.Clone(groups), func(g GroupProgress) bool { return !g.Leads })
 	each(p, "warren_group_", memberMetrics, led, groupLabels)
@@ -33,7 +33,7 @@ func groupLabels(g *GroupProgress) string { return groupLabel(g.Group) }
 
 func groupLabel(id uint64) string { return label("group", strconv.FormatUint(id, 10)) }
 
-// raft writes how far the logs of groups are: a few series, however many queues there are.
+// raft writes the progress of the groups' logs: a few series, however many queues there are.
 func (s *Server) raft(p *page, prefix string) {
 	if s.Storage == nil {
 		return

@@ -1,6 +1,6 @@
 package metrics
 
-// sealed tells how encrypted vhosts are.
+// sealed writes the state of encrypted vhosts.
 func (s *Server) sealed(p *page) {
 	states := s.Keys.States()
 	if len(states) == 0 {

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// page is the text that Prometheus gets, on its way out.
+// page buffers the text of a response to Prometheus.
 type page struct {
 	ctx    context.Context
 	out    io.Writer
@@ -18,7 +18,7 @@ type page struct {
 	broken bool
 }
 
-// pageMax is how much is gathered before it is written.
+// pageMax is the number of buffered bytes at which the page is flushed.
 const pageMax = 64 << 10
 
 // kind is the type of a metric.
@@ -31,7 +31,7 @@ const (
 	histogram kind = "histogram"
 )
 
-// head begins a metric: its series follow.
+// head writes the TYPE and HELP lines of a metric. Its series must follow.
 func (p *page) head(name string, k kind, help string) {
 	p.text = fmt.Appendf(p.text, "# TYPE %s %s\n# HELP %s %s\n", name, k, name, help)
 }
@@ -54,7 +54,7 @@ func (p *page) one(name string, k kind, help string, value float64) {
 	p.series(name, "", value)
 }
 
-// flush writes what was gathered. Whoever has gone away gets nothing more.
+// flush writes the buffered text. After a write error, further output is discarded.
 func (p *page) flush() {
 	if !p.broken {
 		_, err := p.out.Write(p.text)
@@ -63,7 +63,7 @@ func (p *page) flush() {
 	p.text = p.text[:0]
 }
 
-// wholeMax is up to where every whole number can be said exactly.
+// wholeMax is the bound up to which a float64 represents every integer exactly.
 const wholeMax = 1 << 53
 
 func appendNumber(dst []byte, value float64) []byte {
@@ -73,7 +73,7 @@ func appendNumber(dst []byte, value float64) []byte {
 	return strconv.AppendFloat(dst, value, 'g', -1, 64)
 }
 
-// label makes labels of names and values, in turn. One name that is not UTF-8 must not spoil the page for all others.
+// label formats alternating names and values as labels. Values are sanitised, so that one with invalid UTF-8 cannot break the whole page.
 func label(pairs ...string) string {
 	var text []byte
 	for i := 0; i < len(pairs); i += 2 {
@@ -86,7 +86,7 @@ func label(pairs ...string) string {
 	return string(text)
 }
 
-// valid writes each byte that is not UTF-8 as U+FFFD and its number, so that names which differ only there stay two series.
+// valid replaces each invalid UTF-8 byte with U+FFFD and the byte's hex value, so that names that differ only in such bytes remain distinct series.
 func valid(name string) string {
 	if utf8.ValidString(name) {
 		return name
@@ -108,17 +108,17 @@ type metric[T any] struct {
 	kind  kind
 	help  string
 	value func(*T) float64
-	// whole is the number of the node, where that is not the sum over the objects there are now.
+	// whole returns the node-wide value, if that is not the sum over the current objects.
 	whole func(*picture) float64
 }
 
-// family is metrics that are read together, by RabbitMQ's name for them.
+// family is a set of metrics that are requested together, under RabbitMQ's name for the set.
 type family[T any] struct {
 	name    string
 	metrics []metric[T]
 }
 
-// each writes metrics object by object.
+// each writes metrics per object.
 func each[T any](p *page, prefix string, metrics []metric[T], objects []T, labels func(*T) string) {
 	known := make([]string, len(objects))
 	for i := range objects {
@@ -132,7 +132,7 @@ func each[T any](p *page, prefix string, metrics []metric[T], objects []T, label
 	}
 }
 
-// add adds an object's numbers to sums, which are as many as the family's metrics.
+// add adds an object's values to sums, which has one element per metric of the family.
 func (f *family[T]) add(sums []float64, object *T) {
 	for i := range f.metrics {
 		if m := &f.metrics[i]; m.whole == nil {
@@ -141,7 +141,7 @@ func (f *family[T]) add(sums []float64, object *T) {
 	}
 }
 
-// total writes a family as numbers of the node.
+// total writes a family as node-wide totals.
 func (f *family[T]) total(p *page, all *picture, sums []float64) {
 	for i := range f.metrics {
 		m := &f.metrics[i]
@@ -149,7 +149,7 @@ func (f *family[T]) total(p *page, all *picture, sums []float64) {
 			sums[i] = m.whole(all)
 		}
 		p.head(prefix+m.name, m.kind, m.help)
-		if !math.IsNaN(sums[i]) { // there is no sum of what only single objects have
+		if !math.IsNaN(sums[i]) { // NaN: the metric exists only per object
 			p.series(prefix+m.name, "", sums[i])
 		}
 	}

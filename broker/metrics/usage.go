@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// used is what users have used of vhosts.
+// used writes the usage per user and vhost.
 func (s *Server) used(p *page) {
 	if s.Usage == nil {
 		return

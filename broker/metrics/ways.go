@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/broker/link"
 )
 
-// ways is what waits for groups on this node, and what was refused.
+// routeMetrics writes, per group, what is waiting on this node and what was rejected.
 func (s *Server) ways(p *page) {
 	if s.Ways == nil {
 		return

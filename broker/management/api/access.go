@@ -8,24 +8,24 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Need is what somebody must be to be heard.
+// Need is the access level that a route requires.
 type Need uint8
 
-// Needs.
+// Access levels.
 const (
-	Nobody        Need = iota // nobody has to log in
+	Nobody        Need = iota // no login required
 	AnyUser                   // any of the four tags
-	VHostUser                 // and access to the vhost of the path; an administrator has it to all
-	VHostMonitor              // the same, and who monitors has it too
-	Monitor                   // who monitors
-	Policymaker               // who makes policies, with access to the vhost if the path has one
-	Administrator             // who administrates
-	OwnUser                   // the user of the path, or who monitors
+	VHostUser                 // plus access to the path's vhost; administrators can access all
+	VHostMonitor              // the same, but monitoring users can access all too
+	Monitor                   // a monitoring user or an administrator
+	Policymaker               // a policymaker, with access to the path's vhost if it has one
+	Administrator             // an administrator
+	OwnUser                   // the user in the path, or a monitoring user
 	OwnUserOrAdmin
-	VHostUserIfAny // as VHostUser, but there need be no such vhost
+	VHostUserIfAny // like VHostUser, but the vhost need not exist
 )
 
-// String is the need in the API's description.
+// String returns the access level as shown in the API description.
 func (n Need) String() string {
 	return [...]string{
 		"none", "management", "management with access to the vhost", "management with access to the vhost, or monitoring",
@@ -34,7 +34,7 @@ func (n Need) String() string {
 	}[n]
 }
 
-// Tags that let somebody in, by what each stands for.
+// User tags that grant access to the API.
 const (
 	TagAdministrator = "administrator"
 	TagMonitoring    = "monitoring"
@@ -42,7 +42,7 @@ const (
 	TagManagement    = "management"
 )
 
-// login finds out who asks.
+// login authenticates the request.
 func (q *Request) login(authority *auth.Authority) *Failure {
 	vhost := q.Values["vhost"]
 	if vhost == "" {
@@ -64,7 +64,7 @@ func (q *Request) login(authority *auth.Authority) *Failure {
 	return nil
 }
 
-// Authorise refuses whom the route is not for.
+// Authorise authenticates the user and returns a failure unless the user has the access level n.
 func (q *Request) Authorise(authority *auth.Authority, n Need) *Failure {
 	if n == Nobody {
 		q.Catalog = authority.Catalog()
@@ -112,10 +112,10 @@ func (q *Request) authoriseTag(n Need) *Failure {
 	return nil
 }
 
-// ErrObject is for who may do such things, but not with this one.
+// ErrObject is for a user who may perform the operation, but not on this object.
 var ErrObject = Unauthorised("User not authorised to access object")
 
-// vhost returns a vhost that the user may see, as the need says.
+// vhost returns the named vhost if the user may see it at the access level n.
 func (q *Request) vhost(name string, n Need) (*topology.VHost, *Failure) {
 	v := q.Catalog.VHost(name)
 	switch {
@@ -127,8 +127,8 @@ func (q *Request) vhost(name string, n Need) (*topology.VHost, *Failure) {
 	return v, nil
 }
 
-// sees reports whether the user may see a vhost: an administrator all of them, others those that they may use. Who monitors sees the
-// rest only where the need says so: that there are vhosts, and what they cost, and not what is in them.
+// sees reports whether the user may see a vhost. Administrators see all vhosts, other users those they have access to. Monitoring users see
+// the rest only with VHostMonitor: their existence and resource usage, but not their contents.
 func (q *Request) sees(vhost string, n Need) bool {
 	return q.Administrates() || n == VHostMonitor && q.Monitors() || q.Principal.MayEnter(q.Catalog, vhost)
 }
@@ -136,13 +136,13 @@ func (q *Request) sees(vhost string, n Need) bool {
 // Administrates reports whether the user is an administrator.
 func (q *Request) Administrates() bool { return q.Principal.HasTag(q.Catalog, TagAdministrator) }
 
-// Monitors reports whether the user sees what others have, too.
+// Monitors reports whether the user may also see other users' objects.
 func (q *Request) Monitors() bool {
 	return q.Principal.HasTag(q.Catalog, TagAdministrator, TagMonitoring)
 }
 
-// VHosts returns the vhosts that the request is about and its user may see, as the need says: that of the path or of the header
-// x-vhost, or all.
+// VHosts returns the vhosts that the request refers to and that the user may see at the access level n: the one in the path or in the
+// x-vhost header, or else all.
 func (q *Request) VHosts(n Need) ([]*topology.VHost, error) {
 	name, one := q.Values["vhost"]
 	if header := q.HTTP.Header.Get("X-Vhost"); !one && header != "" {
@@ -158,7 +158,7 @@ func (q *Request) VHosts(n Need) ([]*topology.VHost, error) {
 	return []*topology.VHost{v}, nil
 }
 
-// Visible returns the vhosts that the user may see, by name.
+// Visible returns the vhosts that the user may see, sorted by name.
 func (q *Request) Visible(n Need) (list []*topology.VHost) {
 	for v := range q.Catalog.VHosts {
 		if q.sees(v.Name, n) {

@@ -22,7 +22,7 @@ import (
 // Object is a JSON object.
 type Object = map[string]any
 
-// Float is a number that is shown with its point, as rates are.
+// Float is a number that is always encoded with a decimal point, as rates are.
 type Float float64
 
 // MarshalJSON implements json.Marshaler.
@@ -34,18 +34,18 @@ func (f Float) MarshalJSON() ([]byte, error) {
 	return []byte(text), nil
 }
 
-// Answer is what a request is answered with.
+// Answer is a successful response.
 type Answer struct {
 	Status   int
-	Body     any // nil: none; a *List is sorted, cut into pages and trimmed first
+	Body     any // nil: none; a *List is sorted, paginated and trimmed first
 	Location string
-	Download string // name of the file a browser shall save it as
+	Download string // file name under which a browser should save it
 }
 
-// OK is an answer with a body.
+// OK returns a 200 answer with a body.
 func OK(body any) (*Answer, error) { return &Answer{Status: http.StatusOK, Body: body}, nil }
 
-// Done is the answer to what has been done, unless there is an error.
+// Done returns a 204 answer, or err if it is not nil.
 func Done(err error) (*Answer, error) {
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func Done(err error) (*Answer, error) {
 	return &Answer{Status: http.StatusNoContent}, nil
 }
 
-// Created is the answer to a change that made something new, or not.
+// Created is like Done, but answers 201 if the object was created.
 func Created(created bool, err error) (*Answer, error) {
 	if err == nil && created {
 		return &Answer{Status: http.StatusCreated}, nil
@@ -61,7 +61,7 @@ func Created(created bool, err error) (*Answer, error) {
 	return Done(err)
 }
 
-// Removed is the answer to a deletion of what was there, or not.
+// Removed is like Done, but returns ErrNotFound if the object did not exist.
 func Removed(existed bool, err error) (*Answer, error) {
 	if err == nil && !existed {
 		return nil, ErrNotFound
@@ -69,7 +69,7 @@ func Removed(existed bool, err error) (*Answer, error) {
 	return Done(err)
 }
 
-// Found returns what was looked for, or ErrNotFound if it is nil.
+// Found returns the result of a lookup, or ErrNotFound if it is nil.
 func Found[T any](one *T) (*T, error) {
 	if one == nil {
 		return nil, ErrNotFound
@@ -77,18 +77,18 @@ func Found[T any](one *T) (*T, error) {
 	return one, nil
 }
 
-// Failure is an answer that is no success.
+// Failure is an error response.
 type Failure struct {
 	Status int
 	Kind   string
 	Reason any
-	Body   Object // in place of kind and reason, if it is not nil
+	Body   Object // if not nil, sent instead of Kind and Reason
 }
 
 // Error implements error.
 func (f *Failure) Error() string { return f.Kind }
 
-// What is wrong with many requests.
+// Common failures.
 var (
 	ErrNotFound  = &Failure{Status: http.StatusNotFound, Kind: "Object Not Found", Reason: "Not Found"}
 	errHidden    = Missing("Not Found")
@@ -100,12 +100,12 @@ var (
 	errIrregular = BadRequest("not_json")
 )
 
-// BadRequest says what the client did wrong.
+// BadRequest returns a 400 failure.
 func BadRequest(reason any) *Failure {
 	return &Failure{Status: http.StatusBadRequest, Kind: "bad_request", Reason: reason}
 }
 
-// Wrong makes what an error says a refusal; without one there is none.
+// Wrong converts an error to a 400 failure, or to 503 if the metadata store is unavailable. Nil stays nil.
 func Wrong(err error) error {
 	switch {
 	case err == nil:
@@ -116,17 +116,17 @@ func Wrong(err error) error {
 	return BadRequest(err.Error())
 }
 
-// Missing says that there is no such thing.
+// Missing returns a 404 failure.
 func Missing(reason any) *Failure {
 	return &Failure{Status: http.StatusNotFound, Kind: "not_found", Reason: reason}
 }
 
-// Unauthorised says what the user may not do.
+// Unauthorised returns a 401 failure.
 func Unauthorised(reason string) *Failure {
 	return &Failure{Status: http.StatusUnauthorized, Kind: "not_authorised", Reason: reason}
 }
 
-// AsFailure makes any error an answer.
+// AsFailure converts any error to a failure.
 func AsFailure(err error) *Failure {
 	var f *Failure
 	var pattern *pattern.Error
@@ -136,7 +136,7 @@ func AsFailure(err error) *Failure {
 		return f
 	case errors.As(err, &pattern):
 		reason, at := pattern.Describe()
-		// RabbitMQ shows texts that Erlang keeps as lists number by number.
+		// RabbitMQ shows Erlang strings as lists of character codes.
 		return BadRequest([]any{"invalid_regexp", []rune(pattern.Pattern), []any{[]rune(reason), at}})
 	case errors.Is(err, topology.ErrNoVHost):
 		return ErrNoVHost
@@ -148,7 +148,7 @@ func AsFailure(err error) *Failure {
 	return ErrInternal
 }
 
-// Refused is a refusal of the broker as this API tells it: without the code's name.
+// Refused converts an AMQP error to a failure. The reason does not include the name of the reply code.
 func Refused(refusal *protocol.Error) *Failure {
 	if topology.Passes(refusal) {
 		return Unavailable(refusal.Text)
@@ -162,7 +162,7 @@ func Refused(refusal *protocol.Error) *Failure {
 	return BadRequest(refusal.Text)
 }
 
-// Send sends a failure. Whoever is not let in is told how to try.
+// Send writes the failure. A request without credentials gets an authentication challenge.
 func (f *Failure) Send(w http.ResponseWriter) {
 	if f.Status == http.StatusUnauthorized && f.Kind == "" {
 		w.Header().Set("Www-Authenticate", `Basic realm="RabbitMQ Management"`)
@@ -177,11 +177,11 @@ func (f *Failure) Send(w http.ResponseWriter) {
 		body = Object{"error": f.Kind, "reason": f.Reason}
 	}
 	data := encode(body)
-	w.Header().Set("Content-Length", strconv.Itoa(len(data))) // whoever still sends a body has the whole answer before it is dropped
+	w.Header().Set("Content-Length", strconv.Itoa(len(data))) // a client that is still sending gets the complete response before its body is drained
 	sendBody(w, f.Status, "application/json", data)
 }
 
-// Stream is a body that is made while it is sent, and sends its head itself.
+// Stream is a body that is generated while it is sent. It writes the response header itself.
 type Stream func(context.Context, http.ResponseWriter)
 
 // Send sends an answer; an error means that nothing was sent.
@@ -223,21 +223,21 @@ func (a *Answer) Send(w http.ResponseWriter, r *http.Request) error {
 func sendBody(w http.ResponseWriter, status int, kind string, data []byte) {
 	w.Header().Set("Content-Type", kind)
 	w.WriteHeader(status)
-	_, _ = w.Write(data) // whoever asked may be gone
+	_, _ = w.Write(data) // the client may be gone
 }
 
-// GzipMin is from how many bytes on an answer is packed.
+// GzipMin is the size in bytes from which a response is compressed.
 const GzipMin = 300
 
-// gzipped packs what is written, unless the first that is written is small: then that is all.
+// gzipped compresses a response, unless the first write is small, in which case it is the entire body.
 type gzipped struct {
 	http.ResponseWriter
 	status int
 	begun  bool
-	z      *gzip.Writer // nil: it is not packed
+	z      *gzip.Writer // nil: not compressed
 }
 
-// WriteHeader implements http.ResponseWriter. Nothing is sent before it is known what follows.
+// WriteHeader implements http.ResponseWriter. The header is delayed until the first write decides on compression.
 func (g *gzipped) WriteHeader(status int) { g.status = status }
 
 // Write implements io.Writer.
@@ -267,13 +267,13 @@ func (g *gzipped) close() {
 		g.begin(false)
 	}
 	if g.z != nil {
-		_ = g.z.Close() // whoever asked is gone
+		_ = g.z.Close() // fails only if the client is gone
 	}
 }
 
-// Recorder keeps an answer, for whoever asks within the process.
+// Recorder captures a response, for in-process requests.
 type Recorder struct {
-	Status  int // 0: nothing was answered
+	Status  int // 0: no response was written
 	Headers http.Header
 	Body    bytes.Buffer
 }
@@ -295,7 +295,7 @@ func (r *Recorder) Write(b []byte) (int, error) {
 	return r.Body.Write(b)
 }
 
-// Table is the rows of an answer as CSV, the first with the names of the columns. Numbers are as in JSON.
+// Table is a CSV response. The first row has the column names. Numbers are formatted as in JSON.
 type Table [][]any
 
 func (t Table) text() []byte {
@@ -316,8 +316,8 @@ func (t Table) text() []byte {
 	return b.Bytes()
 }
 
-// Inert returns a text that a spreadsheet does not compute: whoever may declare a queue chooses its name, and somebody else opens the
-// list of them. An apostrophe stands before what would be a formula.
+// Inert prefixes an apostrophe to a field that a spreadsheet would evaluate as a formula. Any user who may declare a queue chooses its
+// name, and another user may open the list of queues.
 func Inert(field string) string {
 	if field == "" || strings.IndexByte("=+-@\t\r", field[0]) < 0 {
 		return field

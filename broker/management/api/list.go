@@ -19,29 +19,29 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// List is objects that are made only when they are shown: a page of a hundred out of a hundred thousand costs a hundred.
+// List is a list whose objects are built lazily: a page of a hundred out of a hundred thousand builds only a hundred.
 type List struct {
-	Names []string // what a filter looks at
+	Names []string // what the name filter matches against
 	Show  func(indexes []int) []Object
-	Keys  func(indexes []int, field []string) (c Column, ok bool) // the field of each, if there is a short way to it; may be nil
-	Paged bool                                                    // may be cut into pages
-	Large bool                                                    // its objects are made one at a time
+	Keys  func(indexes []int, field []string) (c Column, ok bool) // fast path to one field of each object; may be nil
+	Paged bool                                                    // supports pagination
+	Large bool                                                    // its objects are built one at a time
 }
 
-// chunk is how many objects are made at a time.
+// chunk is how many objects are built at a time.
 const chunk = 500
 
-// NewList is a list of anything that has a name, and of which show makes objects.
+// NewList returns a list of named items, whose objects are built by show.
 func NewList[T any](all []T, name func(T) string, show func(part []T) []Object) *List {
 	return &List{Names: Each(all, name), Show: func(indexes []int) []Object { return show(Pick(all, indexes)) }}
 }
 
-// Pick returns those that stand at some places.
+// Pick returns the elements at the given indexes.
 func Pick[T any](all []T, indexes []int) []T {
 	return Each(indexes, func(at int) T { return all[at] })
 }
 
-// Each returns what f makes of every element of a list. It is never nil, which JSON would show as null.
+// Each maps f over a slice. The result is never nil, which JSON would show as null.
 func Each[T, U any](all []T, f func(T) U) []U {
 	out := make([]U, len(all))
 	for i, one := range all {
@@ -50,19 +50,19 @@ func Each[T, U any](all []T, f func(T) U) []U {
 	return out
 }
 
-// ListOf is a list of objects that cost nothing to make.
+// ListOf returns a list of objects that are already built.
 func ListOf(objects []Object) *List {
 	name := func(o Object) string { text, _ := o["name"].(string); return text }
 	return NewList(objects, name, func(part []Object) []Object { return part })
 }
 
-// Pages lets a list be cut into pages.
+// Pages enables pagination for the list.
 func (l *List) Pages() *List {
 	l.Paged = true
 	return l
 }
 
-// view is how a list is wanted.
+// view holds the query's options for a list: columns, order, page and filter.
 type view struct {
 	columns    [][]string
 	sort       []string
@@ -70,14 +70,14 @@ type view struct {
 	page, size int // page 0: all
 	name       string
 	regex      *pattern.Pattern
-	nothing    bool      // the filter is no pattern: it lets nothing through
-	until      time.Time // patterns may be looked for until then
+	nothing    bool      // the filter is an invalid pattern: nothing matches
+	until      time.Time // deadline for pattern matching
 }
 
-// patternTime is how long a list may take to look for a pattern in its names: some patterns take long for each.
+// patternTime limits the total time for matching a pattern against a list's names, since some patterns are slow.
 const patternTime = 5 * time.Second
 
-// Pages.
+// Page sizes.
 const (
 	pageSizeDefault = 100
 	pageSizeMax     = 500
@@ -120,7 +120,7 @@ func readView(query url.Values, paged bool) (view, error) {
 	return v, nil
 }
 
-// readColumns reads what is wanted of objects: a,b.c
+// readColumns parses the columns parameter, such as a,b.c
 func readColumns(query url.Values) (columns [][]string) {
 	if !query.Has("columns") {
 		return nil
@@ -143,7 +143,7 @@ func (v *view) lets(name string) bool {
 	return true
 }
 
-// choose returns which objects are let through.
+// choose returns the indexes of the objects that pass the filter.
 func (l *List) choose(v *view) ([]int, error) {
 	indexes := make([]int, 0, len(l.Names))
 	for i, name := range l.Names {
@@ -157,7 +157,7 @@ func (l *List) choose(v *view) ([]int, error) {
 	return indexes, nil
 }
 
-// arrange returns those objects that stand from one place up to another, once all are in the order that is wanted.
+// arrange returns the indexes at the positions [from, to) of the requested order.
 func (l *List) arrange(indexes []int, v *view, from, to int) []int {
 	if v.reverse {
 		from, to = len(indexes)-to, len(indexes)-from
@@ -172,16 +172,16 @@ func (l *List) arrange(indexes []int, v *view, from, to int) []int {
 	return indexes
 }
 
-// wholeFields are not trimmed, as in RabbitMQ. They are no Whole, for lists are sorted by what is in them, and other nodes send them.
+// wholeFields are not trimmed, as in RabbitMQ. They cannot have the type Whole, because lists are sorted by their contents and other nodes send them.
 var wholeFields = []string{"arguments", "client_properties", "metadata"}
 
-// trim returns of an object what is wanted. An object of which nothing is left is an empty list, as RabbitMQ has it.
+// trim returns the requested columns of an object. As in RabbitMQ, an object with no fields left becomes an empty list.
 func trim(o Object, columns [][]string) any {
 	if columns == nil {
 		return o
 	}
 	out := Object{}
-	byName := map[string][][]string{} // what is wanted of a field; an empty path is all of it
+	byName := map[string][][]string{} // requested paths within a field; an empty path selects all of it
 	for _, column := range columns {
 		byName[column[0]] = append(byName[column[0]], column[1:])
 	}
@@ -201,7 +201,7 @@ func trim(o Object, columns [][]string) any {
 	return out
 }
 
-// trimField returns of a value what is wanted; lists are trimmed element by element.
+// trimField returns the requested paths of a value. Lists are trimmed element by element.
 func trimField(value any, paths [][]string) any {
 	if slices.ContainsFunc(paths, func(path []string) bool { return len(path) == 0 }) {
 		return value
@@ -211,7 +211,7 @@ func trimField(value any, paths [][]string) any {
 		if len(v) > 0 {
 			return trim(v, paths)
 		}
-	case []any: // as other nodes say it
+	case []any: // as decoded from another node's answer
 		return Each(v, func(element any) any {
 			o, _ := element.(Object)
 			return trim(o, paths)
@@ -222,13 +222,13 @@ func trimField(value any, paths [][]string) any {
 	return value
 }
 
-// Whole is an object that is shown as a whole or not at all.
+// Whole is an object whose fields are never trimmed.
 type Whole map[string]any
 
-// writeSize is how much of a list is gathered before it is sent.
+// writeSize is the size of the write buffer for a list.
 const writeSize = 64 << 10
 
-// send sends the list as it is wanted.
+// send writes the list, filtered, sorted and paginated according to the query.
 func (l *List) send(w http.ResponseWriter, status int, query url.Values) error {
 	v, err := readView(query, l.Paged)
 	if err != nil {
@@ -252,7 +252,7 @@ func (l *List) send(w http.ResponseWriter, status int, query url.Values) error {
 		to = min(from+v.size, filtered)
 	}
 	if v.page == 0 && len(v.sort) == 0 && !v.reverse {
-		indexes = nil // all, as they are
+		indexes = nil // all, in their original order
 	} else {
 		indexes = l.arrange(indexes, &v, from, to)
 	}
@@ -270,10 +270,10 @@ func (l *List) send(w http.ResponseWriter, status int, query url.Values) error {
 	return nil
 }
 
-// stream writes objects, some at a time; nil is all. Errors mean that whoever asked is gone.
+// stream writes the objects in chunks; nil indexes means all. A write error means that the client is gone.
 //
-// Whoever asks for much and reads nothing holds what is on its way to it: so objects are made into text before any of it is sent, and
-// where many lists are on their way, fewer at a time.
+// A client that requests a long list and does not read pins the chunk in flight. Each chunk is therefore encoded before any of it is sent,
+// and chunks are smaller while many lists are being sent.
 func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 	most := chunk
 	if streams.Add(1) > streamsMany {
@@ -295,20 +295,20 @@ func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 	_, _ = io.WriteString(w, "]")
 }
 
-// making has a place for each list of which objects are made at the same moment: others wait, so that messages need not.
+// buildSlots limits how many lists build objects concurrently, so that they do not delay messages.
 var making = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-// streams is how many lists are on their way to whoever asked for them.
+// streams is the number of lists being sent.
 var streams atomic.Int64
 
 const (
-	// streamsMany is from how many lists on each takes less memory.
+	// streamsMany is the number of concurrent lists above which each uses less memory.
 	streamsMany = 16
-	// chunkLeast is how many objects are made at a time then.
+	// chunkLeast is the chunk size above streamsMany.
 	chunkLeast = 50
 )
 
-// parts cuts indexes into parts; nil is all.
+// parts splits indexes into chunks; nil means all.
 func (l *List) parts(indexes []int, size int) iter.Seq[[]int] {
 	if indexes != nil {
 		return slices.Chunk(indexes, size)
@@ -326,7 +326,7 @@ func (l *List) parts(indexes []int, size int) iter.Seq[[]int] {
 	}
 }
 
-// text makes objects and gives them as JSON, with commas between them, and one before them unless they are the first.
+// text builds objects and returns them as comma-separated JSON, with a leading comma unless first is set.
 func (l *List) text(part []int, columns [][]string, first bool) []byte {
 	making <- struct{}{}
 	defer func() { <-making }()
@@ -341,7 +341,7 @@ func (l *List) text(part []int, columns [][]string, first bool) []byte {
 	return out
 }
 
-// encode is JSON that leaves <, > and & as they are.
+// encode returns JSON without escaping <, > and &.
 func encode(value any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

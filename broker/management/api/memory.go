@@ -11,26 +11,27 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 )
 
-// Bodies, and some answers, are in memory as a whole. Large ones count in a budget, so that many who come at once wait for each other, and
-// nobody else does. A request claims once for its body and then once for its answer, so that no two wait for each other.
+// Request bodies and some responses are held entirely in memory. Large ones count against a budget, so that concurrent large requests wait
+// for each other and delay nothing else. A request claims memory once for its body and then once for its response, which rules out
+// deadlock.
 const (
-	// Small is how many bytes of a body, or of messages in an answer, take no claim.
+	// Small is the size in bytes up to which a body, or the messages in a response, need no claim.
 	Small = 64 << 10
-	// Copies is how often the bytes of a body or a message are in memory on their way from JSON, or into it.
+	// Copies is how many copies of a body or a message are in memory during JSON decoding or encoding.
 	Copies = 6
 
-	// AnswerTime is how long an answer that can be asked for again may be on its way once it has its memory.
+	// AnswerTime is the write timeout of a response to a repeatable request, counted from when its memory is claimed.
 	AnswerTime = 2 * time.Minute
 
 	claimWait = 20 * time.Second
 )
 
-// Unavailable is a failure that passes.
+// Unavailable returns a 503 failure, for temporary errors.
 func Unavailable(reason string) *Failure {
 	return &Failure{Status: http.StatusServiceUnavailable, Kind: "service_unavailable", Reason: reason}
 }
 
-// claim takes memory as soon as it is there, until Release.
+// claim waits for memory from a budget, and holds it until Release.
 func (q *Request) claim(budget *limits.Budget, bytes int64, what string) error {
 	ctx, cancel := context.WithTimeout(q.HTTP.Context(), claimWait)
 	defer cancel()
@@ -42,7 +43,7 @@ func (q *Request) claim(budget *limits.Budget, bytes int64, what string) error {
 	return nil
 }
 
-// ClaimAnswer takes the memory for an answer that is made as a whole, and that has to be read within some time.
+// ClaimAnswer claims the memory for a buffered response, which the client must read within the given time.
 func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if q.Budgets == nil {
 		return nil
@@ -50,11 +51,11 @@ func (q *Request) ClaimAnswer(bytes int64, within time.Duration) error {
 	if err := q.claim(&q.Budgets.Answers, bytes, "answer"); err != nil {
 		return err
 	}
-	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(within)) // who does not read must not keep the memory
+	_ = http.NewResponseController(q.Writer).SetWriteDeadline(time.Now().Add(within)) // a client that does not read must not pin the memory
 	return nil
 }
 
-// Release gives back what the request has claimed.
+// Release releases the memory that the request has claimed.
 func (q *Request) Release() {
 	for _, giveBack := range q.claims {
 		giveBack()
@@ -62,10 +63,10 @@ func (q *Request) Release() {
 	q.claims = nil
 }
 
-// BodyMax is the largest body that most routes take. Bytes.
+// BodyMax is the maximum body size for most routes, in bytes.
 const BodyMax = 20 << 20
 
-// Raw reads the body, at most so much.
+// Raw reads the body, up to limit bytes.
 func (q *Request) Raw(limit int64) ([]byte, error) {
 	if q.BodyMax > 0 {
 		limit = min(limit, q.BodyMax)
@@ -88,7 +89,7 @@ func (q *Request) Raw(limit int64) ([]byte, error) {
 	return data.Bytes(), nil
 }
 
-// claimBody takes the memory for a large body. One that does not say its length may have as much as is allowed.
+// claimBody claims the memory for a large body. A body of unknown length is assumed to be as large as the limit.
 func (q *Request) claimBody(limit int64) error {
 	size := q.HTTP.ContentLength
 	switch {

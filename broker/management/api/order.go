@@ -10,20 +10,20 @@ import (
 	"strings"
 )
 
-// Column is a field of objects, to sort them by: numbers if all of them are numbers, or else keys.
+// Column holds one field of many objects, for sorting: Numbers if all values are numbers, otherwise Keys.
 type Column struct {
 	Numbers []float64
 	Keys    []SortKey
 }
 
-// ColumnOf makes a column of a value of each.
+// ColumnOf builds a column from one value per element.
 func ColumnOf[T any](all []T, value func(T) any) Column {
 	return Column{Keys: Each(all, func(one T) SortKey { return KeyOf(value(one)) })}
 }
 
 func (c *Column) len() int { return max(len(c.Numbers), len(c.Keys)) }
 
-// compare says which of two comes first. Those that are equal stay as they were.
+// compare orders two rows. Equal values keep their original order.
 func (c *Column) compare(a, b int) int {
 	if c.Numbers != nil {
 		return cmp.Or(cmp.Compare(c.Numbers[a], c.Numbers[b]), cmp.Compare(a, b))
@@ -31,8 +31,8 @@ func (c *Column) compare(a, b int) int {
 	return cmp.Or(c.Keys[a].compare(&c.Keys[b]), cmp.Compare(a, b))
 }
 
-// order puts in order by a field what then stands from one place up to another; the rest is before or behind, in no order.
-// Unless there is a short way to the field, objects are made and dropped again.
+// order partially sorts indexes by a field: the positions [from, to) end up sorted, and the rest lie unordered on either side. Unless the
+// field has a fast path, every object is built and discarded.
 func (l *List) order(indexes []int, field []string, from, to int) {
 	c := l.column(indexes, field)
 	places := make([]int, c.len())
@@ -48,7 +48,7 @@ func (l *List) order(indexes []int, field []string, from, to int) {
 	copy(indexes, places)
 }
 
-// column returns a field of each, by a short way if there is one. Names are known.
+// column returns one field of each object, by a fast path if there is one. Names are always available.
 func (l *List) column(indexes []int, field []string) Column {
 	if len(field) == 1 && field[0] == "name" {
 		return ColumnOf(indexes, func(at int) any { return l.Names[at] })
@@ -67,8 +67,8 @@ func (l *List) column(indexes []int, field []string) Column {
 	return Column{Keys: keys}
 }
 
-// split puts those that come first before the others. No two of them are equal. What it costs grows with the length, and
-// not as that of sorting does: what is asked for is a page.
+// quickselect moves the smallest elements to list[:first]. No two elements may compare equal. It takes linear time, so fetching a page is
+// cheaper than a full sort.
 func split(list []int, first int, compare func(a, b int) int) {
 	for low, high := 0, len(list); low < first && first < high; {
 		part := list[low:high]
@@ -90,7 +90,7 @@ func split(list []int, first int, compare func(a, b int) int) {
 	}
 }
 
-// Dig returns a field of a field.
+// Dig returns a nested field, or nil.
 func Dig(value any, field []string) any {
 	for _, name := range field {
 		inner, ok := value.(Object)
@@ -109,7 +109,7 @@ type SortKey struct {
 	text   string
 }
 
-// sortKind is of what kind a value is: Erlang orders numbers, words that are no strings, strings.
+// sortKind is the kind of a value. Erlang's order is numbers, atoms, strings.
 type sortKind uint8
 
 const (
@@ -118,7 +118,7 @@ const (
 	sortText
 )
 
-// KeyOf makes a key of a value. What is missing counts as 0.
+// KeyOf returns the sort key of a value. A missing value counts as 0.
 func KeyOf(value any) SortKey {
 	if n, ok := Number(value); ok {
 		return SortKey{kind: sortNumber, number: n}
@@ -133,7 +133,7 @@ func (k *SortKey) compare(with *SortKey) int {
 	return cmp.Or(cmp.Compare(k.kind, with.kind), cmp.Compare(k.number, with.number), strings.Compare(k.text, with.text))
 }
 
-// Number returns a number of any kind. What is missing is 0.
+// Number converts any numeric type to float64. A missing value is 0.
 func Number(value any) (float64, bool) {
 	if text, isJSON := value.(json.Number); isJSON {
 		f, err := text.Float64()

@@ -1,9 +1,8 @@
-// Package api owns what all routes of the HTTP API have in common: requests, who may make them, and answers. It knows nothing of what they
-// are about.
+// Package api has what all routes of the HTTP API share: requests, authorisation and responses. It knows nothing about the individual resources.
 //
-//  1. Router.Find gives the route of a path; the route says what its user must be (Need), which Request.Authorise demands.
-//  2. A handler reads the body (Request.Body), and gives an Answer or a Failure.
-//  3. Answer.Send sorts a List, cuts it into pages and trims it to columns; objects are made as they are written.
+//  1. Router.Find returns the route for a path. The route specifies an access level (Need), which Request.Authorise enforces.
+//  2. A handler reads the body (Request.Body), and returns an Answer or a Failure.
+//  3. Answer.Send sorts and paginates a List and trims it to the requested columns. Objects are built as they are written.
 package api
 
 import (
@@ -27,25 +26,25 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Request is a request on its way to an answer.
+// Request is an API request being handled.
 type Request struct {
 	HTTP      *http.Request
 	Writer    http.ResponseWriter // for deadlines and headers: handlers write no body
-	Values    map[string]string   // of the variables in the path
+	Values    map[string]string   // the path's variables
 	Catalog   *topology.Catalog
 	Principal auth.Principal
-	Actor     topology.Actor  // whom changes are made by: the principal
-	BodyMax   int64           // the largest body there may be, in bytes. 0: as large as its route takes
-	Budgets   *limits.Budgets // nil: there is any amount of memory
+	Actor     topology.Actor  // who makes the changes: normally the principal
+	BodyMax   int64           // maximum body size in bytes; 0: the route's own limit
+	Budgets   *limits.Budgets // nil: unlimited memory
 	claims    []func()
 }
 
-// Context is that of the request, and says who makes its changes.
+// Context returns the request's context, which names the user as the author of changes.
 func (q *Request) Context() context.Context {
 	return topology.By(q.HTTP.Context(), q.Principal.Name())
 }
 
-// Act has an Editor do something as whoever makes the changes.
+// Act calls do, an Editor operation, with the request's actor.
 func (q *Request) Act(do func(by topology.Actor) error) error {
 	if p, is := q.Actor.(auth.Principal); is {
 		return p.Act(do)
@@ -53,7 +52,7 @@ func (q *Request) Act(do func(by topology.Actor) error) error {
 	return do(q.Actor)
 }
 
-// Peer is where the request comes from.
+// Peer returns the client's address.
 func (q *Request) Peer() net.Addr {
 	host, port, err := net.SplitHostPort(q.HTTP.RemoteAddr)
 	if err != nil {
@@ -63,7 +62,7 @@ func (q *Request) Peer() net.Addr {
 	return &net.TCPAddr{IP: net.ParseIP(host), Port: n}
 }
 
-// How long a request has to arrive, and an answer to leave.
+// Timeouts for reading a request and for writing a response.
 const (
 	ReadTime  = 2 * time.Minute
 	WriteTime = 5 * time.Minute
@@ -71,10 +70,10 @@ const (
 
 var errNotUTF8 = errors.New("not UTF-8")
 
-// Decode reads JSON with its numbers as they are.
+// Decode parses JSON, keeping numbers as json.Number.
 func Decode(data []byte) (value any, err error) {
 	if !utf8.Valid(data) {
-		return nil, errNotUTF8 // the decoder would make something of it
+		return nil, errNotUTF8 // the decoder would silently replace the bytes
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
@@ -90,7 +89,7 @@ func Decode(data []byte) (value any, err error) {
 	return value, nil
 }
 
-// hasHalfPair reports whether well-formed JSON escapes half of a surrogate pair without the other, of which the decoder makes U+FFFD.
+// hasHalfPair reports whether well-formed JSON has an escaped unpaired surrogate, which the decoder would replace with U+FFFD.
 func hasHalfPair(data []byte) bool {
 	for at := bytes.IndexByte(data, '\\'); at >= 0; at = bytes.IndexByte(data, '\\') {
 		first, rest := escaped(data[at:])
@@ -105,7 +104,7 @@ func hasHalfPair(data []byte) bool {
 	return false
 }
 
-// escaped returns the number of an escape \uXXXX that a text begins with, and what follows. Anything else is 0, and two octets long.
+// escaped returns the code of the \uXXXX escape at the start of data, and the remaining data. Any other escape has the code 0 and is two bytes long.
 func escaped(data []byte) (code rune, rest []byte) {
 	digits, is := bytes.CutPrefix(data, []byte(`\u`))
 	if !is {
@@ -115,7 +114,7 @@ func escaped(data []byte) (code rune, rest []byte) {
 	return rune(n), digits[4:]
 }
 
-// Body reads the object in the body; nothing and null stand for an empty one. needed keys must be there.
+// Body parses the body as a JSON object, which must have the needed keys. An empty body and null count as an empty object.
 func (q *Request) Body(needed ...string) (Object, error) {
 	data, err := q.Raw(BodyMax)
 	if err != nil {
@@ -148,7 +147,7 @@ func (q *Request) Body(needed ...string) (Object, error) {
 	return body, nil
 }
 
-// Flag reads a boolean, also one in words; what is absent is false.
+// Flag reads a boolean, which may also be the string "true" or "false". A missing key is false.
 func Flag(body Object, key string) (bool, error) {
 	switch value, given := body[key]; {
 	case value == true, value == "true":
@@ -159,7 +158,7 @@ func Flag(body Object, key string) (bool, error) {
 	return false, BadRequest([]any{"not_boolean", body[key]})
 }
 
-// Text reads a string; what is absent is the default.
+// Text reads a string. A missing key yields otherwise.
 func Text(body Object, key, otherwise string) (string, error) {
 	switch v := body[key].(type) {
 	case nil:
@@ -170,7 +169,7 @@ func Text(body Object, key, otherwise string) (string, error) {
 	return "", BadRequest([]any{"not_string", key})
 }
 
-// OrNone reads an object. Null stands for none, and so does an empty list, which is how Erlang writes an empty object.
+// OrNone reads an optional object. Null counts as none, and so does an empty list, which is how Erlang encodes an empty object.
 func OrNone(value any) (o Object, ok bool) {
 	if list, isList := value.([]any); isList {
 		return nil, len(list) == 0
@@ -179,10 +178,10 @@ func OrNone(value any) (o Object, ok bool) {
 	return o, ok || value == nil
 }
 
-// escapes finds the escapes in a query, and the characters that should have been one.
+// escapes matches the escapes in a query, and the characters that should have been escaped.
 var escapes = regexp.MustCompile(`%[[:xdigit:]]{2}|[%;]`)
 
-// Escaped lets a semicolon or a stray percent sign in a query stand for itself. Go would drop the parameter, and a list its filter.
+// Escaped escapes semicolons and stray percent signs in a query. Otherwise Go would drop the parameter, and a list would lose its filter.
 func Escaped(query string) string {
 	return escapes.ReplaceAllStringFunc(query, func(found string) string {
 		if len(found) == 1 {
@@ -192,7 +191,7 @@ func Escaped(query string) string {
 	})
 }
 
-// Asked reports whether a question in the query is answered with true.
+// Asked reports whether a query parameter is "true".
 func (q *Request) Asked(name string) bool { return q.HTTP.URL.Query().Get(name) == "true" }
 
 // Integer reads a JSON number without a fraction.
@@ -202,7 +201,7 @@ func Integer(value any) (int64, bool) {
 	return i, err == nil
 }
 
-// Lenient reads an integer as RabbitMQ does where scripts write it: it may be text, and a fraction is cut off.
+// Lenient reads an integer as leniently as RabbitMQ does for scripts: it may be a string, and a fraction is truncated.
 func Lenient(value any) (int64, error) {
 	switch v := value.(type) {
 	case string:
@@ -220,10 +219,10 @@ func Lenient(value any) (int64, error) {
 	return 0, BadRequest([]any{"not_integer", value})
 }
 
-// DefaultExchange is how paths name the exchange without a name.
+// DefaultExchange is the name of the nameless default exchange in paths.
 const DefaultExchange = "amq.default"
 
-// ExchangeName is the name of an exchange in a path.
+// ExchangeName converts an exchange name in a path to the real name.
 func ExchangeName(inPath string) string {
 	if inPath == DefaultExchange {
 		return ""

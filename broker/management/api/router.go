@@ -9,40 +9,40 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Route is what one method of one path does.
+// Route is the handler for one method of one path.
 type Route = RouteOf[*Request]
 
-// RouteOf is a route whose handler takes more than a request: R has what a room knows of the broker besides. An error that is a *Failure is
-// an answer too.
+// RouteOf is a route whose handler takes an R: the request together with a subpackage's own state. If the handler's error is a *Failure, it
+// is sent as the response.
 type RouteOf[R any] struct {
 	Method  string
-	Path    string // below /api; {name} stands for one segment
+	Path    string // below /api; {name} matches one segment
 	Need    Need
 	Handle  func(R) (*Answer, error)
 	Summary string
 }
 
-// Get is a route that shows something.
+// Get returns a GET route.
 func Get[R any](path string, need Need, handle func(R) (*Answer, error), summary string) RouteOf[R] {
 	return RouteOf[R]{http.MethodGet, path, need, handle, summary}
 }
 
-// Put is a route that makes something as it is to be.
+// Put returns a PUT route.
 func Put[R any](path string, need Need, handle func(R) (*Answer, error), summary string) RouteOf[R] {
 	return RouteOf[R]{http.MethodPut, path, need, handle, summary}
 }
 
-// Post is a route that does something.
+// Post returns a POST route.
 func Post[R any](path string, need Need, handle func(R) (*Answer, error), summary string) RouteOf[R] {
 	return RouteOf[R]{http.MethodPost, path, need, handle, summary}
 }
 
-// Delete is a route that takes something away.
+// Delete returns a DELETE route.
 func Delete[R any](path string, need Need, handle func(R) (*Answer, error), summary string) RouteOf[R] {
 	return RouteOf[R]{http.MethodDelete, path, need, handle, summary}
 }
 
-// Of gives a handler what its request is about, which find finds. What is not there is the answer.
+// Of returns a handler that looks up the request's object with find and passes it to handle. If find fails, its error is the response.
 func Of[R, T any](find func(R) (T, error), handle func(R, T) (*Answer, error)) func(R) (*Answer, error) {
 	return func(q R) (*Answer, error) {
 		one, err := find(q)
@@ -53,14 +53,14 @@ func Of[R, T any](find func(R) (T, error), handle func(R, T) (*Answer, error)) f
 	}
 }
 
-// WithBody gives a handler the object in the body, which needs to have some keys.
+// WithBody passes the JSON object in the body to a handler. The object must have the needed keys.
 func WithBody[R interface {
 	Body(...string) (Object, error)
 }](handle func(R, Object) (*Answer, error), needed ...string) func(R) (*Answer, error) {
 	return Of(func(q R) (Object, error) { return q.Body(needed...) }, handle)
 }
 
-// InVHosts gives a handler the vhosts that the request is about, as a need says: see Request.VHosts.
+// InVHosts passes the request's vhosts to a handler: see Request.VHosts.
 func InVHosts[R interface {
 	VHosts(Need) ([]*topology.VHost, error)
 }](n Need, handle func(R, []*topology.VHost) (*Answer, error),
@@ -68,7 +68,7 @@ func InVHosts[R interface {
 	return Of(func(q R) ([]*topology.VHost, error) { return q.VHosts(n) }, handle)
 }
 
-// Bind makes routes of those of a room. with gives what their handlers take.
+// Bind converts a subpackage's routes to plain routes. with builds the argument of their handlers.
 func Bind[R any](own []RouteOf[R], with func(*Request) R) []Route {
 	routes := make([]Route, len(own))
 	for i, r := range own {
@@ -89,8 +89,8 @@ type Place struct {
 	methods  map[string]*Route
 }
 
-// NewRouter checks and sorts the routes. The first path that matches is taken, so what is literal comes before what is not: no name in a path
-// stands behind a bracket.
+// NewRouter checks and sorts the routes. The first matching path wins, so literal segments must come before variables. They do, because no
+// literal sorts after "{".
 func NewRouter(routes []Route) *Router {
 	t := &Router{Routes: routes, bySize: map[int][]*Place{}}
 	places := map[string]*Place{}
@@ -114,7 +114,7 @@ func NewRouter(routes []Route) *Router {
 	return t
 }
 
-// Find returns the place of an escaped path, with what its variables stand for; nil if there is none.
+// Find returns the Place for an escaped path and the values of its variables, or nil if no path matches.
 func (t *Router) Find(escaped string) (*Place, map[string]string) {
 	segments := strings.Split(strings.TrimSuffix(escaped, "/"), "/")[1:]
 	names := make([]string, len(segments))
@@ -161,7 +161,7 @@ func (p *Place) Allowed() string {
 	return strings.Join(list, ", ")
 }
 
-// Route returns what a method does here, nil if it is not allowed. HEAD is a GET without the body.
+// Route returns the route for a method, or nil if the method is not allowed. HEAD is a GET without the body.
 func (p *Place) Route(method string) *Route {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -169,7 +169,7 @@ func (p *Place) Route(method string) *Route {
 	return p.methods[method]
 }
 
-// Describe returns what OpenAPI says of the paths: it is made of the routes, so it cannot say anything else than they do.
+// Describe returns the OpenAPI "paths" object. It is generated from the routes, so it always matches them.
 func (t *Router) Describe(prefix string) Object {
 	paths := Object{}
 	for i := range t.Routes {
@@ -184,7 +184,7 @@ func (t *Router) Describe(prefix string) Object {
 	return paths
 }
 
-// describe is the operation of a route.
+// describe returns the OpenAPI operation of a route.
 func describe(r *Route) Object {
 	o := Object{
 		"operationId": operation(r), "summary": r.Summary, "x-required-tag": r.Need.String(),
@@ -211,7 +211,7 @@ func describe(r *Route) Object {
 	return o
 }
 
-// operation names a route for those who generate clients.
+// operation returns a route's operationId, for client generators.
 func operation(r *Route) string {
 	var b strings.Builder
 	b.WriteString(strings.ToLower(r.Method))

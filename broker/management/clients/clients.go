@@ -1,9 +1,9 @@
-// Package clients owns the routes that show connections, channels and consumers, and end connections. They are on all nodes: the names of all
-// are gathered, and then the objects of those that are shown.
+// Package clients has the routes that list connections, channels and consumers, and that close connections. These are spread over all
+// nodes, so all names are gathered first, and then only the objects to be shown.
 //
 //  1. request.gather asks the nodes for the names of connections or channels.
-//  2. request.placeObjects asks each node for the objects of those that are shown.
-//  3. Consumers are asked of the groups; AddChannels asks the nodes whose they are.
+//  2. request.refObjects asks each node for the objects to be shown.
+//  3. Consumers come from the groups; AddChannels asks the nodes which channels they belong to.
 package clients
 
 import (
@@ -30,7 +30,7 @@ type API struct {
 	askConsumers *cluster.Question[consumersAsked, []Consumer]
 }
 
-// New makes the API of a node.
+// New creates the API of a node.
 func New(self *cluster.Self, h *history.Sampler) *API {
 	s := &API{Self: self, history: h}
 	s.askPlaces = cluster.NewQuestion(self, "places", 0, s.placesHere)
@@ -55,7 +55,7 @@ type objectRef struct {
 	node    uint64
 }
 
-// sessionsAsked is a question for the connections of a node, or their channels. What is empty is no condition.
+// sessionsAsked asks a node for its connections or their channels. Empty fields do not filter.
 type sessionsAsked struct {
 	VHost    *string `json:"vhost,omitempty"`
 	User     *string `json:"user,omitempty"`
@@ -63,19 +63,19 @@ type sessionsAsked struct {
 	Channels bool    `json:"channels,omitempty"`
 }
 
-// objectsAsked is a question for the objects of some places.
+// objectsAsked asks a node for the objects of some connections or channels.
 type objectsAsked struct {
 	Places []objectRef `json:"places"`
 	Query  string      `json:"query"`
 }
 
-// closeAsked is a question that ends connections.
+// closeAsked asks a node to close connections.
 type closeAsked struct {
 	Of     sessionsAsked `json:"of"`
 	Reason string        `json:"reason"`
 }
 
-// matching returns the connections of this node that are asked for.
+// matching returns this node's connections that match the filter.
 func (s *API) matching(asked *sessionsAsked) (list []*session.Session) {
 	s.Registry.Each(func(c *session.Session) {
 		i := c.Info()
@@ -87,7 +87,7 @@ func (s *API) matching(asked *sessionsAsked) (list []*session.Session) {
 	return list
 }
 
-// placesHere returns the connections of this node, or their channels.
+// refsHere returns references to this node's matching connections, or to their channels.
 func (s *API) placesHere(_ context.Context, asked sessionsAsked) ([]objectRef, error) {
 	list := []objectRef{}
 	for _, c := range s.matching(&asked) {
@@ -103,7 +103,7 @@ func (s *API) placesHere(_ context.Context, asked sessionsAsked) ([]objectRef, e
 	return list, nil
 }
 
-// objectsHere shows connections and channels of this node, in the order asked for. One that is gone has its name only.
+// objectsHere describes connections and channels of this node, in the requested order. One that has closed has only its name and node.
 func (s *API) objectsHere(_ context.Context, asked objectsAsked) ([]api.Object, error) {
 	open := map[uint64]*session.Session{}
 	s.Registry.Each(func(c *session.Session) { open[c.Info().ID] = c })
@@ -124,7 +124,7 @@ func (s *API) objectOf(p *objectRef, c *session.Session, a history.Ages) api.Obj
 	return api.Object{"name": p.Name, "node": s.Node}
 }
 
-// closeHere ends connections of this node, and tells how many.
+// closeHere closes this node's matching connections, and returns their number.
 func (s *API) closeHere(_ context.Context, asked closeAsked) (int, error) {
 	list := s.matching(&asked.Of)
 	for _, c := range list {
@@ -133,7 +133,7 @@ func (s *API) closeHere(_ context.Context, asked closeAsked) (int, error) {
 	return len(list), nil
 }
 
-// conditions are what the path asks for, and the user may see. Who does not monitor sees its own.
+// conditions returns the filter for the request's path. A user without monitoring rights sees only their own connections.
 func (q *request) conditions() sessionsAsked {
 	var asked sessionsAsked
 	if vhost, inVHost := q.Values["vhost"]; inVHost {
@@ -144,14 +144,14 @@ func (q *request) conditions() sessionsAsked {
 	}
 	if own := q.Principal.Name(); !q.Monitors() {
 		if asked.User != nil && *asked.User != own {
-			own = "" // nobody has that name
+			own = "" // matches no user
 		}
 		asked.User = &own
 	}
 	return asked
 }
 
-// gather returns what is asked for on all nodes, by name.
+// gather returns the matching connections or channels of all nodes, sorted by name.
 func (q *request) gather(asked sessionsAsked) (all []objectRef) {
 	for node, list := range q.askPlaces.All(q.Context(), asked) {
 		for _, p := range list {
@@ -165,14 +165,14 @@ func (q *request) gather(asked sessionsAsked) (all []objectRef) {
 	return all
 }
 
-// placeList shows places, some at a time: each node is asked once for those of a chunk.
+// refList returns a list whose objects are fetched in chunks, with one question per node and chunk.
 func (q *request) placeList(all []objectRef) *api.List {
 	return api.NewList(all, func(p objectRef) string { return p.Name }, q.placeObjects).Pages()
 }
 
 func (q *request) placeObjects(part []objectRef) []api.Object {
 	out := make([]api.Object, len(part))
-	at := map[uint64][]int{} // which stand on a node
+	at := map[uint64][]int{} // indexes into part, by node
 	questions := map[uint64]objectsAsked{}
 	for i, p := range part {
 		at[p.node] = append(at[p.node], i)
@@ -193,7 +193,7 @@ func (q *request) placeObjects(part []objectRef) []api.Object {
 	return out
 }
 
-// owner is whose a connection is.
+// owner identifies a connection and its user.
 type owner struct {
 	Name string `json:"name"`
 	Host string `json:"host"`
@@ -201,7 +201,7 @@ type owner struct {
 	User string `json:"user"`
 }
 
-// ownersHere tells whose connections of this node are, by their numbers.
+// ownersHere returns the owners of this node's connections, by session ID.
 func (s *API) ownersHere(_ context.Context, ids []uint64) (map[uint64]owner, error) {
 	wanted, all := map[uint64]bool{}, map[uint64]owner{}
 	for _, id := range ids {

@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Routes are those of connections, channels and consumers.
+// Routes returns the routes for connections, channels and consumers.
 func (s *API) Routes() []api.Route {
 	return api.Bind([]api.RouteOf[*request]{
 		api.Get("/connections", api.AnyUser, (*request).listConnections, "The connections"),
@@ -34,10 +34,10 @@ func (s *API) Routes() []api.Route {
 	}, func(q *api.Request) *request { return &request{q, s} })
 }
 
-// connection finds the connection of the path, on any node. Who does not monitor finds its own.
+// connection finds the connection in the path, on any node. A user without monitoring rights may access only their own.
 func (q *request) connection() (objectRef, error) {
 	found := q.gather(sessionsAsked{Name: q.Values["name"]})
-	if len(found) == 0 || q.Values["name"] == "" { // which is no condition, and finds all
+	if len(found) == 0 || q.Values["name"] == "" { // an empty name matches all connections
 		return objectRef{}, api.ErrNotFound
 	}
 	if !q.Monitors() && !q.owns(q.Values["name"]) {
@@ -87,7 +87,7 @@ func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
 	if held := c.Held(); held != nil {
 		o["held_back_by"], o["held_back_ms"] = held.By.String(), time.Since(held.Since).Milliseconds()
 		if o["state"] == "running" {
-			o["state"] = "flow" // RabbitMQ's word for who is read more slowly
+			o["state"] = "flow" // RabbitMQ's state for a throttled connection
 		}
 	}
 	return o
@@ -108,13 +108,13 @@ func addTLS(o api.Object, state *tls.ConnectionState) {
 	o["ssl_key_exchange"], o["ssl_cipher"], o["ssl_hash"] = suiteParts(state.CipherSuite)
 	if len(state.PeerCertificates) > 0 {
 		cert := state.PeerCertificates[0]
-		o["peer_cert_subject"], _ = auth.DistinguishedName(cert) // as EXTERNAL takes it for the user's name
+		o["peer_cert_subject"], _ = auth.DistinguishedName(cert) // the form that EXTERNAL uses as the user name
 		o["peer_cert_issuer"], _ = auth.IssuerName(cert)
 		o["peer_cert_validity"] = cert.NotBefore.UTC().Format(time.RFC3339) + " - " + cert.NotAfter.UTC().Format(time.RFC3339)
 	}
 }
 
-// suiteParts takes a cipher suite apart as RabbitMQ shows it: ecdhe_rsa, aes_256_gcm, aead. Those of TLS 1.3 say nothing of the exchange of keys.
+// suiteParts splits a cipher suite as RabbitMQ shows it: ecdhe_rsa, aes_256_gcm, aead. TLS 1.3 suites do not specify a key exchange.
 func suiteParts(id uint16) (exchange, cipher, hash string) {
 	name := strings.ToLower(strings.TrimPrefix(tls.CipherSuiteName(id), "TLS_"))
 	exchange, cipher, both := strings.Cut(name, "_with_")
@@ -130,15 +130,15 @@ func suiteParts(id uint16) (exchange, cipher, hash string) {
 	return exchange, cipher, hash
 }
 
-// Garbage is what Erlang's processes tell of their memory; here nothing.
+// Garbage returns the garbage_collection object of an Erlang process, with all values 0.
 func Garbage() api.Object {
 	return api.Object{"max_heap_size": 0, "min_bin_vheap_size": 0, "min_heap_size": 0, "fullsweep_after": 0, "minor_gcs": 0}
 }
 
-// closedBy is what a client reads that was closed for no given reason.
+// closedBy is the default reason sent to a client whose connection is closed.
 const closedBy = "Closed via management plugin"
 
-// end closes connections of a node in order.
+// closeOnNode gracefully closes the matching connections of a node.
 func (q *request) end(node uint64, of sessionsAsked) error {
 	if _, err := q.askClose.Of(q.Context(), node, closeAsked{of, q.HTTP.Header.Get("X-Reason")}); err != nil {
 		return api.ErrSilent
@@ -215,7 +215,7 @@ func (q *request) getChannel() (*api.Answer, error) {
 	return nil, api.ErrNotFound
 }
 
-// cutChannel takes the name of a channel apart.
+// cutChannel splits a channel's name into the connection's name and the channel number.
 func cutChannel(name string) (connection string, number int, ok bool) {
 	connection, rest, found := strings.Cut(name, " (")
 	digits, closed := strings.CutSuffix(rest, ")")

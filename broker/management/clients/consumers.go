@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// listConsumers lists all consumers for who monitors, for others their own.
+// listConsumers lists all consumers for monitoring users, and only their own for other users.
 func (q *request) listConsumers(vhosts []*topology.VHost) (*api.Answer, error) {
 	all := q.consumersIn(q.Context(), vhosts)
 	if !q.Monitors() {
@@ -58,7 +58,7 @@ type Consumer struct {
 	Object  api.Object `json:"object"`
 }
 
-// consumersAsked is a question for the consumers of queues: of those named, or of vhosts.
+// consumersAsked asks a node for the consumers of queues, selected by ID or by vhost.
 type consumersAsked struct {
 	IDs    []uint64 `json:"ids,omitempty"`
 	VHosts []string `json:"vhosts,omitempty"`
@@ -106,7 +106,7 @@ func (s *API) consumersIn(ctx context.Context, vhosts []*topology.VHost) []api.O
 	return s.consumers(ctx, cluster.QueuesIn(vhosts), asked)
 }
 
-// consumers describes consumers, all over the cluster, in the order of their queues.
+// consumers describes the consumers on all nodes, in the order of their queues.
 func (s *API) consumers(ctx context.Context, queues []*topology.Queue, asked consumersAsked) []api.Object {
 	said, _ := s.askConsumers.Everywhere(ctx, asked) // this node always answers
 	all := slices.Concat(said...)
@@ -119,7 +119,7 @@ func (s *API) consumers(ctx context.Context, queues []*topology.Queue, asked con
 	return api.Each(all, func(c Consumer) api.Object { return c.Object })
 }
 
-// AddChannels names the channels of consumers: the nodes of their connections know.
+// AddChannels fills in the channel details of consumers, by asking the nodes that hold their connections.
 func (s *API) AddChannels(ctx context.Context, all []Consumer) {
 	byNode := map[uint64][]uint64{}
 	for i := range all {

@@ -1,9 +1,9 @@
-// Package cluster owns what the HTTP API of a node knows of its broker and of the other nodes, and what nodes ask each other. It does not say
-// what they are asked about.
+// Package cluster gives a node's HTTP API access to its broker and to the other nodes, and carries the questions that nodes ask each other.
+// It does not define what the questions are about.
 //
-//  1. A Broker is what a broker hands over; Self is made of it, and all rooms of the API have it.
-//  2. A room makes a Question for what it wants of other nodes, and says how this node answers it.
-//  3. Question.Each and its neighbours ask; Self.Answer answers what others ask, with the same Questions.
+//  1. The broker supplies a Broker. Self is built from it, and shared by all packages of the API.
+//  2. A package creates a Question for what it needs from other nodes, with the function that answers it on this node.
+//  3. Question.Each and related methods ask; Self.Answer answers other nodes, using the same Questions.
 package cluster
 
 import (
@@ -13,50 +13,50 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 )
 
-// Cluster is the nodes, as the API needs them. It carries bytes and knows nothing of what they say.
+// Cluster is the API's interface to the cluster. It carries questions and answers as opaque bytes.
 type Cluster struct {
 	Self uint64
-	// Nodes returns the nodes that belong to the cluster, this one too, by name.
+	// Nodes returns the nodes of the cluster, including this one, sorted by name.
 	Nodes func() []Node
-	// Ask asks another node, whose Server.Answer answers.
+	// Ask sends a question to another node, where Self.Answer answers it.
 	Ask func(ctx context.Context, node uint64, question []byte) ([]byte, error)
-	// Leader returns the node that most likely leads a group, 0 if nobody knows; Members those that hold it.
+	// Leader returns the node that most likely leads a group, or 0 if unknown. Members returns the nodes that hold the group.
 	Leader  func(group uint64) uint64
 	Members func(group uint64) []uint64
-	// Groups returns how the groups stand that have a member here; Wanted what each group is to be.
+	// Groups returns the status of this node's members. Wanted returns the desired state of every group.
 	Groups func() []GroupMember
 	Wanted func() map[uint64]GroupWish
-	// Refused returns the groups for which this node refuses what is new: they have had no leader for too long.
+	// Refused returns the groups for which this node rejects new work, because they have had no leader for too long.
 	Refused func() []uint64
-	// Reach gives the error with which the cluster's metadata cannot be reached, nil if it can.
+	// Reach returns an error if the cluster's metadata store is unreachable.
 	Reach func(context.Context) error
-	// Crowded tells that the store of the metadata is full, or soon will be; "" if it is not.
+	// Crowded returns a warning if the metadata store is full or nearly full, otherwise "".
 	Crowded func(context.Context) string
-	// Bypassed returns the nodes that this one reaches only through another, and that other.
+	// Bypassed maps each node that this node reaches only through a relay to the relaying node.
 	Bypassed func() map[uint64]uint64
 	// Standby returns the member of etcd that is used in place of this node's own; "" if none is.
 	Standby func() string
 	// Unreadable names the records of nodes and groups that cannot be read.
 	Unreadable func() []string
-	// Expiry is when the certificate for other nodes ends, and when the authority does that has signed it; zero for what is not known.
+	// Expiry returns when the inter-node certificate and the authority that signed it expire; zero if unknown.
 	Expiry func() (own, authority time.Time)
-	// Forget takes a node that does not live out of the cluster for good.
+	// Forget permanently removes a node that is down from the cluster.
 	Forget func(ctx context.Context, node uint64) error
-	// ForgetRest removes what is left of a node that is not among Nodes, and tells whether there was anything. It may be nil.
+	// ForgetRest removes the remains of a node that is not among Nodes, and reports whether there were any. It may be nil.
 	ForgetRest func(ctx context.Context, name string) (found bool, err error)
-	// Thawed reports whether this node was frozen, and has gone on within some time. Nil: nobody goes on without it.
+	// Thawed reports whether this node resumed from a freeze within the given time. Nil: there are no other nodes to carry on without it.
 	Thawed func(within time.Duration) bool
-	// Drain notes that this node is to be spared, or no longer, and carries it out.
+	// Drain records whether this node is drained, and applies the change.
 	Drain func(ctx context.Context, on bool) error
-	// Vacate has a node give its members to others, or take its share again. It returns when that is decided; the data follow.
+	// Vacate moves a node's members to other nodes, or lets it take its share again. It returns once the decision is made; the data moves later.
 	Vacate func(ctx context.Context, node uint64, on bool) error
-	// SetMember gives a group a member on a node, or takes it away. It returns when that is decided; the data follow.
+	// SetMember adds or removes a group's member on a node. It returns once the decision is made; the data moves later.
 	SetMember func(ctx context.Context, group, node uint64, on bool) error
-	// Transfer makes another member the leader of a group, for good.
+	// Transfer permanently makes another member the leader of a group.
 	Transfer func(ctx context.Context, group, to uint64) error
-	// Renew lets a group begin anew without those that are lost: with what the survivor has, or, if that is 0, with nothing.
+	// Renew starts a group's next era without the lost members: with the survivor's data, or empty if survivor is 0.
 	Renew func(ctx context.Context, group, survivor uint64, lost []uint64) error
-	// Rebalance returns the groups that are led here to those that should lead them, and tells how many.
+	// Rebalance transfers the groups led on this node to their preferred leaders, and returns how many.
 	Rebalance func() int
 	// RebalanceGroups does so for some groups only.
 	RebalanceGroups func(groups []uint64) int
@@ -68,10 +68,10 @@ type Node struct {
 	Name, Address string
 	Zone          string
 	Alive         bool
-	Drained       bool   // it is to lead nothing, and to have no clients
+	Drained       bool   // it should have no leaders and no clients
 	Holds         bool   // it holds groups
-	Protocol      uint64 // that it speaks with other nodes
-	FirstRelease  bool   // that is what it runs, or ran last
+	Protocol      uint64 // its inter-node protocol version
+	FirstRelease  bool   // it runs, or last ran, the first release
 }
 
 // Alone is a cluster of one node.
@@ -84,10 +84,10 @@ func Alone(name string, self uint64) *Cluster {
 	}
 }
 
-// Single tells that there are no other nodes, and never are.
+// Single reports whether this is a standalone broker, which never has other nodes.
 func (c *Cluster) Single() bool { return c.Wanted == nil }
 
-// Era is how often a group has begun anew.
+// Era returns a group's era: how often it has been renewed.
 func (c *Cluster) Era(group uint64) uint64 {
 	if c.Single() {
 		return 0
@@ -95,52 +95,53 @@ func (c *Cluster) Era(group uint64) uint64 {
 	return c.Wanted()[group].Era
 }
 
-// ErrAlone is for whoever wants something that takes a cluster.
+// ErrAlone rejects a request that requires a cluster.
 var ErrAlone = api.BadRequest("this node belongs to no cluster")
 
-// GroupMember is how a group stands, as its member on one node sees it.
+// GroupMember is the status of a group, as seen by its member on one node.
 type GroupMember struct {
 	Group     uint64   `json:"group"`
-	Era       uint64   `json:"era"`    // how often it has begun anew
+	Era       uint64   `json:"era"`    // how often the group has been renewed
 	Leader    uint64   `json:"leader"` // 0: not known
 	Term      uint64   `json:"term"`
 	Voters    []uint64 `json:"voters"`
 	Learners  []uint64 `json:"learners"`
 	Last      uint64   `json:"last"`      // index of the newest entry
 	LastTerm  uint64   `json:"last_term"` // and its term
-	Committed uint64   `json:"committed"` // and of the newest that is
+	Committed uint64   `json:"committed"` // index of the newest committed entry
 	Applied   uint64   `json:"applied"`
 	Written   uint64   `json:"written"` // index of the newest entry on the disk
 	Snapshot  uint64   `json:"snapshot"`
-	// Peers is what the leader knows of the others.
+	// Peers is the leader's view of the other members.
 	Peers []GroupPeer `json:"peers,omitempty"`
 }
 
 // GroupPeer is another member, as the leader sees it.
 type GroupPeer struct {
 	Node     uint64 `json:"node"`
-	Match    uint64 `json:"match"` // it has the log up to here
+	Match    uint64 `json:"match"` // its log matches the leader's up to this index
 	State    string `json:"state"`
-	SilentMs int64  `json:"silent_ms"` // since when nothing was heard of it
-	// Behind: it lacks what only this leader has kept, or is being sent everything. That may be few entries, and take long.
+	SilentMs int64  `json:"silent_ms"` // time since its last message
+	// Behind means that it lacks entries that only this leader has kept, or is being sent a snapshot. Catching up may take long even if few
+	// entries are missing.
 	Behind bool `json:"behind,omitempty"`
 }
 
-// GroupWish is what a group is to be.
+// GroupWish is the desired state of a group.
 type GroupWish struct {
-	Members   []uint64 // that are to hold it
-	Size      int      // how many are to, as soon as there are as many nodes
-	Reachable int      // how many are to, with the nodes there are
-	Alone     uint64   // the node that is the only one to hold it, or the only one that certainly has all of it; 0: there are others
-	Era, Kept uint64   // how often it has begun anew, and with what which node had the last time; 0: with nothing
+	Members   []uint64 // the nodes that should hold it
+	Size      int      // desired number of members, given enough nodes
+	Reachable int      // desired number of members with the current nodes
+	Alone     uint64   // the only node that holds it, or the only one certain to have all its data; 0: there are others
+	Era, Kept uint64   // how often it was renewed, and the node whose data the last renewal kept; 0: none
 }
 
-// Short reports whether so many members are fewer than there are to be.
+// Short reports whether this many members are fewer than desired.
 func (w *GroupWish) Short(members int) bool { return members < w.Reachable }
 
-// thawTime is how long a node that was frozen takes to read what other nodes have sent meanwhile.
+// thawTime is how long a node takes after a freeze to read what other nodes sent meanwhile.
 const thawTime = time.Second
 
-// TakesOrders reports whether this node does what operators want of it through other nodes. What has waited through a freeze would be done all at
-// once, in any order, and also if it was given up.
+// TakesOrders reports whether this node executes operator commands relayed by other nodes. It does not right after a freeze: the queued
+// commands would all run at once, in any order, including those that the sender has abandoned.
 func (c *Cluster) TakesOrders() bool { return c.Thawed == nil || !c.Thawed(thawTime) }

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// AtLeader has whoever leads a group answer a question: this node, or another.
+// AtLeader has the leader of a group answer a question, on this node or another.
 func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
 	s := ask.self
 	if s.Group(id) != nil {
@@ -26,7 +26,7 @@ func AtLeader[A, R any](ctx context.Context, ask *Question[A, R], id uint64, arg
 	return said, nil
 }
 
-// unanswered says why a leader has not answered. The first release knows none of the questions about messages.
+// unanswered returns the error for a leader that did not answer. The first release supports none of the questions about messages.
 func (s *Self) unanswered(leader uint64) error {
 	for _, n := range s.Nodes.Nodes() {
 		if n.ID == leader && n.FirstRelease {
@@ -48,11 +48,11 @@ func (s *Self) Group(id uint64) *group.Group {
 
 // Search is a question that reads many messages.
 type Search[A any] interface {
-	// Knowing returns the same question for a follower, which has to know an entry.
+	// Knowing returns the same question for a follower, which must have applied the entry before it answers.
 	Knowing(entry uint64) A
 }
 
-// entryHere tells the newest entry of a group that is led here.
+// entryHere returns the newest entry of a group that is led here.
 func (s *Self) entryHere(ctx context.Context, id uint64) (uint64, error) {
 	g := s.Group(id)
 	if g == nil {
@@ -61,8 +61,8 @@ func (s *Self) entryHere(ctx context.Context, id uint64) (uint64, error) {
 	return group.Asked(ctx, g, (*queue.Set).Entry)
 }
 
-// AtFollower spares the leader of a group: a follower searches that knows all that the leader knew when it was asked. If none can,
-// the leader does it.
+// AtFollower offloads a search from a group's leader to a follower that has applied everything the leader had when it was asked. If the
+// follower cannot answer, the leader searches.
 func AtFollower[A Search[A], R any](ctx context.Context, ask *Question[A, R], id uint64, args A) (said R, err error) {
 	s := ask.self
 	if node := s.followerOf(id); node != 0 {
@@ -80,7 +80,7 @@ func AtFollower[A Search[A], R any](ctx context.Context, ask *Question[A, R], id
 	return AtLeader(ctx, ask, id, args)
 }
 
-// followerOf returns a node that holds a group and does not lead it: this one, if it does. 0: there is none.
+// followerOf returns a live node that is a follower of a group, preferably this one, or 0 if there is none.
 func (s *Self) followerOf(id uint64) (node uint64) {
 	alive := s.Others()
 	for _, member := range s.Nodes.Members(id) {
@@ -95,19 +95,19 @@ func (s *Self) followerOf(id uint64) (node uint64) {
 	return node
 }
 
-// A follower hears of what is committed with the next message of its leader: it waits so long for that, and looks so often.
+// A follower learns of commits from its leader's next message. These are the timeout and the poll interval of that wait.
 const (
 	followerPatience = 500 * time.Millisecond
 	followerPause    = 5 * time.Millisecond
 )
 
-// SearchTime is how long a node may look through messages for one answer.
+// SearchTime is how long a node may search messages for one answer.
 const SearchTime = 2 * time.Second
 
 // followerTime is how long a follower has for a search, before the leader is asked.
 const followerTime = SearchTime + followerPatience + time.Second
 
-// Follower returns the copy of a group that is here, as soon as it has applied an entry.
+// Follower returns this node's copy of a group, once it has applied the given entry.
 func (s *Self) Follower(ctx context.Context, id, entry uint64) (*group.Group, error) {
 	g := s.Copy(id)
 	if g == nil || g.Damage() != nil {

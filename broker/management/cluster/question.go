@@ -18,17 +18,17 @@ import (
 	"github.com/warrenmq/warren/broker/sealing"
 )
 
-// ErrNoAnswer means that a node was asked, and has said nothing.
+// ErrNoAnswer means that a node did not answer a question.
 var ErrNoAnswer = errors.New("a node does not answer")
 
-// Bounds on what nodes ask each other.
+// Limits on questions between nodes.
 const (
-	NodeTime  = 3 * time.Second // how long a node has for an answer
-	restTime  = 5 * time.Second // for how long one that did not answer is not asked: no list waits for it twice
-	answerMax = 64 << 20        // how long an answer may be. Bytes
+	NodeTime  = 3 * time.Second // timeout for an answer
+	restTime  = 5 * time.Second // how long a node is skipped after a timeout, so that no list waits for it twice
+	answerMax = 64 << 20        // maximum size of an answer, in bytes
 )
 
-// peers is which nodes are not asked for a while. It is safe for concurrent use.
+// peers tracks the nodes that are temporarily skipped after a timeout. It is safe for concurrent use.
 type peers struct {
 	mu    sync.Mutex // guards what follows
 	until map[uint64]time.Time
@@ -49,18 +49,18 @@ func (p *peers) silent(node uint64, now time.Time) {
 	p.until[node] = now.Add(restTime)
 }
 
-// Question is something that nodes ask each other: what is sent (A) and what comes back (R) are JSON on the way.
+// Question is a remote call between nodes. Its argument (A) and result (R) are sent as JSON.
 type Question[A, R any] struct {
 	self   *Self
 	name   string
-	time   time.Duration // how long another node has for an answer
+	time   time.Duration // timeout for another node's answer
 	answer func(context.Context, A) (R, error)
 }
 
-// answerer is a question as the one who is asked sees it.
+// answerer is the receiving side of a Question.
 type answerer func(context.Context, json.RawMessage) (any, error)
 
-// NewQuestion makes a question, by a name that is the same on all nodes, and says how this node answers it. A time of 0 is NodeTime.
+// NewQuestion registers a question and the function that answers it on this node. The name must be the same on all nodes. A time of 0 means NodeTime.
 func NewQuestion[A, R any](s *Self, name string, time time.Duration, answer func(context.Context, A) (R, error)) *Question[A, R] {
 	s.answerers[name] = func(ctx context.Context, raw json.RawMessage) (any, error) {
 		var args A
@@ -76,13 +76,13 @@ func NewQuestion[A, R any](s *Self, name string, time time.Duration, answer func
 	return &Question[A, R]{s, name, cmp.Or(time, NodeTime), answer}
 }
 
-// envelope is a question on its way.
+// envelope is the wire format of a question.
 type envelope[A any] struct {
 	Ask  string `json:"ask"`
 	Args A      `json:"args"`
 }
 
-// Answer answers what the API of another node asks. ok is false if it cannot be answered.
+// Answer answers a question from another node's API. ok is false if it cannot be answered.
 func (s *Self) Answer(ctx context.Context, asked []byte) (said []byte, ok bool) {
 	var e envelope[json.RawMessage]
 	if err := json.Unmarshal(asked, &e); err != nil {
@@ -132,7 +132,7 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	defer cancel()
 	data, err := s.Nodes.Ask(bounded, node, asked)
 	if err != nil {
-		if bounded.Err() != nil && ctx.Err() == nil { // who asked is still there
+		if bounded.Err() != nil && ctx.Err() == nil { // a timeout, not a cancellation by the caller
 			s.peers.silent(node, time.Now())
 		}
 		s.Logger.Debug().Err(err).Uint64("node", node).Str("question", q.name).Msg("a node does not answer")
@@ -146,10 +146,10 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	return said, d.Decode(&said)
 }
 
-// Each asks several nodes at once, and gives what those say that answer in time.
+// Each asks several nodes concurrently, and returns the answers that arrive in time.
 func (q *Question[A, R]) Each(ctx context.Context, asked map[uint64]A) map[uint64]R {
 	all := make(map[uint64]R, len(asked))
-	var mu sync.Mutex // of all
+	var mu sync.Mutex // guards all
 	var asking TaskGroup
 	for node, args := range asked {
 		asking.Go(func() {
@@ -166,7 +166,7 @@ func (q *Question[A, R]) Each(ctx context.Context, asked map[uint64]A) map[uint6
 	return all
 }
 
-// ask asks nodes the same.
+// ask sends the same question to several nodes.
 func (q *Question[A, R]) ask(ctx context.Context, nodes []uint64, args A) map[uint64]R {
 	asked := map[uint64]A{}
 	for _, node := range nodes {
@@ -175,12 +175,12 @@ func (q *Question[A, R]) ask(ctx context.Context, nodes []uint64, args A) map[ui
 	return q.Each(ctx, asked)
 }
 
-// All asks this node and all others that live.
+// All asks this node and all other live nodes.
 func (q *Question[A, R]) All(ctx context.Context, args A) map[uint64]R {
 	return q.ask(ctx, append(q.self.Others(), q.self.Nodes.Self), args)
 }
 
-// Others asks all other nodes that live. The answers come in the order of the nodes.
+// Others asks all other live nodes. The answers are ordered by node ID.
 func (q *Question[A, R]) Others(ctx context.Context, args A) []R {
 	said := q.ask(ctx, q.self.Others(), args)
 	list := make([]R, 0, len(said))
@@ -190,7 +190,7 @@ func (q *Question[A, R]) Others(ctx context.Context, args A) []R {
 	return list
 }
 
-// Everywhere asks this node, and then the others. Without an answer of this one there is none.
+// Everywhere asks this node, and then the others. It fails only if this node's answer fails.
 func (q *Question[A, R]) Everywhere(ctx context.Context, args A) ([]R, error) {
 	here, err := q.answer(ctx, args)
 	if err != nil {
@@ -199,10 +199,10 @@ func (q *Question[A, R]) Everywhere(ctx context.Context, args A) ([]R, error) {
 	return append([]R{here}, q.Others(ctx, args)...), nil
 }
 
-// Private is a question whose answer has messages of a queue. That of an encrypted vhost is sealed on its way between nodes.
+// Private is a question whose answer contains messages of a queue. For an encrypted vhost, the answer is sealed between nodes.
 type Private interface{ OfQueue() uint64 }
 
-// keysFor returns what seals the answer to a question, nil if it may be read on its way.
+// keysFor returns the keys that seal the answer to a question, or nil if it is sent unsealed.
 func (s *Self) keysFor(ctx context.Context, args any) (*sealing.VHost, error) {
 	p, is := args.(Private)
 	if !is {
@@ -215,7 +215,7 @@ func (s *Self) keysFor(ctx context.Context, args any) (*sealing.VHost, error) {
 	return s.Keys.VHost(ctx, q.VHost)
 }
 
-// sealAnswer makes of an answer what is sent.
+// sealAnswer returns the value to send for an answer, sealed if necessary.
 func (s *Self) sealAnswer(ctx context.Context, args, said any) (any, error) {
 	keys, err := s.keysFor(ctx, args)
 	if err != nil || keys == nil {
@@ -225,7 +225,7 @@ func (s *Self) sealAnswer(ctx context.Context, args, said any) (any, error) {
 	return keys.Wrap(text), err
 }
 
-// openAnswer reads what sealAnswer has made.
+// openAnswer reverses sealAnswer.
 func (s *Self) openAnswer(ctx context.Context, args any, sent []byte) ([]byte, error) {
 	keys, err := s.keysFor(ctx, args)
 	if err != nil || keys == nil {
@@ -238,13 +238,13 @@ func (s *Self) openAnswer(ctx context.Context, args any, sent []byte) ([]byte, e
 	return keys.Unwrap(sealed)
 }
 
-// TaskGroup runs goroutines that work for one request. A bug in one is a bug of the request: it ends where it waits for them.
+// TaskGroup runs goroutines for one request. A panic in one of them is raised again in Wait, so it fails only the request.
 type TaskGroup struct {
 	running sync.WaitGroup
 	bug     atomic.Pointer[logs.Bug]
 }
 
-// Go sends one.
+// Go runs do in a new goroutine.
 func (e *TaskGroup) Go(do func()) {
 	e.running.Go(func() {
 		if bug := logs.Catch(do); bug != nil {
@@ -253,7 +253,7 @@ func (e *TaskGroup) Go(do func()) {
 	})
 }
 
-// Wait waits for all.
+// Wait waits for all goroutines.
 func (e *TaskGroup) Wait() {
 	e.running.Wait()
 	if bug := e.bug.Load(); bug != nil {

@@ -11,17 +11,17 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// countChunk is how many queues a group is asked about at a time: for no longer do messages wait.
+// countChunk is how many queues a group is asked about at a time. It bounds the delay to the group's messages.
 const countChunk = 2000
 
-// AskParts lets the groups look at queues, all groups at once, some queues at a time; take gets what they say, one after the
-// other. It tells whether all have answered.
+// AskParts runs look on the groups led here, all groups concurrently, on a chunk of queues at a time. Calls of take, which receives the
+// results, are serialised. AskParts reports whether all groups answered.
 func AskParts[T any](ctx context.Context, s *Self, queues []*topology.Queue, look func(*queue.Set, []*topology.Queue) T, take func(T)) bool {
 	ofGroup := map[uint64][]*topology.Queue{}
 	for _, q := range queues {
 		ofGroup[q.Group] = append(ofGroup[q.Group], q)
 	}
-	var mu sync.Mutex // of take, and
+	var mu sync.Mutex // serialises take, and guards whole
 	whole := true
 	ask := func(g *group.Group, part []*topology.Queue) bool {
 		some, err := group.Asked(ctx, g, func(set *queue.Set) T { return look(set, part) })
@@ -56,7 +56,7 @@ func QueuesIn(vhosts []*topology.VHost) (all []*topology.Queue) {
 	return all
 }
 
-// QueuesByID returns the queues that there are of some numbers.
+// QueuesByID returns the queues with the given IDs, skipping those that do not exist.
 func (s *Self) QueuesByID(ids []uint64) (queues []*topology.Queue) {
 	c := s.Editor.Catalog()
 	for _, id := range ids {
@@ -67,7 +67,7 @@ func (s *Self) QueuesByID(ids []uint64) (queues []*topology.Queue) {
 	return queues
 }
 
-// queueLists is the queues of some vhosts as a list, as long as they are the same.
+// queueLists caches the list of queues of some vhosts, for as long as the vhosts are unchanged.
 type queueLists struct {
 	mu     sync.Mutex // guards what follows
 	vhosts []*topology.VHost
@@ -76,7 +76,7 @@ type queueLists struct {
 	used   bool // since the sampler's last round
 }
 
-// QueueList returns the queues of vhosts and their names, in order. They are shared: nobody changes them.
+// QueueList returns the queues of vhosts and their names, in order. The slices are shared and must not be modified.
 func (s *Self) QueueList(vhosts []*topology.VHost) (queues []*topology.Queue, names []string) {
 	l := &s.lists
 	l.mu.Lock()
@@ -95,7 +95,7 @@ func (s *Self) QueueList(vhosts []*topology.VHost) (queues []*topology.Queue, na
 	return queues, names
 }
 
-// ForgetLists drops a list of queues that nobody has used since it was called last.
+// ForgetLists drops the cached list of queues if it has not been used since the previous call.
 func (s *Self) ForgetLists() {
 	l := &s.lists
 	l.mu.Lock()

@@ -31,51 +31,52 @@ type Broker struct {
 	Authority *auth.Authority
 	Registry  *session.Registry
 	Alarms    *limits.Alarms
-	// Nodes are the nodes of the cluster. Nil: there is this one.
+	// Nodes are the nodes of the cluster. Nil: a standalone broker.
 	Nodes *Cluster
 	// Upgrade says which format is in force. Nil: the newest.
 	Upgrade format.Upgrade
 	// Groups returns the groups that are led on this node.
 	Groups func() []*group.Group
-	// Copy returns a group of which a copy is on this node, whoever leads it; nil if there is none.
+	// Copy returns this node's copy of a group, whether leader or follower, or nil if there is none.
 	Copy func(group uint64) *group.Group
-	// Damage returns the groups of which what is stored is damaged, and where: see group.Serves. Nil: there are none.
+	// Damage returns the groups whose stored data is damaged, and where: see group.Serves. Nil: there are none.
 	Damage func() map[uint64]error
-	// Stuck tells of damage that stays for as long as the data directory does. Nil: there is none.
+	// Stuck reports damage that lasts as long as the data directory. Nil: there is none.
 	Stuck func() error
-	// Stalled tells for how long writes have waited for the disk in vain. Nil: they never do.
+	// Stalled returns how long writes have been stalled on the disk. Nil: never.
 	Stalled func() time.Duration
 	// Dial opens an AMQP connection to the broker itself, on behalf of a peer.
 	Dial func(peer net.Addr) net.Conn
-	// Deposit puts messages into their queues, without routing them again, and tells which were refused.
+	// Deposit puts messages into their queues, without routing them again, and returns which were rejected.
 	Deposit func(context.Context, []jsonline.Message) (refused []int, err error)
-	// Revisit tells a queue that it is declared again. If it had ended by itself, it has left the metadata by the answer. Nil: none ends so.
+	// Revisit notifies a queue that it is being redeclared. If the queue had already deleted itself, it is gone from the metadata when
+	// Revisit returns. Nil: no queue deletes itself.
 	Revisit func(context.Context, *topology.Queue) (ended bool, err error)
-	// Refused returns a letter of a queue's outbox that its targets refuse, 0 if there is none. Nil: none ever does.
+	// Refused returns a letter in a queue's outbox that its targets reject, or 0 if there is none. Nil: never.
 	Refused func(group uint64, id queue.ID) (letter uint64)
-	// MessageMax is how many bytes the largest body may have.
+	// MessageMax is the maximum size of a message body, in bytes.
 	MessageMax uint64
 	// Listeners returns the addresses the node listens on.
 	Listeners func() []Listener
-	// Limits returns from how much memory on, and below how much free disk, publishers are blocked, in bytes. 0: no limit.
+	// Limits returns the memory use above which, and the free disk space below which, publishers are blocked, in bytes. 0: no limit.
 	Limits func() (memory, diskFree uint64)
 	Identity
-	// Keys are of encrypted vhosts. Nil: there are none.
+	// Keys are the keys of encrypted vhosts. Nil: there are none.
 	Keys *sealing.Keys
-	// Resealed tells how far this node is with the newest key of a vhost.
+	// Resealed returns this node's progress in resealing a vhost with its newest key.
 	Resealed func(vhost string) Resealing
-	// Usage is the bill. Nil: nobody pays.
+	// Usage is the billing data. Nil: usage is not counted.
 	Usage *Usage
-	// Audit is told of what clients change, and of exports.
+	// Audit records clients' changes and exports.
 	Audit  *audit.Log
 	Logger zerolog.Logger
 	Clock  func() int64 // milliseconds since the epoch
 }
 
-// Identity is what the node tells of itself.
+// Identity is what the node reports about itself.
 type Identity struct {
 	Node             string // its name
-	Cluster          string // the cluster's, as long as nobody has named it otherwise
+	Cluster          string // the cluster's name, unless a user has set another
 	Product, Version string // as clients expect them
 	Own              string // Warren's version
 	DataDir          string
@@ -93,28 +94,28 @@ type Identity struct {
 type Listener struct {
 	Protocol string // amqp, amqp/ssl, http, …
 	Addr     net.Addr
-	Expiry   time.Time // of the first certificate to end; zero without TLS
+	Expiry   time.Time // of the first certificate to expire; zero without TLS
 }
 
-// Usage is what users have used, as far as this node has it.
+// Usage is this node's access to the billing data.
 type Usage struct {
 	Tally  *usage.Tally
 	Ledger *usage.Ledger
-	Groups func() []uint64 // that count, all over the cluster
+	Groups func() []uint64 // all groups in the cluster that count usage
 	Now    func() int64    // in milliseconds
-	Keep   time.Duration   // for how long hours are kept
+	Keep   time.Duration   // how long the hourly records are kept
 }
 
-// Resealing is how far a node is with sealing the messages anew that it keeps, after a vhost has got another key.
+// Resealing is a node's progress in resealing its stored messages after a vhost has received a new key.
 type Resealing struct {
 	Node       string `json:"node"`
 	Done       bool   `json:"done"`
 	Groups     int    `json:"groups_left"`
-	Messages   uint64 `json:"messages"`             // that were sealed anew by the last run
-	Unreadable uint64 `json:"unreadable,omitempty"` // and that were not what was sealed
+	Messages   uint64 `json:"messages"`             // resealed by the last run
+	Unreadable uint64 `json:"unreadable,omitempty"` // found corrupt by the last run
 }
 
-// Self is this node, and its way to the others. It is safe for concurrent use.
+// Self is this node and its access to the other nodes. It is safe for concurrent use.
 type Self struct {
 	Broker
 	answerers map[string]answerer // all questions, by name
@@ -123,7 +124,7 @@ type Self struct {
 	lists     queueLists
 }
 
-// NewSelf makes it, for all rooms of the API together.
+// NewSelf creates the Self that all packages of the API share.
 func NewSelf(b Broker) *Self {
 	b.Upgrade = cmp.Or[format.Upgrade](b.Upgrade, format.Done{})
 	b.Nodes = cmp.Or(b.Nodes, Alone(b.Node, 1))
@@ -135,7 +136,7 @@ func NewSelf(b Broker) *Self {
 	return s
 }
 
-// Others returns the other nodes that live.
+// Others returns the other live nodes.
 func (s *Self) Others() (list []uint64) {
 	if s.Nodes.Single() {
 		return nil
@@ -148,7 +149,7 @@ func (s *Self) Others() (list []uint64) {
 	return list
 }
 
-// Names returns the names of nodes by their numbers.
+// Names returns a function that maps node IDs to names.
 func (s *Self) Names() func(node uint64) string {
 	names := map[uint64]string{}
 	for _, n := range s.Nodes.Nodes() {
@@ -158,12 +159,12 @@ func (s *Self) Names() func(node uint64) string {
 		if name, known := names[node]; known || node == 0 {
 			return name
 		}
-		return fmt.Sprint("node ", node) // it was forgotten
+		return fmt.Sprint("node ", node) // it was removed from the cluster
 	}
 }
 
-// Named returns the node of a name, if it belongs to the cluster. A node with the default name also answers to the first release's default,
-// which scripts have in them, unless another node has that.
+// Named returns the cluster's node with the given name. A node with the default name also answers to the first release's default name,
+// which scripts still use, unless another node has that name.
 func (s *Self) Named(name string) (n Node, is bool) {
 	nodes := s.Nodes.Nodes()
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
@@ -193,7 +194,7 @@ func (s *Self) Damaged() map[uint64]error {
 	return s.Damage()
 }
 
-// Damages is all that is damaged, a line each.
+// Damages describes all damage, one line each.
 func (s *Self) Damages() []string {
 	list := []string{}
 	for _, err := range s.Damaged() {
@@ -206,10 +207,10 @@ func (s *Self) Damages() []string {
 	return list
 }
 
-// OneLine is an error without breaks.
+// OneLine returns an error's text without line breaks.
 func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// HostPort takes an address apart.
+// HostPort splits an address into host and port.
 func HostPort(addr net.Addr) (host string, port int) {
 	if tcp, ok := addr.(*net.TCPAddr); ok {
 		return tcp.IP.String(), tcp.Port

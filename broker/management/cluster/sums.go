@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 )
 
-// Sum adds up what several nodes say of the same thing.
+// Sum adds up the statistics that several nodes report for the same object.
 func Sum(first api.Object, more ...api.Object) api.Object {
 	if len(more) == 0 {
 		return first
@@ -20,7 +20,7 @@ func Sum(first api.Object, more ...api.Object) api.Object {
 	return first
 }
 
-// add adds up what several nodes have counted: numbers are added, lists joined; of anything else the first stands.
+// add merges more into into: numbers are added, lists are joined, and for other types the first value is kept.
 func add(into, more api.Object) {
 	for key, value := range more {
 		into[key] = sum(into[key], value)
@@ -58,7 +58,7 @@ func sum(a, b any) any {
 	return int64(x + y)
 }
 
-// joined puts lists behind each other; samples, which have a time, are added up by it.
+// joined concatenates two lists. Samples with the same timestamp are added up instead.
 func joined(a, b []any) []any {
 	at := map[string]api.Object{}
 	for _, value := range a {
@@ -77,7 +77,7 @@ func joined(a, b []any) []any {
 	return a
 }
 
-// plain makes of an object of any kind one as it would have come from another node, so that both can be added up.
+// plain round-trips a value through JSON, so that it has the same types as an object from another node and can be added to one.
 func plain(value any) api.Object {
 	data, err := json.Marshal(value)
 	if err != nil {

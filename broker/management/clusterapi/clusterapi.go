@@ -1,9 +1,9 @@
-// Package clusterapi owns what RabbitMQ has no routes for, or fewer: how groups of queues stand, what is wrong with the cluster and what to do,
-// draining nodes, and bringing back groups that have lost most of their members. Health checks ask the same.
+// Package clusterapi has the routes that RabbitMQ lacks or has fewer of: the status of groups, diagnosis of the cluster, draining nodes,
+// and recovery of groups that have lost their quorum. Health checks use the same data.
 //
-//  1. API.groupViews makes one picture of what the nodes say of their groups.
-//  2. request.examine, the doctor, adds how each node is (condition), and says what is wrong.
-//  3. request.operate has a node do something; what needs the consent of most members goes through cluster.Cluster.
+//  1. API.groupViews merges the nodes' reports on their groups into one view.
+//  2. request.examine, the doctor, adds the state of each node (condition), and reports problems.
+//  3. request.operate runs an operation on a node. Operations that need a quorum go through cluster.Cluster.
 package clusterapi
 
 import (
@@ -22,7 +22,7 @@ type API struct {
 	askOperate   *cluster.Question[string, outcome]
 }
 
-// New makes the API of a node.
+// New creates the API of a node.
 func New(self *cluster.Self) *API {
 	s := &API{Self: self}
 	s.askGroups = cluster.NewQuestion(self, "groups", 0, s.groupsHere)
@@ -39,7 +39,7 @@ type request struct {
 	*API
 }
 
-// Routes are what it answers.
+// Routes returns this package's routes.
 func (s *API) Routes() []api.Route {
 	const leaders = "/health/checks/quorum-queues-without-elected-leaders"
 	fine := (*request).fine

@@ -18,9 +18,9 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// complaint is something that is wrong, and what to do about it.
+// complaint is one finding of the doctor: a problem and its remedy.
 type complaint struct {
-	Severity string `json:"severity"` // error: something does not work, or soon will not; warning: it is worth a look
+	Severity string `json:"severity"` // error: something is broken or soon will be; warning: worth a look
 	Node     string `json:"node,omitempty"`
 	What     string `json:"what"`
 	Do       string `json:"do"`
@@ -31,42 +31,42 @@ const (
 	isWarning = "warning"
 )
 
-// condition is what a node says of itself to the doctor.
+// condition is a node's report on its own state, for the doctor.
 type condition struct {
 	TimeMs   int64            `json:"time_ms"`
 	Version  string           `json:"version"` // of Warren
 	Metadata string           `json:"metadata,omitempty"`
 	Crowded  string           `json:"crowded,omitempty"`
-	Bypassed []string         `json:"bypassed,omitempty"`  // nodes that it reaches only through another, and which
+	Bypassed []string         `json:"bypassed,omitempty"`  // nodes that it reaches only through a relay, with the relay
 	Standby  string           `json:"standby,omitempty"`   // the member of etcd that it uses in place of its own
-	Expiry   map[string]int64 `json:"expiry"`              // when certificates end, in milliseconds, by what they are for
-	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the authority of the certificate for other nodes ends
+	Expiry   map[string]int64 `json:"expiry"`              // when certificates expire, in milliseconds, by purpose
+	CAEndMs  int64            `json:"ca_end_ms,omitempty"` // when the CA of its inter-node certificate expires
 	Damage   []string         `json:"damage"`
-	StallMs  int64            `json:"stall_ms,omitempty"` // for how long its disk has finished no write
-	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts, and why
-	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the master key no longer fits, and why
-	Forged   uint64           `json:"forged,omitempty"`   // messages that were not what was sealed
+	StallMs  int64            `json:"stall_ms,omitempty"` // how long its disk has completed no write
+	Closed   []string         `json:"closed,omitempty"`   // encrypted vhosts that it cannot open, and why
+	Unfit    []string         `json:"unfit,omitempty"`    // open ones that the current master key could not reopen, and why
+	Forged   uint64           `json:"forged,omitempty"`   // sealed messages that failed authentication
 	Alarms   []string         `json:"alarms"`
-	Low      []string         `json:"low"` // what is near an alarm
+	Low      []string         `json:"low"` // resources that are close to an alarm
 	Full     bool             `json:"full"`
-	Held     []string         `json:"held,omitempty"` // limits that hold somebody back, and for how long
+	Held     []string         `json:"held,omitempty"` // limits that are throttling clients, and for how long
 
 	answers bool
-	apartMs int64 // by how much its clock differs from this node's, at least
+	apartMs int64 // lower bound of its clock's skew against this node's
 }
 
-// Bounds of what is well.
+// Thresholds for the doctor's findings.
 const (
-	reachTime   = 2 * time.Second      // how long etcd has for an answer
-	clocksApart = time.Second          // how much clocks may differ
-	expiresSoon = 14 * 24 * time.Hour  // how long certificates should hold
-	caEndsSoon  = 180 * 24 * time.Hour // and their authority: a new one takes a stop of all nodes
-	diskStalls  = 2 * time.Second      // how long a write may take
-	diskHangs   = 10 * time.Second     // and from when on clients should go elsewhere
-	nearAlarm   = 1.2                  // how far from an alarm memory and disk should be, as a factor
+	reachTime   = 2 * time.Second      // timeout for etcd's answer
+	clocksApart = time.Second          // tolerated clock skew
+	expiresSoon = 14 * 24 * time.Hour  // warn this long before a certificate expires
+	caEndsSoon  = 180 * 24 * time.Hour // the same for the CA: replacing it requires stopping all nodes
+	diskStalls  = 2 * time.Second      // a write that takes this long is reported
+	diskHangs   = 10 * time.Second     // after this long, clients should use another node
+	nearAlarm   = 1.2                  // safety factor between memory or disk use and its alarm
 )
 
-// conditionHere is how this node is.
+// conditionHere reports this node's state.
 func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) {
 	c := condition{Version: s.Own, Expiry: map[string]int64{}, Damage: s.Damages(), Low: s.low(), Full: s.Registry.Full()}
 	c.Alarms = api.Each(s.Alarms.Here(), limits.Kind.String)
@@ -99,7 +99,8 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	return c, nil
 }
 
-// noteExpiry notes when the certificate for other nodes ends, and its authority. One that lasts as long as that gains nothing by a renewal.
+// noteExpiry records when the inter-node certificate and its CA expire. The certificate is omitted if it lasts as long as the CA, since
+// renewing it would not help.
 func (c *condition) noteExpiry(own, authority time.Time) {
 	if !authority.IsZero() {
 		c.CAEndMs = authority.UnixMilli()
@@ -109,7 +110,7 @@ func (c *condition) noteExpiry(own, authority time.Time) {
 	}
 }
 
-// bypassed names the nodes that this one reaches only through another.
+// bypassed lists the nodes that this one reaches only through a relay.
 func (s *API) bypassed() (list []string) {
 	names := s.Names()
 	for node, through := range s.Nodes.Bypassed() {
@@ -119,7 +120,7 @@ func (s *API) bypassed() (list []string) {
 	return list
 }
 
-// held names the limits that hold clients back, and for how long they do.
+// held lists the limits that are throttling clients, and for how long.
 func (s *API) held() (list []string) {
 	for _, h := range s.Registry.Rates.Holding(time.Now()) {
 		list = append(list, fmt.Sprintf("%s has held clients back for %v", h.With(h.Limit), time.Since(h.Since).Round(time.Second)))
@@ -136,10 +137,10 @@ func (s *API) held() (list []string) {
 	return list
 }
 
-// remedyOf says what to do about a limit that holds clients back.
+// remedyOf returns the advice for a limit that is throttling clients.
 func remedyOf(held string) string {
 	switch {
-	case strings.Contains(held, topology.RequestRate.String()): // a connection that is listed is held back by neither
+	case strings.Contains(held, topology.RequestRate.String()): // these two limits never throttle an open connection
 		return "requests of the HTTP API wait, and some are refused with 429; if more may come, raise the limit"
 	case strings.Contains(held, topology.ConnectionRate.String()):
 		return "new connections wait, and some are refused with 530; if more may come, raise the limit"
@@ -147,7 +148,7 @@ func remedyOf(held string) string {
 	return "rabbitmqctl list_connections name user held_back_by held_back_ms shows whom; if they may do more, raise the limit"
 }
 
-// low tells what is near an alarm.
+// low lists the resources that are close to an alarm.
 func (s *API) low() []string {
 	list := []string{}
 	memory, disk := s.Limits()
@@ -160,10 +161,10 @@ func (s *API) low() []string {
 	return list
 }
 
-// conditions asks all nodes that live how they are.
+// conditions asks all live nodes for their state.
 func (s *API) conditions(ctx context.Context) map[uint64]*condition {
 	all := map[uint64]*condition{}
-	var mu sync.Mutex // of all
+	var mu sync.Mutex // guards all
 	var asking cluster.TaskGroup
 	for _, node := range append(s.Others(), s.Nodes.Self) {
 		asking.Go(func() {
@@ -171,7 +172,7 @@ func (s *API) conditions(ctx context.Context) map[uint64]*condition {
 			c, err := s.askCondition.Of(ctx, node, struct{}{})
 			ended := time.Now()
 			c.answers = err == nil
-			if c.answers { // it looked at its clock somewhere between the two
+			if c.answers { // it read its clock between began and ended
 				c.apartMs = max(c.TimeMs-ended.UnixMilli(), began.UnixMilli()-c.TimeMs, 0)
 			}
 			mu.Lock()
@@ -183,7 +184,7 @@ func (s *API) conditions(ctx context.Context) map[uint64]*condition {
 	return all
 }
 
-// examine says what is wrong, the worst first.
+// examine lists the cluster's problems, the most severe first.
 func (q *request) examine() (*api.Answer, error) {
 	s := q.API
 	all := s.conditions(q.Context())
@@ -222,7 +223,7 @@ func (q *request) examine() (*api.Answer, error) {
 		list = append(list, stranded(n, groups)...)
 	}
 	list = append(append(list, spread(nodes, groups)...), s.unreadable()...)
-	list = append(append(list, s.filled()...), s.unfinished()...) // never nil: scripts go through it
+	list = append(append(list, s.filled()...), s.unfinished()...) // never nil: scripts iterate over it
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
 	if len(list) > 0 {
@@ -231,7 +232,7 @@ func (q *request) examine() (*api.Answer, error) {
 	return api.OK(api.Object{"status": status, "nodes": len(s.Nodes.Nodes()), "groups": len(groups), "findings": list})
 }
 
-// filled says which quotas are used, or nearly. They are the cluster's: every node knows the same of them.
+// fullQuotas reports the quotas that are exhausted, or nearly so. Quotas are cluster-wide, so every node has the same figures.
 func (s *API) filled() (list []complaint) {
 	for _, quota := range s.Registry.Rates.Quotas() {
 		if quota.Near {
@@ -242,7 +243,7 @@ func (s *API) filled() (list []complaint) {
 	return list
 }
 
-// unreadable says which records of the metadata cannot be read. Every node follows the same ones.
+// unreadable reports the metadata records that cannot be read. All nodes watch the same records.
 func (s *API) unreadable() []complaint {
 	if s.Nodes.Single() {
 		return nil
@@ -253,7 +254,7 @@ func (s *API) unreadable() []complaint {
 	})
 }
 
-// strange says that a node does not hear the one that is asked, because they speak different protocols.
+// protocolMismatch reports a node that cannot communicate with this one, because their inter-node protocols differ.
 func strange(n cluster.Node, nodes []cluster.Node, self uint64) (list []complaint) {
 	for _, own := range nodes {
 		if own.ID == self && n.Alive && n.Protocol != own.Protocol {
@@ -264,7 +265,7 @@ func strange(n cluster.Node, nodes []cluster.Node, self uint64) (list []complain
 	return list
 }
 
-// complaintsOf says what is wrong with a node.
+// complaintsOf returns the problems of a node.
 func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	say := func(severity, what, do string) { list = append(list, complaint{severity, n.Name, what, do}) }
 	switch {
@@ -322,7 +323,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	return slices.Concat(list, detours(n, c), expiring(n, c))
 }
 
-// detours says which faults a node gets round: clients do not notice them, until the next one.
+// detours reports the faults that a node is working around. Clients do not notice them until another fault occurs.
 func detours(n cluster.Node, c *condition) []complaint {
 	list := api.Each(c.Bypassed, func(way string) complaint {
 		return complaint{isWarning, n.Name, "node " + n.Name + " reaches " + way, "look at the network and the firewalls between the two, before you stop any node"}
@@ -334,13 +335,13 @@ func detours(n cluster.Node, c *condition) []complaint {
 	return list
 }
 
-// remedies are what helps where something runs low.
+// remedies has the advice for each resource that can run low.
 var remedies = map[string]string{
 	"memory": "let consumers take messages, end idle connections, or give it more memory (vm_memory_high_watermark)",
 	"disk":   "let consumers take messages, purge queues nobody reads, or make room on the disk (disk_free_limit)",
 }
 
-// expiring says which certificates of a node end soon.
+// expiring reports a node's certificates that have expired or expire soon.
 func expiring(n cluster.Node, c *condition) (list []complaint) {
 	say := func(what string, endMs int64, soon time.Duration, do string) {
 		ends := time.UnixMilli(endMs).UTC()
@@ -365,7 +366,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 	return list
 }
 
-// complaints says what is wrong with a group.
+// complaints returns the problems of a group.
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
 	of := fmt.Sprintf("group %d (%s)", g.id, english.Count(queues, "queue"))
 	refused := strings.Join(named(names, g.refused), ", ")
@@ -409,7 +410,7 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 	return list
 }
 
-// wayToLeader says what helps a group that has no leader, and may have one again.
+// leaderAdvice returns the advice for a group that has no leader but can still elect one.
 func (g *groupView) wayToLeader(names func(uint64) string) string {
 	away := slices.DeleteFunc(slices.Clone(g.wanted.Members), func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
 	if len(away) == 0 {
@@ -418,7 +419,7 @@ func (g *groupView) wayToLeader(names func(uint64) string) string {
 	return "start the nodes that hold it: " + strings.Join(named(names, away), ", ")
 }
 
-// named returns the names of nodes, in order.
+// named returns the sorted names of nodes.
 func named(names func(uint64) string, nodes []uint64) []string {
 	list := api.Each(nodes, names)
 	slices.Sort(list)

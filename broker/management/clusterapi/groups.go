@@ -14,8 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// lagMax is how many entries a member may be behind and still count as up to date, silentMax for how long nothing may be heard
-// of it. Milliseconds.
+// lagMax is how many entries a member may be behind and still count as up to date. silentMax is how long it may be silent, in milliseconds.
 const (
 	lagMax    = 1000
 	silentMax = 2000
@@ -35,22 +34,22 @@ func (s *API) groupsHere(context.Context, struct{}) ([]cluster.GroupMember, erro
 	return s.Nodes.Groups(), nil
 }
 
-// groupView is a group as all of its members see it.
+// groupView is the merged view of a group, from the reports of all its members.
 type groupView struct {
 	id      uint64
-	leader  uint64 // 0: nobody leads
+	leader  uint64 // 0: no leader
 	term    uint64
 	wanted  cluster.GroupWish
-	members map[uint64]*memberView // that are to hold it, or do
-	refused []uint64               // the nodes that refuse what is new for it
-	mute    []uint64               // members that live and do not answer at all
+	members map[uint64]*memberView // desired and actual members
+	refused []uint64               // the nodes that reject new work for it
+	mute    []uint64               // members whose nodes are alive but did not answer
 }
 
 // memberView is a member of a group.
 type memberView struct {
-	cluster.GroupMember        // as it says itself
-	answers             bool   // it says something
-	voter               bool   // as the leader, or else whoever is known, has it
+	cluster.GroupMember        // its own report
+	answers             bool   // it has reported
+	voter               bool   // according to the leader, or else the member with the newest term
 	drained             bool   // its node is about to be stopped
 	state               string // follower, leader, learner, silent, down, absent
 	lag                 uint64 // entries that it does not have yet
@@ -58,7 +57,7 @@ type memberView struct {
 	silentMs            int64
 }
 
-// groupViews looks at the groups of the cluster: every node is asked once.
+// groupViews returns the views of all groups of the cluster. Every node is asked once.
 func (s *API) groupViews(ctx context.Context) []*groupView {
 	if s.Nodes.Single() {
 		return nil
@@ -90,7 +89,7 @@ func (s *API) groupViews(ctx context.Context) []*groupView {
 	return list
 }
 
-// miss notes the members that live and do not answer at all.
+// recordMute records the members whose nodes are alive but did not answer.
 func (g *groupView) miss(said map[uint64][]cluster.GroupMember, alive map[uint64]bool) {
 	for node := range g.members {
 		if _, answers := said[node]; alive[node] && !answers {
@@ -99,7 +98,7 @@ func (g *groupView) miss(said map[uint64][]cluster.GroupMember, alive map[uint64
 	}
 }
 
-// viewGroup makes one picture of what nodes say of a group. Who leads in the newest term knows best.
+// viewGroup merges the nodes' reports on a group. The leader of the newest term is the authoritative source.
 func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.GroupMember, alive map[uint64]bool) *groupView {
 	g := &groupView{id: id, wanted: wanted, members: map[uint64]*memberView{}}
 	for _, node := range wanted.Members {
@@ -108,7 +107,7 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	best := cluster.GroupMember{}
 	for node, groups := range said {
 		for _, m := range groups {
-			if m.Group != id || m.Era != wanted.Era { // what is of an era before says nothing
+			if m.Group != id || m.Era != wanted.Era { // reports from an earlier era are irrelevant
 				continue
 			}
 			g.members[node] = &memberView{GroupMember: m, answers: true, state: "follower"}
@@ -125,7 +124,7 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 	return g
 }
 
-// judge says how each member is.
+// classify sets the state of each member.
 func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 	for _, node := range slices.Concat(best.Voters, best.Learners) {
 		if g.members[node] == nil {
@@ -144,7 +143,7 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 			m.silentMs, m.behind = p.SilentMs, p.Behind
 			lag := best.Last - min(p.Match, best.Last)
 			if m.answers && m.Leader == g.leader && m.Term == g.term {
-				// Who leads since just now does not know yet. And what the member says may be a second older than what the leader says.
+				// A new leader does not know the member's progress yet, and the member's report may be a second older than the leader's.
 				m.silentMs, lag = 0, min(lag, m.lag)
 			}
 			m.lag = lag
@@ -158,13 +157,13 @@ func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
 			m.state = "learner" // or is about to be one
 		case m.silentMs > silentMax:
 			m.state = "silent"
-		case m.voter && m.answers && !m.holds(): // its copy is being replaced, and few entries may be many bytes
+		case m.voter && m.answers && !m.holds(): // its copy is being replaced; a small lag may still be many bytes
 			m.state = "learner"
 		}
 	}
 }
 
-// serves reports whether a member takes part: it votes, and has about everything.
+// serves reports whether a member is a working voter that is nearly up to date.
 func (m *memberView) serves() bool {
 	return m.voter && (m.state == "leader" || m.state == "follower") && !m.lags()
 }
@@ -172,7 +171,7 @@ func (m *memberView) serves() bool {
 // lags reports whether a member lacks many entries, or large ones.
 func (m *memberView) lags() bool { return m.lag > lagMax || m.behind && m.lag > 0 }
 
-// status is what is to be said of a group: ok, no leader, below strength, lagging.
+// status summarises a group as ok, no leader, below strength or lagging.
 func (g *groupView) status() string {
 	if g.leader == 0 {
 		return "no leader"
@@ -193,7 +192,7 @@ func (g *groupView) status() string {
 	return "ok"
 }
 
-// moving reports whether the group's voters are not yet the nodes that are to hold it.
+// moving reports whether the group's voters still differ from its desired members.
 func (g *groupView) moving() bool {
 	for node, m := range g.members {
 		if m.voter != slices.Contains(g.wanted.Members, node) {
@@ -203,8 +202,8 @@ func (g *groupView) moving() bool {
 	return false
 }
 
-// critical reports whether the group could not go on without a node: it needs the vote of one that lags, too. Other nodes that are
-// drained are not counted on.
+// critical reports whether the group would lose its quorum without a node. The node's vote counts even if it lags. Other nodes that are
+// drained do not count.
 func (g *groupView) critical(node uint64) bool {
 	if m := g.members[node]; m == nil || !m.voter || !m.answers {
 		return false
@@ -221,12 +220,12 @@ func (g *groupView) critical(node uint64) bool {
 	return 2*staying <= voters
 }
 
-// sorted returns the numbers of a group's members by their names.
+// sorted returns the node IDs of a group's members, sorted by node name.
 func (g *groupView) sorted(names func(uint64) string) []uint64 {
 	return slices.SortedFunc(maps.Keys(g.members), func(a, b uint64) int { return strings.Compare(names(a), names(b)) })
 }
 
-// listGroups shows the groups: who leads, and how far the members are.
+// listGroups lists the groups with their leaders and the progress of their members.
 func (q *request) listGroups() (*api.Answer, error) {
 	s := q.API
 	names, queues := s.Names(), s.queuesOfGroups()
@@ -255,7 +254,7 @@ func (s *API) queuesOfGroups() map[uint64]int {
 	return queues
 }
 
-// members shows the members of the group that a queue is in, in RabbitMQ's words.
+// members lists the members of a queue's group, in the format of RabbitMQ's quorum status.
 func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 	names, list := q.Names(), []api.Object{}
 	for _, g := range q.groupViews(q.Context()) {
@@ -285,10 +284,10 @@ func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 	return api.OK(list)
 }
 
-// queuesNamed is how many queues a health check names.
+// queuesNamed is the maximum number of queues that a health check lists.
 const queuesNamed = 100
 
-// affected returns queues of groups, as health checks name them.
+// affected returns the wanted queues of the given groups, in the format of health checks.
 func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool) []api.Object {
 	list := []api.Object{}
 	for _, q := range s.AllQueues() {
@@ -301,8 +300,8 @@ func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool
 	return list
 }
 
-// checkCritical fails if queues could not go on without this node. Durable classic queues are in the same groups as quorum queues. They count
-// where waiting can help: with fewer than three members it never does.
+// checkCritical fails if queues would lose their quorum without this node. Durable classic queues share groups with quorum queues. They
+// count only if waiting can help, which requires at least three members.
 func (q *request) checkCritical() (*api.Answer, error) {
 	s, groups := q.API, map[uint64]bool{}
 	if s.Nodes.Single() || len(s.Nodes.Nodes()) == 1 {
@@ -316,7 +315,7 @@ func (q *request) checkCritical() (*api.Answer, error) {
 	return q.check(len(list) == 0, "There are quorum queues that would lose their quorum if the target node is shut down", api.Object{"queues": list})
 }
 
-// checkLeaders fails if quorum queues that the path is about have no leader.
+// checkLeaders fails if any quorum queue selected by the path has no leader.
 func (q *request) checkLeaders() (*api.Answer, error) {
 	vhost, inVHost := q.Values["in"]
 	compiled, err := pattern.Compile(q.Values["pattern"])
@@ -333,7 +332,7 @@ func (q *request) checkLeaders() (*api.Answer, error) {
 	return q.check(len(list) == 0, "There are quorum queues without an elected leader", api.Object{"queues": list})
 }
 
-// spread says which groups are in fewer zones than they could be: they are lost for a while with a zone that others would go on without.
+// spread reports groups that span fewer zones than they could. A zone outage that other groups survive would make them unavailable.
 func spread(nodes []cluster.Node, groups []*groupView) (list []complaint) {
 	zones, all := map[uint64]string{}, map[string]bool{}
 	for _, n := range nodes {
@@ -360,7 +359,7 @@ func spread(nodes []cluster.Node, groups []*groupView) (list []complaint) {
 	}}
 }
 
-// stranded says which groups nobody has but a node that is drained, and so about to be stopped.
+// stranded reports the groups whose only complete copy is on a drained node, which is about to be stopped.
 func stranded(n cluster.Node, groups []*groupView) (list []complaint) {
 	for _, g := range groups {
 		if n.Drained && g.wanted.Alone == n.ID {

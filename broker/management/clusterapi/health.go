@@ -17,17 +17,17 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 )
 
-// fine is the answer to a question that nobody could ask otherwise.
+// fine reports success. It also serves the checks that pass whenever the node can answer at all.
 func (q *request) fine() (*api.Answer, error) { return api.OK(api.Object{"status": "ok"}) }
 
-// failed says that a check has failed.
+// failed returns the response for a failed check.
 func failed(reason any, more api.Object) *api.Failure {
 	o := api.Object{"status": "failed", "reason": reason}
 	maps.Copy(o, more)
 	return &api.Failure{Status: http.StatusServiceUnavailable, Body: o}
 }
 
-// check is the answer to a question whether something is well; if it is not, reason and more say what is wrong.
+// check returns a health check's response. If well is false, reason and more describe the problem.
 func (q *request) check(well bool, reason string, more api.Object) (*api.Answer, error) {
 	if !well {
 		return nil, failed(reason, more)
@@ -45,14 +45,14 @@ func (q *request) checkAlarms() (*api.Answer, error) {
 
 func (q *request) checkLocalAlarms() (*api.Answer, error) { return q.alarms(nil) }
 
-// alarms fails if any is raised here, or if there are others: those of other nodes.
+// alarms fails if this node has an alarm, or if others, the alarms of other nodes, is not empty.
 func (q *request) alarms(others []api.Object) (*api.Answer, error) {
 	raised := api.Each(q.Alarms.Here(), func(k limits.Kind) api.Object { return api.Object{"node": q.Node, "resource": k.String()} })
 	raised = append(raised, others...)
 	return q.check(len(raised) == 0, "There are alarms in effect in the cluster", api.Object{"alarms": raised})
 }
 
-// checkStored tells what is damaged: which queues refuse, and the file and the place.
+// checkStored fails if stored data is damaged. It reports whether the queues still serve, and the file and position of the damage.
 func (q *request) checkStored() (*api.Answer, error) {
 	damage, queues := q.Damaged(), q.queuesOfGroups()
 	list, reason := []api.Object{}, "Some stored messages are damaged and lost, the queues go on"
@@ -66,10 +66,10 @@ func (q *request) checkStored() (*api.Answer, error) {
 	return q.check(len(list) == 0, reason, api.Object{"groups": list})
 }
 
-// withinMax is far enough: no date is beyond the calendar.
+// withinMax caps the requested period, so that the date cannot overflow.
 const withinMax = 10000
 
-// units are how long certificates are asked to be valid in: so many years, months and days.
+// units maps the time units of the certificate check to years, months and days.
 var units = map[string][3]int{"days": {0, 0, 1}, "weeks": {0, 0, 7}, "months": {0, 1, 0}, "years": {1, 0, 0}}
 
 func (q *request) checkCertificates() (*api.Answer, error) {
@@ -111,7 +111,7 @@ func (q *request) checkPort() (*api.Answer, error) {
 	return api.OK(api.Object{"status": "ok", "port": port})
 }
 
-// protocolNames are other names for protocols.
+// protocolNames maps aliases to protocol names.
 var protocolNames = map[string]string{
 	"amqp091": "amqp", "amqp10": "amqp", "amqps": "amqp/ssl", "amqp091s": "amqp/ssl", "amqp10s": "amqp/ssl",
 	"mqtts": "mqtt/ssl", "stomps": "stomp/ssl", "streams": "stream/ssl",
@@ -167,8 +167,8 @@ func (q *request) checkReady() (*api.Answer, error) {
 	return q.checkConnections()
 }
 
-// checkTarget fails if the cluster has fewer nodes than it is to have, or a group has fewer members than these nodes allow: of
-// groups that have one here, those that vote. A node that was forgotten votes until it is replaced, and does not count.
+// checkTarget fails if the cluster has fewer nodes than its target size, or a group has fewer members than these nodes allow. For groups
+// with a member on this node, only voters count. A forgotten node remains a voter until it is replaced, but does not count.
 func (q *request) checkTarget() (*api.Answer, error) {
 	nodes, online, belongs := q.Nodes.Nodes(), 0, map[uint64]bool{}
 	for _, n := range nodes {

@@ -13,23 +13,23 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// operateTime is how long a node has to do what an operator wants.
+// operateTime is the timeout for an operation on a node.
 const operateTime = 30 * time.Second
 
-// What an operator may want of a node.
+// Operations that an operator can request from a node.
 const (
 	doDrain     = "drain"
 	doRevive    = "revive"
 	doRebalance = "rebalance"
 )
 
-// outcome is what became of it: an error in words, or a number.
+// outcome is the result of an operation: an error text, or a count.
 type outcome struct {
 	Failed string `json:"failed,omitempty"`
 	Count  int    `json:"count"`
 }
 
-// operateHere does what an operator wants of this node.
+// operateHere runs an operation on this node.
 func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 	switch what {
 	case doDrain, doRevive:
@@ -46,7 +46,7 @@ func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 	return outcome{}, fmt.Errorf("nobody knows how to %q", what)
 }
 
-// runs finds the node of the path, which has to run.
+// runningNode finds the node in the path, and fails if it is down.
 func (q *request) runs() (cluster.Node, error) {
 	n, err := q.NodeOf(q.Request)
 	if err == nil && !n.Alive {
@@ -55,7 +55,7 @@ func (q *request) runs() (cluster.Node, error) {
 	return n, err
 }
 
-// operate does it on a node of the cluster.
+// operate returns a handler that runs an operation on the node in the path.
 func operate(what string) func(*request) (*api.Answer, error) {
 	return func(q *request) (*api.Answer, error) {
 		n, err := q.runs()
@@ -92,8 +92,9 @@ func (q *request) forgetNode() (*api.Answer, error) {
 	return nil, api.Missing(fmt.Sprintf("there is no node %s in the cluster", name))
 }
 
-// lastCopyOn returns a group that only a node which is down may have, 0 if there is none. The metadata do not tell: they name the nodes that
-// took the places of forgotten ones, which get nothing while the group has no majority. What they do tell, Cluster.Forget refuses.
+// lastCopyOn returns a group whose only copy may be on n, a node that is down, or 0 if there is none. The metadata does not show this: it
+// lists the replacements of forgotten nodes, which receive no data while the group has no quorum. Cluster.Forget rejects the cases that the
+// metadata does show.
 func (q *request) lastCopyOn(n cluster.Node) uint64 {
 	if n.Alive {
 		return 0
@@ -111,7 +112,7 @@ func (q *request) lastCopyOn(n cluster.Node) uint64 {
 	return 0
 }
 
-// moveLeader makes a member lead a group, for good: also after this node has seen it, nobody hands it back.
+// moveLeader makes a member the leader of a group. The change is permanent: no node transfers the leadership back.
 func (q *request) moveLeader() (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return nil, cluster.ErrAlone
@@ -127,7 +128,7 @@ func (q *request) moveLeader() (*api.Answer, error) {
 	return api.Done(api.Wrong(q.Nodes.Transfer(q.Context(), group, n.ID)))
 }
 
-// queueOf finds the queue of the path, which has to be of a type.
+// queueOf returns a function that finds the queue in the path and checks its type.
 func queueOf(kind string) func(*request) (*topology.Queue, error) {
 	return func(q *request) (*topology.Queue, error) {
 		one, err := q.Queue()
@@ -138,7 +139,7 @@ func queueOf(kind string) func(*request) (*topology.Queue, error) {
 	}
 }
 
-// features are the feature flags of RabbitMQ that clients ask about. All are on.
+// features are the RabbitMQ feature flags that clients ask about. All are enabled.
 var features = []string{
 	"classic_queue_type_delivery_support", "detailed_queues_endpoint", "direct_exchange_routing_v2", "drop_unroutable_metric",
 	"empty_basic_get_metric", "feature_flags_v2", "implicit_default_bindings", "khepri_db", "maintenance_mode_status",
@@ -147,7 +148,7 @@ var features = []string{
 	"stream_single_active_consumer", "user_limits", "virtual_host_metadata",
 }
 
-// allFeatures stands for every flag there is, where one is switched on.
+// allFeatures is the name that enables all feature flags.
 const allFeatures = "all"
 
 func (q *request) listFeatures() (*api.Answer, error) {
@@ -170,7 +171,8 @@ func feature(name, desc, stability, by string) api.Object {
 	}
 }
 
-// enableFeature switches a feature on. Those of RabbitMQ are; a format of Warren is switched on with all below it, for good.
+// enableFeature enables a feature flag. RabbitMQ's flags are always enabled. Enabling any of Warren's formats finalises the upgrade, which
+// cannot be undone.
 func (q *request) enableFeature() (*api.Answer, error) {
 	name := q.Values["name"]
 	ours := slices.ContainsFunc(format.Formats, func(f format.Description) bool { return f.Version.Flag() == name })
@@ -183,7 +185,7 @@ func (q *request) enableFeature() (*api.Answer, error) {
 	return nil, api.BadRequest("unsupported")
 }
 
-// unfinished says that an upgrade is not finalised, and what holds it back.
+// unfinished reports an upgrade that is not finalised, and what blocks it.
 func (s *API) unfinished() (list []complaint) {
 	now := s.Upgrade.Format()
 	if now == format.Newest {

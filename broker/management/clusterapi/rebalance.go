@@ -7,7 +7,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// rebalance returns groups to those that should lead them, which nodes also do by themselves, one after another.
+// rebalance transfers groups to their preferred leaders. Nodes also do this by themselves, one group at a time.
 func (q *request) rebalance() (*api.Answer, error) {
 	wish := api.Object{}
 	for _, key := range []string{"type", "vhost_pattern", "queue_pattern"} {

@@ -9,15 +9,15 @@ import (
 	"github.com/warrenmq/warren/broker/management/cluster"
 )
 
-// loss is what a group has lost that has no leader and can have none, and what is left of it.
+// loss describes a group that cannot elect a leader: what it has lost and what remains.
 type loss struct {
-	best  uint64   // the node whose log is the newest of those that are left; 0: nobody has anything
+	best  uint64   // the surviving node with the newest log; 0: no survivor has any data
 	last  uint64   // index of its newest entry
-	gone  []uint64 // the members that do not live
-	words string   // and their names
+	gone  []uint64 // the members that are down
+	words string   // their names
 }
 
-// loss tells what a group has lost. It is an error if the group has a leader, or may have one again.
+// loss returns what a group has lost. It fails if the group has a leader or may still elect one.
 func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 	if g.leader != 0 {
 		return l, fmt.Errorf("group %d is led by %s: it has not lost most of its members", g.id, names(g.leader))
@@ -53,10 +53,11 @@ func (g *groupView) loss(names func(uint64) string) (l loss, err error) {
 	return l, nil
 }
 
-// holds reports whether a member has something of the group.
+// holds reports whether a member has any data of the group.
 func (m *memberView) holds() bool { return m.answers && len(m.Voters) > 0 }
 
-// hopeless says of a group that has no leader what helps if those that are down never come back. lost is false if it may have one.
+// lossComplaint returns the finding for a leaderless group, with advice in case the members that are down never return. lost is false if
+// the group may still elect a leader.
 func (g *groupView) hopeless(of, refused string, names func(uint64) string) (c complaint, lost bool) {
 	l, err := g.loss(names)
 	if err != nil {
@@ -66,7 +67,7 @@ func (g *groupView) hopeless(of, refused string, names func(uint64) string) (c c
 	if l.best == 0 {
 		what, do = of+" has lost everything that was stored of it", fmt.Sprintf("warren ctl give_up_group %d lets it begin anew with nothing", g.id)
 	}
-	if l.best == 0 && l.words != "" { // those may have all of it
+	if l.best == 0 && l.words != "" { // the members that are down may have all of it
 		what = of + " is stored only on nodes that are down"
 	}
 	if l.words != "" {
@@ -78,7 +79,7 @@ func (g *groupView) hopeless(of, refused string, names func(uint64) string) (c c
 	return complaint{isError, "", what, do}, true
 }
 
-// lostGroup is the group of the path, and what it has lost. done is what is to be answered at once, if anything.
+// lostGroup returns the group in the path and what it has lost. If done is not nil, the group is already recovered and done is the response.
 func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error) {
 	s := q.API
 	if s.Nodes.Single() {
@@ -93,15 +94,15 @@ func (q *request) lostGroup() (g *groupView, l loss, done api.Object, err error)
 		return nil, l, nil, api.Missing(fmt.Sprintf("there is no group %s", q.Values["group"]))
 	}
 	names := s.Names()
-	kept := g.wanted.Kept // it stays for good, and may be of an earlier recovery
+	kept := g.wanted.Kept // never cleared, so it may date from an earlier recovery
 	if m := g.members[kept]; m != nil && m.state != "down" && (g.leader == kept || g.leader == 0 && g.wanted.Alone == kept && len(m.Voters) < 2) {
-		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // it has been done, or is about to be
+		return g, l, api.Object{"group": g.id, "kept": names(kept), "already": true}, nil // the recovery is complete or in progress
 	}
 	l, err = g.loss(names)
 	return g, l, nil, api.Wrong(err)
 }
 
-// recoverGroup lets a group that has lost most of its members for good go on with what is left of it.
+// recoverGroup restarts a group that has permanently lost its quorum, from the best surviving copy.
 func (q *request) recoverGroup() (*api.Answer, error) {
 	g, l, done, err := q.lostGroup()
 	switch {
@@ -125,7 +126,7 @@ func (q *request) recoverGroup() (*api.Answer, error) {
 	return api.OK(api.Object{"group": g.id, "kept": kept, "last": l.last, "lost": named(names, l.gone), "already": false})
 }
 
-// giveUpGroup lets a group of which nothing is left begin anew with nothing.
+// giveUpGroup restarts a group that has no surviving copy as an empty group.
 func (q *request) giveUpGroup() (*api.Answer, error) {
 	g, l, done, err := q.lostGroup()
 	names := q.Names()

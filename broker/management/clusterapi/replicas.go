@@ -12,9 +12,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// A queue's replicas are the members of its group: what is asked for one queue is done for all that share the group.
+// A queue's replicas are the members of its group, so a change requested for one queue applies to all queues of the group.
 
-// setReplica returns a queue of a type a replica on the node of the body, or takes it away. A replica can be taken from a node that is down.
+// setReplica returns a handler that adds or removes a replica of a queue of the given type, on the node named in the body. Removal also
+// works if the node is down.
 func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
 	return api.WithBody(func(q *request, body api.Object) (*api.Answer, error) {
 		one, err := queueOf(kind)(q)
@@ -40,7 +41,7 @@ func setReplica(kind string, on bool) func(*request) (*api.Answer, error) {
 	}, "node")
 }
 
-// holders tells which nodes are to hold a group, as of now.
+// holders returns a function that maps a group to its currently desired members.
 func (q *request) holders() func(group uint64) []uint64 {
 	if q.Nodes.Single() {
 		return q.Nodes.Members
@@ -49,7 +50,7 @@ func (q *request) holders() func(group uint64) []uint64 {
 	return func(group uint64) []uint64 { return wanted[group].Members }
 }
 
-// growReplicas returns the quorum queues that match a replica on a node, and lets one that was shrunk take its share again.
+// growReplicas adds a replica on a node to the matching quorum queues. A node that was shrunk takes its share again.
 func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return api.OK([]any{})
@@ -68,7 +69,7 @@ func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 	return api.OK([]any{})
 }
 
-// growing returns the groups of the quorum queues that a request to grow is about.
+// growing returns the groups of the quorum queues that a grow request selects.
 func (q *request) growing(body api.Object) ([]uint64, error) {
 	strategy, err := api.Text(body, "strategy", "all")
 	if err != nil {
@@ -80,7 +81,7 @@ func (q *request) growing(body api.Object) ([]uint64, error) {
 	})
 }
 
-// groupsHolding returns the groups with a queue that is wanted, and matches the patterns of a request.
+// groupsHolding returns the groups with a queue that is wanted and matches the request's patterns.
 func (q *request) groupsHolding(patterns api.Object, wanted func(*topology.Queue) bool) ([]uint64, error) {
 	vhosts, badVHosts := patternOf(patterns, "vhost_pattern")
 	queues, badQueues := patternOf(patterns, "queue_pattern")

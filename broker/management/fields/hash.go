@@ -9,8 +9,8 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Hash hashes a field table as Erlang's phash2 hashes RabbitMQ's form of it, a list of {key, type, value}: clients keep
-// the names of bindings that are made of it.
+// Hash hashes a field table as Erlang's phash2 hashes RabbitMQ's form of it, a list of {key, type, value}. The hash must match, because it
+// is part of the names of bindings, which clients store.
 func Hash(t protocol.Table) uint32 {
 	var h termHasher
 	h.table(t)
@@ -20,7 +20,7 @@ func Hash(t protocol.Table) uint32 {
 // termHasher is the hash of all terms so far.
 type termHasher uint32
 
-// hashConst begins every mixing; the n-th of its multiples tells kinds of terms apart.
+// hashConst seeds every mixing step. Each kind of term uses a different multiple of it.
 const hashConst = 0x9e3779b9
 
 // multiple wraps around on purpose.
@@ -52,7 +52,7 @@ func (h *termHasher) two(x, y, kind uint32) {
 
 func (h *termHasher) one(x, kind uint32) { h.two(x, 0, kind) }
 
-// smallBits is the size of the integers that are hashed as 32 bits.
+// smallBits is the width up to which integers are hashed as 32 bits.
 const smallBits = 28
 
 func (h *termHasher) integer(n int64) {
@@ -86,7 +86,7 @@ func (h *termHasher) atom(name string) {
 	h.one(uint32(sum), 3)
 }
 
-// nilTag and nilAlone are what the empty list hashes as, behind something and alone.
+// nilTag and nilAlone are the hashes of the empty list after another term and on its own.
 const (
 	nilTag   = 2
 	nilAlone = 3468870702
@@ -123,7 +123,7 @@ func (h *termHasher) octets(b []byte) {
 			x += uint32(c) << shift
 		case i < 8:
 			y += uint32(c) << shift
-		default: // the lowest byte is the length's
+		default: // the lowest byte holds the length
 			z += uint32(c) << (shift + 8)
 		}
 	}
@@ -131,7 +131,7 @@ func (h *termHasher) octets(b []byte) {
 }
 
 func (h *termHasher) float(f float64) {
-	bits := math.Float64bits(f + 0) // there is one zero
+	bits := math.Float64bits(f + 0) // turns -0 into +0
 	h.two(uint32(bits>>32), uint32(bits), 12)
 }
 

@@ -1,8 +1,8 @@
-// Package fields owns the form that AMQP's field tables and properties have in the JSON of the HTTP API.
+// Package fields converts AMQP field tables and properties to and from the JSON of the HTTP API.
 //
-//  1. Object and Properties show what a client of AMQP has said.
-//  2. Arguments and ReadProperties read the same from the body of a request, and refuse what could not come over AMQP.
-//  3. Hash names a table as RabbitMQ does.
+//  1. Object and Properties convert AMQP values to JSON.
+//  2. Arguments and ReadProperties read them from a request body, and reject what AMQP could not carry.
+//  3. Hash hashes a table as RabbitMQ does.
 package fields
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Object shows a field table as JSON.
+// Object converts a field table to JSON.
 func Object(t protocol.Table) api.Object {
 	o := make(api.Object, len(t))
 	for _, f := range t {
@@ -31,7 +31,7 @@ func Object(t protocol.Table) api.Object {
 	return o
 }
 
-// Value shows a value of a field table. What JSON has no form for gets the one RabbitMQ gives it.
+// Value converts a field value to JSON. Types that JSON lacks are represented as in RabbitMQ.
 func Value(value any) any {
 	switch v := value.(type) {
 	case nil:
@@ -40,7 +40,7 @@ func Value(value any) any {
 		return Object(v)
 	case protocol.Array:
 		return api.Each(v, Value)
-	case protocol.Decimal: // RabbitMQ prints the two numbers one behind the other
+	case protocol.Decimal: // RabbitMQ prints the scale, a point, and the value
 		return json.Number(strconv.Itoa(int(v.Scale)) + "." + strconv.FormatUint(uint64(v.Value), 10))
 	case protocol.Timestamp:
 		return uint64(v)
@@ -56,10 +56,10 @@ func Value(value any) any {
 	return value
 }
 
-// base64Line is how long a line of base64 is.
+// base64Line is the line length of base64 output.
 const base64Line = 76
 
-// text shows octets as they are if JSON can hold them, and otherwise in base64.
+// text returns bytes unchanged if they are valid UTF-8, and otherwise in base64.
 func text(octets string) string {
 	if utf8.ValidString(octets) {
 		return octets
@@ -80,8 +80,8 @@ func jsonFloat(f float64) any {
 	return api.Float(f)
 }
 
-// readTable makes a field table of a JSON object: integers become long, fractions double. What could not come over AMQP is
-// refused: tables that lie too deep in each other, or are larger than a frame.
+// readTable converts a JSON object to a field table: integers become long, fractions double. It rejects what AMQP could not carry: tables
+// nested too deeply or larger than a frame.
 func readTable(o api.Object) (protocol.Table, error) {
 	t, err := readTableAt(o, 1)
 	if err == nil && len(t.Raw()) > tableMax {
@@ -90,7 +90,7 @@ func readTable(o api.Object) (protocol.Table, error) {
 	return t, err
 }
 
-// tableMax is the largest table, in bytes: it has to fit into the largest frame that clients get.
+// tableMax is the maximum size of a table in bytes: it must fit into the largest frame sent to clients.
 const tableMax = 128 << 10
 
 func readTableAt(o api.Object, depth int) (protocol.Table, error) {
@@ -113,7 +113,7 @@ func readTableAt(o api.Object, depth int) (protocol.Table, error) {
 
 var errTooDeep = api.BadRequest("tables and lists lie too deep in each other")
 
-// readField makes a field's value; depth is that of a table or list that it may be.
+// readField converts a JSON value to a field value. depth is its nesting depth if it is a table or a list.
 func readField(value any, depth int) (any, error) {
 	switch v := value.(type) {
 	case nil:
@@ -145,7 +145,7 @@ func readField(value any, depth int) (any, error) {
 	return value, nil // a string or a boolean
 }
 
-// Arguments reads the arguments in a body; an empty list is as good as an empty object.
+// Arguments reads the arguments in a body. An empty list counts as an empty object.
 func Arguments(body api.Object) (protocol.RawTable, error) {
 	o, isObject := api.OrNone(body["arguments"])
 	if !isObject {
@@ -206,7 +206,7 @@ func readProperty(p property.Property, l *protocol.PropertyList, value any) erro
 	return nil
 }
 
-// Properties shows the properties of a message; none are an empty list, as RabbitMQ has it.
+// Properties converts message properties to JSON. As in RabbitMQ, no properties yield an empty list.
 func Properties(raw protocol.Properties) any {
 	o := api.Object{}
 	for name, value := range property.Of(raw) {
@@ -224,7 +224,7 @@ func Properties(raw protocol.Properties) any {
 	return o
 }
 
-// Readable makes bytes a string that JSON can hold.
+// Readable converts bytes to a string that JSON can hold. Invalid UTF-8 is read as Latin-1.
 func Readable(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)

@@ -11,13 +11,13 @@ import (
 	"github.com/warrenmq/warren/broker/stats"
 )
 
-// span is how far back samples are wanted, and how far apart. The zero value wants none.
+// span is the age and the interval of the requested samples. The zero value requests none.
 type span struct{ age, step time.Duration }
 
-// Ages are the spans that a request asks for, by what they are about.
+// Ages are the spans that a request asks for, by kind of statistic.
 type Ages struct{ lengths, messages, data, node span }
 
-// AgesOf reads what history a request wants from its query. What cannot be read wants none.
+// AgesOf parses the requested history from a query. Invalid parameters request no history.
 func AgesOf(rawQuery string) Ages {
 	query, _ := url.ParseQuery(rawQuery)
 	return Ages{
@@ -26,7 +26,7 @@ func AgesOf(rawQuery string) Ages {
 	}
 }
 
-// spanMax is the longest history there is.
+// spanMax is the longest history that is kept.
 const spanMax = 24 * time.Hour
 
 // readSpan reads NAME_age and NAME_incr, in seconds; both are needed.
@@ -39,7 +39,7 @@ func readSpan(query url.Values, name string) span {
 	return span{min(time.Duration(age)*time.Second, spanMax), time.Duration(step) * time.Second}
 }
 
-// details is how a number changes, with its history if that is wanted. Several numbers are added up.
+// details returns the rate of a number, and its samples if requested. Several numbers are added up.
 func details(v stats.View, s span, numbers ...int) api.Object {
 	rate := 0.0
 	for _, i := range numbers {
@@ -69,12 +69,12 @@ func details(v stats.View, s span, numbers ...int) api.Object {
 	return o
 }
 
-// add adds a number to an object, and how it changes: at is where it stands in the view.
+// add adds a number and its details to an object. at has its indexes in the view.
 func add(o api.Object, name string, n any, v stats.View, s span, at ...int) {
 	o[name], o[name+detailsSuffix] = n, details(v, s, at...)
 }
 
-// addSampled adds numbers as they were sampled last, which stand in the view from base on.
+// addSampled adds the latest samples of numbers, which start at index base in the view.
 func addSampled(o api.Object, names []string, v stats.View, s span, base int) {
 	for i, name := range names {
 		n, _ := v.At(base+i, v.Last())
@@ -84,7 +84,7 @@ func addSampled(o api.Object, names []string, v stats.View, s span, base int) {
 
 var lengthNames = []string{"messages_ready", "messages_unacknowledged", "messages"}
 
-// published and delivered are the kinds that are shown together, if any of them has happened.
+// published and delivered are sets of counters. A set is shown in full if any of its counters is non-zero.
 var (
 	published = []stats.Kind{stats.Publish, stats.Confirm, stats.ReturnUnroutable, stats.DropUnroutable}
 	delivered = []stats.Kind{stats.Get, stats.GetNoAck, stats.GetEmpty, stats.Deliver, stats.DeliverNoAck, stats.Redeliver, stats.Ack}
@@ -92,12 +92,12 @@ var (
 	exchanged = []stats.Kind{stats.PublishIn, stats.PublishOut}
 )
 
-// messageStats shows what was published and delivered, with rates.
+// messageStats returns the publish and delivery counts, with rates.
 func messageStats(c stats.Counts, v stats.View, a Ages) api.Object {
 	return messageStatsAt(c, v, 0, a, published, delivered)
 }
 
-// messageStatsAt shows groups of counts that stand in the view from base on.
+// messageStatsAt returns sets of counters, which start at index base in the view.
 func messageStatsAt(c stats.Counts, v stats.View, base int, a Ages, groups ...[]stats.Kind) api.Object {
 	o := api.Object{}
 	for _, kinds := range groups {
@@ -123,10 +123,10 @@ func messageStatsAt(c stats.Counts, v stats.View, base int, a Ages, groups ...[]
 	return o
 }
 
-// Waits is how long publishers have waited for confirms, by when: how many waits of each length there were until then, from the step before.
+// Waits holds histograms of confirm latency by sample time. Each covers the interval since the previous sample.
 type Waits map[int64]*[stats.LatencyBuckets]int64
 
-// waitsOf returns what was sampled on this node.
+// waitsOf returns the histograms sampled on this node.
 func waitsOf(v stats.View, s span) Waits {
 	w := Waits{}
 	for bucket := range stats.LatencyBuckets {
@@ -142,7 +142,7 @@ func waitsOf(v stats.View, s span) Waits {
 	return w
 }
 
-// add adds what another node has seen.
+// add merges the histograms of another node.
 func (w Waits) add(more Waits) {
 	for at, buckets := range more {
 		if w[at] == nil {
@@ -155,7 +155,7 @@ func (w Waits) add(more Waits) {
 	}
 }
 
-// Object shows the median and the 99th percentile of each step, newest first, in milliseconds; null where nobody has waited.
+// Object returns the median and the 99th percentile of each interval in milliseconds, newest first. An interval without confirms has null.
 func (w Waits) Object() api.Object {
 	o := api.Object{}
 	for name, part := range map[string]float64{"median": 0.5, "p99": 0.99} {

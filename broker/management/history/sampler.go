@@ -1,9 +1,9 @@
-// Package history owns the numbers of the past: what is sampled every few seconds, the rates that are made of it, and how long confirms took.
-// What each node has counted of the same thing it adds up. It counts nothing itself: sessions and groups do.
+// Package history keeps past statistics: samples taken every few seconds, the rates derived from them, and confirm latencies. It also adds
+// up the statistics of all nodes. It counts nothing itself: sessions and groups do.
 //
-//  1. Sampler.Run notes the numbers of everything from time to time.
-//  2. Sampler.AddQueue and its neighbours add to an object how its numbers have changed, as far back as a request wants (Ages).
-//  3. Sampler.Overview, AddVHosts and AddExchanges ask all nodes, and add up what they say.
+//  1. Sampler.Run samples all statistics periodically.
+//  2. Sampler.AddQueue and related methods add rates and samples to an object, as far back as the request specifies (Ages).
+//  3. Sampler.Overview, AddVHosts and AddExchanges ask all nodes, and add up their answers.
 package history
 
 import (
@@ -19,8 +19,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Sampler notes numbers every few seconds. Between two rounds it costs nothing, and a queue in which nothing ever happened
-// is not noted at all.
+// Sampler records statistics every few seconds. It costs nothing between rounds, and skips queues that have never been used.
 type Sampler struct {
 	self   *cluster.Self
 	before func(context.Context)
@@ -35,28 +34,28 @@ type Sampler struct {
 	node        *stats.Table[string]
 
 	vhostLengths *stats.Table[string]
-	confirms     *stats.Table[string] // how many took how long
+	confirms     *stats.Table[string] // histogram of confirm latency
 
 	askShare     *cluster.Question[shareAsked, Share]
 	askVHosts    *cluster.Question[namesAsked, []api.Object]
 	askExchanges *cluster.Question[namesAsked, []api.Object]
 }
 
-// channelKey names a channel.
+// channelKey identifies a channel.
 type channelKey struct {
 	session uint64
 	number  uint16
 }
 
-// Where numbers stand in a sample.
+// Indexes of the queue lengths in a sample.
 const (
 	lengthReady = iota
 	lengthUnacked
 	lengthAll
-	lengths // how many there are
+	lengths // the number of lengths
 )
 
-// queueWidth is how many numbers a queue has: its lengths, and the kinds of counts up to the last that queues know.
+// queueWidth is the size of a queue's sample: its lengths, then the counter kinds up to the last one that queues use.
 const queueWidth = lengths + int(stats.Ack) + 1
 
 const (
@@ -64,13 +63,13 @@ const (
 	octetsOut
 )
 
-// nodeNumbers are what is sampled of the node, in this order.
+// nodeNumbers are the node's sampled statistics, in sample order.
 var nodeNumbers = []string{"mem_used", "disk_free", "fd_used", "sockets_used"}
 
-// The node itself, as a key.
+// thisNode is the key for node-wide samples.
 const thisNode = ""
 
-// New makes a sampler. before is done before each of its rounds.
+// New creates a sampler, which calls before at the start of each round.
 func New(self *cluster.Self, before func(context.Context)) *Sampler {
 	s := &Sampler{
 		self: self, before: before, total: stats.NewTable[string](true), vhostCounts: stats.NewTable[string](true),
@@ -97,7 +96,7 @@ func (s *Sampler) Run(ctx context.Context) {
 	}
 }
 
-// Sample notes everything as it is now.
+// Sample records the current value of all statistics.
 func (s *Sampler) Sample(ctx context.Context) {
 	now := s.self.Clock()
 	s.prune()
@@ -159,7 +158,7 @@ func octetsByVHost(traffic []session.Traffic) map[string]stats.Counts {
 	return sums
 }
 
-// prune forgets the counts of what is no more.
+// prune drops the counters of deleted vhosts and exchanges.
 func (s *Sampler) prune() {
 	c := s.self.Editor.Catalog()
 	s.self.Registry.Board.Prune(func(vhost, exchange string, isVHost bool) bool {
@@ -182,24 +181,24 @@ func churn(c *stats.Churn) []int64 {
 	}
 }
 
-// churnNames are the names of these numbers.
+// churnNames are the names of the values that churn returns.
 var churnNames = []string{
 	"connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared", "queue_created", "queue_deleted",
 }
 
-// queueNumber is the numbers of one queue.
+// queueNumber is the sample of one queue.
 type queueNumber struct {
 	of     *topology.Queue
 	values [queueWidth]int64
 }
 
-// queueNumbers asks the groups for the numbers of all queues. Those in which nothing ever happened are left out.
+// queueNumbers asks the groups for the statistics of all queues. Queues that have never been used are omitted.
 func (s *Sampler) queueNumbers(ctx context.Context) (parts [][]queueNumber, whole bool) {
 	whole = cluster.AskParts(ctx, s.self, s.self.AllQueues(), numbersIn, func(part []queueNumber) { parts = append(parts, part) })
 	return parts, whole
 }
 
-// numbersIn returns the numbers of queues of a machine.
+// numbersIn returns the statistics of some queues of a machine.
 func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
 	for i, q := range queues {
 		c, st, ok := set.Stats(queue.ID(q.ID))
@@ -221,7 +220,7 @@ func numbersIn(set *queue.Set, queues []*topology.Queue) (list []queueNumber) {
 	return list
 }
 
-// QueueCounts are a queue's statistics by the kinds of everybody's.
+// QueueCounts converts a queue's statistics to the common counter kinds.
 func QueueCounts(st *queue.Stats) stats.Counts {
 	return stats.Counts{
 		stats.Publish: st.Published, stats.Get: st.Got, stats.GetNoAck: st.GotNoAck, stats.GetEmpty: st.GotEmpty,
@@ -229,7 +228,7 @@ func QueueCounts(st *queue.Stats) stats.Counts {
 	}
 }
 
-// sampleQueues notes the queues in which something happened, and adds up the lengths by vhost.
+// sampleQueues records the samples of the used queues, and adds up their lengths by vhost.
 func (s *Sampler) sampleQueues(now int64, parts [][]queueNumber) map[string]*[lengths]int64 {
 	byVHost := map[string]*[lengths]int64{}
 	s.queues.Sample(now, func(record func(uint64, []int64)) {
@@ -271,7 +270,7 @@ func (s *Sampler) sampleConnections(now int64, traffic []session.Traffic) {
 }
 
 func (s *Sampler) sampleNode(now int64) {
-	memory, _ := limits.ResidentMemory() // what cannot be measured is 0
+	memory, _ := limits.ResidentMemory() // 0 if it cannot be measured
 	free, _, _ := limits.DiskSpace(s.self.DataDir)
 	if s.open.due(now) {
 		s.open.files, s.open.sockets = limits.OpenFiles()
@@ -288,7 +287,7 @@ type openFiles struct {
 	atMs           int64
 }
 
-// To count files takes some microseconds for each: more than filesMany are counted only every filesEveryMs.
+// Counting open files takes a few microseconds per file, so more than filesMany are counted only every filesEveryMs.
 const (
 	filesMany    = 1000
 	filesEveryMs = 30_000

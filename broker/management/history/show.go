@@ -13,21 +13,21 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Fields of objects.
+// JSON field names.
 const (
 	messageStatsField = "message_stats"
 	deliverGetField   = "deliver_get"
 	detailsSuffix     = "_details"
 )
 
-// AddConnection adds the octets of a connection.
+// AddConnection adds the byte counts of a connection.
 func (s *Sampler) AddConnection(o api.Object, i *session.Info, a Ages) {
 	v := s.connections.View(i.ID)
 	add(o, "recv_oct", i.OctetsIn, v, a.data, octetsIn)
 	add(o, "send_oct", i.OctetsOut, v, a.data, octetsOut)
 }
 
-// AddChannel adds what a channel of a connection has published and got.
+// AddChannel adds the message statistics of a channel.
 func (s *Sampler) AddChannel(o api.Object, session uint64, ch *session.ChannelInfo, a Ages) {
 	v := s.channels.View(channelKey{session, ch.Number})
 	s.addIdleSince(o, v)
@@ -36,7 +36,7 @@ func (s *Sampler) AddChannel(o api.Object, session uint64, ch *session.ChannelIn
 	}
 }
 
-// AddQueue adds how the lengths of a queue change, and what was published to it and got from it.
+// AddQueue adds the rates of a queue's lengths, and its message statistics.
 func (s *Sampler) AddQueue(o api.Object, id uint64, st *queue.Stats, a Ages) {
 	v := s.queues.View(id)
 	for at, name := range lengthNames {
@@ -48,14 +48,14 @@ func (s *Sampler) AddQueue(o api.Object, id uint64, st *queue.Stats, a Ages) {
 	}
 }
 
-// addIdleSince says since when nothing has happened, if that is some time ago.
+// addIdleSince adds the time of the last activity, if that is at least one sampling interval ago.
 func (s *Sampler) addIdleSince(o api.Object, v stats.View) {
 	if since := v.IdleSince(); since > 0 && s.self.Clock()-since >= stats.Interval.Milliseconds() {
 		o["idle_since"] = time.UnixMilli(since).UTC().Format("2006-01-02T15:04:05.000+00:00")
 	}
 }
 
-// AddNode adds what the node takes of its machine, and how connections, channels and queues come and go.
+// AddNode adds the node's resource usage, and the churn of connections, channels and queues.
 func (s *Sampler) AddNode(o api.Object, a Ages) {
 	maps.Copy(o, s.churnRates(a))
 	addSampled(o, nodeNumbers, s.node.View(thisNode), a.node, 0)
@@ -70,7 +70,7 @@ func (s *Sampler) churnRates(a Ages) api.Object {
 	return o
 }
 
-// RateFields returns where the numbers stand in a sample whose rates a field is the sum of; nil if it is no rate.
+// RateFields returns the sample indexes whose rates add up to a field, or nil if the field is not a rate.
 func RateFields(field []string) (numbers []int) {
 	last := len(field) - 1
 	if last < 1 || field[last] != "rate" {
@@ -91,7 +91,7 @@ func RateFields(field []string) (numbers []int) {
 	return numbers
 }
 
-// KindsOf returns what a field of a queue's message_stats adds up.
+// KindsOf returns the counters that add up to a field of a queue's message_stats.
 func KindsOf(name string) []stats.Kind {
 	if name == deliverGetField {
 		return handed
@@ -104,7 +104,7 @@ func KindsOf(name string) []stats.Kind {
 	return nil
 }
 
-// QueueRates adds up rates of each queue.
+// QueueRates returns for each queue the sum of the rates at the given sample indexes.
 func (s *Sampler) QueueRates(queues []*topology.Queue, rates []int) []float64 {
 	numbers := make([]float64, len(queues))
 	s.queues.Read(func(view func(uint64) stats.View) {

@@ -13,9 +13,9 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// What is counted on every node is added up where it is asked for.
+// Every node counts for itself. The node that receives a request adds up the counts.
 
-// shareAsked is a question for a node's share of the overview. VHosts are those of a user who does not monitor.
+// shareAsked asks a node for its share of the overview. VHosts lists the user's vhosts, unless the user has monitoring rights.
 type shareAsked struct {
 	Monitors bool     `json:"monitors"`
 	User     string   `json:"user"`
@@ -30,13 +30,13 @@ type Share struct {
 	Confirms                        Waits
 }
 
-// namesAsked is a question for the numbers of vhosts, or of exchanges: the name of the vhost, or that and its own.
+// namesAsked asks a node for the statistics of vhosts or exchanges. Each name is a vhost, or a vhost and an exchange.
 type namesAsked struct {
 	Names [][2]string `json:"names"`
 	Query string      `json:"query"`
 }
 
-// Overview is what the overview tells of the cluster.
+// Overview returns the statistics of the whole cluster for the overview.
 func (s *Sampler) Overview(q *api.Request) Share {
 	asked := shareAsked{Monitors: q.Monitors(), User: q.Principal.Name(), Query: q.HTTP.URL.RawQuery}
 	exchanges, queues := 0, 0
@@ -59,7 +59,7 @@ func (s *Sampler) Overview(q *api.Request) Share {
 	return all
 }
 
-// shareHere is what the overview tells of this node: who monitors sees its counts and lengths, others those of their vhosts.
+// shareHere returns this node's share of the overview. Monitoring users see the node's counts and lengths, other users only those of their vhosts.
 func (s *Sampler) shareHere(_ context.Context, asked shareAsked) (Share, error) {
 	a := AgesOf(asked.Query)
 	o := Share{
@@ -88,7 +88,7 @@ func (s *Sampler) shareHere(_ context.Context, asked shareAsked) (Share, error) 
 	return o, nil
 }
 
-// objectTotals counts what the user may see of this node.
+// objectTotals counts this node's connections, channels and consumers that the user may see.
 func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 	connections, channels, consumers := 0, 0, int64(0)
 	s.self.Registry.Each(func(c *session.Session) {
@@ -103,19 +103,19 @@ func (s *Sampler) objectTotals(asked *shareAsked) api.Object {
 	return api.Object{"connections": connections, "channels": channels, "consumers": consumers}
 }
 
-// vhostsHere returns the numbers of vhosts.
+// vhostsHere returns this node's statistics for vhosts.
 func (s *Sampler) vhostsHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	octets, ages := octetsByVHost(s.traffic()), AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return s.vhost(name[0], octets, ages) }), nil
 }
 
-// exchangesHere returns the numbers of exchanges.
+// exchangesHere returns this node's statistics for exchanges.
 func (s *Sampler) exchangesHere(_ context.Context, asked namesAsked) ([]api.Object, error) {
 	ages := AgesOf(asked.Query)
 	return api.Each(asked.Names, func(name [2]string) api.Object { return s.exchange(name, ages) }), nil
 }
 
-// addUp adds to objects what the nodes have counted of them.
+// addUp adds the summed statistics of all nodes to objects.
 func addUp(q *api.Request, ask *cluster.Question[namesAsked, []api.Object], objects []api.Object, names [][2]string) {
 	said, _ := ask.Everywhere(q.Context(), namesAsked{names, q.HTTP.URL.RawQuery}) // this node always answers
 	for i, o := range objects {
@@ -129,17 +129,17 @@ func addUp(q *api.Request, ask *cluster.Question[namesAsked, []api.Object], obje
 	}
 }
 
-// AddVHosts adds to vhosts what the nodes have counted of them.
+// AddVHosts adds the statistics of all nodes to vhost objects.
 func (s *Sampler) AddVHosts(q *api.Request, objects []api.Object, vhosts []*topology.VHost) {
 	addUp(q, s.askVHosts, objects, api.Each(vhosts, func(v *topology.VHost) [2]string { return [2]string{v.Name} }))
 }
 
-// AddExchanges adds to exchanges what the nodes have counted of them.
+// AddExchanges adds the statistics of all nodes to exchange objects.
 func (s *Sampler) AddExchanges(q *api.Request, objects []api.Object, list []*topology.Exchange) {
 	addUp(q, s.askExchanges, objects, api.Each(list, func(x *topology.Exchange) [2]string { return [2]string{x.VHost, x.Name} }))
 }
 
-// vhost returns what this node has counted of a vhost.
+// vhost returns this node's statistics for a vhost.
 func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) api.Object {
 	o := api.Object{}
 	if lengths := s.vhostLengths.View(name); !lengths.Empty() {
@@ -158,7 +158,7 @@ func (s *Sampler) vhost(name string, octets map[string]stats.Counts, ages Ages) 
 	return o
 }
 
-// exchange returns what this node has counted of an exchange.
+// exchange returns this node's statistics for an exchange.
 func (s *Sampler) exchange(name [2]string, a Ages) api.Object {
 	c := s.self.Registry.Board.Exchange(name[0], name[1]).Load()
 	if c == (stats.Counts{}) {
@@ -177,7 +177,7 @@ func (s *Sampler) listeners() []api.Object {
 	})
 }
 
-// Contexts are the addresses of a node at which there is a web page.
+// Contexts returns the addresses at which a node serves the web page.
 func Contexts(s *cluster.Self) []api.Object {
 	list := []api.Object{}
 	for _, l := range s.Listeners() {

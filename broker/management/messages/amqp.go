@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// publish publishes one message and tells whether a queue took it.
+// publish publishes one message and reports whether it was routed to a queue.
 func (q *request) publish() (*api.Answer, error) {
 	x, err := q.Exchange()
 	if err != nil {
@@ -64,7 +64,7 @@ func (q *request) publish() (*api.Answer, error) {
 // alarmWait is how long a message waits for an alarm to clear.
 const alarmWait = 3 * time.Second
 
-// awaitNoAlarm refuses a message while publishers are blocked: nobody could tell what has become of one that is left on a blocked connection.
+// awaitNoAlarm rejects a message while publishers are blocked, because the outcome of a message left on a blocked connection would be unknown.
 func (q *request) awaitNoAlarm() error {
 	cleared, reason := q.Alarms.Cleared()
 	if cleared == nil {
@@ -97,12 +97,12 @@ func readPayload(body api.Object) ([]byte, error) {
 	return nil, api.BadRequest([]any{"unsupported_encoding", body["payload_encoding"]})
 }
 
-// blanks drops what may stand in base64 beside line breaks.
+// blanks removes the whitespace, other than line breaks, that base64 input may contain.
 var blanks = strings.NewReplacer(" ", "", "\t", "")
 
 var errRejected = api.BadRequest("rejected Unable to publish message. Check queue limits.")
 
-// onChannel is a refusal on a channel as RabbitMQ tells it: with its code.
+// onChannel converts a channel error to a bad request that includes the reply code, as RabbitMQ does.
 func onChannel(err error) error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is && !topology.Passes(refusal) {
 		return api.BadRequest(refusal.Error())
@@ -115,7 +115,7 @@ func (q *request) purgeQueue(one *topology.Queue) (*api.Answer, error) {
 	return q.onQueue(one, topology.Read, &protocol.QueuePurge{Queue: one.Name})
 }
 
-// deleteQueue deletes a queue, under conditions if they are given. An exclusive one is refused, except to rabbitmqctl on the control socket.
+// deleteQueue deletes a queue, subject to if-empty and if-unused. Only rabbitmqctl on the control socket may delete an exclusive queue.
 func (q *request) deleteQueue(one *topology.Queue) (*api.Answer, error) {
 	do := &protocol.QueueDelete{Queue: one.Name, IfEmpty: q.Asked("if-empty"), IfUnused: q.Asked("if-unused")}
 	if one.Exclusive && q.Principal.IsOperator() && !do.IfEmpty && !do.IfUnused {
@@ -124,12 +124,12 @@ func (q *request) deleteQueue(one *topology.Queue) (*api.Answer, error) {
 	return q.onQueue(one, topology.Configure, do)
 }
 
-// onQueue does something with a queue over AMQP.
+// onQueue runs an AMQP method on a queue.
 func (q *request) onQueue(one *topology.Queue, o topology.Operation, do protocol.Method) (*api.Answer, error) {
 	if refusal := q.Principal.Authorize(q.Catalog, one.VHost, o, "queue", one.Name); refusal != nil {
 		return nil, api.ErrRefused
 	}
-	if refusal := one.Locked(topology.Owner{}); refusal != nil { // here, because AMQP cuts long texts
+	if refusal := one.Locked(topology.Owner{}); refusal != nil { // checked here, because AMQP truncates long reply texts
 		return nil, api.Refused(refusal)
 	}
 	c, err := q.dial(one.VHost)

@@ -19,24 +19,24 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Bounds on one answer: who wants more asks again, with what next says.
+// Limits for one response. For more, the client repeats the request from the position in "next".
 const (
 	browseDefault = 50
 	browseMax     = 10_000
-	browseBytes   = 16 << 20 // that are shown of bodies and properties, but for the last message's
+	browseBytes   = 16 << 20 // of bodies and properties shown; the last message may exceed it
 )
 
-// browsed is a question for messages of a queue, to the node that leads it.
+// browseAsked asks a node with a copy of a queue for its messages.
 type browsed struct {
 	Queue    uint64 `json:"queue"`
 	From     string `json:"from,omitempty"`
-	Offset   int64  `json:"offset"`          // so many matching messages are passed over; in a stream, the offset to begin at, if there is no Since
-	Since    int64  `json:"since,omitempty"` // in a stream, when the first came at the earliest
+	Offset   int64  `json:"offset"`          // matching messages to skip; in a stream without Since, the offset to start at
+	Since    int64  `json:"since,omitempty"` // in a stream, the earliest arrival time to start at
 	Count    int64  `json:"count"`
 	Match    string `json:"match,omitempty"`
 	Encoding string `json:"encoding"`
-	Truncate int64  `json:"truncate"`        // -1: bodies are shown whole
-	Entry    uint64 `json:"entry,omitempty"` // what a follower has to know before it answers. 0: the leader answers
+	Truncate int64  `json:"truncate"`        // -1: bodies are not truncated
+	Entry    uint64 `json:"entry,omitempty"` // the entry a follower must have applied before it answers; 0: the leader answers
 }
 
 // OfQueue implements cluster.Private.
@@ -48,17 +48,17 @@ func (b browsed) Knowing(entry uint64) browsed {
 	return b
 }
 
-// glimpse is what came of it. Next is where to go on, "" at the end.
+// browseResult is the answer to browseAsked. Next is where to continue, "" at the end.
 type glimpse struct {
 	Messages []api.Object       `json:"messages"`
-	Node     string             `json:"node"`    // that has looked
-	Holders  []clients.Consumer `json:"holders"` // of those that are unacknowledged; Queue is which message it is
+	Node     string             `json:"node"`    // the node that searched
+	Holders  []clients.Consumer `json:"holders"` // of the unacknowledged messages; Queue is the index in Messages
 	Looked   int64              `json:"looked"`
-	Left     int64              `json:"left"` // of the offset, if the time was over before
+	Left     int64              `json:"left"` // rest of the offset, if time ran out while skipping
 	Next     string             `json:"next"`
 }
 
-// browse shows messages of a queue, and takes none.
+// browse shows messages of a queue without removing them.
 func (q *request) browse(one *topology.Queue) (*api.Answer, error) {
 	asked, err := readBrowsed(one, q.HTTP.URL.Query())
 	if err != nil {
@@ -120,7 +120,7 @@ func readBrowsed(one *topology.Queue, query url.Values) (asked browsed, err erro
 	return asked, api.Wrong(err)
 }
 
-// browseHere looks into a queue of which a copy is here.
+// browseHere browses this node's copy of a queue.
 func (s *API) browseHere(ctx context.Context, asked browsed) (seen glimpse, err error) {
 	seen.Messages, seen.Holders, seen.Node = []api.Object{}, []clients.Consumer{}, s.Node
 	bytes := 0
@@ -149,7 +149,7 @@ func (s *API) browseHere(ctx context.Context, asked browsed) (seen glimpse, err 
 	return seen, nil
 }
 
-// look goes through messages of a queue of which a copy is here.
+// look visits messages in this node's copy of a queue.
 func (s *API) look(ctx context.Context, asked *browsed, visit func(*browse.Message) bool) (*browse.Search, error) {
 	search, err := s.searchFrom(ctx, asked)
 	if err != nil {
@@ -157,7 +157,7 @@ func (s *API) look(ctx context.Context, asked *browsed, visit func(*browse.Messa
 	}
 	err = search.Next(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), visit)
 	err = cmp.Or(err, search.Why)
-	if err != nil && search.Follows { // the leader may have what cannot be read here
+	if err != nil && search.Follows { // the leader's copy may be readable
 		return nil, api.ErrSilent
 	}
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *API) look(ctx context.Context, asked *browsed, visit func(*browse.Messa
 	return search, nil
 }
 
-// next names the place where a search is to go on, "" at the end.
+// next returns the position at which a search continues, "" at the end.
 func next(search *browse.Search) string {
 	if search.Done {
 		return ""
@@ -174,8 +174,7 @@ func next(search *browse.Search) string {
 	return browse.Name(search.End)
 }
 
-// searchFrom makes a search in a queue of which a copy is here, and goes to where it begins. Where messages have to be read for that, the rest of
-// the offset stands in asked.
+// searchFrom creates a search in this node's copy of a queue, and seeks to its start. If skipping requires reading messages, the offset is left in asked.
 func (s *API) searchFrom(ctx context.Context, asked *browsed) (search *browse.Search, err error) {
 	one := s.Editor.Catalog().QueueByID(asked.Queue)
 	if one == nil {
@@ -233,10 +232,11 @@ func messageObject(m *browse.Message, encoding string, truncate int64) api.Objec
 	return o
 }
 
-// deathsMax is how many kinds of deaths one answer tells apart. Who wants more asks again, with what next says.
+// deathsMax is the maximum number of distinct queue and reason pairs in one response. For more, the client repeats the request from the
+// position in "next".
 const deathsMax = 1000
 
-// deaths is the dead letters that have died alike.
+// deaths summarises the dead letters with the same original queue and reason.
 type deaths struct {
 	Queue  string `json:"died_in"`
 	Reason string `json:"reason"`
@@ -245,15 +245,15 @@ type deaths struct {
 	Last   int64  `json:"last"`
 }
 
-// toll is what a look at the messages of a queue has found of deaths.
+// deathsResult is the result of scanning a queue for dead letters.
 type toll struct {
 	Deaths  []deaths `json:"deaths"`
-	Matched int64    `json:"matched"` // died or not
+	Matched int64    `json:"matched"` // dead letters or not
 	Looked  int64    `json:"looked_at"`
 	Next    string   `json:"next,omitempty"`
 }
 
-// countDeaths tells where the dead letters of a queue died, why and when.
+// countDeaths reports where, why and when the dead letters in a queue died.
 func (q *request) countDeaths(one *topology.Queue) (*api.Answer, error) {
 	asked, err := readBrowsed(one, q.HTTP.URL.Query())
 	if err != nil {

@@ -21,20 +21,20 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// exportBytes is how much of an export is gathered before it is sent, but for the last message's.
+// exportBytes is the size of one part of an export. The last message may exceed it.
 const exportBytes = 4 << 20
 
-// exportAsked is a question for some messages of a queue, as lines of JSON.
+// exportAsked asks a node for some messages of a queue, as lines of JSON.
 type exportAsked struct {
 	browsed
-	Messages []string `json:"messages,omitempty"` // these alone, in the order of the queue
-	Last     uint64   `json:"last,omitempty"`     // newer ones are not wanted. 0: the answer says what is the newest now
+	Messages []string `json:"messages,omitempty"` // only these, in queue order
+	Last     uint64   `json:"last,omitempty"`     // newest entry to export; 0: the current newest, which the answer reports
 }
 
-// exportPart is what came of it.
+// exportPart is the answer to exportAsked.
 type exportPart struct {
 	Lines []byte `json:"lines"`
-	Next  string `json:"next"` // where to go on, "" at the end
+	Next  string `json:"next"` // where to continue, "" at the end
 	Last  uint64 `json:"last"`
 }
 
@@ -44,7 +44,7 @@ func (e exportAsked) Knowing(entry uint64) exportAsked {
 	return e
 }
 
-// exportMessages sends messages of a queue as lines of JSON, those that are there now. It takes none.
+// exportMessages sends the messages currently in a queue as lines of JSON, without removing them.
 func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	query := q.HTTP.URL.Query()
 	asked := exportAsked{browsed: browsed{Queue: one.ID, Match: query.Get("match")}}
@@ -73,7 +73,7 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	return &api.Answer{Status: http.StatusOK, Body: api.Stream(body.write), Download: "messages.jsonl"}, nil
 }
 
-// exportHere writes some messages of a queue of which a copy is here.
+// exportHere exports one part from this node's copy of a queue.
 func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPart, err error) {
 	search, err := s.searchFrom(ctx, &asked.browsed)
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 	if search.Pick(ctx, s.Clock(), time.Now().Add(cluster.SearchTime), asked.Messages, visit) != nil {
 		return part, api.ErrSilent
 	}
-	if search.Deleted && search.End.Index != 0 { // before the first message it may not have been declared here yet
+	if search.Deleted && search.End.Index != 0 { // at the start, the queue may just not be declared here yet
 		return part, api.ErrNotFound
 	}
 	if err = errors.Join(err, search.Why); err != nil {
@@ -122,27 +122,27 @@ var errBegunAnew = &api.Failure{
 	Status: http.StatusConflict, Kind: "conflict", Reason: "the queue's group was recovered or given up meanwhile, and may have lost messages: export it again",
 }
 
-// exportBody is an export on its way to whoever asked for it, one part after another.
+// exportBody streams an export to the client, part by part.
 type exportBody struct {
 	part exportPart // the next to be sent
 	more func(context.Context) (exportPart, error)
 }
 
-// While a queue has no leader an export waits so long for the next, and asks so often.
+// Timeout and retry interval of an export while its queue has no leader.
 const (
 	exportPatience = time.Minute
 	exportPause    = 500 * time.Millisecond
 )
 
-// write sends everything. If that cannot be, the connection is cut, so that nobody takes a part for the whole.
+// write sends all parts. On failure it aborts the connection, so that the client cannot mistake a partial export for a complete one.
 func (b *exportBody) write(ctx context.Context, w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.WriteHeader(http.StatusOK)
 	control := http.NewResponseController(w)
 	for {
-		_ = control.SetWriteDeadline(time.Now().Add(api.WriteTime)) // of each part
+		_ = control.SetWriteDeadline(time.Now().Add(api.WriteTime)) // per part
 		if _, err := w.Write(b.part.Lines); err != nil {
-			return // whoever asked is gone
+			return // the client is gone
 		}
 		if b.part.Next == "" {
 			return
@@ -154,7 +154,7 @@ func (b *exportBody) write(ctx context.Context, w http.ResponseWriter) {
 	}
 }
 
-// next asks for the next part, again and again while nobody leads the queue.
+// next fetches the next part, and retries while the queue has no leader.
 func (b *exportBody) next(ctx context.Context) error {
 	for until := time.Now().Add(exportPatience); ; {
 		part, err := b.more(ctx)

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// ackModes are the things that may be done with messages that were looked at.
+// ackModes are the ways to settle the fetched messages.
 var ackModes = []string{"ack_requeue_true", "ack_requeue_false", "reject_requeue_true", "reject_requeue_false"}
 
 // Bounds on what one request takes out of a queue.
@@ -25,7 +25,7 @@ const (
 	messageBytesMax = 128 << 20
 )
 
-// getMessages takes messages out of a queue, and puts them back if that is wished.
+// getMessages fetches messages from a queue, and requeues them if the ack mode specifies it.
 func (q *request) getMessages() (*api.Answer, error) {
 	one, err := q.Queue()
 	if err != nil {
@@ -56,7 +56,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if count < 0 { // as RabbitMQ: all there are
+	if count < 0 { // as in RabbitMQ: all messages
 		count = messagesMax
 	}
 	c, err := q.dialAsClient(one.VHost)
@@ -75,7 +75,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 	return api.OK(list)
 }
 
-// mayNotRead tells a missing permission apart from what else may go wrong on a channel.
+// mayNotRead distinguishes a missing permission from other channel errors.
 func mayNotRead(err error) error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is && refusal.Code == protocol.CodeAccessRefused {
 		return api.Unauthorised(refusal.ReplyText())
@@ -83,15 +83,15 @@ func mayNotRead(err error) error {
 	return onChannel(err)
 }
 
-// found is a message that was taken out of a queue.
+// found is a message fetched from a queue.
 type found struct {
 	head  protocol.BasicGetOk
 	props protocol.Properties
 	size  uint64
-	body  []byte // as much as is shown
+	body  []byte // possibly truncated
 }
 
-// truncated returns a body, or a copy of its first bytes; below 0 there is no bound.
+// truncated returns the body, or a copy of its first most bytes. A negative value means no limit.
 func truncated(body []byte, most int64) []byte {
 	if most < 0 || int64(len(body)) <= most {
 		return body
@@ -99,22 +99,23 @@ func truncated(body []byte, most int64) []byte {
 	return slices.Clone(body[:most])
 }
 
-// errGone is the answer that nobody reads.
+// errGone is the response to a client that has disconnected.
 var errGone = api.BadRequest("the client has closed its connection")
 
-// taking is messages that are being taken.
+// getBatch is the state of one request that fetches messages.
 type taking struct {
 	*request
 	conn     *client.Conn
 	mode     string
 	count    int64
-	truncate int64 // below 0: bodies are whole
+	truncate int64 // negative: bodies are not truncated
 	all      []found
 	bytes    uint64
 	claimed  bool
 }
 
-// take takes messages and then does with all of them what the mode says. If whoever asked has gone by then, or there is no memory, they stay in the queue.
+// take fetches messages and then settles all of them according to the mode. They are requeued if the client has disconnected by then, or if
+// there is no memory.
 func (t *taking) take(queue string) error {
 	ctx := t.HTTP.Context()
 	var failure error
@@ -147,7 +148,7 @@ func (t *taking) take(queue string) error {
 	return cmp.Or(settle(t.conn, t.all, t.mode), failure)
 }
 
-// makeRoom counts the next message. Once the answer is no small one, it claims what the rest may take.
+// claimMemory accounts for the next message. Once the response exceeds api.Small, it claims the memory that the rest may need.
 func (t *taking) makeRoom(size uint64) error {
 	if t.bytes += size; t.claimed || t.bytes <= api.Small {
 		return nil
@@ -155,7 +156,7 @@ func (t *taking) makeRoom(size uint64) error {
 	t.claimed = true
 	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax
 	within := api.AnswerTime
-	if strings.HasSuffix(t.mode, "requeue_false") { // what is cut off is lost
+	if strings.HasSuffix(t.mode, "requeue_false") { // a write timeout would lose the messages
 		within = api.WriteTime
 	}
 	failure := t.ClaimAnswer(int64(api.Copies*size+min(further, messageBytesMax)), within)

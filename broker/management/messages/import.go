@@ -24,16 +24,16 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Messages that are imported are put into their queues so many at a time, or so many bytes; one that is larger alone.
+// Imported messages are deposited in batches of up to this many messages or bytes. A single message may be larger.
 const (
 	importCount = 1000
 	importBytes = 4 << 20
-	importTime  = time.Minute // that they have for it
-	refusedMax  = 100         // lines: then there is no use in going on
-	lineHead    = 1 << 20     // bytes of a line beside those of the body
+	importTime  = time.Minute // timeout for one batch
+	refusedMax  = 100         // rejected lines after which the import stops
+	lineHead    = 1 << 20     // bytes allowed in a line in addition to the body
 )
 
-// refusedLine is a line whose message was put nowhere.
+// refusedLine is a line whose message was rejected.
 type refusedLine struct {
 	Line   int    `json:"line"`
 	Reason string `json:"reason"`
@@ -42,16 +42,16 @@ type refusedLine struct {
 // messageImport puts messages into queues.
 type messageImport struct {
 	*request
-	place   func(*jsonline.Message) error // changes where a message goes; nil: it goes where it was
-	part    []jsonline.Message            // what comes next
-	lines   []int                         // of the part
-	bytes   int                           // of its bodies
+	place   func(*jsonline.Message) error // redirects a message; nil: it goes to its original queue
+	part    []jsonline.Message            // the next batch
+	lines   []int                         // line numbers of the batch
+	bytes   int                           // body bytes in the batch
 	done    int                           // messages that are in their queues
 	refused []refusedLine
-	next    int // the first line that was not looked at. 0: there is none
+	next    int // the first unprocessed line; 0: none
 }
 
-// importMessages puts messages, each a line of JSON as exportMessages writes it, into queues. A line that is wrong is named, and the others are taken.
+// importMessages puts messages into queues, from lines of JSON as exportMessages writes them. Invalid lines are reported, and the others are imported.
 func (q *request) importMessages() (*api.Answer, error) {
 	in := &messageImport{request: q, refused: []refusedLine{}}
 	if err := in.aim(); err != nil {
@@ -75,7 +75,7 @@ func (q *request) importMessages() (*api.Answer, error) {
 	return api.OK(o)
 }
 
-// aim reads where messages are to go: into the queue of the path, to where they died, or to where they were.
+// chooseTarget determines where messages go: to the queue in the path, to the queues in which they died, or to the queues they were exported from.
 func (in *messageImport) aim() error {
 	to := in.HTTP.URL.Query().Get("to")
 	switch _, named := in.Values["name"]; {
@@ -109,7 +109,7 @@ func (in *messageImport) aim() error {
 	return nil
 }
 
-// run goes through the lines. An error means that those from next on were not done.
+// run processes the lines. An error means that the lines from next on were not imported.
 func (in *messageImport) run() error {
 	from := &lineReader{from: bufio.NewReaderSize(in.HTTP.Body, 1<<20), most: int(2*in.MessageMax) + lineHead}
 	control := http.NewResponseController(in.Writer)
@@ -140,7 +140,7 @@ func (in *messageImport) run() error {
 	return in.deposit()
 }
 
-// take adds the message of a line to the next part.
+// take adds a line's message to the next batch.
 func (in *messageImport) take(line int, text []byte) {
 	m, err := jsonline.Parse(text)
 	if err == nil && in.place != nil {
@@ -160,7 +160,8 @@ func (in *messageImport) refuse(line int, why error) {
 	in.refused = append(in.refused, refusedLine{line, why.Error()})
 }
 
-// check tells why the user could not publish a message to its queue, now: a body may take any time to come.
+// check returns an error if the user may not publish a message to its queue. It uses the newest Catalog, because the request body may take
+// a long time to arrive.
 func (in *messageImport) check(m *jsonline.Message) error {
 	in.Catalog = in.Editor.Catalog()
 	if size := uint64(len(m.Body)); size > in.MessageMax {
@@ -176,7 +177,7 @@ func (in *messageImport) check(m *jsonline.Message) error {
 	return in.withinLimits(m)
 }
 
-// mayPut tells why the user may put nothing into a message's queue.
+// mayPut returns an error if the user may not put anything into a message's queue.
 func (in *messageImport) mayPut(m *jsonline.Message) error {
 	kind := "queue"
 	if m.Held {
@@ -204,7 +205,7 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 	return nil
 }
 
-// deposit puts the part into its queues. If that cannot be, next is its first line.
+// deposit puts the batch into its queues. On failure, next is the batch's first line.
 func (in *messageImport) deposit() error {
 	if len(in.part) == 0 {
 		return nil
@@ -225,7 +226,7 @@ func (in *messageImport) deposit() error {
 	return nil
 }
 
-// pay counts the messages of the part as published, but for those that were refused. The operator does not pay.
+// countUsage bills the batch's accepted messages as published. The local operator is not billed.
 func (in *messageImport) pay(refused []int) {
 	if in.Usage == nil || !in.Usage.Tally.Counts() || in.Principal.IsOperator() {
 		return
@@ -241,14 +242,14 @@ func (in *messageImport) pay(refused []int) {
 // lineReader reads lines, and counts them.
 type lineReader struct {
 	from  *bufio.Reader
-	most  int // bytes of a line
+	most  int // maximum line length in bytes
 	count int
 	line  []byte
 }
 
 var errLongLine = errors.New("the line is longer than that of the largest message that the broker takes")
 
-// next returns the next line until it is called again; io.EOF means that there are no more.
+// next returns the next line, which is valid until the next call, or io.EOF at the end.
 func (r *lineReader) next() ([]byte, error) {
 	r.line, r.count = r.line[:0], r.count+1
 	long := false

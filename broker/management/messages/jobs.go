@@ -24,12 +24,12 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// jobOrder is what a leader is asked to do about a job.
+// jobOrder is a request to a queue's leader concerning a job.
 type jobOrder struct {
 	Queue  uint64          `json:"queue"`
-	Number uint64          `json:"number,omitempty"` // 0: it is a new one
+	Number uint64          `json:"number,omitempty"` // 0: start a new job
 	Task   json.RawMessage `json:"task,omitempty"`
-	State  string          `json:"state,omitempty"` // nothing: the job is only looked at
+	State  string          `json:"state,omitempty"` // empty: only return the job's status
 }
 
 // jobView is a job as its leader sees it.
@@ -37,11 +37,11 @@ type jobView struct {
 	Queue uint64    `json:"queue"`
 	Job   queue.Job `json:"job"`
 	Now   int64     `json:"now"`   // log time
-	Full  []uint64  `json:"full"`  // queues that refuse what is on its way to them
-	Wrong string    `json:"wrong"` // why there is none
+	Full  []uint64  `json:"full"`  // target queues that reject the job's messages
+	Wrong string    `json:"wrong"` // why the job was not started
 }
 
-// moveMessages begins a job that moves messages of a queue.
+// moveMessages starts a job that moves messages out of a queue.
 func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	task, err := q.task()
 	if err != nil {
@@ -68,7 +68,7 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 	return q.orderJob(jobOrder{Queue: one.ID, Task: written}, 201)
 }
 
-// task reads what is to be moved, and where to.
+// task reads from the body which messages to move, and where.
 func (q *request) task() (*jobs.Task, error) {
 	data, err := q.Raw(api.BodyMax)
 	if err != nil {
@@ -93,14 +93,14 @@ func (q *request) task() (*jobs.Task, error) {
 	return task, nil
 }
 
-// byPlace orders names of messages, which were checked, as the queue does.
+// byPlace compares two validated message IDs by their order in the queue.
 func byPlace(a, b string) int {
 	x, _ := browse.PlaceOf(a)
 	y, _ := browse.PlaceOf(b)
 	return x.Compare(y)
 }
 
-// mayMove refuses whoever may not write where messages are to go.
+// mayMove checks that the user may write to the target.
 func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 	to := &task.To
 	vhost := cmp.Or(to.VHost, from.VHost)
@@ -112,7 +112,7 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 		return q.askForEach(task, `where messages are to go: "to": {"queue": "..."}`)
 	case v == nil:
 		return api.BadRequest("there is no vhost " + vhost)
-	case !q.Principal.MayEnter(q.Catalog, vhost): // before anything is said of what is in it
+	case !q.Principal.MayEnter(q.Catalog, vhost): // first, so that errors reveal nothing of its contents
 		return unauthorised(q.Principal.Outside(vhost))
 	case q.shutOut(vhost) != nil:
 		return unauthorised(q.shutOut(vhost))
@@ -128,7 +128,7 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 	return unauthorised(q.Principal.Authorize(q.Catalog, vhost, topology.Write, "queue", to.Queue))
 }
 
-// mayPublish refuses whoever may not publish to the exchange that messages are to go to, with the key that they are to have.
+// mayPublish checks that the user may publish to the target exchange, with the new routing key.
 func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 	key := task.To.RoutingKey
 	if refusal := q.Principal.Authorize(q.Catalog, x.VHost, topology.Write, "exchange", x.Name); refusal != nil {
@@ -146,8 +146,8 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 	return unauthorised(q.Principal.AuthorizeTopic(q.Catalog, x.VHost, topology.Write, x.Name, *key))
 }
 
-// askForEach is for a task whose targets only the messages tell. The job can ask nobody but the Catalog about them: who is not in it has to be
-// an administrator, or to say what is missing.
+// checkPerMessageTargets handles a task whose targets depend on the messages. The job can check permissions only against the Catalog, so a
+// user who is not in it must be an administrator, or specify the missing part of the target.
 func (q *request) askForEach(task *jobs.Task, missing string) error {
 	if task.Checked && !q.Principal.HasTag(q.Catalog, api.TagAdministrator) {
 		return api.BadRequest("whose rights are not kept by this broker says " + missing)
@@ -155,7 +155,7 @@ func (q *request) askForEach(task *jobs.Task, missing string) error {
 	return nil
 }
 
-// unauthorised tells a refusal of the broker. Nil: there is none.
+// unauthorised converts an AMQP error to a 401 failure. Nil stays nil.
 func unauthorised(refusal *protocol.Error) error {
 	if refusal == nil {
 		return nil
@@ -185,7 +185,7 @@ func (q *request) askLeader(order jobOrder) (jobView, error) {
 	return view, nil
 }
 
-// jobHere does something about a job of a queue that is led here, and tells how it stands then.
+// jobHere carries out an order for a queue that is led here, and returns the job's resulting status.
 func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err error) {
 	one := s.Editor.Catalog().QueueByID(order.Queue)
 	if one == nil {
@@ -226,7 +226,7 @@ func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err er
 	return view, err
 }
 
-// jobsOf shows the jobs of a queue.
+// jobsOf returns the jobs of a queue.
 func (s *API) jobsOf(g *group.Group, set *queue.Set, id queue.ID) (list []jobView) {
 	var full []uint64
 	if s.Refused != nil {
@@ -257,7 +257,7 @@ func (o *jobOrder) done(j queue.Job) bool {
 	return j.Number == o.Number && (j.State == jobStates[o.State] || j.Ended != 0)
 }
 
-// jobStates are the states that can be asked for.
+// jobStates are the states that a user can request.
 var jobStates = map[string]queue.JobState{"running": queue.JobRunning, "paused": queue.JobPaused, "cancelled": queue.JobCancelled}
 
 // jobsHere returns the jobs of the queues that are led here.
@@ -277,7 +277,7 @@ func (s *API) jobsHere(ctx context.Context, _ struct{}) (list []jobView, err err
 	return list, nil
 }
 
-// listJobs shows the jobs of the queues that the user may read.
+// listJobs lists the jobs of the queues that the user may read.
 func (q *request) listJobs() (*api.Answer, error) {
 	said, err := q.askJobs.Everywhere(q.Context(), struct{}{})
 	if err != nil {
@@ -296,7 +296,7 @@ func (q *request) listJobs() (*api.Answer, error) {
 	return api.OK(api.ListOf(list))
 }
 
-// job finds the job of the path, with nothing that is to be done about it.
+// job finds the job in the path, and returns an order without an action.
 func (q *request) job() (order jobOrder, err error) {
 	queue, number, _ := strings.Cut(q.Values["job"], "-")
 	id, wrong := strconv.ParseUint(queue, 10, 64)
@@ -328,8 +328,8 @@ func (q *request) setJob(order jobOrder) (*api.Answer, error) {
 	return q.orderJob(order, 200)
 }
 
-// mayResume refuses to go on with the job of another user: it writes with that user's permissions. Who may read the queue may stop any job of
-// it, as they may purge it.
+// mayResume refuses to resume another user's job, because the job writes with that user's permissions. Any user who may read the queue may
+// stop its jobs, just as they may purge it.
 func (q *request) mayResume(order jobOrder) error {
 	if q.administers() {
 		return nil
@@ -381,7 +381,7 @@ func (v *jobView) object(c *topology.Catalog) api.Object {
 	return o
 }
 
-// stayedBecause counts the messages that stayed by why they did.
+// stayedBecause counts the messages that were not moved, by reason.
 func stayedBecause(all *queue.Stayed) api.Object {
 	o := api.Object{}
 	for why, name := range map[queue.Stay]string{
@@ -394,7 +394,7 @@ func stayedBecause(all *queue.Stayed) api.Object {
 	return o
 }
 
-// problem says what messages wait for that are on their way, "" if nothing is wrong.
+// problem describes what blocks the job's messages in flight, or returns "" if nothing does.
 func (v *jobView) problem(c *topology.Catalog) string {
 	for _, id := range v.Full {
 		if q := c.QueueByID(id); q != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// An import passes no connection, which is where limits are kept to. So it looks at those of sizes and of what is stored itself.
+// Limits are normally enforced by connections. An import uses none, so it checks the size limits and the storage quotas itself.
 
-// withinLimits tells which limit of the user, the vhost or the queue forbids a message. The vhost is there, and so is its queue or exchange.
-// An operator, who restores, has none.
+// withinLimits returns an error if a limit of the user, the vhost or the queue forbids a message. The vhost and the queue or exchange must
+// exist. The local operator is exempt, in order to restore data.
 func (in *messageImport) withinLimits(m *jsonline.Message) error {
 	if in.Principal.IsOperator() {
 		return nil
@@ -33,7 +33,7 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 	return nil
 }
 
-// limitedBehind returns the queues with limits that a message will go to when its exchange lets it go.
+// limitedTargets returns the queues with limits that a message will be routed to when its exchange releases it.
 func limitedBehind(v *topology.VHost, m *jsonline.Message) []*topology.Queue {
 	if !v.Paces() {
 		return nil

@@ -1,9 +1,9 @@
-// Package messages owns the routes that handle messages: they publish them and take them, look at them, move them, and write them to files and
-// back. What AMQP can do goes over a connection of the broker to itself, as the user who asks.
+// Package messages has the routes that publish, get, browse, move, export and import messages. Operations that AMQP supports use a
+// connection from the broker to itself, as the requesting user.
 //
-//  1. request.dial opens that connection, for what is published and taken.
-//  2. Looking takes no message: whoever holds a copy of the queue searches in it (API.searchFrom), rather a follower than the leader.
-//  3. Moves are jobs, which the leader of the queue keeps: request.orderJob.
+//  1. request.dial opens that connection, to publish and get.
+//  2. Browsing removes no message: a node with a copy of the queue searches it (API.searchFrom), preferably a follower.
+//  3. Moves are jobs, which the queue's leader keeps: request.orderJob.
 package messages
 
 import (
@@ -30,7 +30,7 @@ type API struct {
 	askJobs   *cluster.Question[struct{}, []jobView]
 }
 
-// New makes the API of a node.
+// New creates the API of a node.
 func New(self *cluster.Self, c *clients.API) *API {
 	const patience = 2 * (cluster.SearchTime + cluster.NodeTime)
 	s := &API{Self: self, clients: c}
@@ -42,7 +42,7 @@ func New(self *cluster.Self, c *clients.API) *API {
 	return s
 }
 
-// Routes are what it answers.
+// Routes returns this package's routes.
 func (s *API) Routes() []api.Route {
 	return api.Bind([]api.RouteOf[*request]{
 		api.Delete("/queues/{vhost}/{name}", api.VHostUser, api.Of((*request).Queue, (*request).deleteQueue), "Delete a queue; if-empty=true and if-unused=true are conditions"),
@@ -68,24 +68,24 @@ type request struct {
 	*API
 }
 
-// authorize refuses what the user may not do with a queue or exchange. It asks what a connection would be asked, and so about the vhost too: a
-// back end's answer about a resource takes it for granted that the user was let in.
+// authorize checks the user's permission for a queue or exchange. Like a connection, it also checks access to the vhost, because an auth
+// back end's answer about a resource assumes that the user was admitted.
 func (q *request) authorize(vhost string, o topology.Operation, kind, name string) *protocol.Error {
 	if refusal := q.Principal.Authorize(q.Catalog, vhost, o, kind, name); refusal != nil {
 		return refusal
 	}
-	if q.Catalog.VHost(vhost) == nil { // only an operator comes here, and is told so by the caller
+	if q.Catalog.VHost(vhost) == nil { // only an operator gets here; the caller reports the missing vhost
 		return nil
 	}
 	return q.Principal.Enter(q.Catalog, vhost)
 }
 
-// mayRead refuses who may not read a queue.
+// mayRead checks that the user may read a queue.
 func (q *request) mayRead(one *topology.Queue) error {
 	return unauthorised(q.authorize(one.VHost, topology.Read, "queue", one.Name))
 }
 
-// mayTake refuses who may not get at the messages of a queue.
+// mayTake checks that the user may access the messages of a queue.
 func (q *request) mayTake(one *topology.Queue) error {
 	if err := q.mayRead(one); err != nil {
 		return err
@@ -98,14 +98,14 @@ func (q *request) administers() bool {
 	return q.Principal.IsOperator() || q.Principal.HasTag(q.Catalog, api.TagAdministrator)
 }
 
-// locked reports whether the vhost or the user is allowed no connections, which is meant to keep them from all messages.
+// locked reports whether the vhost or the user has a connection limit of 0, which is meant to block all access to messages.
 func (q *request) locked(vhost string) bool {
 	none := func(limit int64, limited bool) bool { return limited && limit == 0 }
 	v, u := q.Catalog.VHost(vhost), q.Catalog.User(q.Principal.Name())
 	return v != nil && none(v.Limit("max-connections")) || u != nil && none(u.Limit("max-connections"))
 }
 
-// shutOut refuses who is locked out of a vhost, but for administrators: they lock it to move its messages in peace.
+// checkLockout rejects a user who is locked out of a vhost. Administrators are exempt: they lock a vhost to move its messages undisturbed.
 func (q *request) shutOut(vhost string) *protocol.Error {
 	if !q.locked(vhost) || q.administers() {
 		return nil
@@ -113,8 +113,7 @@ func (q *request) shutOut(vhost string) *protocol.Error {
 	return protocol.AccessRefused("max-connections is 0 for vhost '%s' or for user '%s'", vhost, q.Principal.Name())
 }
 
-// readable finds the queue of the path, which the user has to be allowed to read. What is in an exclusive queue is for its
-// connection alone, and for the operator.
+// readable finds the queue in the path and checks that the user may read it. Only its own connection and the operator may read an exclusive queue.
 func (q *request) readable() (*topology.Queue, error) {
 	one, err := q.Queue()
 	if err != nil {
@@ -129,12 +128,12 @@ func (q *request) readable() (*topology.Queue, error) {
 	return one, nil
 }
 
-// record notes who has looked at messages, or moved them.
+// record writes to the audit log who has read or moved messages.
 func (q *request) record(action string, one *topology.Queue, detail string) {
 	q.Audit.Record(audit.Event{Action: action, User: q.Principal.Name(), From: q.Peer().String(), VHost: one.VHost, Name: one.Name, Detail: detail})
 }
 
-// dial opens an AMQP connection of the user who asks to the broker itself. What the user may not do there, this API does not do for them either.
+// dial opens an AMQP connection to the broker itself as the requesting user, so that the API enforces the same permissions as AMQP.
 func (q *request) dial(vhost string) (*client.Conn, error) {
 	ticket, cancel := q.Authority.Ticket(q.Principal)
 	defer cancel()
@@ -145,7 +144,7 @@ func (q *request) dial(vhost string) (*client.Conn, error) {
 	return c, err
 }
 
-// dialAsClient is dial for publishing and getting. The connection counts toward no limit, but one of 0 is meant to keep everybody out.
+// dialAsClient is dial for publishing and getting. The connection counts toward no limit, but a limit of 0 is meant to block all access.
 func (q *request) dialAsClient(vhost string) (*client.Conn, error) {
 	if q.locked(vhost) {
 		return nil, api.ErrRefused

@@ -12,8 +12,8 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// plainFields are the fields of a queue that its declaration and its policies give. They, and the counters below, are named
-// once: objects are made of them, and lists are sorted by them without making objects.
+// plainFields are the fields of a queue that come from its declaration and its policies. They and the counters below are defined once, both
+// to build objects and to sort lists without building objects.
 var plainFields = []struct {
 	name string
 	of   func(q *topology.Queue) any
@@ -30,19 +30,19 @@ var plainFields = []struct {
 	{"arguments", func(q *topology.Queue) any { return fields.Object(q.Table) }},
 }
 
-// queueCounter is a field whose number the machine of a queue knows.
+// queueCounter is a numeric field whose value comes from the queue's machine.
 type queueCounter struct {
 	name string
 	of   counter
 }
 
-// counter makes a number of what a machine knows.
+// counter computes a number from the machine's information about a queue.
 type counter func(q *topology.Queue, i *queue.Info) any
 
-// countFields is how many of the counters a list without statistics shows.
+// countFields is how many of queueCounters a list without statistics shows.
 const countFields = 3
 
-// queueCounters are those that every queue has.
+// queueCounters are the counters that every queue has.
 var queueCounters = []queueCounter{
 	{"messages_ready", func(_ *topology.Queue, i *queue.Info) any { return i.Ready }},
 	{"messages_unacknowledged", func(_ *topology.Queue, i *queue.Info) any { return i.Unacked }},
@@ -51,7 +51,7 @@ var queueCounters = []queueCounter{
 	{"memory", func(_ *topology.Queue, i *queue.Info) any { return i.MemoryBytes() }},
 }
 
-// octetCounters are those that streams do not have.
+// octetCounters are the counters that streams lack.
 var octetCounters = []queueCounter{
 	{"message_bytes", allBytes},
 	{"message_bytes_ready", func(_ *topology.Queue, i *queue.Info) any { return i.ReadyBytes }},
@@ -64,12 +64,12 @@ var octetCounters = []queueCounter{
 	{"consumer_utilisation", capacity},
 }
 
-// DelayedField is how many messages a queue holds back.
+// DelayedField is the field for the number of delayed messages in a queue.
 const DelayedField = "messages_delayed"
 
 func delayedMessages(_ *topology.Queue, i *queue.Info) any { return i.Delayed }
 
-// Delayed returns how many messages queues hold back. What is not known is 0.
+// Delayed returns the number of delayed messages of each queue. Unknown counts are 0.
 func (s *API) Delayed(ctx context.Context, queues []*topology.Queue) map[uint64]float64 {
 	if len(queues) == 0 {
 		return nil
@@ -82,7 +82,7 @@ func allMessages(_ *topology.Queue, i *queue.Info) any { return i.Messages() }
 
 func allBytes(_ *topology.Queue, i *queue.Info) any { return i.MessageBytes() }
 
-// capacity is what share of the consumers has room for a message.
+// capacity is the fraction of the consumers that can accept a message.
 func capacity(_ *topology.Queue, i *queue.Info) any {
 	switch {
 	case i.Consumers == 0:
@@ -102,8 +102,8 @@ func ifDurable(of counter) counter {
 	}
 }
 
-// queueKeys returns a field of each queue without making an object of it; ok is false if that cannot be done. The queues must
-// be shown with their statistics.
+// queueKeys returns one field of each queue without building objects; ok is false if that is impossible. It is valid only for lists that
+// include statistics.
 func (s *API) queueKeys(ctx context.Context, queues []*topology.Queue, field []string) (c api.Column, ok bool) {
 	for _, plain := range plainFields {
 		if plain.name == field[0] {
@@ -136,7 +136,7 @@ func (s *API) queueKeys(ctx context.Context, queues []*topology.Queue, field []s
 	return api.Column{}, false
 }
 
-// counterOf returns the counter that a field is, nil if it is none.
+// counterOf returns the counter for a field, or nil if the field is not a counter.
 func counterOf(field []string) counter {
 	if len(field) == 2 && field[0] == "message_stats" {
 		kinds := history.KindsOf(field[1])
@@ -175,7 +175,7 @@ func counterOf(field []string) counter {
 	return nil
 }
 
-// effectivePolicy is what the policies of a queue say together: where both set something, the stricter, or the operator's.
+// effectivePolicy merges a queue's policy and operator policy. If both have a setting, the stricter value wins, or else the operator's.
 func effectivePolicy(policy, operator *topology.Policy) api.Object {
 	o := api.Object{}
 	for _, p := range []*topology.Policy{policy, operator} {
@@ -189,7 +189,7 @@ func effectivePolicy(policy, operator *topology.Policy) api.Object {
 	return o
 }
 
-// lowest are the settings of which the lower value counts, highest those of which the higher does.
+// lowest are the settings for which the lower value wins, highest those for which the higher value wins.
 var (
 	lowest = []string{
 		"message-ttl", "expires", "max-length", "max-length-bytes", "max-in-memory-length", "max-in-memory-bytes",
@@ -199,7 +199,7 @@ var (
 	highest = []string{"target-group-size", "delayed-retry-min"}
 )
 
-// merged is what counts of what a policy and an operator policy say.
+// merged returns the effective value of a setting, given the policy's (have) and the operator policy's (want).
 func merged(name string, have, want any) any {
 	a, isNumber := api.Integer(have)
 	b, isAlso := api.Integer(want)
@@ -216,7 +216,7 @@ func merged(name string, have, want any) any {
 	return want
 }
 
-// policyName is the name of a policy, null if there is none.
+// policyName returns the name of a policy, or nil if there is none.
 func policyName(p *topology.Policy) any {
 	if p == nil {
 		return nil

@@ -14,18 +14,18 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// How much of queues is wanted.
+// Levels of detail for queue objects.
 const (
 	onlyCounts = iota
 	inList
 	inFull
 )
 
-// queuesAsked is a question for the numbers of queues, to those who lead them.
+// queuesAsked asks the leaders of queues for their statistics.
 type queuesAsked struct {
 	IDs    []uint64 `json:"ids"`
 	Detail int      `json:"detail"`
-	Query  string   `json:"query"` // what history is wanted
+	Query  string   `json:"query"` // specifies the requested history
 }
 
 // queuesHere describes queues that are led here.
@@ -50,7 +50,7 @@ func (s *API) queuesHere(ctx context.Context, asked queuesAsked) (map[uint64]api
 
 const classicType = "classic"
 
-// describe adds to a queue what its machine knows.
+// describe adds the machine's statistics to a queue object.
 func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail int, a history.Ages) {
 	if detail == onlyCounts {
 		addNumbers(o, queueCounters[:countFields], q, &n.Info)
@@ -65,12 +65,11 @@ func (s *API) describe(o api.Object, q *topology.Queue, n *queueNumbers, detail 
 	}
 }
 
-// describeAll adds to queues what their leaders know, wherever these are: each node is asked once. Those of nodes that do not
-// answer stay as they are.
+// describeAll adds the statistics from the queues' leaders to queue objects, asking each node once. Objects whose nodes do not answer stay unchanged.
 func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, detail int, sessions map[uint64]session.Info) {
 	s, a := q.API, history.AgesOf(q.HTTP.URL.RawQuery)
 	numbers := s.askQueueNumbers(q.Context(), queues, detail)
-	elsewhere := map[uint64]int{} // where a queue stands that is not led here
+	elsewhere := map[uint64]int{} // indexes of the queues that are not led here
 	for i, one := range queues {
 		n, known := numbers[one.ID]
 		if !known {
@@ -102,20 +101,20 @@ func (q *request) describeAll(objects []api.Object, queues []*topology.Queue, de
 		}
 	}
 	ask(func(group uint64) []uint64 { return []uint64{s.Nodes.Leader(group)} })
-	ask(func(group uint64) []uint64 { // leaders move: the other members are asked once more
+	ask(func(group uint64) []uint64 { // the leader may have moved: ask the other members
 		leader := s.Nodes.Leader(group)
 		return slices.DeleteFunc(slices.Clone(s.Nodes.Members(group)), func(node uint64) bool { return node == leader })
 	})
 }
 
-// countAsked is a question for a counter of queues: of those named, or of all.
+// countAsked asks a node for one counter of the listed queues, or of all queues.
 type countAsked struct {
 	Name string   `json:"name"`
 	IDs  []uint64 `json:"ids,omitempty"`
 	All  bool     `json:"all"`
 }
 
-// ratesHere adds up rates of the queues that are led here, by where the numbers stand in a sample; what is 0 is left out.
+// ratesHere returns, for each queue led here, the sum of the rates at the given sample indexes. Zeros are omitted.
 func (s *API) ratesHere(_ context.Context, rates []int) (map[uint64]float64, error) {
 	numbers := map[uint64]float64{}
 	here := map[uint64]bool{}
@@ -131,7 +130,7 @@ func (s *API) ratesHere(_ context.Context, rates []int) (map[uint64]float64, err
 	return numbers, nil
 }
 
-// countHere returns a counter of the queues that are led here; what is 0 is left out.
+// countHere returns one counter of the queues that are led here. Zeros are omitted.
 func (s *API) countHere(ctx context.Context, asked countAsked) (map[uint64]float64, error) {
 	queues := s.AllQueues()
 	if !asked.All {
@@ -148,7 +147,7 @@ func (s *API) countHere(ctx context.Context, asked countAsked) (map[uint64]float
 	return numbers, nil
 }
 
-// count lets whoever leads the queues count. What is 0 is left out; whole is false if somebody did not answer.
+// count collects one counter from the leaders of the queues. Zeros are omitted. whole is false if a group or a node did not answer.
 func (s *API) count(ctx context.Context, queues []*topology.Queue, name string, count counter, all bool) (numbers map[uint64]float64, whole bool) {
 	numbers, whole = s.countLocal(ctx, queues, count)
 	others := s.Others()
@@ -168,12 +167,12 @@ func (s *API) count(ctx context.Context, queues []*topology.Queue, name string, 
 
 // groupLocation is a group's leader and members, by the names of nodes.
 type groupLocation struct {
-	leader  string   // "" if nobody is known to lead
-	members []string // by name
-	online  []string // of those, the ones that live
+	leader  string   // "" if no leader is known
+	members []string // sorted
+	online  []string // the members that are alive
 }
 
-// places returns where groups are, each looked at once.
+// locations returns a function that looks up a group's location, and caches the results.
 func (s *API) places() func(group uint64) *groupLocation {
 	kept := map[uint64]*groupLocation{}
 	nodes := map[uint64]cluster.Node{}
@@ -206,7 +205,7 @@ func (s *API) place(group uint64, nodes map[uint64]cluster.Node) *groupLocation 
 	return p
 }
 
-// at is the node that a queue is said to be on: its leader's, or the first that holds it.
+// at returns the node reported for a queue: its leader, or else its first member.
 func (p *groupLocation) at() string {
 	if p.leader == "" && len(p.members) > 0 {
 		return p.members[0]
@@ -214,7 +213,7 @@ func (p *groupLocation) at() string {
 	return p.leader
 }
 
-// stateOf is how a queue is: damaged, without a leader, or without the majority that it takes to go on.
+// stateOf returns a queue's state: crashed (damaged), down (no leader), minority (no quorum) or running.
 func stateOf(q *topology.Queue, damage map[uint64]error, p *groupLocation) string {
 	switch {
 	case !group.Serves(damage[q.Group]):

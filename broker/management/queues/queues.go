@@ -1,9 +1,9 @@
-// Package queues owns the routes that show queues and declare them. Who leads a queue knows its numbers: they are asked of the groups, on all
-// nodes.
+// Package queues has the routes that show and declare queues. A queue's statistics are kept by its leader, so they are collected from the
+// groups on all nodes.
 //
-//  1. API.List shows queues some at a time: request.describeAll asks each node once for those of a part.
-//  2. A list in the order of a field needs that field of all queues: API.queueKeys gives it without making objects.
-//  3. Counters of very many queues are kept as long as somebody asks for them (tallies).
+//  1. API.List builds queue objects in chunks: request.describeAll asks each node once per chunk.
+//  2. Sorting by a field needs that field of all queues: API.queueKeys returns it without building objects.
+//  3. With very many queues, counters are cached for as long as clients keep requesting them (tallies).
 package queues
 
 import (
@@ -37,7 +37,7 @@ type API struct {
 	askRates  *cluster.Question[[]int, map[uint64]float64]
 }
 
-// New makes the API of a node.
+// New creates the API of a node.
 func New(self *cluster.Self, h *history.Sampler, c *clients.API) *API {
 	s := &API{Self: self, history: h, clients: c, heads: browse.NewHeads()}
 	s.askQueues = cluster.NewQuestion(self, "queues", 0, s.queuesHere)
@@ -46,7 +46,7 @@ func New(self *cluster.Self, h *history.Sampler, c *clients.API) *API {
 	return s
 }
 
-// Routes are what it answers.
+// Routes returns this package's routes.
 func (s *API) Routes() []api.Route {
 	return api.Bind([]api.RouteOf[*request]{
 		api.Get("/queues", api.AnyUser, api.InVHosts(api.VHostUser, (*request).listQueues), "The queues; type=..., policy=... and operator_policy=... pick some"),
@@ -65,7 +65,7 @@ type request struct {
 	*API
 }
 
-// listQueues lists the queues that the query asks for: type=stream, policy=NAME and operator_policy=NAME pick some.
+// listQueues lists queues, filtered by type=stream, policy=NAME or operator_policy=NAME in the query.
 func (q *request) listQueues(vhosts []*topology.VHost) (*api.Answer, error) {
 	queues, names := q.QueueList(vhosts)
 	for _, f := range plainFields {
@@ -77,7 +77,7 @@ func (q *request) listQueues(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(q.List(q.Request, queues, names))
 }
 
-// some returns those of the queues that are wanted, and their names.
+// filterQueues returns the wanted queues and their names.
 func some(queues []*topology.Queue, wanted func(*topology.Queue) bool) (list []*topology.Queue, names []string) {
 	for _, one := range queues {
 		if wanted(one) {
@@ -93,7 +93,7 @@ func (q *request) listQueuesOfUser() (*api.Answer, error) {
 	return api.OK(q.List(q.Request, own, names))
 }
 
-// List shows queues, some at a time.
+// List returns a list of queues, whose objects are built in chunks.
 func (s *API) List(asked *api.Request, queues []*topology.Queue, names []string) *api.List {
 	q := &request{asked, s}
 	l := &api.List{Names: names, Paged: true}
@@ -128,7 +128,7 @@ func (s *API) List(asked *api.Request, queues []*topology.Queue, names []string)
 	return l
 }
 
-// dropNull drops fields that say nothing, as lists do.
+// dropNull removes the named fields if they are null. Lists omit such fields.
 func dropNull(o api.Object, names ...string) {
 	for _, name := range names {
 		if o[name] == nil {
@@ -137,7 +137,7 @@ func dropNull(o api.Object, names ...string) {
 	}
 }
 
-// queueNumbers is what a queue's group knows of it.
+// queueNumbers is a queue's statistics, from its group.
 type queueNumbers struct {
 	queue.Info
 	head uint64 // timestamp of the first message of a classic queue, in seconds since the epoch; 0: none, or not wanted
@@ -188,7 +188,7 @@ func withHeads(queues []*topology.Queue, infos map[uint64]queue.Info) (ids []que
 	return ids
 }
 
-// queueBasics is what is known of a queue without asking its group.
+// queueBasics returns the fields of a queue that are known without asking its group.
 func (s *API) queueBasics(q *topology.Queue, places func(group uint64) *groupLocation) api.Object {
 	p := places(q.Group)
 	o := api.Object{"node": p.at(), "internal": false, "internal_owner": false}
@@ -227,7 +227,7 @@ func addNumbers(o api.Object, fields []queueCounter, q *topology.Queue, i *queue
 	}
 }
 
-// addQueueStats adds what a queue's machine knows.
+// addQueueStats adds the statistics from a queue's machine.
 func (s *API) addQueueStats(o api.Object, q *topology.Queue, n *queueNumbers, a history.Ages) {
 	i := &n.Info
 	addNumbers(o, queueCounters, q, i)
@@ -250,7 +250,7 @@ func (s *API) addQueueStats(o api.Object, q *topology.Queue, n *queueNumbers, a 
 	addNumbers(o, octetCounters, q, i)
 }
 
-// share is a part of one; the whole and nothing are whole numbers.
+// share formats a fraction. 0 and 1 are shown as integers.
 func share(part float64) any {
 	if part == 0 || part == 1 {
 		return int(part)
@@ -272,7 +272,7 @@ func addQuorumStats(o api.Object, node string, i *queue.Info) {
 	o["messages_by_priority"], o["messages_active_priorities"] = byPriority, active
 }
 
-// owners returns the open connections by their number, if one of the queues belongs to one.
+// owners returns this node's open connections by session ID, or nil if none of the queues is exclusive.
 func (s *API) owners(queues []*topology.Queue) map[uint64]session.Info {
 	if !slices.ContainsFunc(queues, func(q *topology.Queue) bool { return q.Exclusive }) {
 		return nil
@@ -318,7 +318,7 @@ func (q *request) putQueue(body api.Object) (*api.Answer, error) {
 	return api.Created(q.Declare(q.Request, q.Values["vhost"], q.Values["name"], body))
 }
 
-// Declare declares a queue as JSON describes it.
+// Declare declares a queue from its JSON description.
 func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (created bool, err error) {
 	d := topology.QueueDeclaration{VHost: vhost, Name: name}
 	for key, into := range map[string]*bool{"durable": &d.Durable, "auto_delete": &d.AutoDelete, "exclusive": &d.Exclusive} {
@@ -356,7 +356,7 @@ func (s *API) Declare(q *api.Request, vhost, name string, body api.Object) (crea
 	return created, err
 }
 
-// declare puts a queue into the metadata, or finds it there.
+// declare creates a queue in the metadata, or returns the existing one.
 func (s *API) declare(q *api.Request, d topology.QueueDeclaration) (declared *topology.Queue, err error) {
 	err = q.Act(func(by topology.Actor) (err error) {
 		declared, err = s.Editor.DeclareQueue(q.Context(), d, by, nil)
@@ -365,7 +365,7 @@ func (s *API) declare(q *api.Request, d topology.QueueDeclaration) (declared *to
 	return declared, err
 }
 
-// actOnQueue knows no action.
+// actOnQueue rejects every action as unknown.
 func (q *request) actOnQueue() (*api.Answer, error) {
 	if _, err := q.Queue(); err != nil {
 		return nil, api.Missing("queue_not_found")

@@ -12,13 +12,13 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// CountAnew is how many queues are counted anew for every page. Where there are more, an order by a counter is made of what
-// the sampler has last seen, as RabbitMQ does: a page then waits for no group, and a group counts once in five seconds
-// however many pages are asked for.
+// CountAnew is the number of queues up to which every page counts them afresh. Above it, sorting by a counter uses the values of the
+// sampler's last round, as in RabbitMQ. A page then waits for no group, and a group counts once every five seconds however many pages are
+// requested.
 const CountAnew = 1000
 
-// tallies is counters of all queues, kept as long as somebody asks for them. It is safe for concurrent use. There are no
-// more than queues have counters.
+// tallies caches counters of all queues for as long as clients keep requesting them. It has at most one entry per kind of counter. It is
+// safe for concurrent use.
 type tallies struct {
 	mu   sync.Mutex // guards what follows
 	kept map[string]*tally
@@ -29,11 +29,11 @@ type tally struct {
 	ready   chan struct{} // closed once there are numbers
 	name    string
 	count   counter
-	numbers atomic.Pointer[map[uint64]float64] // by queue; what is not in it is 0
+	numbers atomic.Pointer[map[uint64]float64] // by queue ID; a missing queue counts 0
 	used    bool                               // since the sampler's last round
 }
 
-// find returns a counter by its name; ours tells that it is new, and for the caller to fill.
+// find returns the tally with a name. ours reports that it is new, and that the caller must fill it.
 func (c *tallies) find(name string, count counter) (t *tally, ours bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +49,7 @@ func (c *tallies) find(name string, count counter) (t *tally, ours bool) {
 	return t, ours
 }
 
-// fill gives the numbers to those who wait for them. What is not whole is not kept.
+// fill publishes the numbers to the waiting requests. Incomplete numbers are not cached.
 func (c *tallies) fill(name string, t *tally, numbers map[uint64]float64, whole bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +60,7 @@ func (c *tallies) fill(name string, t *tally, numbers map[uint64]float64, whole 
 	close(t.ready)
 }
 
-// wanted returns what has been used since the last round, and forgets the rest.
+// wanted returns the tallies that were used since the last round, and drops the rest.
 func (c *tallies) wanted() (list []*tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *tallies) wanted() (list []*tally) {
 	return list
 }
 
-// counterColumn returns a counter of queues. A queue that nothing is known of counts nothing.
+// counterColumn returns one counter of each queue. A queue without data counts 0.
 func (s *API) counterColumn(ctx context.Context, queues []*topology.Queue, name string, count counter) api.Column {
 	c := api.Column{Numbers: make([]float64, len(queues))}
 	var numbers map[uint64]float64
@@ -92,7 +92,7 @@ func (s *API) counterColumn(ctx context.Context, queues []*topology.Queue, name 
 	return c
 }
 
-// countOnce returns a counter of all queues: what is kept, or else what the groups say. Who asks for it meanwhile waits.
+// countOnce returns one counter of all queues, from the cache or else from the groups. Concurrent callers wait for the first one's result.
 func (s *API) countOnce(ctx context.Context, name string, count counter) map[uint64]float64 {
 	t, ours := s.tallies.find(name, count)
 	if ours {
@@ -107,7 +107,7 @@ func (s *API) countOnce(ctx context.Context, name string, count counter) map[uin
 	}
 }
 
-// Recount counts anew what somebody has asked for since the last round.
+// Recount refreshes the counters that were requested since the last round.
 func (s *API) Recount(ctx context.Context) {
 	for _, t := range s.tallies.wanted() {
 		if numbers, whole := s.count(ctx, s.AllQueues(), t.name, t.count, true); whole {
@@ -116,7 +116,7 @@ func (s *API) Recount(ctx context.Context) {
 	}
 }
 
-// countLocal lets the groups that are led here count. What is 0 is left out; whole is false if a group did not answer.
+// countLocal collects one counter from the groups that are led here. Zeros are omitted. whole is false if a group did not answer.
 func (s *API) countLocal(ctx context.Context, queues []*topology.Queue, count counter) (numbers map[uint64]float64, whole bool) {
 	numbers = map[uint64]float64{}
 	look := func(set *queue.Set, part []*topology.Queue) map[uint64]float64 { return countIn(set, part, count) }
@@ -124,7 +124,7 @@ func (s *API) countLocal(ctx context.Context, queues []*topology.Queue, count co
 	return numbers, whole
 }
 
-// countIn returns a counter of the queues of a machine, but for what is 0.
+// countIn returns one counter of some queues of a machine. Zeros are omitted.
 func countIn(set *queue.Set, queues []*topology.Queue, count counter) map[uint64]float64 {
 	numbers := map[uint64]float64{}
 	for _, q := range queues {
