@@ -8,33 +8,33 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// What is accepted can be tightened: sizes of messages by limits and by policies of their queues, names and arguments of new queues
-// and exchanges by the policies that will apply to them.
+// Operators can restrict what the broker accepts: message sizes through limits and the policies of the target queues, and the names and
+// arguments of new queues and exchanges through the policies that will apply to them.
 
-// Size is something of a message that can be bounded.
+// Size is a dimension of a message that can be limited.
 type Size uint8
 
 // Sizes.
 const (
 	MessageSize Size = iota // bytes of the body
-	HeaderCount             // headers
-	HeadersSize             // bytes of them
+	HeaderCount             // number of headers
+	HeadersSize             // bytes of the headers
 	Sizes
 )
 
-// sizeNames are the limits of sizes, as the API calls them.
+// sizeNames are the names of the size limits in the API.
 var sizeNames = [Sizes]string{"max-message-size", "max-headers", "max-headers-size"}
 
 // String is the limit's name in the API.
 func (s Size) String() string { return sizeNames[s] }
 
-// The settings of policies that new names, and names of arguments, have to match.
+// Policy settings with the patterns that the names and argument names of new queues and exchanges must match.
 const (
 	namePattern     = "name-pattern"
 	argumentPattern = "argument-pattern"
 )
 
-// Limit is the lower of what the policies of a queue say; ok is false if they do not.
+// Limit returns the lower of the values in the queue's policy and operator policy; ok is false if neither sets it.
 func (q *Queue) Limit(name string) (limit int64, ok bool) {
 	for _, p := range []*Policy{q.Policy, q.Operator} {
 		if n, said := p.number(name); said && (!ok || n < limit) {
@@ -44,8 +44,8 @@ func (q *Queue) Limit(name string) (limit int64, ok bool) {
 	return limit, ok
 }
 
-// admits refuses a new queue or exchange if the policies that will apply to it do not allow its name, or an argument. Names that the
-// broker gives are allowed, as is the type, which every queue has.
+// checkNamePolicies rejects a new queue or exchange if the policies that will apply to it forbid its name or one of its arguments.
+// Broker-generated names are always allowed, as is x-queue-type, which every queue has.
 func (v *VHost) admits(what, name string, table protocol.Table, applies func(*Policy) bool) *protocol.Error {
 	for _, list := range [][]*Policy{v.policies, v.operators} {
 		p := first(list, applies)

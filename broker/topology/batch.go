@@ -11,46 +11,47 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// A transaction of etcd takes milliseconds, however small it is. So in a cluster the changes of queues, exchanges and bindings that are planned
-// while one transaction is under way go into the next together. Each is planned without seeing the others, as if it came from another node, and so
-// it joins only if it shares no written key with them. If a batch fails, each of its changes is planned again and committed alone.
+// An etcd transaction takes milliseconds, however small it is. In a cluster, changes to queues, exchanges and bindings that are planned
+// while one transaction is in flight are therefore batched into the next. Each is planned without seeing the others, as if it came from
+// another node, so it joins a batch only if it shares no written key with them. If a batch fails, each of its changes is planned again and
+// committed alone.
 
 const (
-	batchSize   = 120     // guards and ops of a batch: etcd takes 128 of each, and an op may bring a guard of its own
-	memberBytes = 4 << 10 // the largest change that joins one
-	// unseenMax is the most ops of a node that a plan does not see: those of the batch under way, and of the next.
+	batchSize   = 120     // guards and ops per batch: etcd allows 128 of each, and an op may add a guard of its own
+	memberBytes = 4 << 10 // the largest change that may join a batch
+	// unseenMax is the maximum number of a node's ops that a plan cannot see: those of the batch in flight and of the next.
 	unseenMax = 2 * batchSize
 )
 
-// errAlone says that a change has to be made again, outside of any batch.
+// errRetryAlone means that a change must be retried outside any batch.
 var errAlone = errors.New("the batch has failed")
 
-// batch is changes that are committed as one transaction.
+// batch is a set of changes committed as one transaction.
 type batch struct {
-	keys map[string]bool // that are guarded, or if true written; for who has the turn
-	size int             // of its transaction; for who has the turn
+	keys map[string]bool // true: written, false: only guarded; owner: the holder of Editor.turn
+	size int             // of the transaction; owner: the holder of Editor.turn
 
 	mu      sync.Mutex // guards what follows
 	members []member
 	closed  bool
 
-	done chan struct{} // closed when it has ended, and what follows is set
+	done chan struct{} // closed when the batch has ended and the fields below are set
 	err  error
-	// spread waits until all nodes know of the batch, by whether that has to be certain.
+	// spread waits until all nodes have seen the batch. The key is the certain argument of Others.Spread.
 	spread map[bool]func() error
 }
 
-// member is a change in a batch.
+// batchMember is a change in a batch.
 type member struct {
 	ctx     context.Context // has a deadline
 	planned *Catalog
 	txn     meta.Txn
 }
 
-// batches are those that have not ended: one under way, and one that waits for it. They belong to whoever has the turn.
+// batches are the unfinished batches: one in flight and one waiting for it. Owner: the holder of Editor.turn.
 type batches []*batch
 
-// forgetEnded has to come before a look at the Catalog: that shows what the forgotten ones have done.
+// forgetEnded drops finished batches. Call it before reading the Catalog, so that the Catalog includes their changes.
 func (list *batches) forgetEnded() {
 	*list = slices.DeleteFunc(*list, func(b *batch) bool {
 		select {
@@ -62,12 +63,12 @@ func (list *batches) forgetEnded() {
 	})
 }
 
-// overlap reports whether one of them overlaps a transaction.
+// overlap reports whether any of the batches overlaps txn.
 func (list *batches) overlap(txn meta.Txn) bool {
 	return slices.ContainsFunc(*list, func(b *batch) bool { return b.overlaps(txn) })
 }
 
-// batchable reports whether a plan that was made of c is right whatever else this node does meanwhile with other keys.
+// batchable reports whether a plan based on c stays valid whatever this node does to other keys in the meantime.
 func (e *Editor) batchable(c *Catalog, txn meta.Txn) bool {
 	if e.Others == nil || !e.finalised() || c.orphans.Len() > 0 || len(txn.Guards)+len(txn.Ops) > batchSize/4 {
 		return false
@@ -81,9 +82,9 @@ func (e *Editor) batchable(c *Catalog, txn meta.Txn) bool {
 	return !slices.ContainsFunc(txn.Guards, func(g meta.Guard) bool { return g.Below != "" })
 }
 
-// independent tells that an op depends neither on how many of its kind there are, nor on their order.
+// independent reports whether an op depends neither on the number of objects of its kind nor on their order.
 func (e *Editor) independent(c *Catalog, op meta.Op) bool {
-	const room = nearLimit * unseenMax // under a limit, for as many nodes as nearLimit allows for
+	const room = nearLimit * unseenMax // headroom below a limit, for as many nodes as nearLimit allows for
 	switch section, names := splitKey(op.Key); section {
 	case sectionQueue:
 		v := c.VHost(names[0])
@@ -101,10 +102,10 @@ func (e *Editor) independent(c *Catalog, op meta.Op) bool {
 	return false
 }
 
-// Ordered tells that it matters in which order bindings are made that begin at the exchange.
+// Ordered reports whether the order in which the exchange's outgoing bindings are created matters.
 func (x *Exchange) Ordered() bool { return x.routing.Ranked || x.Remembering() == matching.Remembers }
 
-// join puts a change into a batch. It gives nil if one that has not ended is in the way.
+// join adds a change to a batch. It returns nil if the change must first wait for an unfinished batch.
 func (e *Editor) join(m member) *batch {
 	if e.batches.overlap(m.txn) {
 		return nil
@@ -130,13 +131,13 @@ func (e *Editor) join(m member) *batch {
 	return b
 }
 
-// overlaps reports whether a transaction writes what the batch uses, or uses what that writes.
+// overlaps reports whether txn writes a key that the batch uses, or uses a key that the batch writes.
 func (b *batch) overlaps(txn meta.Txn) bool {
 	return slices.ContainsFunc(txn.Guards, func(g meta.Guard) bool { return b.keys[g.Key] }) ||
 		slices.ContainsFunc(txn.Ops, func(op meta.Op) bool { _, used := b.keys[op.Key]; return used })
 }
 
-// add takes a change, unless the batch is full or under way.
+// add adds a change unless the batch is full or in flight.
 func (b *batch) add(m member) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,8 +155,8 @@ func (b *batch) add(m member) bool {
 	return true
 }
 
-// close takes no more changes, and gives the transaction of those that somebody still waits for. first and last are the earliest and the
-// latest of their deadlines.
+// close closes the batch to further changes and returns the transaction for those whose callers are still waiting. first and last are the
+// earliest and latest of their deadlines.
 func (b *batch) close() (txn meta.Txn, first, last time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -174,7 +175,7 @@ func (b *batch) close() (txn meta.Txn, first, last time.Time) {
 	return txn, first, last
 }
 
-// commitBatch makes the changes of a batch, or none.
+// commitBatch commits all changes of a batch or none.
 func (e *Editor) commitBatch(b *batch) error {
 	txn, first, last := b.close()
 	if len(txn.Ops) == 0 {
@@ -184,7 +185,7 @@ func (e *Editor) commitBatch(b *batch) error {
 	defer cancel()
 	revision, err := e.send(ctx, decidingFirst(txn), nil)
 	if err != nil && (len(b.members) > 1 || errors.Is(err, meta.ErrConflict)) {
-		return errAlone // it may be the fault of one, and a full etcd still takes deletions
+		return errAlone // one change may be at fault, and a full etcd still accepts deletions
 	} else if err != nil {
 		return err
 	}
@@ -209,10 +210,11 @@ func (b *batch) await(ctx context.Context) error {
 	case <-b.done:
 	case <-ctx.Done():
 	}
-	return ctx.Err() // a change that was given up may have been left out
+	return ctx.Err() // a cancelled change may have been left out
 }
 
-// ride commits a change with a batch, and waits until all nodes know of it. again tells that another batch was in its way, and has ended.
+// commitInBatch commits a change as part of a batch and waits until all nodes have seen it. again means that the change had to wait for
+// another batch, which has ended, and must be planned again.
 func (e *Editor) ride(m member, durable func(error), leave func()) (again bool, err error) {
 	ticket := e.commits.begin()
 	defer e.commits.end(ticket, nil)

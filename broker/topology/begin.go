@@ -6,27 +6,26 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// VHostLimits are limits that new vhosts of a name begin with, by their names in the API. Of several that fit a vhost only
-// the first holds.
+// VHostLimits are the initial limits, by API name, of new vhosts whose name matches. If several match a vhost, only the first applies.
 type VHostLimits struct {
-	VHosts *pattern.Pattern // the names of vhosts
+	VHosts *pattern.Pattern // matches vhost names
 	Limits map[string]int64
 }
 
-// VHostPolicy is an operator policy that new vhosts of a name begin with.
+// VHostPolicy is an initial operator policy of new vhosts whose name matches.
 type VHostPolicy struct {
 	Name   string
-	VHosts *pattern.Pattern // the names of vhosts
+	VHosts *pattern.Pattern // matches vhost names
 	Record PolicyRecord
 }
 
-// OperatorPolicy makes a record of an operator policy, or says why it cannot be.
+// OperatorPolicy validates an operator policy and returns its record.
 func OperatorPolicy(w PolicyWish) (PolicyRecord, error) {
 	record, refusal := w.check(true, check.Forbidden(nil))
 	return record, orNil(refusal)
 }
 
-// createVHost makes a vhost with the exchanges, limits and operator policies it begins with.
+// createVHost returns the transaction that creates a vhost with its initial exchanges, limits and operator policies.
 func (e *Editor) createVHost(c *Catalog, name string, record *VHostRecord) meta.Txn {
 	for _, l := range e.VHostLimits {
 		if l.VHosts.Match(name) {

@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Defaults are what an empty broker begins with.
+// Defaults are the initial vhost, user and permissions of an empty broker.
 type Defaults struct {
 	VHost                  string
 	User                   string
@@ -16,10 +16,10 @@ type Defaults struct {
 	Configure, Write, Read string
 }
 
-// ClusterID is the global parameter that tells this cluster from all others.
+// ClusterID is the global parameter that uniquely identifies this cluster.
 const ClusterID = "internal_cluster_id"
 
-// Announcing makes the internal topic exchanges of a vhost through which the broker speaks, where they are not there yet.
+// EnsureInternalExchanges creates the internal topic exchanges of a vhost to which the broker itself publishes, unless they exist.
 func (e *Editor) Announcing(ctx context.Context, vhost string, names ...string) error {
 	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
@@ -38,8 +38,8 @@ func (e *Editor) Announcing(ctx context.Context, vhost string, names ...string) 
 	})
 }
 
-// Bootstrap gives a broker that has neither vhosts nor users its first ones, and the user rights in the vhost. It happens
-// as a whole: a broker that is killed at its first start is empty at its second.
+// Bootstrap creates the first vhost and user, and the user's permissions, on a broker that has neither vhosts nor users. It is atomic: a
+// broker killed during its first start is empty at its second.
 func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 	brought, records, err := e.newcomers(d.VHost)
 	if err != nil {

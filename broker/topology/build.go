@@ -13,31 +13,31 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// builder makes the next Catalog from one event. It copies a vhost once, then changes its copy.
+// builder builds the next Catalog from one event. It copies each affected vhost once and then changes the copy.
 type builder struct {
 	next   *Catalog
-	vhosts map[string]*VHost // copies
+	vhosts map[string]*VHost // this event's copies
 	change Change
 	node   uint64
 	stale  map[string][]policyChange // by vhost
-	born   map[string]bool           // vhosts that this event brings
+	born   map[string]bool           // vhosts that this event creates
 
 	emptied []*Exchange // auto-delete exchanges that lost their last binding
 }
 
-// Change is what an event did, for whoever follows the metadata.
+// Change describes the effect of an event to listeners.
 type Change struct {
 	Catalog *Catalog
 	Queues  []QueueChange
-	Bound   []*Edge  // new bindings of exchanges that remember messages for them
-	VHosts  []string // that are gone; the Catalog may have a new one of the same name
+	Bound   []*Edge  // new bindings of exchanges that replay their history to them
+	VHosts  []string // deleted; the Catalog may have a new one of the same name
 	Users   []string // likewise
 }
 
-// QueueChange is a queue that came (Before is nil), went (After is nil) or was configured anew.
+// QueueChange is a queue that was created (Before is nil), deleted (After is nil) or reconfigured.
 type QueueChange struct{ Before, After *Queue }
 
-// pairError says why a pair cannot be read.
+// pairError is the error for a key-value pair that cannot be decoded.
 type pairError struct {
 	key string
 	err error
@@ -57,7 +57,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	if slices.ContainsFunc(parsed, parsedKV.limits) {
 		next.Turn = e.Revision
 	}
-	for _, kv := range slices.Backward(parsed) { // what goes, goes before what it refers to
+	for _, kv := range slices.Backward(parsed) { // remove an object before those it refers to
 		if kv.Value == nil {
 			b.remove(kv)
 		} else if kv.Created > c.Revision {
@@ -85,20 +85,20 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	return b.change, nil
 }
 
-// parsedKV is a change with its key taken apart.
+// parsedKV is a change with its key split into section and names.
 type parsedKV struct {
 	meta.KV
 	section string
 	names   []string
 }
 
-// limits reports whether it may say how much somebody may do.
+// affectsLimits reports whether the pair is of a kind that can carry limits.
 func (kv parsedKV) limits() bool {
 	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
 }
 
-// noteMadeAgain reports a user or vhost of c as gone whose pair is a new one: a watch that was behind does not tell the deletion. What they
-// had goes by its own pairs, so that no queue is lost if the metadata were only copied.
+// detectRecreated reports a user or vhost of c as deleted if its pair was created after c: a lagging watch does not deliver the deletion.
+// Its contents are removed only by their own pairs, so that no queue is lost if the metadata were merely copied.
 func (b *builder) noteMadeAgain(c *Catalog, kv parsedKV) {
 	switch name := kv.names[0]; {
 	case kv.section == sectionUser && c.User(name) != nil:
@@ -172,7 +172,7 @@ func (b *builder) put(kv parsedKV) error {
 	return b.putBinding(v, kv)
 }
 
-// ofNobody reports whether a pair is a permission of a user that is gone.
+// userMissing reports whether a pair is a permission of a user that does not exist.
 func (b *builder) ofNobody(kv parsedKV) bool {
 	return (kv.section == sectionPermission || kv.section == sectionTopic) && b.next.User(kv.names[1]) == nil
 }
@@ -211,7 +211,7 @@ func (b *builder) putExchange(v *VHost, kv parsedKV) error {
 		return err
 	}
 	if have := v.Exchange(x.Name); have != nil && have.Behind != nil && x.Behind != nil && *have.Behind == *x.Behind {
-		same := *have // the metadata were only copied: its memory keeps its messages
+		same := *have // the metadata were only copied: the hidden queue keeps its messages
 		same.Revision = kv.Revision
 		v.exchanges = v.exchanges.Set(x.Name, &same)
 		return nil
@@ -245,7 +245,7 @@ func (b *builder) putQueue(v *VHost, kv parsedKV) error {
 	case before == nil:
 	case before.ID == q.ID:
 		q.incoming = before.incoming
-	default: // it was deleted and declared anew while the watch was behind
+	default: // deleted and redeclared while the watch was lagging
 		b.removeQueue(v, q.Name)
 		before = nil
 	}
@@ -257,14 +257,14 @@ func (b *builder) putQueue(v *VHost, kv parsedKV) error {
 	return nil
 }
 
-// declared is what many queues have alike.
+// declared holds the fields that many queues have in common.
 type declared struct {
 	queueType, user string
 	arguments       protocol.RawTable
 	table           protocol.Table
 }
 
-// shareDeclared decodes a queue's arguments, and keeps them in memory once for all that are declared alike one after the other.
+// shareDeclared decodes a queue's arguments. Consecutive queues with identical declarations share one copy.
 func (b *builder) shareDeclared(q *Queue) {
 	d := b.next.declared
 	if d == nil || d.queueType != q.Type || d.user != q.User || !bytes.Equal(d.arguments, q.Arguments) {
@@ -337,7 +337,7 @@ func (b *builder) removeQueue(v *VHost, name string) {
 	}
 }
 
-// removeVHost drops what is left in a vhost with it.
+// removeVHost removes a vhost and whatever is left in it.
 func (b *builder) removeVHost(name string) {
 	v := b.vhost(name)
 	if v == nil {

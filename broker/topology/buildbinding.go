@@ -14,13 +14,13 @@ const (
 	toExchange = "x"
 )
 
-// bindingRecord is what is stored of a binding beside its key.
+// bindingRecord is the stored value of a binding; the rest is in its key.
 type bindingRecord struct {
-	// Rank is its matching.Binding.Rank, from format.V3 on. Without it that is its revision, which a copy of the metadata does not keep.
+	// Rank is the matching.Binding.Rank, from format.V3 on. If absent, the rank is the binding's revision, which copying the metadata does not preserve.
 	Rank int64 `json:"rank,omitempty"`
 }
 
-// edge takes a binding's key apart.
+// edge parses a binding's key.
 func edge(kv parsedKV) *Edge {
 	if len(kv.names) != 6 {
 		return nil
@@ -62,7 +62,7 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 	if have, exists := source.outgoing.Get(e.key); exists { // nodes of format.V2 may write it again
 		if have.binding.Rank == e.binding.Rank {
 			e.binding = have.binding
-			b.link(v, *source, e) // for its revision, which guards ask for
+			b.link(v, *source, e) // updates its revision, which guards need
 			return nil
 		}
 		b.detach(v, have)
@@ -75,7 +75,7 @@ func (b *builder) putBinding(v *VHost, kv parsedKV) error {
 	return nil
 }
 
-// target returns where an edge leads, nil if that is gone.
+// target returns an edge's destination, nil if that does not exist.
 func (v *VHost) target(e *Edge) *matching.Target {
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {
@@ -89,7 +89,7 @@ func (v *VHost) target(e *Edge) *matching.Target {
 	return nil
 }
 
-// attach lets an exchange route by a new edge.
+// attach adds a new edge to the source exchange's index and links it.
 func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 	from := *source
 	from.Index = from.Index.With(e.binding)
@@ -102,14 +102,14 @@ func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 	b.link(v, from, e)
 }
 
-// link puts an edge into the copies of both its ends.
+// link adds an edge to copies of its source and destination.
 func (b *builder) link(v *VHost, from Exchange, e *Edge) {
 	from.outgoing = from.outgoing.Set(e.key, e)
 	v.exchanges = v.exchanges.Set(from.Name, &from)
 	b.changeIncoming(v, e, func(all edges) edges { return all.Set(e.key, e) })
 }
 
-// changeIncoming changes the bindings that lead to an edge's destination, in a copy of that, unless it is gone.
+// changeIncoming changes the incoming bindings in a copy of an edge's destination, if the destination exists.
 func (b *builder) changeIncoming(v *VHost, e *Edge, change func(edges) edges) {
 	if e.ToExchange {
 		if x := v.Exchange(e.Destination); x != nil {
@@ -124,7 +124,7 @@ func (b *builder) changeIncoming(v *VHost, e *Edge, change func(edges) edges) {
 	}
 }
 
-// detach takes an edge out of the copies of both its ends.
+// detach removes an edge from copies of its source and destination.
 func (b *builder) detach(v *VHost, e *Edge) {
 	if source := v.Exchange(e.Source); source != nil {
 		if have, ok := source.outgoing.Get(e.key); ok {
@@ -140,7 +140,7 @@ func (b *builder) detach(v *VHost, e *Edge) {
 	b.changeIncoming(v, e, func(all edges) edges { return all.Delete(e.key) })
 }
 
-// permissionRecord is what is stored of a permission, topicRecord of a topic permission.
+// permissionRecord is the stored form of a permission, topicRecord that of a topic permission.
 type permissionRecord struct {
 	Configure string `json:"configure"`
 	Write     string `json:"write"`
@@ -163,7 +163,7 @@ func (b *builder) putPermission(v *VHost, kv parsedKV) error {
 	return nil
 }
 
-// storedRight is a pattern of a permission.
+// storedRight compiles a stored permission pattern.
 func storedRight(text string) *pattern.Pattern {
 	if text == "" {
 		return pattern.Empty

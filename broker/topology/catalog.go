@@ -1,13 +1,11 @@
 // Package topology owns the metadata: vhosts, users, permissions, exchanges, queues, bindings, policies, limits.
 //
-// It shows it as a Catalog, which never changes, and changes it through the Editor, which is the only writer for AMQP and
-// HTTP alike. It never touches messages.
+// It exposes them as an immutable Catalog and changes them through the Editor, the only writer for both AMQP and HTTP. It never touches messages.
 //
 //  1. Open loads the metadata into the first Catalog and follows the store's watch from there.
-//  2. A method of Editor validates a request against the newest Catalog and gives the store one guarded transaction, or
-//     returns a *protocol.Error in RabbitMQ's words.
-//  3. The watch builds the next Catalog by copying along the path of the change, swaps the pointer and tells the
-//     listeners what changed; only then does the method return.
+//  2. An Editor method validates a request against the newest Catalog and submits one guarded transaction to the store, or returns a
+//     *protocol.Error with RabbitMQ's text.
+//  3. The watch builds the next Catalog by path copying, swaps the pointer and notifies the listeners; only then does the method return.
 package topology
 
 import (
@@ -24,18 +22,18 @@ import (
 
 // Catalog is all metadata at one revision. It is immutable, as is everything that can be reached from it.
 type Catalog struct {
-	Revision int64 // everything up to here is in it
-	Newest   int64 // of the newest pair in it, which may be older
-	Turn     int64 // of users, vhosts and policies: the revision at which the last of them has changed
+	Revision int64 // includes all changes up to this revision
+	Newest   int64 // revision of the newest pair, which may be below Revision
+	Turn     int64 // revision of the last change to a user, vhost or policy
 	vhosts   *immutable.SortedMap[string, *VHost]
 	users    *immutable.SortedMap[string, *User]
 	globals  *immutable.SortedMap[string, *Parameter]
 	byID     *immutable.Map[uint64, *Queue]
-	orphans  *immutable.SortedMap[string, int64] // keys of what is left of what is gone, see orphans.go, and their revisions
+	orphans  *immutable.SortedMap[string, int64] // revisions of orphaned keys, see orphans.go
 
-	consumerTimeoutMs int64         // of quorum queues that say nothing
-	shared            *queue.Config // of the queue that was configured last
-	declared          *declared     // of the queue that came last
+	consumerTimeoutMs int64         // default for quorum queues
+	shared            *queue.Config // config of the most recently configured queue
+	declared          *declared     // of the most recently added queue
 }
 
 // VHost is a virtual host and what is in it.
@@ -50,13 +48,13 @@ type VHost struct {
 	parameters    *immutable.SortedMap[string, *Parameter]       // by component and name
 	policies      []*Policy                                      // highest priority first
 	operators     []*Policy
-	paces         bool     // some policy limits rates
-	deduplicating []string // exchanges that do; never changed in place
+	paces         bool     // some policy sets a rate or size limit, or a limit action
+	deduplicating []string // names of deduplicating exchanges; never changed in place
 
-	consumerTimeoutMs int64 // as the Catalog's
+	consumerTimeoutMs int64 // same as the Catalog's
 }
 
-// VHostRecord is what is stored of a vhost.
+// VHostRecord is the stored form of a vhost.
 type VHostRecord struct {
 	Description      string           `json:"description,omitempty"`
 	Tags             []string         `json:"tags,omitempty"`
@@ -64,14 +62,14 @@ type VHostRecord struct {
 	Tracing          bool             `json:"tracing,omitempty"`
 	Protected        bool             `json:"protected,omitempty"`
 	Limits           map[string]int64 `json:"limits,omitempty"`
-	HadLimits        bool             `json:"had_limits,omitempty"` // they were removed one by one; from format.V3 on
+	HadLimits        bool             `json:"had_limits,omitempty"` // limits were set and then removed one by one; from format.V3 on
 	Keys             []VHostKey       `json:"keys,omitempty"`       // of an encrypted vhost, the newest last; from format.V3 on
 	Restored         bool             `json:"restored,omitempty"`   // the keys came with a backup: another broker may have them too
 
-	Encrypt *bool `json:"-"` // what somebody wants who makes or changes the vhost. nil: he does not say
+	Encrypt *bool `json:"-"` // requested by the caller that creates or changes the vhost; nil: unspecified
 }
 
-// VHostKey is a key of an encrypted vhost, as somebody has wrapped it who keeps the master key.
+// VHostKey is a key of an encrypted vhost, wrapped by the holder of the master key.
 type VHostKey struct {
 	Number  uint32 `json:"number"`
 	Wrapped string `json:"wrapped"`
@@ -88,18 +86,18 @@ type Exchange struct {
 	Revision int64
 	ExchangeRecord
 	Table     protocol.Table // Arguments, decoded
-	Alternate string         // exchange for what no binding takes, from the arguments or else a policy
+	Alternate string         // alternate exchange, from the arguments or else a policy
 	Policy    *Policy
 	Index     matching.Index
-	Memory    *Queue // the hidden queue behind it, if its type has a memory
+	Memory    *Queue // the hidden queue, if the exchange type stores messages
 	kind      matching.Kind
-	routing   matching.Kind // whose bindings it has: kind, or what an x-delayed-message exchange says
+	routing   matching.Kind // the type that routes: kind, or the delayed type of an x-delayed-message exchange
 	outgoing  edges
 	incoming  edges
 	target    *matching.Target
 }
 
-// ExchangeRecord is what is stored of an exchange.
+// ExchangeRecord is the stored form of an exchange.
 type ExchangeRecord struct {
 	Type       string            `json:"type"`
 	Durable    bool              `json:"durable,omitempty"`
@@ -107,15 +105,15 @@ type ExchangeRecord struct {
 	Internal   bool              `json:"internal,omitempty"`
 	Arguments  protocol.RawTable `json:"arguments,omitempty"`
 	User       string            `json:"user,omitempty"`   // who declared it
-	Behind     *MemoryRecord     `json:"memory,omitempty"` // if its type has a memory
-	// Kept: it is not durable, and outlives restarts all the same, as in RabbitMQ 4. From format.V3 on.
+	Behind     *MemoryRecord     `json:"memory,omitempty"` // its hidden queue, if the exchange type stores messages
+	// Kept means that the exchange is not durable but still survives restarts, as in RabbitMQ 4. From format.V3 on.
 	Kept bool `json:"kept,omitempty"`
 }
 
-// stored reports whether the exchange, and the queue behind it, are on the disk.
+// stored reports whether the exchange and its hidden queue are on disk.
 func (x *ExchangeRecord) stored() bool { return x.Durable || x.Kept }
 
-// MemoryRecord is where the queue behind an exchange is.
+// MemoryRecord locates the hidden queue of an exchange.
 type MemoryRecord struct {
 	ID    uint64 `json:"id"`
 	Group uint64 `json:"group"`
@@ -127,29 +125,29 @@ type Queue struct {
 	VHost    string
 	Revision int64
 	QueueRecord
-	Table    protocol.Table // Arguments, decoded; queues that are declared alike share both
+	Table    protocol.Table // Arguments, decoded; identically declared queues share both
 	Policy   *Policy
 	Operator *Policy
-	Config   *queue.Config // arguments and policies merged; queues that are configured alike share it
+	Config   *queue.Config // arguments and policies merged; shared by identically configured queues
 	Target   *matching.Target
-	leader   uint64 // the node that its declaration wants to lead it
-	hidden   bool   // behind an exchange
-	mortal   bool   // it could expire under an earlier policy, and may do so until its group has heard of the change
+	leader   uint64 // the leader node requested in the declaration
+	hidden   bool   // it is the hidden queue of an exchange
+	mortal   bool   // it could expire under an earlier policy, and still may until its group applies the change
 	incoming edges
 }
 
-// EndsByItself reports whether the queue may go though nobody deletes it.
+// EndsByItself reports whether the queue may disappear without an explicit deletion.
 func (q *Queue) EndsByItself() bool { return q.AutoDelete || q.MayExpire() }
 
-// MayEnd is EndsByItself, or in a cluster that the queue may go with its node while clients of others go on.
+// MayEnd is like EndsByItself, but in a cluster also true if the queue may disappear with its node while clients of other nodes carry on.
 func (q *Queue) MayEnd(inCluster bool) bool { return q.EndsByItself() || inCluster && !q.Lasting() }
 
-// MayExpire reports whether the queue may go, or have gone, for being unused. One that was gone as soon as it was made has no Config.
+// MayExpire reports whether the queue may expire, or may have expired, for being unused. A queue that was deleted right after its creation has no Config.
 func (q *Queue) MayExpire() bool {
 	return q.mortal || q.Config != nil && q.Config.ExpiresMs != queue.None
 }
 
-// QueueRecord is what is stored of a queue.
+// QueueRecord is the stored form of a queue.
 type QueueRecord struct {
 	ID         uint64            `json:"id"`
 	Type       string            `json:"type"` // classic, quorum, stream
@@ -168,7 +166,7 @@ type Owner struct {
 	Session uint64 `json:"session,omitempty"`
 }
 
-// Edge is a binding as metadata: what Binding is to an exchange's index.
+// Edge is a binding in the metadata. Its counterpart in an exchange's index is a matching.Binding.
 type Edge struct {
 	VHost       string
 	Source      string
@@ -181,14 +179,14 @@ type Edge struct {
 	key         string // in the metadata store
 }
 
-// User is somebody who may log in.
+// User is an account that may log in.
 type User struct {
 	Name     string
 	Revision int64
 	UserRecord
 }
 
-// UserRecord is what is stored of a user.
+// UserRecord is the stored form of a user.
 type UserRecord struct {
 	PasswordHash string           `json:"password_hash"`
 	Algorithm    string           `json:"hashing_algorithm"`
@@ -203,7 +201,7 @@ type Permission struct {
 	Configure, Write, Read *pattern.Pattern
 }
 
-// TopicPermission narrows what routing keys a user may use with a topic exchange.
+// TopicPermission restricts the routing keys that a user may use with a topic exchange.
 type TopicPermission struct {
 	User, VHost, Exchange string
 	Revision              int64
@@ -223,7 +221,7 @@ type edges = *immutable.SortedMap[string, *Edge]
 
 var noEdges = immutable.NewSortedMap[string, *Edge](nil)
 
-// NewCatalog is the empty catalog.
+// NewCatalog returns an empty Catalog.
 func NewCatalog() *Catalog {
 	return &Catalog{
 		consumerTimeoutMs: ConsumerTimeoutDefault,
@@ -235,7 +233,7 @@ func NewCatalog() *Catalog {
 	}
 }
 
-// VHost finds a vhost, nil if there is none of that name. So do the others below.
+// VHost returns the named vhost, nil if there is none. The lookups below work the same way.
 func (c *Catalog) VHost(name string) *VHost { return find(c.vhosts, name) }
 
 // User finds a user.
@@ -247,7 +245,7 @@ func (c *Catalog) Global(name string) *Parameter { return find(c.globals, name) 
 // Empty reports whether there is neither a vhost nor a user.
 func (c *Catalog) Empty() bool { return c.vhosts.Len() == 0 && c.users.Len() == 0 }
 
-// Machines visits everything that has a queue machine: the queues, and what is behind exchanges with a memory.
+// Machines visits everything that has a queue machine: the queues, and the hidden queues of exchanges.
 func (c *Catalog) Machines(visit func(*Queue) bool) {
 	for it := c.byID.Iterator(); !it.Done(); {
 		if _, q, _ := it.Next(); !visit(q) {
@@ -262,7 +260,7 @@ func (c *Catalog) QueueByID(id uint64) *Queue {
 	return q
 }
 
-// Exchange finds an exchange. A vhost that is nil has none.
+// Exchange finds an exchange. A nil VHost has none.
 func (v *VHost) Exchange(name string) *Exchange {
 	if v == nil {
 		return nil
@@ -270,7 +268,7 @@ func (v *VHost) Exchange(name string) *Exchange {
 	return find(v.exchanges, name)
 }
 
-// Queue finds a queue. A vhost that is nil has none.
+// Queue finds a queue. A nil VHost has none.
 func (v *VHost) Queue(name string) *Queue {
 	if v == nil {
 		return nil
@@ -296,7 +294,7 @@ func find[T any](m *immutable.SortedMap[string, *T], key string) *T {
 	return value
 }
 
-// pair is a key of two names, ordered by the first and then by the second. Two NUL end the first, a NUL in it is marked.
+// pair joins two names into a key that sorts by the first, then the second. Two NULs terminate the first name; a NUL within it is escaped.
 func pair(a, b string) string { return strings.ReplaceAll(a, "\x00", "\x00\xff") + "\x00\x00" + b }
 
 // each visits the values of a sorted map in order.
@@ -308,7 +306,7 @@ func each[T any](m *immutable.SortedMap[string, T], visit func(T) bool) {
 	}
 }
 
-// VHosts visits all vhosts, ordered by name. So do the others below, with their objects.
+// VHosts visits all vhosts in name order. The iterators below work the same way.
 func (c *Catalog) VHosts(visit func(*VHost) bool) { each(c.vhosts, visit) }
 
 // Users visits all users.
@@ -329,7 +327,7 @@ func (v *VHost) Permissions(visit func(*Permission) bool) { each(v.permissions, 
 // TopicPermissions visits the topic permissions in the vhost.
 func (v *VHost) TopicPermissions(visit func(*TopicPermission) bool) { each(v.topics, visit) }
 
-// TopicPermissionsOf returns those of one user.
+// TopicPermissionsOf returns the topic permissions of one user.
 func (v *VHost) TopicPermissionsOf(user string) (list []*TopicPermission) {
 	it := v.topics.Iterator()
 	for it.Seek(pair(user, "")); !it.Done(); {
@@ -359,13 +357,13 @@ func (v *VHost) QueueCount() int { return v.queues.Len() }
 // ExchangeCount is the number of exchanges in the vhost.
 func (v *VHost) ExchangeCount() int { return v.exchanges.Len() }
 
-// Outgoing visits the bindings that begin here.
+// Outgoing visits the bindings whose source is the exchange.
 func (x *Exchange) Outgoing(visit func(*Edge) bool) { each(x.outgoing, visit) }
 
-// Incoming visits the bindings that lead here.
+// Incoming visits the bindings whose destination is the exchange.
 func (x *Exchange) Incoming(visit func(*Edge) bool) { each(x.incoming, visit) }
 
-// Incoming visits the bindings that lead here.
+// Incoming visits the bindings whose destination is the queue.
 func (q *Queue) Incoming(visit func(*Edge) bool) { each(q.incoming, visit) }
 
 // Lasting reports whether the queue survives its node's restart.

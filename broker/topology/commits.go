@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// commits is the transactions that may not have reached the disk yet, so that whoever merely confirms what another just
-// declared waits for it too.
+// commits tracks the transactions that may not be on disk yet, so that a caller that only redeclares what another has just declared also
+// waits for the sync.
 type commits struct {
 	mu      sync.Mutex
 	issued  uint64
-	open    []uint64 // tickets, rising
+	open    []uint64 // tickets, ascending
 	waiting []waiter
-	failed  error // that forbids to say of anything that it is on the disk
+	failed  error // once set, nothing may be reported as durable
 }
 
-// waiter wants to know when all tickets up to its own are done.
+// waiter is notified when all tickets up to its own are done.
 type waiter struct {
 	ticket uint64
 	done   func(error)
@@ -30,7 +30,7 @@ func (c *commits) begin() (ticket uint64) {
 	return c.issued
 }
 
-// end notes that a transaction is on the disk, or never will be: err says why.
+// end records that a transaction is on disk or, if err is set, never will be.
 func (c *commits) end(ticket uint64, err error) {
 	c.mu.Lock()
 	c.failed = cmp.Or(c.failed, err)
@@ -52,7 +52,7 @@ func (c *commits) end(ticket uint64, err error) {
 	}
 }
 
-// settled calls done once everything that was begun before now is on the disk, at once if it is.
+// settled calls done once all transactions begun so far are on disk, immediately if they already are.
 func (c *commits) settled(done func(error)) {
 	if done == nil {
 		return

@@ -16,13 +16,13 @@ type settings struct {
 	quorum           bool
 }
 
-// quorumDeliveryLimit is what RabbitMQ gives a quorum queue that says nothing.
+// quorumDeliveryLimit is RabbitMQ's default delivery limit for quorum queues.
 const quorumDeliveryLimit = 20
 
 // ConsumerTimeoutDefault is how long a consumer of a quorum queue may take to acknowledge, in milliseconds.
 const ConsumerTimeoutDefault = 1_800_000
 
-// config merges what a queue's arguments and policies say; the timeout is that of quorum queues that say nothing.
+// config merges a queue's arguments and policies. consumerTimeoutMs is the default for quorum queues.
 func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	s := settings{arguments: q.Table, policy: q.Policy, operator: q.Operator, quorum: q.Type == "quorum"}
 	c := queue.DefaultConfig()
@@ -60,7 +60,7 @@ func (q *Queue) config(consumerTimeoutMs int64) queue.Config {
 	return c
 }
 
-// argumentsLeft returns the arguments that no policy sets too. In a stream, as in RabbitMQ, a policy counts even if it is more generous.
+// argumentsLeft returns the arguments that no policy overrides. For a stream, as in RabbitMQ, a policy wins even if it is more generous.
 func (q *Queue) argumentsLeft() protocol.Table {
 	return slices.DeleteFunc(slices.Clone(q.Table), func(f protocol.Field) bool {
 		name := strings.TrimPrefix(f.Key, "x-")
@@ -72,7 +72,7 @@ func (s *settings) argumentNumber(name string) (int64, bool) {
 	return check.ArgumentInteger(s.arguments, "x-"+name)
 }
 
-// numbers returns what argument, policy and operator policy say.
+// numbers returns the values that argument, policy and operator policy specify for a setting.
 func (s *settings) numbers(name string) []int64 {
 	var list []int64
 	for _, source := range []func(string) (int64, bool){s.argumentNumber, s.policy.number, s.operator.number} {
@@ -83,7 +83,7 @@ func (s *settings) numbers(name string) []int64 {
 	return list
 }
 
-// lowest is the lowest of all that is said, queue.None if nothing is.
+// lowest returns the lowest specified value, queue.None if there is none.
 func (s *settings) lowest(name string) int64 {
 	if list := s.numbers(name); len(list) > 0 {
 		return slices.Min(list)
@@ -91,7 +91,7 @@ func (s *settings) lowest(name string) int64 {
 	return queue.None
 }
 
-// age is the lower of what argument and policy say of x-max-age, in milliseconds.
+// age returns the lowest max-age of argument and policies, in milliseconds.
 func (s *settings) age() int64 {
 	lowest := int64(queue.None)
 	for _, source := range []func(string) (string, bool){s.argumentText, s.policy.text, s.operator.text} {
@@ -103,7 +103,7 @@ func (s *settings) age() int64 {
 	return lowest
 }
 
-// deliveryLimit is the lowest of all that is said. Unlimited, which is negative, holds only if nobody says anything else.
+// deliveryLimit returns the lowest specified limit. A negative value (unlimited) applies only if no source specifies a limit.
 func (s *settings) deliveryLimit() int64 {
 	said := s.numbers("delivery-limit")
 	if len(said) == 0 {
@@ -115,7 +115,7 @@ func (s *settings) deliveryLimit() int64 {
 	return queue.None
 }
 
-// firstText is what the first of the sources says that says anything.
+// firstText returns the value from the first source that has one.
 func firstText(name string, sources ...func(string) (string, bool)) (string, bool) {
 	for _, source := range sources {
 		if text, ok := source(name); ok {
@@ -139,7 +139,7 @@ func (s *settings) policyFirst(name string) (string, bool) {
 	return firstText(name, s.operator.text, s.policy.text, s.argumentText)
 }
 
-// overflow: in a classic queue the argument wins, in a quorum queue the policy, which has no reject-publish-dlx.
+// overflow returns the overflow mode. For a classic queue the argument wins. For a quorum queue the policy wins, and reject-publish-dlx is not supported.
 func (s *settings) overflow() queue.Overflow {
 	pick := s.argumentFirst
 	if s.quorum {
@@ -175,7 +175,7 @@ func (s *settings) retry(c *queue.Config) {
 	}
 }
 
-// retryMin is the first delay: the longer one of the two policies, unless the argument says less. 0 if nobody says.
+// retryMin returns the first delay: the longer of the two policies' values, unless the argument is lower. It is 0 if unspecified.
 func (s *settings) retryMin() int64 {
 	const name = "delayed-retry-min"
 	ofPolicy, _ := s.policy.number(name)

@@ -10,14 +10,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// What policies say of the copies of quorum queues, and of streams.
+// Policy settings for the number of copies of quorum queues and of streams.
 const (
 	targetGroupSize    = "target-group-size"
 	initialClusterSize = "initial-cluster-size"
 )
 
-// Copies is on how many nodes a queue is to lie that is about to be declared; 0 if nothing says so. As in RabbitMQ, a quorum queue's argument
-// goes before its policies, and a stream's policies before its argument.
+// Copies returns the number of nodes that should hold a queue about to be declared; 0 if unspecified. As in RabbitMQ, a quorum queue's
+// argument takes precedence over its policies, and a stream's policies over its argument.
 func (q *Queue) Copies(c *Catalog) int64 {
 	switch q.Type {
 	case "quorum":
@@ -33,11 +33,11 @@ func (q *Queue) Copies(c *Catalog) int64 {
 }
 
 func (q *Queue) targetCopies(c *Catalog) int64 {
-	target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // as in RabbitMQ, not checked
+	target, _ := check.ArgumentInteger(q.Table, "x-quorum-target-group-size") // not validated, as in RabbitMQ
 	return max(target, q.copiesByPolicy(c, targetGroupSize))
 }
 
-// TargetCopies gives, for each group with quorum queues, the most replicas that one of these is to grow to; 0 if nothing says so.
+// TargetCopies returns, for each group with quorum queues, the highest target replica count among them; 0 if unspecified.
 func (c *Catalog) TargetCopies() map[uint64]int64 {
 	targets := map[uint64]int64{}
 	for q := range c.Machines {
@@ -48,7 +48,7 @@ func (c *Catalog) TargetCopies() map[uint64]int64 {
 	return targets
 }
 
-// copiesByPolicy is the greater of what the queue's policy and its operator policy say under a key.
+// copiesByPolicy returns the greater of the values of key in the queue's policy and operator policy.
 func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 	v := c.VHost(q.VHost)
 	if v == nil {
@@ -62,10 +62,10 @@ func (q *Queue) copiesByPolicy(c *Catalog, key string) (most int64) {
 	return most
 }
 
-// WantedLeader is the node that is to lead a queue that is about to be declared; 0 if its declaration names none.
+// WantedLeader returns the node that should lead a queue about to be declared; 0 if the declaration names none.
 func (q *Queue) WantedLeader() uint64 { return q.leader }
 
-// noGroup is the error that there is no group yet in which a queue can be.
+// noGroup is the error returned while no group exists that could hold a queue.
 type noGroup struct {
 	where  string
 	copies int64
@@ -87,8 +87,8 @@ func (e *Editor) place(c *Catalog, q *Queue, where string) (uint64, error) {
 	return group, nil
 }
 
-// placed makes an edit that places a queue, and if there is no group for it waits until there is one: outside of the edit, so
-// that others go on.
+// retryUntilPlaced runs an edit that places a queue. If there is no group for the queue, it waits for one and retries. It waits outside the
+// edit, so that other edits can proceed.
 func (e *Editor) placed(ctx context.Context, edit func() error) error {
 	err := edit()
 	waiting, cancel := context.WithTimeout(ctx, editTime)

@@ -9,17 +9,18 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// A change that etcd has not answered may have been made unheard of, or may still be. If its client then asks for things as they were, the
-// Catalog has them, and nothing would be sent that shuts the change out: a queue would be declared, and then deleted with its messages.
-// So what such a change touches is said to be there only after the store has confirmed it.
+// A transaction that etcd has not answered may have been committed, or may still be. If the client then asks for the previous state, the
+// Catalog already shows that state, and nothing would be sent to fence off the pending transaction: a queue would be declared and then
+// deleted with its messages. An object that such a transaction touches is therefore reported to exist only after the store has confirmed
+// it.
 
-// doubts are the keys that this node's transactions without an answer delete, and the policies, users and permissions that they write.
+// doubts are the keys that this node's unanswered transactions delete, and the policies, users and permissions that they write.
 type doubts struct {
 	mu   sync.Mutex
 	keys map[string]bool
 }
 
-// send commits a transaction. An Editor has one under way at a time.
+// send commits a transaction. An Editor has at most one in flight.
 func (e *Editor) send(ctx context.Context, txn meta.Txn, durable func(error)) (revision int64, err error) {
 	revision, err = e.store.Commit(ctx, txn, durable)
 	switch {
@@ -32,7 +33,7 @@ func (e *Editor) send(ctx context.Context, txn meta.Txn, durable func(error)) (r
 	return revision, err
 }
 
-// verify asks the store whether a guard of c holds. Whatever it says, the plan has to be made again.
+// verify asks the store whether a guard based on c holds. The caller must plan again either way.
 func (e *Editor) verify(ctx context.Context, c *Catalog, g meta.Guard) error {
 	_, err := e.send(ctx, meta.Txn{Guards: []meta.Guard{g}}, nil)
 	if errors.Is(err, meta.ErrConflict) {
@@ -41,7 +42,7 @@ func (e *Editor) verify(ctx context.Context, c *Catalog, g meta.Guard) error {
 	return err
 }
 
-// first returns the first of some guards whose key is in doubt, nil if there is none.
+// first returns the first guard whose key is in doubt, nil if there is none.
 func (d *doubts) first(guards []meta.Guard) *meta.Guard {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,8 +67,8 @@ func (d *doubts) add(ops []meta.Op) {
 	}
 }
 
-// resolve takes a transaction that was answered: no earlier one comes behind it. If it has put something, the Catalog has all that they did.
-// Otherwise that is known of its guards alone.
+// resolve clears doubts after txn was answered, since no earlier transaction can commit after it. If txn put a key, the Catalog reflects
+// all earlier transactions. Otherwise that is known only for its guarded keys.
 func (d *doubts) resolve(txn meta.Txn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

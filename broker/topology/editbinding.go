@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// BindingRequest is a binding that is to be made or removed.
+// BindingRequest is a binding to create or remove.
 type BindingRequest struct {
 	VHost       string
 	Source      string
@@ -18,10 +18,10 @@ type BindingRequest struct {
 	Destination string
 	Key         string
 	Arguments   protocol.RawTable // borrowed
-	Owner       Owner             // the connection that asks
+	Owner       Owner             // the requesting connection
 }
 
-// Bind makes a binding. One that is there already is fine.
+// Bind creates a binding. An existing one is not an error.
 func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
 	made := "" // the key of the binding, if it is new
@@ -53,7 +53,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		if refusal := source.suits(v, w); refusal != nil {
 			return meta.Txn{}, refusal
 		}
-		with := guard.Key // whoever binds: what does not last is on the node of an end
+		with := guard.Key // a transient binding belongs to the node of one of its ends, whichever node binds
 		if lasting {
 			with = source.key()
 		}
@@ -67,7 +67,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 	return err
 }
 
-// replayed waits until a new binding has been given what its exchange remembers.
+// waitForReplay waits until the exchange has replayed its history to a new binding.
 func (e *Editor) replayed(ctx context.Context, source *Exchange, key string) {
 	if e.AwaitReplay == nil || source == nil || source.Remembering() != matching.Remembers {
 		return
@@ -77,7 +77,7 @@ func (e *Editor) replayed(ctx context.Context, source *Exchange, key string) {
 	}
 }
 
-// nextBinding returns the record of a new binding: behind all others, where their order counts.
+// nextBinding returns the record of a new binding, ranked after all others if their order matters.
 func (e *Editor) nextBinding(source *Exchange) (record bindingRecord) {
 	if !source.routing.Ranked || !e.finalised() {
 		return record
@@ -98,7 +98,7 @@ func (w *BindingRequest) edge() *Edge {
 	return e
 }
 
-// allowBinding checks what does not depend on both ends being there.
+// allowBinding makes the checks that do not require source and destination to exist.
 func (e *Editor) allowBinding(c *Catalog, w BindingRequest, by Actor) (*VHost, *protocol.Error) {
 	v := c.VHost(w.VHost)
 	if v == nil {
@@ -125,7 +125,7 @@ func (e *Editor) allowBinding(c *Catalog, w BindingRequest, by Actor) (*VHost, *
 	return v, nil
 }
 
-// destination returns the guard for the end of a binding, and whether that end survives a restart.
+// destination returns the guard for a binding's destination, and whether the destination survives a restart.
 func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, lasting bool, refusal *protocol.Error) {
 	if w.ToExchange {
 		x := v.Exchange(w.Destination)
@@ -144,7 +144,7 @@ func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, last
 	return meta.Guard{Key: key(sectionQueue, v.Name, q.Name), Revision: q.Revision}, q.Lasting(), nil
 }
 
-// suits refuses a binding that the exchange's type does not take to such a queue.
+// checkQueueType rejects a binding to a queue of a type that the exchange type does not support.
 func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
 	q := v.Queue(w.Destination)
 	if x.Type != "x-local-random" || w.ToExchange || q == nil || q.Type == "classic" {
@@ -153,7 +153,7 @@ func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
 	return protocol.PreconditionFailed("Queue type %s not valid for this exchange type", check.QueueTypes[q.Type])
 }
 
-// Unbind removes a binding. If it, or an end of it, is not there, that is fine. LetPass comes before it.
+// Unbind removes a binding. A missing binding, source or destination is not an error. Call WaitUntilRouted first.
 func (e *Editor) Unbind(ctx context.Context, w BindingRequest, by Actor, durable func(error)) error {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {

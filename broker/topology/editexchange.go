@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// ExchangeDeclaration is an exchange as somebody wishes it to be.
+// ExchangeDeclaration is a request to declare an exchange.
 type ExchangeDeclaration struct {
 	VHost      string
 	Name       string
@@ -22,7 +22,7 @@ type ExchangeDeclaration struct {
 	Arguments  protocol.RawTable // borrowed
 }
 
-// DefaultExchange refuses what cannot be done with the nameless exchange.
+// DefaultExchange returns an error if name is that of the default exchange, on which the operation is not permitted.
 func DefaultExchange(name string) *protocol.Error {
 	if name != "" {
 		return nil
@@ -30,7 +30,7 @@ func DefaultExchange(name string) *protocol.Error {
 	return protocol.AccessRefused("operation not permitted on the default exchange")
 }
 
-// DeclareExchange makes an exchange, or finds that the one there is just so.
+// DeclareExchange creates an exchange, or checks that the existing one is equivalent.
 func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by Actor, durable func(error)) error {
 	d.Name = CleanName(d.Name)
 	defer e.foreseeName(d.VHost, d.Name).forget()
@@ -85,7 +85,7 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
 }
 
-// endures reports whether an exchange outlives the node that it is declared on.
+// outlivesNode reports whether an exchange outlives the node on which it is declared.
 func (e *Editor) endures(x *ExchangeRecord) bool { return x.stored() || e.Shared && x.Behind == nil }
 
 func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, by Actor) *protocol.Error {
@@ -117,7 +117,7 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 	return nil
 }
 
-// exchangeCount is how many exchanges all vhosts have.
+// exchangeCount returns the number of exchanges in all vhosts.
 func (c *Catalog) exchangeCount() (count int64) {
 	for v := range c.VHosts {
 		count += int64(v.ExchangeCount())
@@ -125,7 +125,7 @@ func (c *Catalog) exchangeCount() (count int64) {
 	return count
 }
 
-// atom shows a name as Erlang shows an atom: within quotes unless it is a plain word.
+// atom formats a name as an Erlang atom: quoted unless it is a plain word.
 func atom(name string) string {
 	for i, r := range name {
 		letter := r >= 'a' && r <= 'z'
@@ -149,7 +149,7 @@ func equivalentExchange(have *Exchange, d ExchangeDeclaration) *protocol.Error {
 	)
 }
 
-// DeleteExchange removes an exchange and its bindings. One that is not there is fine. LetPass comes before it.
+// DeleteExchange removes an exchange and its bindings. A missing exchange is not an error. Call WaitUntilRouted first.
 func (e *Editor) DeleteExchange(ctx context.Context, vhost, name string, ifUnused bool, by Actor, durable func(error)) error {
 	name = CleanName(name)
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {

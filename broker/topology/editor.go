@@ -18,16 +18,16 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Actor is who asks for a change. It is asked about permissions at the point where RabbitMQ checks them.
+// Actor is the requester of a change. The Editor checks its permissions at the same point as RabbitMQ does.
 type Actor interface {
 	Name() string
-	// Authorize refuses what the actor may not do with a resource: kind is "queue" or "exchange".
+	// Authorize returns an error if the actor may not perform the operation on a resource: kind is "queue" or "exchange".
 	Authorize(c *Catalog, vhost string, o Operation, kind, name string) *protocol.Error
-	// AuthorizeTopic refuses a routing key that the actor may not use with a topic exchange.
+	// AuthorizeTopic returns an error if the actor may not use the routing key with a topic exchange.
 	AuthorizeTopic(c *Catalog, vhost string, o Operation, exchange, routingKey string) *protocol.Error
 }
 
-// Unlimited is an Actor without limits, by its name.
+// Unlimited is an Actor with all permissions. The value is its name.
 type Unlimited string
 
 // Name implements Actor.
@@ -44,56 +44,55 @@ func (Unlimited) AuthorizeTopic(*Catalog, string, Operation, string, string) *pr
 // Options are what an Editor needs to know of its node.
 type Options struct {
 	Node uint64
-	// Place chooses the group of a new queue; 0: there is none for it yet, and Prepare waits until there is.
+	// Place chooses the group of a new queue; 0: there is none yet, and Prepare waits for one.
 	Place func(c *Catalog, q *Queue) uint64
-	// Copies stands in for Queue.Copies, where Place goes by more than that.
+	// Copies replaces Queue.Copies where Place takes more into account.
 	Copies func(c *Catalog, q *Queue) int64
-	// Prepare has groups made for queues that are to lie on so many nodes, as Queue.Copies says, and waits for the first. nil:
-	// there is always a group.
+	// Prepare has groups created for queues with this many copies (see Queue.Copies) and waits for the first. nil: there is always a group.
 	Prepare func(ctx context.Context, copies int64) error
-	// DefaultQueueType is the type of a queue that does not say; "" is classic.
+	// DefaultQueueType is the type of a queue declared without one; "" is classic.
 	DefaultQueueType string
-	// ConsumerTimeoutMs is how long a consumer of a quorum queue may take to acknowledge if neither queue nor policy says:
-	// 0 is ConsumerTimeoutDefault, below 0 there is no bound.
+	// ConsumerTimeoutMs is how long a consumer of a quorum queue may take to acknowledge if neither queue nor policy specifies it: 0 is
+	// ConsumerTimeoutDefault, negative is unlimited.
 	ConsumerTimeoutMs int64
 	QueueLimit        int64 // queues in all vhosts; 0: no limit
 	ExchangeLimit     int64 // exchanges in all vhosts; 0: no limit
 	VHostLimit        int64 // vhosts; 0: no limit
-	// Changed is told of every change that this Editor has made: who asked, and what to ask for what it has brought about.
-	// It must not wait; nil if nobody wants to know.
+	// Changed is called for every change that this Editor has made, with the requesting user and a function that builds the resulting
+	// events. It must not block; it may be nil.
 	Changed func(by string, done func() []Event)
-	// Churned is told how many queues a change of this Editor has made and removed. It must not wait; nil if nobody counts.
+	// Churned is called with the numbers of queues that a change by this Editor created and deleted. It must not block; it may be nil.
 	Churned func(created, deleted uint64)
-	// AwaitRouted waits until the memory of a deduplicating exchange has routed what it holds now, or makes no progress. An error says
-	// that the wait was broken off. Nil: nobody waits.
+	// AwaitRouted waits until the hidden queue of a deduplicating exchange has routed its current messages, or makes no progress. An error
+	// means that the wait was aborted. nil: no waiting.
 	AwaitRouted func(ctx context.Context, memory *Queue) error
-	// AwaitReplay waits until the memory of a recent-history exchange has been given to the binding that a revision has made. Nil: nobody waits.
+	// AwaitReplay waits until the hidden queue of a recent-history exchange has been replayed to the binding created at revision. nil: no waiting.
 	AwaitReplay func(ctx context.Context, memory *Queue, revision int64)
-	// Newcomers are the users that new vhosts bring with them.
+	// Newcomers are the default users of new vhosts.
 	Newcomers []Newcomer
-	// VHostLimits and VHostPolicies are what else new vhosts begin with.
+	// VHostLimits and VHostPolicies are the initial limits and operator policies of new vhosts.
 	VHostLimits   []VHostLimits
 	VHostPolicies []VHostPolicy
 	// Encryption is for vhosts that are to be encrypted.
 	Encryption Encryption
-	// Shared: other nodes have the same metadata. An exchange is then of no node, and does not go with this one.
+	// Shared means that other nodes use the same metadata. An exchange then belongs to no node and outlives this one.
 	Shared bool
-	// Others are these nodes. Nil: there are none, or nobody waits for them.
+	// Others are those other nodes. nil: there are none, or changes do not wait for them.
 	Others Others
 	// Forbidden are the deprecated features that are not permitted, by name.
 	Forbidden map[string]bool
-	// Old tells that the upgrade to format.V3 is not finalised. Nil: it is.
+	// Old reports whether the upgrade to format.V3 is still unfinalised. nil: it is finalised.
 	Old func() bool
 }
 
 func (o *Options) finalised() bool { return o.Old == nil || !o.Old() }
 
-// Editor changes the metadata, and shows the newest Catalog. It is safe for concurrent use.
+// Editor changes the metadata and provides the newest Catalog. It is safe for concurrent use.
 type Editor struct {
 	Options
 	store   meta.Store
 	current atomic.Pointer[Catalog]
-	turn    chan struct{} // holds a token while a change is planned and committed, or put into a batch
+	turn    chan struct{} // a lock, held while a change is planned and then committed or batched
 	batches batches
 	line    line
 	doubts  doubts
@@ -124,18 +123,17 @@ func Open(ctx context.Context, store meta.Store, o Options) (*Editor, error) {
 		return nil, fmt.Errorf("loading the metadata: %w", err)
 	}
 	change, err := build(empty, meta.Event{Revision: revision, Changes: pairs}, o.Node)
-	if err != nil { // without its record a queue would count as deleted
+	if err != nil { // a queue whose record is skipped would count as deleted
 		return e, err
 	}
 	e.current.Store(change.Catalog)
 	return e, nil
 }
 
-// Catalog returns the newest picture.
+// Catalog returns the newest Catalog.
 func (e *Editor) Catalog() *Catalog { return e.current.Load() }
 
-// Listen adds a listener. It is called with every change, in order, before the change's author goes on; it must not call
-// the Editor.
+// Listen adds a listener. It is called with every change, in order, before the call that made the change returns. It must not call the Editor.
 func (e *Editor) Listen(listener func(Change)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -154,7 +152,7 @@ func (e *Editor) follow(event meta.Event) {
 	}
 }
 
-// buildReadable builds the next Catalog from the pairs of an event that can be read, and notes the others.
+// buildReadable builds the next Catalog from the readable pairs of an event and records the others as unreadable.
 func (e *Editor) buildReadable(event meta.Event) Change {
 	for i := range event.Changes {
 		delete(e.unreadable, event.Changes[i].Key)
@@ -177,11 +175,11 @@ func (e *Editor) Unreadable() []string {
 	return e.unreadable.List()
 }
 
-// editTime bounds a change while the metadata store does not answer.
+// editTime is the timeout of a change if the metadata store does not answer.
 const editTime = 5 * time.Second
 
-// edit commits what plan makes of the newest Catalog, again if that was overtaken. A plan without ops changes nothing.
-// durable, if it is not nil, is called once the state that edit saw or made survives a crash, and is that of all nodes.
+// edit commits the transaction that plan derives from the newest Catalog, and plans again after a conflict. A plan without ops changes
+// nothing. durable, if not nil, is called once the state that edit saw or created is crash-safe and visible on all nodes.
 func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catalog) (meta.Txn, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, editTime)
 	defer cancel()
@@ -196,14 +194,14 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	return err
 }
 
-// editing is an edit under way.
+// editing is an edit in progress.
 type editing struct {
 	plan    func(*Catalog) (meta.Txn, error)
 	durable func(error)
 	alone   bool // its batch has failed
 }
 
-// inTurn waits for the turn, and plans until a plan is carried out: in a batch, or alone when all batches have ended.
+// inTurn takes Editor.turn and plans until a plan is committed: in a batch, or alone after all batches have ended.
 func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 	select {
 	case e.turn <- struct{}{}:
@@ -246,7 +244,8 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 	return nil
 }
 
-// carryOut commits a plan that was made of c. again tells that it was overtaken. The next one has its turn before all nodes know of this one.
+// commitAlone commits a plan based on c outside any batch. again means that the caller must plan again. The turn is released before the
+// wait for the other nodes.
 func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error), leave func()) (again bool, err error) {
 	ctx, cancel := withTime(ctx, len(txn.Ops))
 	defer cancel()
@@ -273,14 +272,14 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	revision = e.sweepBehind(ctx, revision)
 	leave()
 	if err = e.Others.Spread(ctx, revision, savesMessages(txn.Ops)); err != nil {
-		e.commits.end(ticket, nil) // and nobody is told that it is done
+		e.commits.end(ticket, nil) // durable is not called
 		return false, err
 	}
 	done(nil)
 	return false, nil
 }
 
-// report tells those who want to know of a change that was planned of c, and has just been made.
+// report calls Churned and Changed for a change that was planned on c and has just been committed.
 func (e *Editor) report(ctx context.Context, c *Catalog, ops []meta.Op) {
 	if e.Churned != nil {
 		e.Churned(churn(c, ops))
@@ -290,13 +289,13 @@ func (e *Editor) report(ctx context.Context, c *Catalog, ops []meta.Op) {
 	}
 }
 
-// A change with more than manyOps takes more time than others, and nobody is to give it up halfway.
+// A change with more than manyOps ops gets a longer timeout, and its caller cannot cancel it halfway.
 const (
 	manyOps = 1000
 	perOp   = time.Millisecond
 )
 
-// withTime returns a change with so many operations the time that it takes.
+// withOpsTimeout returns a context that allows enough time for a change with this many ops.
 func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc) {
 	if ops <= manyOps {
 		return context.WithCancel(ctx)
@@ -304,27 +303,27 @@ func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc
 	return context.WithTimeout(context.WithoutCancel(ctx), editTime+time.Duration(ops)*perOp)
 }
 
-// unavailable is what a client hears when the metadata store cannot take a change. It passes, and is no reason to end more than the channel:
-// of the codes that do no more, clients take this one for something that may be tried again.
+// unavailable is the error sent to a client when the metadata store cannot accept a change. The condition is temporary and should close
+// only the channel. Of the channel-level codes, this is the one that clients treat as retryable.
 func unavailable(err error) error {
 	return &protocol.Error{Code: protocol.CodeResourceLocked, Text: unavailableText + err.Error()}
 }
 
 const unavailableText = "the metadata store cannot take changes: "
 
-// Unavailable reports whether a refusal is for want of the metadata store, and so no fault of the request.
+// Unavailable reports whether an error is due to an unavailable metadata store rather than to the request.
 func Unavailable(refusal *protocol.Error) bool {
 	return refusal.Code == protocol.CodeResourceLocked && strings.HasPrefix(refusal.Text, unavailableText)
 }
 
-// Unanswered is the refusal for a queue that is there, but whose group has no leader. It has RabbitMQ's code, that for a queue that is not there.
+// Unanswered is the error for an existing queue whose group has no leader. As in RabbitMQ, it has the code of a missing queue.
 func Unanswered(vhost, name string) *protocol.Error {
 	return protocol.NotFound(unansweredText+"%s due to timeout", check.QueueName(vhost, name))
 }
 
 const unansweredText = "failed to perform operation on "
 
-// Passes reports whether a refusal is for want of the metadata store or of a leader: the same request may succeed later.
+// IsTransient reports whether an error is due to an unavailable metadata store or a missing leader, so that the same request may succeed later.
 func Passes(refusal *protocol.Error) bool {
 	return Unavailable(refusal) || refusal.Code == protocol.CodeNotFound && strings.HasPrefix(refusal.Text, unansweredText)
 }
@@ -346,7 +345,7 @@ func (e *Editor) waitBeyond(ctx context.Context, revision int64) error {
 	}
 }
 
-// put is an op that writes a record.
+// put returns an op that writes a record.
 func put(key string, record any, ephemeral bool) meta.Op {
 	value, err := json.Marshal(record)
 	if err != nil {
@@ -357,7 +356,7 @@ func put(key string, record any, ephemeral bool) meta.Op {
 
 func drop(key string) meta.Op { return meta.Op{Key: key, Delete: true} }
 
-// putInVHost writes a record of a vhost that is there. created tells that isThere does not find what it stands for.
+// putInVHost writes a record in an existing vhost. created is true if isThere did not find the object.
 func (e *Editor) putInVHost(ctx context.Context, vhost, k string, record any, isThere func(*VHost) bool) (created bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -370,17 +369,17 @@ func (e *Editor) putInVHost(ctx context.Context, vhost, k string, record any, is
 	return created, err
 }
 
-// putIf is the transaction that writes a record that lasts, if the guards hold.
+// putIf returns a transaction that writes a durable record if the guards hold.
 func putIf(k string, record any, guards ...meta.Guard) meta.Txn {
 	return meta.Txn{Guards: guards, Ops: []meta.Op{put(k, record, false)}}
 }
 
-// guard holds as long as the vhost is not changed.
+// guard returns a guard that holds while the vhost is unchanged.
 func (v *VHost) guard() meta.Guard {
 	return meta.Guard{Key: key(sectionVHost, v.Name), Revision: v.Revision}
 }
 
-// deleteKey removes a key if isThere finds what it stands for. existed tells whether it did.
+// deleteKey removes a key if isThere finds its object. existed reports whether it did.
 func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog) bool) (existed bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		txn := meta.Txn{Ops: []meta.Op{drop(k)}}
@@ -396,7 +395,7 @@ func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog)
 
 func bug(format string, values ...any) { panic("topology: " + fmt.Sprintf(format, values...)) }
 
-// Settled waits until every change that was made so far survives a crash.
+// Settled waits until all changes made so far are crash-safe.
 func (e *Editor) Settled(ctx context.Context) error {
 	done := make(chan error, 1)
 	e.commits.settled(func(err error) { done <- err })

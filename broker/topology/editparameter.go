@@ -12,7 +12,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Components of runtime parameters that are stored elsewhere than with the others: as a vhost's limits, as policies.
+// Components of runtime parameters that are not stored as parameters, but as vhost limits or policies.
 const (
 	ComponentLimits   = "vhost-limits"
 	ComponentOperator = "operator_policy"
@@ -22,7 +22,7 @@ const (
 // vhostLimits are the limits a vhost may have.
 var vhostLimits = append([]string{"max-connections", "max-queues"}, OwnLimits()...)
 
-// readLimit reads a limit as JSON gave it, or says what is wrong with it.
+// readLimit validates a limit decoded from JSON. fault describes what is wrong with it.
 func readLimit(known []string, name string, value any, where string) (n int64, fault string) {
 	if !slices.Contains(known, name) {
 		return 0, fmt.Sprintf("Unrecognised terms [{%s,%s}] in %s", erlang.Term(name), erlang.Term(value), where)
@@ -39,7 +39,7 @@ func readLimit(known []string, name string, value any, where string) (n int64, f
 	return 0, fmt.Sprintf("%s should be a number, actually was %s", name, erlang.Term(value))
 }
 
-// SetVHostLimit limits what a vhost may have; value is as JSON gave it.
+// SetVHostLimit sets one limit of a vhost; value is decoded JSON.
 func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value any) error {
 	n, fault := readLimit(vhostLimits, limit, value, "limits")
 	if fault != "" {
@@ -48,7 +48,7 @@ func (e *Editor) SetVHostLimit(ctx context.Context, vhost, limit string, value a
 	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits[limit] = n })
 }
 
-// ClearVHostLimit takes a limit away; one that is not set is fine.
+// ClearVHostLimit removes a limit. An unset limit is not an error.
 func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string) error {
 	return e.changeVHost(ctx, vhost, func(r *VHostRecord) {
 		r.HadLimits = r.ListsLimits() && e.finalised()
@@ -59,11 +59,11 @@ func (e *Editor) ClearVHostLimit(ctx context.Context, vhost, limit string) error
 // ListsLimits reports whether the vhost has the parameter for limits. RabbitMQ leaves it empty when the last limit is removed.
 func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimits }
 
-// ReplaceVHostLimits sets all limits of a vhost; value is as JSON gave it.
+// ReplaceVHostLimits sets all limits of a vhost; value is decoded JSON.
 func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any) error {
 	wish, ok := value.(map[string]any)
 	if list, isList := value.([]any); isList && len(list) == 0 {
-		ok = true // how Erlang writes no limits
+		ok = true // Erlang's encoding of an empty set of limits
 	}
 	if !ok {
 		return check.ValidationError("limits not a list " + erlang.Term(value))
@@ -79,7 +79,7 @@ func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any
 	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits, r.HadLimits = limits, false })
 }
 
-// changeVHost changes a vhost that is there.
+// changeVHost changes an existing vhost.
 func (e *Editor) changeVHost(ctx context.Context, vhost string, change func(*VHostRecord)) error {
 	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -92,7 +92,7 @@ func (e *Editor) changeVHost(ctx context.Context, vhost string, change func(*VHo
 	})
 }
 
-// ProtectVHost lets a vhost be deleted no more, or again.
+// ProtectVHost turns a vhost's deletion protection on or off.
 func (e *Editor) ProtectVHost(ctx context.Context, vhost string, protected bool) error {
 	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Protected = protected })
 }
@@ -100,7 +100,7 @@ func (e *Editor) ProtectVHost(ctx context.Context, vhost string, protected bool)
 // ClusterNameParameter is the global parameter that names the cluster.
 const ClusterNameParameter = "cluster_name"
 
-// ClusterName is what the cluster was named, or what it is called otherwise.
+// ClusterName returns the configured cluster name, or otherwise if there is none.
 func (c *Catalog) ClusterName(otherwise string) string {
 	var name string
 	if p := c.Global(ClusterNameParameter); p != nil && json.Unmarshal(p.Value, &name) == nil {
@@ -109,19 +109,19 @@ func (c *Catalog) ClusterName(otherwise string) string {
 	return otherwise
 }
 
-// ImportedMark is the global parameter that tells which definitions were imported last. It has RabbitMQ's name; versions that do
-// not know it have one parameter more.
+// ImportedMark is the global parameter that identifies the last imported definitions. It has RabbitMQ's name; versions that do not know it
+// just see an extra parameter.
 const ImportedMark = "imported_definition_hash_value"
 
-// Imported is the mark of the definitions that were imported last, "" if nobody has noted it.
+// Imported returns the mark of the last imported definitions, "" if none is recorded.
 func (c *Catalog) Imported() (mark string) {
 	if p := c.Global(ImportedMark); p != nil {
-		_ = json.Unmarshal(p.Value, &mark) // another value is no mark
+		_ = json.Unmarshal(p.Value, &mark) // a non-string value counts as no mark
 	}
 	return mark
 }
 
-// SetImported notes the mark of definitions that were imported.
+// SetImported records the mark of imported definitions.
 func (e *Editor) SetImported(ctx context.Context, mark string) error {
 	_, err := e.PutGlobal(ctx, ImportedMark, mark)
 	return err
@@ -136,12 +136,12 @@ func (e *Editor) PutGlobal(ctx context.Context, name string, value any) (created
 	return created, err
 }
 
-// DeleteGlobal removes a global parameter. existed tells whether there was one.
+// DeleteGlobal removes a global parameter. existed reports whether there was one.
 func (e *Editor) DeleteGlobal(ctx context.Context, name string) (existed bool, err error) {
 	return e.deleteKey(ctx, key(sectionGlobal, name), func(c *Catalog) bool { return c.Global(name) != nil })
 }
 
-// PutParameter sets a runtime parameter of a component; value is as JSON gave it.
+// PutParameter sets a runtime parameter of a component; value is decoded JSON.
 func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string, value any) (created bool, err error) {
 	if refusal := check.Parameter(component, name, value); refusal != nil {
 		return false, refusal
@@ -150,7 +150,7 @@ func (e *Editor) PutParameter(ctx context.Context, vhost, component, name string
 	return e.putInVHost(ctx, vhost, key(sectionParameter, vhost, component, name), value, isThere)
 }
 
-// DeleteParameter removes a runtime parameter. existed tells whether there was one.
+// DeleteParameter removes a runtime parameter. existed reports whether there was one.
 func (e *Editor) DeleteParameter(ctx context.Context, vhost, component, name string) (existed bool, err error) {
 	return e.deleteKey(ctx, key(sectionParameter, vhost, component, name), func(c *Catalog) bool {
 		v := c.VHost(vhost)

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// ErrNoVHost is returned for a change of something in a vhost that is not there.
+// ErrNoVHost is returned for a change in a vhost that does not exist.
 var ErrNoVHost = &protocol.Error{Code: protocol.CodeNotFound, Text: "vhost_not_found"}
 
 func policySection(operator bool) string {
@@ -25,7 +25,7 @@ func (v *VHost) policy(operator bool, name string) *Policy {
 	return first(v.Policies(operator), func(p *Policy) bool { return p.Name == name })
 }
 
-// PutPolicy makes or replaces a policy, or an operator policy. It applies to what is there as soon as this returns.
+// PutPolicy creates or replaces a policy or operator policy. It applies to existing objects as soon as the call returns.
 func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator bool, w PolicyWish) (created bool, err error) {
 	record, refusal := w.check(operator, e.Forbidden)
 	if refusal != nil {
@@ -40,7 +40,7 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	return e.putInVHost(ctx, vhost, key(policySection(operator), vhost, name), &record, isThere)
 }
 
-// PlannedPolicy is a policy that was checked, and is not written yet.
+// PlannedPolicy is a validated policy that has not been written yet.
 type PlannedPolicy struct {
 	VHost    string
 	name     string
@@ -48,7 +48,7 @@ type PlannedPolicy struct {
 	record   PolicyRecord
 }
 
-// PlanPolicy refuses what PutPolicy would, and changes nothing.
+// PlanPolicy validates a policy as PutPolicy does, but changes nothing.
 func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (PlannedPolicy, error) {
 	record, refusal := w.check(operator, e.Forbidden)
 	p := PlannedPolicy{vhost, name, operator, record}
@@ -70,15 +70,15 @@ func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (Pl
 func (p PlannedPolicy) key() string { return key(policySection(p.operator), p.VHost, p.name) }
 func (p PlannedPolicy) op() meta.Op { return put(p.key(), &p.record, false) }
 
-// Places reports whether the policy says where new queues are to lie; see Queue.Copies and Queue.LeaderLocator.
+// Places reports whether the policy affects the placement of new queues; see Queue.Copies and Queue.LeaderLocator.
 func (p PlannedPolicy) Places() bool {
 	definition := record[map[string]any](p.record.Definition)
 	return definition[targetGroupSize] != nil || definition[initialClusterSize] != nil ||
 		definition["queue-leader-locator"] == "client-local" || definition["queue-master-locator"] == "client-local"
 }
 
-// PutPolicies makes or replaces policies, those of a vhost in one transaction: its queues never go by only some of them. A store that takes
-// none so large writes them in their order. Of two with the same name the later one counts; one that is as it should be is not written.
+// PutPolicies creates or replaces policies, in one transaction per vhost, so that its queues never see only some of them. A store that
+// cannot take so large a transaction writes them in order. Of two with the same name the later wins; an unchanged policy is not written.
 func (e *Editor) PutPolicies(ctx context.Context, planned []PlannedPolicy) error {
 	byVHost := map[string][]PlannedPolicy{}
 	for _, p := range planned {
@@ -94,7 +94,7 @@ func (e *Editor) PutPolicies(ctx context.Context, planned []PlannedPolicy) error
 
 func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []PlannedPolicy) error {
 	defer e.foreseePolicies(vhost, planned).forget()
-	last := map[string]int{} // in planned, by key
+	last := map[string]int{} // index in planned, by key
 	for i, p := range planned {
 		last[p.key()] = i
 	}
@@ -120,7 +120,7 @@ func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []Plan
 	})
 }
 
-// DeletePolicy removes a policy. existed tells whether there was one.
+// DeletePolicy removes a policy. existed reports whether there was one.
 func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator bool) (existed bool, err error) {
 	foreseen, err := e.foreseePolicy(vhost, name, operator, nil)
 	if err != nil {

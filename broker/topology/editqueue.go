@@ -14,20 +14,20 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// QueueDeclaration is a queue as somebody wishes it to be.
+// QueueDeclaration is a request to declare a queue.
 type QueueDeclaration struct {
 	VHost      string
-	Name       string // "": a name is made up
+	Name       string // "": the broker generates a name
 	Durable    bool
 	Exclusive  bool
 	AutoDelete bool
 	Arguments  protocol.RawTable // borrowed
 	Owner      Owner             // the connection, for an exclusive queue
-	Generated  string            // the made-up name, if it has to be the same when this is tried again; "": any
-	Leader     uint64            // the node that is to lead it; 0: as its locator says
+	Generated  string            // the generated name, if a retry must use the same one; "": any
+	Leader     uint64            // the node that should lead it; 0: its locator decides
 }
 
-// reserved is the prefix of names that only the broker gives.
+// reserved is the prefix of names that only the broker may assign.
 const reserved = "amq."
 
 // DirectReplyTo is the name, and the prefix of names, of the pseudo-queue for direct replies.
@@ -41,7 +41,7 @@ func CleanName(name string) string {
 	return strings.NewReplacer("\r", "", "\n", "").Replace(name)
 }
 
-// DeclareQueue makes a queue, or finds that the one there is just so. durable is called when the answer may be given.
+// DeclareQueue creates a queue, or checks that the existing one is equivalent. durable is called when the reply may be sent.
 func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor, durable func(error)) (*Queue, error) {
 	d.Name = CleanName(d.Name)
 	generated := d.Name == ""
@@ -84,12 +84,12 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 	if q := e.Catalog().QueueByID(found.ID); q != nil {
 		return q, nil
 	}
-	gone := *found // deleted meanwhile: it was there all the same
+	gone := *found // deleted in the meantime, but the declaration succeeded
 	gone.Revision = e.Catalog().Revision
 	return &gone, nil
 }
 
-// orNil makes an error of a refusal: a nil pointer would be one that is not nil.
+// orNil converts a *protocol.Error to an error, avoiding a non-nil interface that holds a nil pointer.
 func orNil(refusal *protocol.Error) error {
 	if refusal == nil {
 		return nil
@@ -107,7 +107,7 @@ func (e *Editor) requestedQueue(v *VHost, d QueueDeclaration) (*Queue, *protocol
 	q.Table = d.Arguments.Decode()
 	value, given := q.Table.Get("x-queue-type")
 	text, isText := value.(string)
-	if !given || isText && text == "" { // name what was left to the default
+	if !given || isText && text == "" { // make the default type explicit
 		text = e.defaultType(v, q)
 		q.Table = withType(q.Table, text)
 	}
@@ -127,7 +127,7 @@ func withType(t protocol.Table, queueType string) protocol.Table {
 	return append(others, field("x-queue-type", queueType))
 }
 
-// wrongType says what is wrong with a new queue's x-queue-type.
+// wrongType returns an error if a new queue's x-queue-type is invalid.
 func wrongType(where string, q *Queue) *protocol.Error {
 	if _, known := check.QueueTypes[q.Type]; known {
 		return nil
@@ -139,7 +139,7 @@ func wrongType(where string, q *Queue) *protocol.Error {
 	return protocol.PreconditionFailed(`invalid arg 'x-queue-type' for %s: "unsupported queue type '%s'"`, where, q.Type)
 }
 
-// defaultType is the vhost's or the node's, where the queue's flags allow it.
+// defaultType returns the default queue type of the vhost or else the node, if the queue's flags allow that type.
 func (e *Editor) defaultType(v *VHost, q *Queue) string {
 	text := v.DefaultQueueType
 	if _, known := check.QueueTypes[text]; !known {
@@ -151,12 +151,12 @@ func (e *Editor) defaultType(v *VHost, q *Queue) string {
 	return text
 }
 
-// locked is the refusal for whoever is not the owner of an exclusive queue.
+// locked is the error for a connection that does not own an exclusive queue.
 func locked(q *Queue) *protocol.Error {
 	return protocol.ResourceLocked("cannot obtain exclusive access to locked %s. It could be originally declared on another connection or the exclusive property value does not match that of the original declaration.", check.QueueName(q.VHost, q.Name))
 }
 
-// Locked refuses the use of an exclusive queue by anybody but its owner.
+// Locked returns an error if the queue is exclusive and by is not its owner.
 func (q *Queue) Locked(by Owner) *protocol.Error {
 	if q.Exclusive && q.Owner != by {
 		return locked(q)
@@ -176,7 +176,7 @@ func equivalentQueue(have, want *Queue) *protocol.Error {
 	)
 }
 
-// createQueue checks everything that a new queue must be and gives the transaction that makes it.
+// createQueue validates a new queue and returns the transaction that creates it.
 func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn, error) {
 	if refusal := e.allowQueue(c, v, q, by); refusal != nil {
 		return meta.Txn{}, refusal
@@ -256,7 +256,7 @@ func (e *Editor) limitQueues(c *Catalog, v *VHost, q *Queue) *protocol.Error {
 	return nil
 }
 
-// RandomName makes up a name: prefix and 22 characters.
+// RandomName returns prefix followed by 22 random characters.
 func RandomName(prefix string) string {
 	var b [16]byte
 	rand.Read(b[:])
@@ -269,8 +269,8 @@ func randomID() uint64 {
 	return binary.BigEndian.Uint64(b[:])>>1 | 1
 }
 
-// DeleteQueue removes a queue and its bindings. Conditions on its messages and consumers are its machine's business. A
-// queue that is gone, or is another by now, is fine; id 0 stands for whichever it is.
+// DeleteQueue removes a queue and its bindings. Conditions on messages and consumers are checked by the queue machine. It is not an error
+// if the queue is gone or has a different id; id 0 matches any.
 func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64, durable func(error)) error {
 	return e.edit(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -284,7 +284,7 @@ func (e *Editor) DeleteQueue(ctx context.Context, vhost, name string, id uint64,
 	})
 }
 
-// DeleteQueues removes several queues of a vhost at once: what a connection owned.
+// DeleteQueues removes several queues of a vhost together, such as those a connection owned.
 func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, durable func(error)) error {
 	return e.editInLine(ctx, durable, func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(vhost)
@@ -301,7 +301,7 @@ func (e *Editor) DeleteQueues(ctx context.Context, vhost string, ids []uint64, d
 	})
 }
 
-// CheckDelete refuses a conditional deletion where the queue's type knows none.
+// CheckDelete rejects a conditional deletion if the queue's type does not support it.
 func (q *Queue) CheckDelete(ifUnused, ifEmpty bool) *protocol.Error {
 	if q.Type != "quorum" {
 		return nil

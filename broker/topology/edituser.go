@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// PutUser makes a user, or changes what change changes of one that is there.
+// PutUser applies change to a user's record, creating the user if necessary.
 func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserRecord) error) (created bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		k := key(sectionUser, name)
@@ -28,12 +28,12 @@ func (e *Editor) PutUser(ctx context.Context, name string, change func(*UserReco
 	return created, err
 }
 
-// guard holds as long as the user is not changed.
+// guard returns a guard that holds while the user is unchanged.
 func (u *User) guard() meta.Guard {
 	return meta.Guard{Key: key(sectionUser, u.Name), Revision: u.Revision}
 }
 
-// DeleteUser removes a user with all permissions. existed tells whether there was one.
+// DeleteUser removes a user and all its permissions. existed reports whether there was one.
 func (e *Editor) DeleteUser(ctx context.Context, name string) (existed bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		u := c.User(name)
@@ -55,13 +55,13 @@ func (e *Editor) DeleteUser(ctx context.Context, name string) (existed bool, err
 	return existed, err
 }
 
-// ErrNoVHostOrUser is returned for a permission whose vhost or user is not there.
+// ErrNoVHostOrUser is returned for a permission whose vhost or user does not exist.
 var ErrNoVHostOrUser = &protocol.Error{Code: protocol.CodeNotFound, Text: "vhost_or_user_not_found"}
 
-// ErrNoExchange is returned for a topic permission whose exchange is not there.
+// ErrNoExchange is returned for a topic permission whose exchange does not exist.
 var ErrNoExchange = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_exchange"}
 
-// PutPermission lets a user do things in a vhost. A pattern that cannot be read is refused.
+// PutPermission sets a user's permissions in a vhost. It rejects invalid patterns.
 func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, write, read string) (created bool, err error) {
 	if err := e.checkRights(vhost, user, configure, write, read); err != nil {
 		return false, err
@@ -77,7 +77,7 @@ func (e *Editor) PutPermission(ctx context.Context, vhost, user, configure, writ
 	return created, err
 }
 
-// DeletePermission takes it back. existed tells whether there was one.
+// DeletePermission revokes a user's permissions in a vhost. existed reports whether there were any.
 func (e *Editor) DeletePermission(ctx context.Context, vhost, user string) (existed bool, err error) {
 	return e.deleteKey(ctx, key(sectionPermission, vhost, user), func(c *Catalog) bool {
 		v := c.VHost(vhost)
@@ -85,12 +85,12 @@ func (e *Editor) DeletePermission(ctx context.Context, vhost, user string) (exis
 	})
 }
 
-// PutTopicPermission narrows the routing keys that a user may use with an exchange of a vhost.
+// PutTopicPermission restricts the routing keys that a user may use with an exchange of a vhost.
 func (e *Editor) PutTopicPermission(ctx context.Context, vhost, user, exchange, write, read string) (created bool, err error) {
 	return e.putTopicPermission(ctx, vhost, user, exchange, topicRecord{write, read}, true)
 }
 
-// RestoreTopicPermission does the same whether the exchange is there or not: a topic permission outlives its exchange.
+// RestoreTopicPermission is like PutTopicPermission, but the exchange need not exist: a topic permission outlives its exchange.
 func (e *Editor) RestoreTopicPermission(ctx context.Context, vhost, user, exchange, write, read string) error {
 	_, err := e.putTopicPermission(ctx, vhost, user, exchange, topicRecord{write, read}, false)
 	return err
@@ -99,7 +99,7 @@ func (e *Editor) RestoreTopicPermission(ctx context.Context, vhost, user, exchan
 func (e *Editor) putTopicPermission(ctx context.Context, vhost, user, exchange string, r topicRecord, needsExchange bool) (created bool, err error) {
 	names := TopicPermission{VHost: vhost, User: user}
 	for _, text := range []string{r.Write, r.Read} {
-		if _, err := pattern.Compile(names.filled(text)); err != nil { // as it will be used, with the names in their places
+		if _, err := pattern.Compile(names.filled(text)); err != nil { // as it will be used, with the variables substituted
 			return false, &pattern.Error{Pattern: text, Err: err}
 		}
 	}
@@ -117,8 +117,8 @@ func (e *Editor) putTopicPermission(ctx context.Context, vhost, user, exchange s
 	return created, err
 }
 
-// DeleteTopicPermissions takes back what narrows a user's routing keys: for one exchange, or with a nil exchange for all
-// of the vhost. existed tells whether there was any.
+// DeleteTopicPermissions removes a user's topic permission for one exchange or, if exchange is nil, for all in the vhost. existed reports
+// whether there was any.
 func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string, exchange *string) (existed bool, err error) {
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
@@ -138,7 +138,7 @@ func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string,
 // userLimits are the limits a user may have.
 var userLimits = append([]string{"max-connections", "max-channels"}, OwnLimits()...)
 
-// SetUserLimit limits what a user may have; value is as JSON gave it.
+// SetUserLimit sets one limit of a user; value is decoded JSON.
 func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any) error {
 	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
 		n, fault := readLimit(userLimits, limit, value, "user-limits")
@@ -150,7 +150,7 @@ func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any
 	})
 }
 
-// ClearUserLimit takes a limit away; one that is not set is fine.
+// ClearUserLimit removes a limit. An unset limit is not an error.
 func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string) error {
 	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
 		delete(limits, limit)
@@ -158,12 +158,12 @@ func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string) error {
 	})
 }
 
-// ErrNoUser is returned for a limit of a user that is not there.
+// ErrNoUser is returned for a limit of a user that does not exist.
 var ErrNoUser = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_user"}
 
 func (e *Editor) changeLimits(ctx context.Context, user string, change func(map[string]int64) error) error {
 	_, err := e.PutUser(ctx, user, func(r *UserRecord) error {
-		if r.Limits == nil { // PutUser makes the map for a user there is
+		if r.Limits == nil { // PutUser allocates the map for an existing user
 			return ErrNoUser
 		}
 		return change(r.Limits)

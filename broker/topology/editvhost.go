@@ -24,7 +24,7 @@ var predeclared = []struct {
 	{"amq.topic", "topic", false},
 }
 
-// PutVHost makes a vhost with its exchanges, or changes what change changes of one that is there. created tells which.
+// PutVHost creates a vhost with its exchanges, or applies change to an existing one. created reports which.
 func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRecord)) (created bool, err error) {
 	var brought []Newcomer
 	var records map[string]*UserRecord
@@ -73,7 +73,7 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 	return created, err
 }
 
-// internalUser is who did what nobody asked for.
+// internalUser is the actor of changes that the broker makes on its own.
 const internalUser = "rmq-internal"
 
 func (r VHostRecord) clone() VHostRecord {
@@ -81,10 +81,10 @@ func (r VHostRecord) clone() VHostRecord {
 	return r
 }
 
-// copyLimits is never nil, so that limits can be added.
+// copyLimits never returns nil, so that limits can be added.
 func copyLimits(limits map[string]int64) map[string]int64 { return maps.Collect(maps.All(limits)) }
 
-// DeleteVHost removes a vhost and all that is in it. existed tells whether there was one.
+// DeleteVHost removes a vhost and everything in it. existed reports whether there was one.
 func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, err error) {
 	var v *VHost
 	err = e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
@@ -106,7 +106,7 @@ func (e *Editor) DeleteVHost(ctx context.Context, name string) (existed bool, er
 	return existed, err
 }
 
-// removal removes every key of the vhost.
+// removal returns the transaction that removes every key of the vhost.
 func (v *VHost) removal() meta.Txn {
 	txn := meta.Txn{Guards: []meta.Guard{v.guard()}, Ops: []meta.Op{drop(key(sectionVHost, v.Name))}}
 	v.pairs(func(key string, _ int64) { txn.Ops = append(txn.Ops, drop(key)) })

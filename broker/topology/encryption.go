@@ -9,15 +9,15 @@ import (
 
 // Encryption is what an Editor needs for encrypted vhosts.
 type Encryption struct {
-	// NewKey makes a key for a vhost beside those that it has, or refuses. nil: nobody can.
+	// NewKey creates a key for a vhost in addition to those it has. nil: keys cannot be created.
 	NewKey func(ctx context.Context, vhost string, has []VHostKey) (VHostKey, error)
-	// Deleted is told of an encrypted vhost that somebody has deleted, once that survives a crash. nil: nobody wants to know.
+	// Deleted is called for a deleted encrypted vhost once the deletion is crash-safe. It may be nil.
 	Deleted func(*VHost)
-	// Always: a vhost is encrypted if nobody says whether it is to be.
+	// Always makes encryption the default for new vhosts.
 	Always bool
 }
 
-// firstKeys returns the keys that a new vhost begins with: none if it is not to be encrypted.
+// firstKeys returns the initial keys of a new vhost: none if it is not to be encrypted.
 func (e *Editor) firstKeys(ctx context.Context, name string, change func(*VHostRecord)) ([]VHostKey, error) {
 	var wish VHostRecord
 	if change != nil {
@@ -43,7 +43,7 @@ func (e *Editor) encrypts(wish *VHostRecord) bool {
 	return *wish.Encrypt
 }
 
-// checkEncryption refuses to change whether a vhost is encrypted: what is in its queues would be neither.
+// checkEncryption rejects turning encryption on or off for an existing vhost: its queues would hold a mix of sealed and plain messages.
 func (r *VHostRecord) checkEncryption(name string, created bool) *protocol.Error {
 	if created || r.Encrypt == nil || *r.Encrypt == r.Encrypted() {
 		return nil
@@ -54,7 +54,7 @@ func (r *VHostRecord) checkEncryption(name string, created bool) *protocol.Error
 	return protocol.PreconditionFailed("vhost '%s' was made without encryption: make another with it, and move the messages there", name)
 }
 
-// RenewVHostKey gives an encrypted vhost a new key, with which its messages are sealed from now on. Those from before keep theirs.
+// RenewVHostKey adds a new key to an encrypted vhost. New messages are sealed with it; existing ones keep their key.
 func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 	v := e.Catalog().VHost(name)
 	switch {
@@ -80,12 +80,12 @@ func (e *Editor) RenewVHostKey(ctx context.Context, name string) error {
 	return err
 }
 
-// ReplaceVHostKeys puts other keys in place of those that a vhost has.
+// ReplaceVHostKeys replaces a vhost's keys with the result of change.
 func (e *Editor) ReplaceVHostKeys(ctx context.Context, name string, change func([]VHostKey) []VHostKey) error {
 	return e.changeVHost(ctx, name, func(r *VHostRecord) { r.Keys = change(r.Keys) })
 }
 
-// Restored returns the value of a pair as a broker is to have it that is made of a backup.
+// Restored returns the value that a pair must have in a broker restored from a backup.
 func Restored(key string, value []byte) []byte {
 	var r VHostRecord
 	if section, _ := splitKey(key); section != sectionVHost || json.Unmarshal(value, &r) != nil || !r.Encrypted() {

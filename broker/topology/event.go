@@ -20,17 +20,17 @@ type Event struct {
 	Fields protocol.Table
 }
 
-// ActorField names who has brought an event about. An Event has it only if that is not who asked for the change.
+// ActorField names the user that caused an event. An Event has it only if that is not the requester of the change.
 const ActorField = "user_who_performed_action"
 
 type actorKey struct{}
 
-// By returns a context for changes that user makes.
+// By returns a context that attributes changes to user.
 func By(ctx context.Context, user string) context.Context {
 	return context.WithValue(ctx, actorKey{}, user)
 }
 
-// by is who makes the changes of a context: the broker, if it does not say.
+// by returns the user to whom a context attributes changes, by default internalUser.
 func by(ctx context.Context) string {
 	if user, ok := ctx.Value(actorKey{}).(string); ok {
 		return user
@@ -38,13 +38,13 @@ func by(ctx context.Context) string {
 	return internalUser
 }
 
-// transition is a transaction that was committed, as those see it who tell of it.
+// transition is the context in which the events of a committed transaction are built.
 type transition struct {
-	before, after *Catalog // what it was planned on, and one that has it
-	queueType     string   // of vhosts that name none
+	before, after *Catalog // the Catalog it was planned on, and one that includes it
+	queueType     string   // default for vhosts that specify none
 }
 
-// events tells what the ops of a transaction have done.
+// events returns the events for the ops of a transaction.
 func (t *transition) events(ops []meta.Op) (list []Event) {
 	for _, op := range ops {
 		section, names := splitKey(op.Key)
@@ -55,7 +55,7 @@ func (t *transition) events(ops []meta.Op) (list []Event) {
 	return list
 }
 
-// churn counts the queues that the ops of a transaction make and remove.
+// churn counts the queues that the ops of a transaction create and delete.
 func churn(before *Catalog, ops []meta.Op) (created, deleted uint64) {
 	for _, op := range ops {
 		section, names := splitKey(op.Key)
@@ -72,7 +72,7 @@ func churn(before *Catalog, ops []meta.Op) (created, deleted uint64) {
 	return created, deleted
 }
 
-// tellers know what an op on a key of their section means. A nil value removes the key.
+// eventBuilders build the events for an op, by the section of its key. A nil value is a deletion.
 var tellers = map[string]func(t *transition, names []string, value []byte) []Event{
 	sectionVHost:      tellVHost,
 	sectionUser:       tellUser,
@@ -95,7 +95,7 @@ func field(key string, value any) protocol.Field { return protocol.Field{Key: ke
 
 func one(name string, fields ...protocol.Field) []Event { return []Event{{name, fields}} }
 
-// record reads what was written a moment ago.
+// record decodes a record that this process has just encoded.
 func record[R any](value []byte) (r R) {
 	if err := json.Unmarshal(value, &r); err != nil {
 		bug("a record that was written cannot be read: %v", err)
@@ -173,7 +173,7 @@ func tellPolicy(t *transition, names []string, value []byte) []Event {
 	return t.policyEvents(false, "policy.cleared", names, value)
 }
 
-// tellOperatorPolicy also tells of the parameter that an operator policy is in RabbitMQ.
+// operatorPolicyEvents also emits a parameter event, because an operator policy is a parameter in RabbitMQ.
 func tellOperatorPolicy(t *transition, names []string, value []byte) []Event {
 	list := t.policyEvents(true, "operator.policy.cleared", names, value)
 	if list == nil {
@@ -182,7 +182,7 @@ func tellOperatorPolicy(t *transition, names []string, value []byte) []Event {
 	return append(tellParameter(value, field("component", ComponentOperator), field("name", names[1]), field("vhost", names[0])), list...)
 }
 
-// policyEvents tells of a policy, and then of each queue that had it or has it. One that is set as it was is no event.
+// policyEvents returns the event for a policy, then one for each queue to which it applied or applies. Setting a policy to its current value yields none.
 func (t *transition) policyEvents(operator bool, cleared string, names []string, value []byte) []Event {
 	before, after := t.before.VHost(names[0]), t.after.VHost(names[0])
 	ofPolicy, ofQueue, says := cleared, "queue.policy.cleared", protocol.Table{}
@@ -209,7 +209,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 	return list
 }
 
-// says reports whether the policy is there, and is as the record has it.
+// equalsRecord reports whether p is not nil and equals r.
 func (p *Policy) says(r *PolicyRecord) bool {
 	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.Priority == r.Priority && bytes.Equal(p.Definition, r.Definition)
 }
@@ -297,7 +297,7 @@ func (t *transition) unbindsItself(vhost, name string) bool {
 	return q != nil && q.Type != "quorum" && t.after.QueueByID(q.ID) == nil
 }
 
-// Terms are the fields of a table as RabbitMQ writes them in an event.
+// Terms formats the fields of a table as RabbitMQ does in an event.
 func Terms(t protocol.Table) protocol.Array {
 	list := protocol.Array{}
 	for _, f := range t {
@@ -314,13 +314,13 @@ func limitTable(limits map[string]int64) protocol.Table {
 	return t.Sorted()
 }
 
-// credentials are the password in a URI, behind the user.
+// credentials matches the user and password in a URI.
 var credentials = regexp.MustCompile(`(://[^/?#@:\s]*):\S*@`)
 
-// secretNames are in names of values that nobody is told.
+// secretNames matches the names of values that must not be disclosed.
 var secretNames = regexp.MustCompile(`(?i)pass|secret|token|private`)
 
-// masked returns a value without its secrets: whoever hears of a change need not know them.
+// masked returns a value with its secrets masked: consumers of events need not know them.
 func masked(value any) any {
 	switch v := value.(type) {
 	case string:
@@ -341,7 +341,7 @@ func masked(value any) any {
 	return value
 }
 
-// fieldOf makes a field's value of what JSON gave.
+// fieldOf converts decoded JSON to a field value.
 func fieldOf(value any) any {
 	switch v := value.(type) {
 	case float64:

@@ -7,10 +7,10 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// What patterns cost, whoever writes them pays: they are asked for names before the Editor has its turn, in which everybody else
-// waits, and give it the answers then.
+// The requester of a change pays for its slow patterns. They are matched against names before Editor.turn is taken, since all other changes
+// wait while it is held. Under the lock the cached results are used.
 
-// answers has, for each pattern that has answered ahead, the function that makes it forget.
+// precomputed holds, for each pattern with cached results, the function that drops them.
 type answers []func()
 
 func (a answers) forget() {
@@ -19,7 +19,7 @@ func (a answers) forget() {
 	}
 }
 
-// names are those of the queues and exchanges of the vhost that a policy applies to; of all, if it is nil.
+// names yields the names of the vhost's queues and exchanges to which a policy applies; all names if with is nil.
 func (v *VHost) names(with *Policy) iter.Seq[string] {
 	return func(visit func(string) bool) {
 		for q := range v.Queues {
@@ -35,8 +35,8 @@ func (v *VHost) names(with *Policy) iter.Seq[string] {
 	}
 }
 
-// foreseePolicy asks what a change of a policy makes the Editor ask: the new pattern for all names, the other ones for what has the
-// policy now. text is nil if the policy goes. It refuses a pattern that is too slow.
+// precomputePolicy caches the matches that a policy change will need: the new pattern against all names, and the other patterns against the
+// objects that currently have the policy. text is nil for a deletion. It rejects a pattern that is too slow.
 func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) (all answers, err error) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
@@ -65,8 +65,8 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 	return all, nil
 }
 
-// foreseePolicies asks what a change of many policies may make the Editor ask, of the patterns that are not quick: the answers of all would
-// fill the memory. What was planned is not refused for names that have come since.
+// precomputePolicies caches the matches that a change of many policies may need, but only for patterns that are not Quick: the results for
+// all would use too much memory. A planned policy is not rejected because of names added since.
 func (e *Editor) foreseePolicies(vhost string, planned []PlannedPolicy) (all answers) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
@@ -81,7 +81,7 @@ func (e *Editor) foreseePolicies(vhost string, planned []PlannedPolicy) (all ans
 	return all
 }
 
-// foreseeSlow adds what a pattern answers for all names of the vhost, unless it is a quick one.
+// precomputeIfSlow caches a pattern's results for all names of the vhost, unless the pattern is Quick.
 func (v *VHost) foreseeSlow(all answers, p *pattern.Pattern) (answers, error) {
 	if p.Quick() {
 		return all, nil
@@ -90,7 +90,7 @@ func (v *VHost) foreseeSlow(all answers, p *pattern.Pattern) (answers, error) {
 	return append(all, forget), err
 }
 
-// foreseeName asks the policies of a vhost for one name that is about to be there. Most answer so fast that they are not asked.
+// precomputeName caches the results of a vhost's policy patterns for a name about to be declared. Most patterns are Quick and are skipped.
 func (e *Editor) foreseeName(vhost, name string) (all answers) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
@@ -107,8 +107,8 @@ func (e *Editor) foreseeName(vhost, name string) (all answers) {
 	return all
 }
 
-// checkRights refuses patterns of permissions that cannot be read, or are too slow for the names of the vhost. Those that the user has already
-// are not tried again: an import brings all of them.
+// checkRights rejects permission patterns that are invalid or too slow for the vhost's names. Patterns that the user already has are not
+// timed again, because an import repeats all of them.
 func (e *Editor) checkRights(vhost, user string, texts ...string) error {
 	v := e.Catalog().VHost(vhost)
 	for _, text := range texts {
@@ -125,7 +125,7 @@ func (e *Editor) checkRights(vhost, user string, texts ...string) error {
 	return nil
 }
 
-// has reports whether one of the three patterns is written so. A nil permission has none.
+// has reports whether one of the three patterns has this text. A nil permission has none.
 func (p *Permission) has(text string) bool {
 	return p != nil && (p.Configure.String() == text || p.Write.String() == text || p.Read.String() == text)
 }

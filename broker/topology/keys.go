@@ -28,7 +28,7 @@ const (
 	sectionBinding    = "binding"
 )
 
-// order is in which order sections are read: what a record refers to comes before it.
+// order is the order in which sections are applied: a record comes after those it refers to.
 var order = map[string]int{
 	sectionGlobal: 0, sectionUser: 1, sectionVHost: 2, sectionPermission: 3, sectionTopic: 4, sectionParameter: 5,
 	sectionPolicy: 6, sectionOperator: 7, sectionExchange: 8, sectionQueue: 9, sectionBinding: 10,
@@ -44,7 +44,7 @@ func key(section string, names ...string) string {
 	return b.String()
 }
 
-// escape keeps names readable: only what would be taken for structure, or is no printable ASCII, is escaped.
+// escape keeps names readable: it escapes only names that contain '/', '%' or anything but printable ASCII.
 func escape(name string) string {
 	if strings.ContainsFunc(name, func(c rune) bool { return c == '/' || c == '%' || c < ' ' || c > '~' }) {
 		return url.PathEscape(name)
@@ -52,7 +52,7 @@ func escape(name string) string {
 	return name
 }
 
-// splitKey undoes key. Keys that are not of this shape give no names.
+// splitKey is the inverse of key. It returns no names for a malformed key.
 func splitKey(k string) (section string, names []string) {
 	parts := strings.Split(k, "/")
 	for _, part := range parts[1:] {

@@ -9,20 +9,22 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// linePlaces is how many changes from the line are at work at once: enough to fill the batches, and few enough to be made one by one in editTime.
+// linePlaces is how many changes from the line may be in progress at a time: enough to fill the batches, and few enough to be committed one
+// by one within editTime.
 const linePlaces = 128
 
-// line is where a crowd waits: thousands of clients that declare at once take longer than editTime, though nothing is wrong. Their time begins when
-// they get a place, and other changes pass them. It is only for changes that do no harm if they are made late.
+// line is an admission queue for changes. Thousands of simultaneous declarations take longer than editTime although nothing is wrong, so
+// the timeout of each starts only when it is admitted, and other changes bypass the line. It is only for changes that are harmless if
+// committed late.
 type line struct {
-	places chan struct{} // holds a token for each change that is at work
+	places chan struct{} // semaphore for the changes in progress
 
 	mu     sync.Mutex      // guards what follows
-	moving context.Context // ends, with the refusal as its cause, when the store has not taken a change from the line
+	moving context.Context // cancelled, with the error as its cause, when the store is unavailable for a change from the line
 	stop   context.CancelCauseFunc
 }
 
-// editInLine is edit, for as long as the changes ahead of it are made.
+// editInLine is edit after a wait in the line. It keeps waiting as long as the store accepts the changes ahead of it.
 func (e *Editor) editInLine(ctx context.Context, durable func(error), plan func(*Catalog) (meta.Txn, error)) error {
 	moving, stop := e.line.enter()
 	select {
@@ -40,7 +42,7 @@ func (e *Editor) editInLine(ctx context.Context, durable func(error), plan func(
 	return err
 }
 
-// enter returns what tells that the line has stopped, and the function that says so.
+// enter returns the context that is cancelled when the line stalls, and its cancel function.
 func (l *line) enter() (moving context.Context, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

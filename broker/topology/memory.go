@@ -7,13 +7,13 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Remembering tells what an exchange's memory is for.
+// Remembering returns what the exchange uses its hidden queue for.
 func (x *Exchange) Remembering() matching.Memory { return x.kind.Memory }
 
-// Unbound tells that no binding begins at the exchange.
+// Unbound reports whether the exchange has no outgoing bindings.
 func (x *Exchange) Unbound() bool { return x.outgoing.Len() == 0 }
 
-// remember gives an exchange the hidden queue behind it. The groups follow it like any other; nobody can name it.
+// addMemoryQueue creates the hidden queue of an exchange. Groups treat it like any other queue, but clients cannot address it.
 func (b *builder) remember(v *VHost, x *Exchange) {
 	record := x.Behind
 	q := &Queue{Name: x.Name, VHost: x.VHost, Revision: x.Revision, incoming: noEdges, hidden: true}
@@ -28,7 +28,7 @@ func (b *builder) remember(v *VHost, x *Exchange) {
 	b.change.Queues = append(b.change.Queues, QueueChange{After: q})
 }
 
-// memoryConfig is how the queue behind an exchange works.
+// memoryConfig returns the configuration of an exchange's hidden queue.
 func (x *Exchange) memoryConfig() queue.Config {
 	c := queue.DefaultConfig()
 	c.Durable = x.stored()
@@ -36,7 +36,7 @@ func (x *Exchange) memoryConfig() queue.Config {
 		c.MaxLength, _ = matching.HistoryLength(x.Arguments) // checked when it was declared
 		return c
 	}
-	c.Type, c.RelayExchange, c.DeadLetter = queue.Relay, x.Name, true // what it lets go leaves like a dead letter
+	c.Type, c.RelayExchange, c.DeadLetter = queue.Relay, x.Name, true // released messages leave like dead letters
 	if x.kind.Memory == matching.Deduplicates {
 		cache, _ := matching.ReadCache(x.Arguments)
 		c.Dedup, c.DedupSize = true, cache.Size
@@ -47,7 +47,7 @@ func (x *Exchange) memoryConfig() queue.Config {
 	return c
 }
 
-// forgetMemory drops the queue behind an exchange that goes.
+// forgetMemory drops the hidden queue of a deleted exchange.
 func (b *builder) forgetMemory(v *VHost, x *Exchange) {
 	if x.Memory == nil {
 		return
@@ -59,5 +59,5 @@ func (b *builder) forgetMemory(v *VHost, x *Exchange) {
 	b.change.Queues = append(b.change.Queues, QueueChange{Before: x.Memory})
 }
 
-// Hidden tells that nobody can name the queue: it is what is behind an exchange.
+// Hidden reports whether this is the hidden queue of an exchange, which clients cannot address.
 func (q *Queue) Hidden() bool { return q.hidden }

@@ -5,16 +5,16 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Newcomer is a user that every new vhost of a name brings with it: with rights there, and made if it is not there yet.
+// Newcomer is a default user of new vhosts whose name matches. It is granted permissions there, and created if it does not exist.
 type Newcomer struct {
 	Name                   string
-	VHosts                 *pattern.Pattern // the names of vhosts
+	VHosts                 *pattern.Pattern // matches vhost names
 	Configure, Write, Read string
-	// Record makes the user's record. It is asked only when there is no such user: a password's hash takes its time.
+	// Record builds the user's record. It is called only if the user does not exist, since hashing a password is slow.
 	Record func() (UserRecord, error)
 }
 
-// newcomers are the users that a vhost brings, with the records of those that are not there.
+// newcomers returns the default users of a vhost, and records for those that do not exist yet.
 func (e *Editor) newcomers(vhost string) (list []Newcomer, records map[string]*UserRecord, err error) {
 	c := e.Catalog()
 	records = map[string]*UserRecord{}
@@ -35,7 +35,7 @@ func (e *Editor) newcomers(vhost string) (list []Newcomer, records map[string]*U
 	return list, records, nil
 }
 
-// bring adds to the making of a vhost what its newcomers need.
+// addNewcomers adds the default users and their permissions to the transaction that creates a vhost.
 func bring(txn *meta.Txn, c *Catalog, vhost string, list []Newcomer, records map[string]*UserRecord) {
 	for _, n := range list {
 		k := key(sectionUser, n.Name)

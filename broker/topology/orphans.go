@@ -9,26 +9,25 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// A deletion that is too large for one transaction of etcd is made in several, and the first decides: decidingFirst. Who fails
-// behind it leaves the rest; and somebody may bind a queue, on one node, at the moment at which somebody deletes it on another.
-// What is left so is an orphan: a pair whose vhost, user, exchange or queue is gone. It has no place in a Catalog, which only
-// knows its key. Were something of that name made again, the orphan would be its own; so whoever changes anything removes all
-// orphans first (Editor.sweep). None can be of something that was made later: what is written is guarded by the revision of what
-// it belongs to.
+// A deletion too large for one etcd transaction is split into several, of which the first is decisive (parentsFirst). A node that fails
+// after the first leaves the rest behind. Likewise, a queue may be bound on one node just as it is deleted on another. Such a leftover is
+// an orphan: a pair whose vhost, user, exchange or queue is gone. The Catalog keeps only its key. A new object of the same name would
+// inherit the orphan, so every change first removes all orphans (Editor.sweep). An orphan cannot belong to an object created later, because
+// every write is guarded by the revision of its parent.
 
-// orphan notes an orphan.
+// orphan records an orphaned key.
 func (b *builder) orphan(key string, revision int64) {
 	b.next.orphans = b.next.orphans.Set(key, revision)
 }
 
-// cleared notes that a pair is no orphan, or no longer.
+// clearOrphan removes a key from the orphans, if it is one.
 func (b *builder) cleared(key string) {
 	if b.next.orphans.Len() > 0 {
 		b.next.orphans = b.next.orphans.Delete(key)
 	}
 }
 
-// orphanEdges takes away the bindings of an exchange or queue that goes.
+// orphanEdges detaches the bindings of a deleted exchange or queue and records them as orphans.
 func (b *builder) orphanEdges(v *VHost, of ...edges) {
 	for _, list := range of {
 		each(list, func(e *Edge) bool {
@@ -39,9 +38,9 @@ func (b *builder) orphanEdges(v *VHost, of ...edges) {
 	}
 }
 
-// leaveEmptied notes auto-delete exchanges that lost their last binding and are still there: with a queue of a node that has died,
-// which has removed nothing itself. They are shown until they go, and may be bound again until then. One of the same name that the
-// event brings has lost nothing.
+// orphanEmptied records as orphans the auto-delete exchanges that lost their last binding but still exist. That happens when the binding
+// vanishes with a queue of a dead node, which could not delete the exchange. Until they are swept they stay visible and may be bound again.
+// An exchange of the same name created by this event is not affected.
 func (b *builder) leaveEmptied() {
 	for _, x := range b.emptied {
 		if now := b.vhost(x.VHost).Exchange(x.Name); now != nil && now.Revision == x.Revision && now.outgoing.Len() == 0 {
@@ -50,12 +49,12 @@ func (b *builder) leaveEmptied() {
 	}
 }
 
-// leaves reports whether an exchange is about to go: as an orphan, or by auto-delete behind those that it is bound to.
+// doomed reports whether an exchange is about to be deleted: as an orphan, or by auto-delete after the exchanges it is bound to.
 func (c *Catalog) leaves(x *Exchange) bool {
 	return c.orphans.Len() > 0 && c.leavesWith(x, map[string]bool{})
 }
 
-// leavesWith is leaves. judged has the exchanges that were looked at; those of a cycle keep each other.
+// doomedRecursive implements doomed. judged holds the visited exchanges; those in a cycle keep each other alive.
 func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
 	if _, is := c.orphans.Get(x.key()); is {
 		return true
@@ -73,10 +72,10 @@ func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
 	return true
 }
 
-// key is that of the exchange in the metadata store.
+// key returns the exchange's key in the metadata store.
 func (x *Exchange) key() string { return key(sectionExchange, x.VHost, x.Name) }
 
-// leaveUser takes away the permissions of a user that goes.
+// orphanPermissions removes the permissions of a deleted user and records them as orphans.
 func (b *builder) leaveUser(name string) {
 	for v := range b.next.VHosts {
 		if v.Permission(name) == nil && v.topics.Len() == 0 {
@@ -120,7 +119,7 @@ func (v *VHost) pairs(visit func(key string, revision int64)) {
 	})
 }
 
-// sweep removes all orphans. Others may do the same meanwhile: then it is a conflict.
+// sweep removes all orphans. A concurrent sweep by another node causes a conflict.
 func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err error) {
 	var txn meta.Txn
 	for it := c.orphans.Iterator(); !it.Done(); {
@@ -131,8 +130,9 @@ func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err err
 	return e.send(ctx, txn, nil)
 }
 
-// sweepBehind removes what a change has left together with one of another node: each may have taken away one of the last two bindings of an
-// auto-delete exchange. It gives the revision of the last that it did. What it fails to remove is left to the next change.
+// sweepAfterCommit removes orphans caused by a change together with a concurrent one on another node: each may have removed one of the last
+// two bindings of an auto-delete exchange. It returns the revision of its last sweep, or revision if there was none. Orphans that it fails
+// to remove are left to the next change.
 func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
 	for c := e.Catalog(); c.orphans.Len() > 0; c = e.Catalog() {
 		swept, err := e.sweep(ctx, c)
@@ -148,7 +148,7 @@ func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
 	return revision
 }
 
-// decidingFirst returns a transaction with what makes the rest orphans in front.
+// parentsFirst returns txn with the ops first whose effect turns the remaining keys into orphans.
 func decidingFirst(txn meta.Txn) meta.Txn {
 	if len(txn.Ops) > 1 {
 		txn.Ops = slices.Clone(txn.Ops)
@@ -157,7 +157,7 @@ func decidingFirst(txn meta.Txn) meta.Txn {
 	return txn
 }
 
-// weight is lower for what others belong to.
+// weight is the sort key of parentsFirst: lower for parents.
 func weight(key string) int {
 	switch section, _ := splitKey(key); section {
 	case sectionVHost, sectionUser:
@@ -168,8 +168,7 @@ func weight(key string) int {
 	return 2
 }
 
-// commit makes a change, as far as nothing is in its way: what is left of others goes first. again tells that the newest Catalog
-// has to be looked at once more.
+// commit commits txn or, if there are orphans, sweeps those instead. again means that the caller must plan again on the newest Catalog.
 func (e *Editor) commit(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error)) (revision int64, again bool, err error) {
 	if c.orphans.Len() > 0 {
 		if _, err = e.sweep(ctx, c); err == nil {

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// A deduplicating exchange confirms a message once its memory has it, and routes it a moment later. Whoever takes away a binding or an exchange
-// behind it therefore lets the messages pass first that were confirmed until then.
+// A deduplicating exchange confirms a message once its hidden queue has it, and routes it a moment later. Before a binding or exchange
+// downstream of it is removed, the messages confirmed so far must therefore be routed.
 
-// Passing returns the memories whose messages may still need the binding that is to be removed: none if it is not there.
+// Passing returns the hidden queues whose messages may still need the binding to be removed: none if the binding does not exist.
 func (c *Catalog) Passing(w BindingRequest) []*Queue {
 	w.Source, w.Destination = CleanName(w.Source), CleanName(w.Destination)
 	v := c.VHost(w.VHost)
@@ -22,7 +22,7 @@ func (c *Catalog) Passing(w BindingRequest) []*Queue {
 	return memories
 }
 
-// PassingExchange is Passing for an exchange that is to be deleted. One that has to be unused stays if it has bindings.
+// PassingExchange is Passing for an exchange to be deleted. With ifUnused it returns none for an exchange with bindings, which will not be deleted.
 func (c *Catalog) PassingExchange(vhost, name string, ifUnused bool) []*Queue {
 	v, name := c.VHost(vhost), CleanName(name)
 	if x := v.Exchange(name); x == nil || ifUnused && !x.Unbound() {
@@ -31,8 +31,8 @@ func (c *Catalog) PassingExchange(vhost, name string, ifUnused bool) []*Queue {
 	return v.upstream(name)
 }
 
-// LetPass waits until memories have routed what they hold. That may take as long as their slowest consumer: it comes before Unbind and
-// DeleteExchange, on a goroutine that nothing else waits for. After an error nothing is to be removed.
+// WaitUntilRouted waits until the hidden queues have routed their current messages. That may take as long as their slowest consumer, so
+// call it before Unbind and DeleteExchange on a goroutine that nothing else waits for. After an error the caller must not remove anything.
 func (e *Editor) LetPass(ctx context.Context, memories []*Queue) error {
 	if e.AwaitRouted == nil {
 		return nil
@@ -45,8 +45,8 @@ func (e *Editor) LetPass(ctx context.Context, memories []*Queue) error {
 	return nil
 }
 
-// upstream returns the memories of the deduplicating exchanges whose messages may come to an exchange, its own included. One that feeds another
-// stands before it. A nil VHost has none.
+// upstream returns the hidden queues of the deduplicating exchanges whose messages can reach an exchange, including its own. A queue
+// precedes those that it feeds. A nil VHost has none.
 func (v *VHost) upstream(exchange string) (memories []*Queue) {
 	if v == nil || len(v.deduplicating) == 0 {
 		return nil
@@ -62,7 +62,7 @@ func (v *VHost) upstream(exchange string) (memories []*Queue) {
 	return memories
 }
 
-// Downstream returns the names of an exchange and of all to which bindings and alternate exchanges make a way from it.
+// Downstream returns the names of an exchange and of all exchanges reachable from it through bindings and alternate exchanges.
 func (v *VHost) Downstream(exchange string) map[string]bool {
 	reached := map[string]bool{}
 	v.reach(exchange, reached)
@@ -76,7 +76,7 @@ func (v *VHost) reach(name string, reached map[string]bool) {
 	}
 	reached[name] = true
 	it := x.outgoing.Iterator()
-	for it.Seek(key(sectionBinding, v.Name, name, toExchange)); !it.Done(); { // these stand behind the bindings of queues, which may be very many
+	for it.Seek(key(sectionBinding, v.Name, name, toExchange)); !it.Done(); { // these sort after the queue bindings, which may be very many
 		_, e, _ := it.Next()
 		v.reach(e.Destination, reached)
 	}

@@ -6,25 +6,24 @@ import (
 	"time"
 )
 
-// pendingDeletions are exclusive queues whose connection has gone and that are still there, because the metadata store took no changes at
-// that moment. Nobody else may use them, or have their names: their removal is tried until it succeeds. There are as many at most
-// as there are queues.
+// pendingDeletions are exclusive queues that outlived their connection because the metadata store was unavailable. No other client can use
+// them or their names, so their deletion is retried until it succeeds. The set is bounded by the number of queues.
 type pendingDeletions struct {
-	pause time.Duration // before the next try
+	pause time.Duration // between attempts
 
 	mu     sync.Mutex        // guards what follows
 	queues map[uint64]string // the vhosts of queues, by id
-	added  chan struct{}     // one place: there is something to delete
+	added  chan struct{}     // capacity 1: signals that there is something to delete
 }
 
-// deletionPause is how long the store is left alone that has taken no changes.
+// deletionPause is the delay before a retry after the store was unavailable.
 const deletionPause = time.Second
 
 func newPendingDeletions() pendingDeletions {
 	return pendingDeletions{pause: deletionPause, queues: map[uint64]string{}, added: make(chan struct{}, 1)}
 }
 
-// DeleteLater notes exclusive queues of a vhost that could not be deleted, for DeletePending.
+// DeleteLater records exclusive queues of a vhost that could not be deleted, for DeletePending.
 func (e *Editor) DeleteLater(vhost string, ids []uint64) {
 	d := &e.pending
 	d.mu.Lock()
@@ -38,7 +37,7 @@ func (e *Editor) DeleteLater(vhost string, ids []uint64) {
 	}
 }
 
-// DeletePending deletes what was noted, as soon as that can be done, until ctx ends.
+// DeletePending deletes the queues passed to DeleteLater as soon as possible. It runs until ctx ends.
 func (e *Editor) DeletePending(ctx context.Context) {
 	d := &e.pending
 	for {
@@ -57,7 +56,7 @@ func (e *Editor) DeletePending(ctx context.Context) {
 	}
 }
 
-// deleteAllPending tries once, and tells whether nothing is left.
+// deleteAllPending makes one attempt and reports whether it deleted everything.
 func (e *Editor) deleteAllPending(ctx context.Context) bool {
 	d := &e.pending
 	of := map[string][]uint64{}

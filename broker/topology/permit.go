@@ -18,10 +18,10 @@ const (
 	Read
 )
 
-// String is the word in refusals.
+// String returns the operation's name as used in error messages.
 func (o Operation) String() string { return [...]string{"configure", "write", "read"}[o] }
 
-// Permits reports whether the permission covers a name. The default exchange goes by amq.default.
+// Permits reports whether the permission covers a name. The default exchange is checked as amq.default.
 func (p *Permission) Permits(o Operation, name string) bool {
 	if p == nil {
 		return false
@@ -29,10 +29,10 @@ func (p *Permission) Permits(o Operation, name string) bool {
 	return [...]*pattern.Pattern{p.Configure, p.Write, p.Read}[o].Match(name)
 }
 
-// filled fills a topic permission's variables in, quoted, so that no user or vhost name can widen the pattern.
+// filled substitutes a topic permission's variables, quoted so that no user or vhost name can widen the pattern.
 func (p *TopicPermission) filled(text string) string {
 	fill := strings.NewReplacer("{username}", regexp.QuoteMeta(p.User), "{vhost}", regexp.QuoteMeta(p.VHost))
-	return cmp.Or(fill.Replace(text), "^$") // an empty pattern permits the empty name alone
+	return cmp.Or(fill.Replace(text), "^$") // an empty pattern permits only the empty name
 }
 
 // Permits reports whether the permission covers a routing key, for writing or reading.

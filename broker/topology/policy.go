@@ -10,8 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Policy gives settings to the queues or exchanges of a vhost whose names match. An operator policy does the same above
-// whatever users set.
+// Policy applies settings to the queues or exchanges of a vhost whose names match. An operator policy does the same on top of whatever users set.
 type Policy struct {
 	VHost, Name string
 	Operator    bool
@@ -21,10 +20,10 @@ type Policy struct {
 	pattern *pattern.Pattern
 }
 
-// PolicyRecord is what is stored of a policy.
+// PolicyRecord is the stored form of a policy.
 type PolicyRecord struct {
 	Pattern    string          `json:"pattern"`
-	ApplyTo    string          `json:"apply-to"` // see appliesTo
+	ApplyTo    string          `json:"apply-to"` // one of ApplyTo
 	Priority   int64           `json:"priority"`
 	Definition json.RawMessage `json:"definition"`
 }
@@ -42,7 +41,7 @@ const (
 // ApplyTo lists what a policy may apply to.
 var ApplyTo = []string{applyToAll, applyToExchanges, applyToQueues, applyToClassic, applyToQuorum, applyToStreams}
 
-// applyToType is how a policy names the queues of one type.
+// applyToType maps a queue type to its apply-to value.
 var applyToType = map[string]string{"classic": applyToClassic, "quorum": applyToQuorum, "stream": applyToStreams}
 
 // Value returns a setting of the policy, nil if it does not set it. A nil policy sets nothing.
@@ -53,8 +52,8 @@ func (p *Policy) Value(name string) any {
 	return p.values[name]
 }
 
-// LeaderLocator is how the leader of a queue that is about to be declared is chosen: what its arguments or its policy say, or
-// nothing. The deprecated name counts where the other is absent.
+// LeaderLocator returns the leader locator of a queue about to be declared, from its arguments or its policy; "" if unspecified. The
+// deprecated name is used if the current one is absent.
 func (q *Queue) LeaderLocator(c *Catalog) string {
 	var policy *Policy
 	if v := c.VHost(q.VHost); v != nil {
@@ -62,7 +61,7 @@ func (q *Queue) LeaderLocator(c *Catalog) string {
 	}
 	for _, name := range []string{"queue-leader-locator", "queue-master-locator"} {
 		if said, ok := q.Table.Get("x-" + name); ok {
-			locator, _ := said.(string) // anything else says nothing
+			locator, _ := said.(string) // a non-string counts as unspecified
 			return locator
 		}
 		if locator, ok := policy.text(name); ok {
@@ -84,13 +83,13 @@ func (p *Policy) number(name string) (int64, bool) {
 	return i, err == nil
 }
 
-// fits reports whether a policy would apply to the queue if no other went before it.
+// fits reports whether a policy would apply to the queue if no other took precedence.
 func (q *Queue) fits(p *Policy) bool {
 	meant := p.ApplyTo == applyToAll || p.ApplyTo == applyToQueues || p.ApplyTo == applyToType[q.Type]
 	return meant && p.pattern.Match(q.Name) && p.suits(q.Type)
 }
 
-// suits reports whether a queue type knows every setting of the policy; one it does not know rules the whole policy out.
+// suits reports whether a queue type supports every setting of the policy. One unsupported setting rules out the whole policy.
 func (p *Policy) suits(queueType string) bool {
 	return !slices.ContainsFunc(unsupported[queueType], func(name string) bool { return p.Value(name) != nil })
 }
@@ -110,7 +109,7 @@ var unsupported = map[string][]string{
 	},
 }
 
-// fits is the same for an exchange.
+// fits is like Queue.fits, for an exchange.
 func (x *Exchange) fits(p *Policy) bool {
 	return (p.ApplyTo == applyToAll || p.ApplyTo == applyToExchanges) && p.pattern.Match(x.Name)
 }
@@ -129,7 +128,7 @@ func (b *builder) applyPolicy(q *Queue, v *VHost) {
 	q.Config = b.share(q.config(v.consumerTimeoutMs))
 }
 
-// share returns a queue's configuration, in memory once for all that are made alike one after the other.
+// share returns a pointer to config. Consecutive queues with equal configurations share one copy.
 func (b *builder) share(config queue.Config) *queue.Config {
 	if b.next.shared == nil || *b.next.shared != config {
 		b.next.shared = new(config)
@@ -146,8 +145,8 @@ func (x *Exchange) setPolicy(p *Policy) {
 	}
 }
 
-// tellsOfAllVHosts is true of the exchanges for events and for the log. They have no alternate: whoever makes policies for one vhost
-// would read there what only those may who can bind to them.
+// coversAllVHosts reports whether x is the event or log exchange. Policies cannot give these an alternate exchange: a policymaker of one
+// vhost could otherwise read messages meant only for users who may bind to them.
 func (x *Exchange) tellsOfAllVHosts() bool {
 	return x.Name == "amq.rabbitmq.event" || x.Name == "amq.rabbitmq.log"
 }
@@ -186,18 +185,18 @@ func (b *builder) setPolicies(v *VHost, name string, operator bool, p *Policy) {
 	b.stale[v.Name] = append(b.stale[v.Name], c)
 }
 
-// compare says which of two policies goes before: that of higher priority, or else the first by name.
+// compare orders policies by precedence: higher priority first, then by name.
 func (p *Policy) compare(with *Policy) int {
 	return cmp.Or(cmp.Compare(with.Priority, p.Priority), cmp.Compare(p.Name, with.Name))
 }
 
-// policyChange is a policy that came (before is nil), went (after is nil) or was replaced.
+// policyChange is a policy that was created (before is nil), deleted (after is nil) or replaced.
 type policyChange struct {
 	operator      bool
 	before, after *Policy
 }
 
-// reconsider returns the policy that an object has after changes. Only where its own has changed are all of them asked.
+// reconsider returns the policy that applies to an object after changes. It searches the whole list only if the object's current policy has changed.
 func reconsider(has *Policy, list []*Policy, changes []policyChange, operator bool, suits func(*Policy) bool) *Policy {
 	if has != nil && slices.ContainsFunc(changes, func(c policyChange) bool { return c.before == has }) {
 		return first(list, suits)
@@ -210,7 +209,7 @@ func reconsider(has *Policy, list []*Policy, changes []policyChange, operator bo
 	return has
 }
 
-// repolicy gives the objects of the vhosts whose policies changed what now applies to them. Those of a new vhost have it.
+// repolicy reapplies policies to the objects of vhosts whose policies changed. Objects of a new vhost are already up to date.
 func (b *builder) repolicy() {
 	for name, changes := range b.stale {
 		v := b.vhosts[name]
@@ -238,5 +237,5 @@ func (b *builder) repolicy() {
 	}
 }
 
-// Values are the settings of the policy: string, bool, json.Number. They are not to be changed.
+// Values returns the settings of the policy: string, bool, json.Number. The caller must not change them.
 func (p *Policy) Values() map[string]any { return p.values }

@@ -14,12 +14,12 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// PolicyWish is a policy as somebody wishes it to be. The values are as JSON gave them; nil stands for the default.
+// PolicyWish is a requested policy before validation. The values are decoded JSON; nil means the default.
 type PolicyWish struct {
 	Pattern, ApplyTo, Priority, Definition any
 }
 
-// check makes the record of a wished policy, or says all that is wrong with it.
+// check returns the record for the requested policy, or an error that lists all its faults.
 func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyRecord, *protocol.Error) {
 	r := PolicyRecord{ApplyTo: applyToAll}
 	definition, isMap := w.Definition.(map[string]any)
@@ -39,7 +39,7 @@ func (w *PolicyWish) check(operator bool, forbidden map[string]bool) (PolicyReco
 	return r, nil
 }
 
-// readPriority takes any number, of which RabbitMQ keeps fractions too; here they are cut, and one beyond 64 bits is the highest or lowest.
+// readPriority accepts any number. Unlike RabbitMQ it truncates fractions, and it clamps values beyond 64 bits.
 func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 	if w.Priority == nil {
 		return ""
@@ -54,7 +54,7 @@ func (w *PolicyWish) readPriority(r *PolicyRecord) string {
 		if err != nil {
 			return "priority should be a number, actually was " + number.String()
 		}
-		if n = int64(max(f, math.MinInt64)); f >= math.MaxInt64 { // what does not fit is converted otherwise by each processor
+		if n = int64(max(f, math.MinInt64)); f >= math.MaxInt64 { // an out-of-range conversion differs between processors
 			n = math.MaxInt64
 		}
 	}

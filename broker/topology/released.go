@@ -6,8 +6,8 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// checkReleased refuses what the first release misreads or cannot load, until the upgrade is finalised. A pattern of the second kind ends its nodes,
-// and keeps them from starting.
+// checkOldNodesCanRead rejects, until the upgrade is finalised, records that the first release misreads or cannot load. A pattern that it
+// cannot load terminates its nodes and keeps them from starting.
 func (e *Editor) checkReleased(ops []meta.Op) error {
 	if e.finalised() {
 		return nil
@@ -27,7 +27,8 @@ func (e *Editor) checkReleased(ops []meta.Op) error {
 	return nil
 }
 
-// hasMasterLocator reports whether a policy is written with that setting. The first release does not know that it confines the policy to classic queues.
+// hasMasterLocator reports whether op writes a policy with queue-master-locator. The first release does not know that the setting confines
+// the policy to classic queues.
 func hasMasterLocator(op *meta.Op) bool {
 	return !op.Delete && isPolicy(op.Key) && record[map[string]any](record[PolicyRecord](op.Value).Definition)["queue-master-locator"] != nil
 }

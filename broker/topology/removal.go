@@ -6,15 +6,15 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// removal gathers the transaction that removes something and all that goes with it: its bindings, and the auto-delete
-// exchanges that thereby lose the last binding they were the source of.
+// removal builds the transaction that removes an object and its dependants: its bindings, and the auto-delete exchanges that thereby lose
+// their last outgoing binding.
 type removal struct {
 	of   *Editor
 	c    *Catalog
 	v    *VHost
 	txn  meta.Txn
-	seen map[string]bool // keys that go
-	lost map[string]int  // how many bindings go, by the auto-delete exchange that they begin at
+	seen map[string]bool // keys being removed
+	lost map[string]int  // number of bindings being removed, by auto-delete source exchange
 }
 
 func (e *Editor) removalIn(c *Catalog, v *VHost) *removal {
@@ -63,7 +63,8 @@ func (r *removal) exchange(x *Exchange) {
 	}
 }
 
-// unused is the guard for a pair that goes because nothing needs it: if it is an exchange, no other node has bound to it meanwhile.
+// unused returns the guard for a pair that is removed because it is unused. For an exchange it also requires that no other node has added a
+// binding from it in the meantime.
 func (c *Catalog) unused(key string, revision int64) meta.Guard {
 	g := meta.Guard{Key: key, Revision: revision}
 	if names, is := strings.CutPrefix(key, sectionExchange+"/"); is {
@@ -72,7 +73,7 @@ func (c *Catalog) unused(key string, revision int64) meta.Guard {
 	return g
 }
 
-// edge removes a binding, and its source if that has nothing left to be there for.
+// edge removes a binding, and its source too if that is auto-delete and has no bindings left.
 func (r *removal) edge(e *Edge) {
 	if r.seen[e.key] {
 		return

@@ -8,19 +8,20 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Where other nodes change the metadata too, somebody may ask for what is there already, or refer to what is not there any more. Whoever answers
-// that goes by the newest metadata, and what he says is there, is there for everybody: as if he had made it himself.
+// When other nodes change the metadata too, a client may ask for something that already exists, or refer to something that is gone. The
+// answering node uses the newest metadata, and reports an object as existing only once all nodes have seen it, as if it had created the
+// object itself.
 
 // Others are the other nodes that change the metadata.
 type Others interface {
-	// Newest waits until this node has heard of everything that anybody was told is done. An error says that this cannot be known.
+	// Newest waits until this node has seen every change that was acknowledged to any client. An error means that this cannot be established.
 	Newest(ctx context.Context) error
-	// Spread waits until nobody goes by anything older than a revision that this node has heard of. Unless that has to be certain, it takes a
-	// second at most, and does not fail.
+	// Spread waits until no node acts on metadata older than revision, which this node has seen. Unless certain is set, it takes at most a
+	// second and does not fail.
 	Spread(ctx context.Context, revision int64, certain bool) error
 }
 
-// CatchUp waits until the Catalog has everything that anybody was told is done.
+// CatchUp waits until the Catalog has every change that was acknowledged to any client.
 func (e *Editor) CatchUp(ctx context.Context) error {
 	if e.Others == nil {
 		return nil
@@ -31,21 +32,21 @@ func (e *Editor) CatchUp(ctx context.Context) error {
 	return nil
 }
 
-// there is the plan of somebody who wants what is there already, since a revision.
+// existsPlan is the plan for a request whose object already exists at revision.
 func there(key string, revision int64) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key, Revision: revision}}}
 }
 
-// notThere is the plan of somebody who wants a pair gone that is not there.
+// absentPlan is the plan for deleting a pair that does not exist.
 func notThere(key string) meta.Txn { return there(key, 0) }
 
-// missing is notThere where all nodes have to know it. The newest change of c may have removed the pair.
+// absentEverywherePlan is absentPlan for a deletion that all nodes must have seen. The newest change in c may be the one that removed the pair.
 func missing(c *Catalog, key string) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key}, {Revision: c.Newest}}}
 }
 
-// spreadGuarded waits until all nodes know of what is there already: it may have been made just now, by somebody who waits for the same or
-// was refused for want of it.
+// spreadGuarded waits until all nodes have seen the existing guarded objects. Another request may just have created them, and may still be
+// waiting for that or have failed while waiting.
 func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) error {
 	if e.Others == nil || len(guards) == 0 {
 		return nil
@@ -54,7 +55,7 @@ func (e *Editor) spreadGuarded(ctx context.Context, guards []meta.Guard) error {
 	return e.Others.Spread(ctx, newest.Revision, true)
 }
 
-// AwaitSpread waits until all nodes know of a queue, so that it may be said to be there.
+// AwaitSpread waits until all nodes have seen a queue, so that it may be reported as existing.
 func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 	if e.Others == nil {
 		return nil
@@ -67,7 +68,7 @@ func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 	return nil
 }
 
-// HasQueue reports whether a queue is there, as surely as its declaration would, and whatever it is like.
+// HasQueue reports whether a queue exists, whatever its properties, with the same guarantees as a declaration.
 func (e *Editor) HasQueue(ctx context.Context, vhost, name string) (bool, error) {
 	return e.has(ctx, func(c *Catalog) meta.Txn {
 		if q := c.VHost(vhost).Queue(name); q != nil {
@@ -87,7 +88,7 @@ func (e *Editor) HasExchange(ctx context.Context, vhost, name string) (bool, err
 	})
 }
 
-// has reports whether find gives the plan for something that is there.
+// has reports whether find returns the plan for an existing object.
 func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found bool, err error) {
 	if len(find(e.Catalog()).Guards) == 0 {
 		return false, nil
@@ -100,8 +101,8 @@ func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found b
 	return found, err
 }
 
-// savesMessages reports whether a node may lose messages for want of a change: those for something that is added, or those that a cleared
-// policy drops. None is for anything else that is removed.
+// needsCertainSpread reports whether a node that has not seen a change may lose messages: those for a new object, or those that a cleared
+// policy would drop. No other removal puts messages at risk.
 func savesMessages(ops []meta.Op) bool {
 	if len(ops) == 1 && isPolicy(ops[0].Key) {
 		return true
@@ -114,11 +115,12 @@ func isPolicy(key string) bool {
 	return section == sectionPolicy || section == sectionOperator
 }
 
-// nearLimit is how close to a limit a count has to be for its guard. Further away nodes do not hold each other up, and etcd looks at no range of keys.
+// nearLimit is how close a count must be to its limit to be guarded. Further from the limit, nodes do not conflict with each other and etcd
+// checks no key range.
 const nearLimit = 16
 
-// counted extends the guard of something new whose limit lets in room more, this one included: no other node has made one since they were
-// counted. Their keys begin with below and a slash.
+// guardCount extends the guard of a new object whose limit allows room more, including this one: no other node may have created one since
+// they were counted. Their keys begin with below and a slash.
 func (e *Editor) counted(g meta.Guard, c *Catalog, room int64, below string) meta.Guard {
 	if e.Others != nil && room <= nearLimit {
 		g.Below, g.Read = below+"/", c.Revision

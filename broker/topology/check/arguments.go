@@ -1,9 +1,9 @@
-// Package check owns what RabbitMQ refuses of a declaration, a policy or a parameter, in RabbitMQ's words. It judges values alone: what
-// depends on the things that exist is for topology.Editor to say.
+// Package check validates declarations, policies and parameters as RabbitMQ does, with RabbitMQ's error texts. It checks values only:
+// checks that depend on existing objects belong to topology.Editor.
 //
-//  1. Of a new queue the Editor asks Overlong and QueueArguments, and refuses with Deprecated what is Forbidden.
-//  2. Of a queue or exchange that is declared again it asks EquivalentFlag and EquivalentArguments.
-//  3. Of a policy it asks WrongDefinition, of a runtime parameter Parameter; their faults make a ValidationError.
+//  1. For a new queue the Editor calls Overlong and QueueArguments, and rejects Forbidden features with Deprecated.
+//  2. For a redeclared queue or exchange it calls EquivalentFlag and EquivalentArguments.
+//  3. For a policy it calls WrongDefinition, for a runtime parameter Parameter; their faults form a ValidationError.
 package check
 
 import (
@@ -18,14 +18,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// QueueTypes are the types by their names in x-queue-type, with the name that RabbitMQ's refusals give them.
+// QueueTypes maps the values of x-queue-type to the names used in RabbitMQ's error messages.
 var QueueTypes = map[string]string{
 	"classic": "rabbit_classic_queue",
 	"quorum":  "rabbit_quorum_queue",
 	"stream":  "rabbit_stream_queue",
 }
 
-// argument is a queue argument: which types know it, and what is wrong with a value. The order is that of the checks.
+// argument is a queue argument: the types that support it, and its validator. Arguments are checked in list order.
 type argument struct {
 	name  string
 	types string // initials of the types
@@ -38,7 +38,7 @@ const (
 	onStream  = "s"
 )
 
-// durationMax is the longest time RabbitMQ takes, ten years in milliseconds.
+// durationMax is the longest duration that RabbitMQ accepts, ten years in milliseconds.
 const durationMax = 315360000000
 
 var queueArguments = []argument{
@@ -71,8 +71,8 @@ var queueArguments = []argument{
 	{"x-delayed-retry-max", onQuorum, nil},
 }
 
-// QueueArguments refuses what a queue of that type cannot have: first bad values, in the order below, then arguments of
-// other types, in the order they were given.
+// QueueArguments rejects arguments that are invalid for the queue type: first bad values, in the order of queueArguments, then arguments of
+// other types, in the order given.
 func QueueArguments(queueType, where string, table protocol.Table) *protocol.Error {
 	initial := queueType[:1]
 	for _, a := range queueArguments {
@@ -113,7 +113,7 @@ func checkStream(queueType string, table protocol.Table) *protocol.Error {
 	return nil
 }
 
-// ArgumentInteger returns an argument, if it is there and an integer.
+// ArgumentInteger returns an argument if it is present and an integer.
 func ArgumentInteger(table protocol.Table, name string) (int64, bool) {
 	value, _ := table.Get(name)
 	return Integer(value)
@@ -130,7 +130,7 @@ func Integer(value any) (int64, bool) {
 	return 0, false
 }
 
-// count checks an integer that is not negative, and then has it pass the rules, of which the first that fails says why.
+// count returns a validator for a non-negative integer that also passes the rules. The first failing rule supplies the error text.
 func count(rules ...func(n int64) string) func(any, protocol.Table) string {
 	return func(value any, _ protocol.Table) string {
 		n, ok := Integer(value)
@@ -149,7 +149,7 @@ func count(rules ...func(n int64) string) func(any, protocol.Table) string {
 	}
 }
 
-// unless is a rule for count; its text has a place for the number.
+// unless returns a rule for count; text is a format for the number.
 func unless(wrong func(n int64) bool, text string) func(int64) string {
 	return func(n int64) string {
 		if wrong(n) {
@@ -166,7 +166,7 @@ var (
 	isVersion  = unless(func(n int64) bool { return n != 2 }, `"unsupported queue version '%d'"`)
 )
 
-// typed checks that a value is a T, and then has it pass a rule, if there is one.
+// typed returns a validator for a value of type T that passes rule, if that is not nil.
 func typed[T any](rule func(value T, all protocol.Table) string) func(any, protocol.Table) string {
 	return func(value any, all protocol.Table) string {
 		v, ok := value.(T)
@@ -180,7 +180,7 @@ func typed[T any](rule func(value T, all protocol.Table) string) func(any, proto
 	}
 }
 
-// textThat demands a text that is valid; term is the word for one that is not.
+// textThat returns a validator for a string that satisfies valid; term is the error text.
 func textThat(valid func(string) bool, term string) func(any, protocol.Table) string {
 	return typed(func(text string, _ protocol.Table) string {
 		if !valid(text) {
@@ -200,7 +200,7 @@ func wrongDeadLetterKey(key string, all protocol.Table) string {
 	return ""
 }
 
-// oneOf demands one of some words.
+// oneOf returns a validator for a string that is one of words.
 func oneOf(term string, words ...string) func(any, protocol.Table) string {
 	return textThat(func(text string) bool { return slices.Contains(words, text) }, term)
 }
@@ -210,10 +210,10 @@ var ageUnits = map[byte]int64{
 	's': 1000, 'm': 60_000, 'h': 3_600_000, 'D': 86_400_000, 'M': 30 * 86_400_000, 'Y': 365 * 86_400_000,
 }
 
-// ageMax bounds the number of a duration: beyond it nothing gets so old, and a product fits.
+// ageMax caps the number in a duration, so that multiplying by the unit cannot overflow. No message gets that old.
 const ageMax = math.MaxInt64 / (365 * 86_400_000)
 
-// ParseAge reads a duration such as 7D and gives milliseconds.
+// ParseAge parses a duration such as 7D into milliseconds.
 func ParseAge(text string) (ms int64, ok bool) {
 	if len(text) < 2 {
 		return 0, false
@@ -226,7 +226,7 @@ func ParseAge(text string) (ms int64, ok bool) {
 	return min(n, ageMax) * unit, true
 }
 
-// consumerArguments are the arguments of basic.consume, with the types of queues that know them.
+// consumerArguments are the arguments of basic.consume, with the queue types that support them.
 var consumerArguments = []struct{ name, types string }{
 	{"x-priority", onClassic + onQuorum},
 	{"x-consumer-timeout", onQuorum},
@@ -235,7 +235,7 @@ var consumerArguments = []struct{ name, types string }{
 	{"x-stream-match-unfiltered", onStream},
 }
 
-// ConsumerArguments refuses consumer arguments that the queue's type does not know.
+// ConsumerArguments rejects consumer arguments that the queue's type does not support.
 func ConsumerArguments(queueType, where string, arguments protocol.RawTable) *protocol.Error {
 	for _, a := range consumerArguments {
 		if _, ok := arguments.Lookup(a.name); ok && !strings.Contains(a.types, queueType[:1]) {

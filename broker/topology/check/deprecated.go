@@ -7,15 +7,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Deprecated features of RabbitMQ that a configuration may permit or forbid (deprecated_features.permit.NAME), with what
-// holds when it says nothing.
+// Deprecated features of RabbitMQ that the configuration may permit or forbid (deprecated_features.permit.NAME), and whether each is permitted by default.
 var deprecatedByDefault = map[string]bool{
 	"transient_nonexcl_queues": true,
 	"global_qos":               true,
 	"queue_master_locator":     false,
 }
 
-// Forbidden returns the deprecated features that are not permitted, from those that a configuration names.
+// Forbidden returns the deprecated features that are not permitted, given the configured overrides.
 func Forbidden(permit map[string]bool) map[string]bool {
 	forbidden := map[string]bool{}
 	for name, permitted := range deprecatedByDefault {
@@ -27,16 +26,16 @@ func Forbidden(permit map[string]bool) map[string]bool {
 	return forbidden
 }
 
-// deprecation begins the refusal of a feature that is not permitted.
+// deprecation is the prefix of the error text for a forbidden feature.
 const deprecation = "Feature `"
 
-// IsDeprecated reports whether something was refused because a feature is no longer permitted.
+// IsDeprecated reports whether err is the error for a forbidden deprecated feature.
 func IsDeprecated(err error) bool {
 	refusal, is := errors.AsType[*protocol.Error](err)
 	return is && strings.HasPrefix(refusal.Text, deprecation)
 }
 
-// Deprecated is the refusal of a feature that is not permitted.
+// Deprecated returns the error for a forbidden deprecated feature.
 func Deprecated(name string) *protocol.Error {
 	if deprecatedByDefault[name] {
 		return protocol.Errorf(protocol.CodeInternalError, deprecation+"%s` is deprecated.\nIts use is not permitted per the configuration (overriding the default, which is permitted):\n    \"deprecated_features.permit.%s = false\"\nIts use will not be permitted by default in a future minor version and the feature will be removed from a future major version; actual versions to be determined.", name, name)

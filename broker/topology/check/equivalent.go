@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// EquivalentArguments compares the arguments that a queue's type knows, as a redeclaration demands. where names the queue.
+// EquivalentArguments compares, for a redeclaration, the arguments that the queue's type supports. where names the queue.
 func EquivalentArguments(queueType, where string, have, want protocol.Table) *protocol.Error {
 	for _, a := range queueArguments {
 		if !strings.Contains(a.types, queueType[:1]) && a.name != "x-queue-type" {
@@ -38,7 +38,7 @@ func EquivalentArgument(name, where string, have, want protocol.Table) *protocol
 	return Inequivalent(name, where, quote(name, wanted), quote(name, old))
 }
 
-// quote shows an argument that both have; void is none.
+// quote formats an argument that both declarations have; void is shown as none.
 func quote(name string, value any) string {
 	if value == nil {
 		return "none"
@@ -46,7 +46,7 @@ func quote(name string, value any) string {
 	return "'" + Show(canonical(name, value)) + "'"
 }
 
-// Inequivalent refuses a redeclaration that differs; received and current are printed as they are.
+// Inequivalent returns the error for a redeclaration that differs; received and current are printed verbatim.
 func Inequivalent(name, where, received, current string) *protocol.Error {
 	return protocol.PreconditionFailed("inequivalent arg '%s' for %s: received %s but current is %s", name, where, received, current)
 }
@@ -65,7 +65,7 @@ func canonical(name string, value any) any {
 	return value
 }
 
-// Show prints a value inside quotes.
+// Show formats a value for use inside quotes.
 func Show(value any) string {
 	switch v := value.(type) {
 	case string:
@@ -85,7 +85,7 @@ func sameArgument(a, b any) bool {
 	return protocol.ErlangTerm(a) == protocol.ErlangTerm(b)
 }
 
-// widened returns a number as an int64 or a float64; nil if it is none.
+// widened returns a number as an int64 or a float64, and nil for other values.
 func widened(value any) any {
 	switch v := value.(type) {
 	case protocol.Timestamp:

@@ -10,7 +10,8 @@ import (
 // nameMax is how many bytes a name and a routing key may have: AMQP has one byte for their length (section 4.2.5.3).
 const nameMax = math.MaxUint8
 
-// Overlong refuses a name that no client could be told. AMQP has no way to send one; HTTP, definitions, arguments and policies have.
+// Overlong rejects a name too long to be sent to an AMQP client. Such a name cannot arrive in an AMQP name field, but can through HTTP,
+// definitions, arguments and policies.
 func Overlong(what, text string) *protocol.Error {
 	if len(text) <= nameMax {
 		return nil
@@ -18,7 +19,7 @@ func Overlong(what, text string) *protocol.Error {
 	return protocol.PreconditionFailed("%s '%.30s...' has %d octets, and may have %d", what, text, len(text), nameMax)
 }
 
-// Shortened cuts a name or routing key that older versions took though no client could be told it. No character is cut in two.
+// Shortened truncates, at a character boundary, an overlong name or routing key that older versions accepted.
 func Shortened(text string) string {
 	if len(text) <= nameMax {
 		return text
@@ -26,10 +27,10 @@ func Shortened(text string) string {
 	return strings.ToValidUTF8(text[:nameMax], "")
 }
 
-// QueueName is how refusals name a queue.
+// QueueName formats a queue's name for error messages.
 func QueueName(vhost, name string) string { return "queue '" + name + "' in vhost '" + vhost + "'" }
 
-// ExchangeName is how refusals name an exchange.
+// ExchangeName formats an exchange's name for error messages.
 func ExchangeName(vhost, name string) string {
 	return "exchange '" + name + "' in vhost '" + vhost + "'"
 }

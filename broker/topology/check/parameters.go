@@ -10,14 +10,14 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// parameterChecks are the components that a parameter may belong to, with what is wrong with a value.
+// parameterChecks are the known parameter components, with their validators.
 var parameterChecks = map[string]func(name string, value map[string]any) string{
 	"shovel":                  wrongShovel,
 	"federation-upstream":     wrongUpstream,
 	"federation-upstream-set": nil,
 }
 
-// Parameter refuses a runtime parameter that its component cannot have; value is as JSON gave it.
+// Parameter validates a runtime parameter for its component; value is decoded JSON.
 func Parameter(component, name string, value any) *protocol.Error {
 	wrong, known := parameterChecks[component]
 	if !known {
@@ -36,12 +36,12 @@ func Parameter(component, name string, value any) *protocol.Error {
 	return nil
 }
 
-// NoComponent refuses a parameter of a component that there is not.
+// NoComponent returns the error for a parameter of an unknown component.
 func NoComponent(component string) *protocol.Error {
 	return ValidationError("component " + component + " not found")
 }
 
-// upstreamKeys are what a federation upstream may say.
+// upstreamKeys are the valid keys of a federation upstream.
 var upstreamKeys = []string{
 	"uri", "prefetch-count", "reconnect-delay", "max-hops", "expires", "message-ttl", "trust-user-id", "ack-mode",
 	"resource-cleanup-mode", "exchange", "queue", "consumer-tag", "bind-nowait", "ha-policy", "channel-use-mode", "queue-type",
@@ -57,7 +57,7 @@ func wrongUpstream(name string, value map[string]any) string {
 	return unknownTerms(name, value, func(key string) bool { return slices.Contains(upstreamKeys, key) })
 }
 
-// isURI reports whether a value is one or several addresses.
+// isURI reports whether a value is an AMQP URI or a list of them.
 func isURI(value any) bool {
 	list, isList := value.([]any)
 	if !isList {
@@ -80,7 +80,7 @@ func wrongShovel(name string, value map[string]any) string {
 	})
 }
 
-// unknownTerms refuses the keys that are not known.
+// unknownTerms returns the error text for unknown keys, "" if there are none.
 func unknownTerms(name string, value map[string]any, known func(key string) bool) string {
 	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(value)) {
@@ -94,11 +94,11 @@ func unknownTerms(name string, value map[string]any, known func(key string) bool
 	return "Unrecognised terms " + erlang.PropertyList(value, unknown) + " in " + name
 }
 
-// shovelKeys are what a shovel may say beside what is about its ends.
+// shovelKeys are the valid keys of a shovel, in addition to those for its source and destination.
 var shovelKeys = []string{
 	"add-forward-headers", "add-timestamp-header", "publish-properties", "ack-mode", "prefetch-count", "reconnect-delay", "delete-after", "predeclared",
 }
 
-// Moves tells that parameters of a component are for what Warren does not do: they are kept where definitions have them, and do
-// nothing.
+// IsInertComponent reports whether a component is a feature that Warren does not implement. Its parameters are kept when definitions
+// contain them, but have no effect.
 func Moves(component string) bool { _, is := parameterChecks[component]; return is }

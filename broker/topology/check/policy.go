@@ -13,13 +13,13 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// setting is what a policy may set: whether an operator policy may too, and what is wrong with a value.
+// setting describes a policy setting: whether an operator policy may set it too, and its validator.
 type setting struct {
 	operator bool
 	wrong    func(value any) string
 }
 
-// settingsKnown are the settings a policy may have, with RabbitMQ's words for values that cannot be.
+// settingsKnown are the valid policy settings, with RabbitMQ's texts for invalid values.
 var settingsKnown = map[string]setting{
 	"alternate-exchange":            {false, mustBeText("alternate exchange name")},
 	"dead-letter-exchange":          {false, mustBeText("dead letter exchange name")},
@@ -53,7 +53,7 @@ var settingsKnown = map[string]setting{
 	"shards-per-node":               {false, mustBeInteger("number of shards", 0)},
 	"routing-key":                   {false, mustBeText("routing key")},
 
-	// Those that RabbitMQ does not have.
+	// Settings that RabbitMQ does not have.
 	"max-publish-rate":       {true, wrongRate},
 	"max-publish-bytes-rate": {true, wrongRate},
 	"max-deliver-rate":       {true, wrongRate},
@@ -72,7 +72,7 @@ func notValid(value any, what string) string {
 	return erlang.Term(value) + " is not a valid " + what
 }
 
-// mustBe refuses a value of another type than T, or one that is not valid.
+// mustBe returns a validator for a value of type T that satisfies valid.
 func mustBe[T any](what string, valid func(T) bool) func(any) string {
 	return func(value any) string {
 		if v, ok := value.(T); ok && valid(v) {
@@ -84,7 +84,7 @@ func mustBe[T any](what string, valid func(T) bool) func(any) string {
 
 func mustBeText(what string) func(any) string { return mustBe(what, func(string) bool { return true }) }
 
-// isKey is for routing keys of dead letters, which clients are told.
+// isKey checks the length of a dead-letter routing key, which is sent to clients.
 func isKey(text string) bool { return len(text) <= nameMax }
 
 func isAge(text string) bool {
@@ -111,7 +111,7 @@ func mustBeInteger(what string, least int64) func(any) string {
 
 func mustBeBetween(what string, least, most int64) func(any) string {
 	return mustBe(what, func(number json.Number) bool {
-		n, _ := number.Int64() // of one that is too large, the nearest
+		n, _ := number.Int64() // clamped if out of range
 		return IsInteger(number) && n >= least && n <= most
 	})
 }
@@ -137,13 +137,12 @@ func wrongUpstreamPattern(value any) string {
 	return ""
 }
 
-// ValidationError is a refusal of a parameter or policy, as RabbitMQ words it.
+// ValidationError is the error for an invalid parameter or policy, in RabbitMQ's wording.
 func ValidationError(faults ...string) *protocol.Error {
 	return &protocol.Error{Code: protocol.CodePreconditionFailed, Text: "Validation failed\n\n" + strings.Join(faults, "\n") + "\n"}
 }
 
-// WrongDefinition is what is wrong with the settings of a policy: the first bad value, or else all settings there are not.
-// forbidden is what Forbidden gives.
+// WrongDefinition returns the error text for a policy definition: the first bad value, or else all unknown settings. forbidden is the result of Forbidden.
 func WrongDefinition(definition map[string]any, operator bool, forbidden map[string]bool) string {
 	if len(definition) == 0 {
 		return "no policy provided"
@@ -166,7 +165,7 @@ func WrongDefinition(definition map[string]any, operator bool, forbidden map[str
 	return wrongTogether(definition)
 }
 
-// wrongTogether is about settings that need or exclude each other.
+// wrongTogether checks settings that require or exclude each other.
 func wrongTogether(definition map[string]any) string {
 	lowest, hasLowest := definition["delayed-retry-min"]
 	highest, hasHighest := definition["delayed-retry-max"]
@@ -187,7 +186,7 @@ func wrongTogether(definition map[string]any) string {
 	return ""
 }
 
-// wrongPattern refuses what is no regular expression, and what may take long: it is asked while other declarations wait.
+// wrongPattern rejects an invalid regular expression, and one that may be slow: it is matched while other declarations wait.
 func wrongPattern(name string) func(any) string {
 	return func(value any) string {
 		text, isText := value.(string)
