@@ -1,5 +1,5 @@
-// Package erlang owns how RabbitMQ's refusals print JSON values and lists: as terms of Erlang, with its line breaks. The values of
-// AMQP's field tables are printed by protocol.ErlangTerm.
+// Package erlang formats JSON values and lists as RabbitMQ's error messages do: as Erlang terms, with Erlang's line breaks. Values of AMQP
+// field tables are formatted by protocol.ErlangTerm.
 package erlang
 
 import (
@@ -11,13 +11,13 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Columns is how wide a list or a pair may be before its elements stand below each other.
+// Columns is the width beyond which a list or pair is printed with one element per line.
 const Columns = 78
 
-// Null is a null that JSON gave, where nil stands for a value that was not given.
+// Null is an explicit JSON null, for contexts in which nil means an absent value.
 type Null struct{}
 
-// Term prints a decoded JSON value as RabbitMQ's refusals show it: an Erlang term.
+// Term formats a decoded JSON value as an Erlang term.
 func Term(value any) string {
 	switch v := value.(type) {
 	case nil, Null:
@@ -43,7 +43,7 @@ func Term(value any) string {
 	return fmt.Sprint(value)
 }
 
-// List joins printed terms, below each other if they do not fit into a line.
+// List joins formatted terms, one per line if they do not fit on one.
 func List(parts []string) string {
 	line := "[" + strings.Join(parts, ",") + "]"
 	if len(line) <= Columns {

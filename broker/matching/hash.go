@@ -59,7 +59,7 @@ func newConsistentHash(arguments protocol.RawTable) (Index, *protocol.Error) {
 // bindWeight reads the binding key, which is the weight.
 func bindWeight(b *Binding) *protocol.Error {
 	n, err := strconv.ParseInt(b.Key, 10, 64)
-	if errors.Is(err, strconv.ErrRange) { // n is the nearest
+	if errors.Is(err, strconv.ErrRange) { // n is clamped
 		err = nil
 	}
 	switch {
@@ -74,15 +74,15 @@ func bindWeight(b *Binding) *protocol.Error {
 	return nil
 }
 
-// consistentHash gives each destination as many buckets as the weight of its first binding, in the order of these
-// bindings, and selects one bucket by the jump consistent hash. That order is their ranks': every node has to find the same, in whatever order it hears of them.
+// consistentHash assigns each destination as many buckets as the weight of its first binding, and selects one bucket by jump consistent
+// hash. Bindings are ordered by rank, because every node must build the same ring in whatever order it learns of them.
 type consistentHash struct {
 	source hashSource
 	all    list
-	ring   func() []share // made for the first message: bindings come and go by the thousand
+	ring   func() []share // built lazily, since bindings may change by the thousand
 }
 
-// share is a destination's buckets: those up to end, from where the share before ends.
+// share is a destination's range of buckets, from the end of the previous share up to end.
 type share struct {
 	end    int
 	target *Target
@@ -130,7 +130,7 @@ func (x *consistentHash) Match(m *Message, visit func(*Target)) {
 	visit(ring[sort.Search(len(ring), func(i int) bool { return bucket < ring[i].end })].target)
 }
 
-// of returns the bytes to be hashed. What is missing hashes the same for all. A number is written to spare, which is empty.
+// of returns the bytes to hash. All messages without the value hash alike. A number is appended to spare, which is empty.
 func (s *hashSource) of(m *Message, spare []byte) []byte {
 	switch {
 	case s.header != "":
@@ -154,7 +154,7 @@ func (s *hashSource) of(m *Message, spare []byte) []byte {
 	return []byte(m.Key)
 }
 
-// integerKey is a number in the width that most clients give it, whichever it came in.
+// integerKey encodes an integer in the width that most clients use for it, whatever width it arrived in.
 func integerKey(spare []byte, n int64) []byte {
 	key := binary.BigEndian.AppendUint64(spare, uint64(n))
 	if n == int64(int32(n)) {
@@ -167,13 +167,13 @@ func hash64(b []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(b) // it never fails
 	n := h.Sum64()
-	n ^= n >> 33 // keys that differ in their last letter alone must not end up side by side
+	n ^= n >> 33 // spread out keys that differ only in their last character
 	n *= 0xff51afd7ed558ccd
 	n ^= n >> 33
 	return n
 }
 
-// jump is the jump consistent hash of Lamping and Veach: when a bucket is added, only what goes there moves.
+// jump is the jump consistent hash of Lamping and Veach: when a bucket is added, only the keys that map to it move.
 func jump(key uint64, buckets int) int {
 	b, j := int64(-1), int64(0)
 	for j < int64(buckets) {
@@ -187,7 +187,7 @@ func jump(key uint64, buckets int) int {
 // modulusHash spreads messages over all destinations, ordered by name, by the hash of their routing key.
 type modulusHash struct {
 	all  list
-	ring func() []*Target // made for the first message
+	ring func() []*Target // built lazily
 }
 
 func newModulus(all list) *modulusHash { return &modulusHash{all, sync.OnceValue(all.targets)} }

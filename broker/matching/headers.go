@@ -25,7 +25,7 @@ func (x *headers) Match(m *Message, visit func(*Target)) {
 	}
 }
 
-// headerMatch is a binding's arguments, prepared.
+// headerMatch is the parsed form of a binding's arguments.
 type headerMatch struct {
 	any    bool
 	wanted []wantedHeader
@@ -34,7 +34,7 @@ type headerMatch struct {
 type wantedHeader struct {
 	key      string
 	value    protocol.RawValue
-	anyValue bool // a void argument asks for presence alone
+	anyValue bool // a void argument only requires presence
 }
 
 // bindHeaders reads x-match and the wanted headers.
@@ -95,7 +95,7 @@ func sameValue(want, have protocol.RawValue) bool {
 
 const millisecondsPerSecond = 1000
 
-// whole returns an integer, or a timestamp in so many parts of a second.
+// integerValue returns an integer, or a timestamp in units of 1/parts second.
 func whole(v protocol.RawValue, parts int64) (int64, bool) {
 	if v.Tag == 'T' {
 		return int64(binary.BigEndian.Uint64(v.Data)) * parts, true

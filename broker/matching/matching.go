@@ -1,11 +1,11 @@
-// Package matching owns the question which bindings of one exchange a message selects.
+// Package matching determines which bindings of one exchange a message selects.
 //
-// An Index is the bindings of one exchange, in the form its type needs: a map for direct, a trie for topic, a list for
-// fanout and headers, a ring for the hashing ones. It is immutable: With and Without give a new Index that shares what did
-// not change, so that a reader never waits for a change and adding the hundred-thousandth binding costs no more than the tenth.
+// An Index holds the bindings of one exchange in the form its type needs: a map for direct, a trie for topic, a list for fanout and
+// headers, a ring for the hashing types. It is immutable: With and Without return a new Index that shares the unchanged parts, so readers
+// never wait for a change and adding the hundred-thousandth binding costs no more than the tenth.
 //
-//  1. New gives the empty index of an exchange type, after Validate accepted its arguments;
-//  2. With and Without follow the bindings as they are made and removed;
+//  1. Kind.New validates an exchange's arguments and returns the empty index.
+//  2. With and Without add and remove bindings.
 //  3. Match visits the targets of the bindings that a message selects.
 package matching
 
@@ -18,7 +18,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Target is where a binding leads. Two bindings lead to the same place if they hold the same Target.
+// Target is the destination of a binding. Bindings with the same destination share one Target.
 type Target struct {
 	Name     string
 	Exchange bool   // an exchange, else a queue
@@ -43,12 +43,12 @@ type Binding struct {
 	Key       string
 	Arguments protocol.RawTable
 	Target    *Target
-	Rank      int64 // its place among the bindings of a Kind that is Ranked: later ones have higher numbers
+	Rank      int64 // position among the bindings of a Ranked Kind: later ones are higher
 	headers   *headerMatch
 	weight    int
 }
 
-// Message is what a binding may look at. All is borrowed.
+// Message is the part of a message that bindings match against. All fields are borrowed.
 type Message struct {
 	Key        string
 	Headers    protocol.RawTable
@@ -59,9 +59,9 @@ type Message struct {
 type Index interface {
 	With(b *Binding) Index
 	Without(b *Binding) Index
-	// Match visits targets, some perhaps more than once.
+	// Match visits the selected targets, possibly more than once.
 	Match(m *Message, visit func(*Target))
-	// ByKey tells that nothing but the routing key decides, and always the same way, so that an answer may be kept.
+	// ByKey reports whether the result depends only on the routing key and is deterministic, so that it may be cached.
 	ByKey() bool
 }
 
@@ -79,7 +79,7 @@ type Kind struct {
 	Name        string
 	Description string
 	Memory      Memory
-	Ranked      bool // where a message goes depends on the order in which the bindings were made
+	Ranked      bool // routing depends on the order in which the bindings were created
 	make        func(arguments protocol.RawTable) (Index, *protocol.Error)
 	bind        func(b *Binding) *protocol.Error
 }
@@ -115,7 +115,7 @@ func Lookup(name string) (Kind, bool) {
 // Kinds returns all exchange types, ordered by name.
 func Kinds() []Kind { return slices.Clone(kinds) }
 
-// New returns the empty index of an exchange with these arguments, or the refusal of its declaration.
+// New returns the empty index of an exchange with these arguments, or an error if they are invalid.
 func (k Kind) New(arguments protocol.RawTable) (Index, *protocol.Error) {
 	if k.Memory != Delays {
 		return k.make(arguments)
@@ -127,7 +127,7 @@ func (k Kind) New(arguments protocol.RawTable) (Index, *protocol.Error) {
 	return routing.New(arguments)
 }
 
-// Prepare checks a binding's key and arguments and notes what Match will need.
+// Prepare validates a binding's key and arguments and precomputes what Match needs.
 func (k Kind) Prepare(b *Binding) *protocol.Error {
 	if k.bind == nil {
 		return nil

@@ -6,15 +6,15 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Memory says what an exchange remembers beyond its bindings. What it remembers is in a queue behind it.
+// Memory is the kind of state that an exchange keeps in addition to its bindings. The state is in the exchange's hidden queue.
 type Memory uint8
 
 // Kinds of memory.
 const (
 	NoMemory     Memory = iota
-	Delays              // holds messages back until their time has come
+	Delays              // holds messages back until they are due
 	Deduplicates        // lets a message through only if it has not seen its key
-	Remembers           // keeps the latest messages for whoever binds later
+	Remembers           // keeps the latest messages for later bindings
 )
 
 // Arguments of exchanges with a memory.
@@ -26,10 +26,10 @@ const (
 	argHistoryLength    = "x-recent-history-length"
 )
 
-// historyDefault is how many messages a recent-history exchange keeps if it does not say.
+// historyDefault is how many messages a recent-history exchange keeps by default.
 const historyDefault = 20
 
-// inner returns the type that routes what an x-delayed-message exchange lets go.
+// inner returns the type that routes the messages an x-delayed-message exchange releases.
 func inner(arguments protocol.RawTable) (Kind, *protocol.Error) {
 	value, _ := arguments.Lookup(argDelayedType)
 	name, isText := value.Bytes()
@@ -43,7 +43,7 @@ func inner(arguments protocol.RawTable) (Kind, *protocol.Error) {
 	return kind, nil
 }
 
-// Routing returns the kind whose bindings an exchange with these arguments has: its own, or the one it says.
+// Routing returns the kind that routes for an exchange with these arguments: k itself, or the x-delayed-type.
 func (k Kind) Routing(arguments protocol.RawTable) Kind {
 	if k.Memory == Delays {
 		if kind, refusal := inner(arguments); refusal == nil {
@@ -53,7 +53,7 @@ func (k Kind) Routing(arguments protocol.RawTable) Kind {
 	return k
 }
 
-// Cache is what a deduplicating exchange remembers: at most so many keys, each for so many milliseconds (0: for ever).
+// Cache is the cache configuration of a deduplicating exchange: at most Size keys, each kept for TTLMs (0: for ever).
 type Cache struct{ Size, TTLMs int64 }
 
 func newDeduplicating(arguments protocol.RawTable) (Index, *protocol.Error) {

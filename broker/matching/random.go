@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// random selects one binding, each time another.
+// random selects one binding at random for each message.
 type random struct {
 	all list
 	// local: only queues of this node count

@@ -13,7 +13,7 @@ import (
 // any number of them (spec 3.1.3.3).
 type topic struct{ root node }
 
-// node is a place in the trie. Words that follow are few or very many, which the map handles both.
+// node is a trie node. It may have few or very many child words; the map handles both.
 type node struct {
 	here  list
 	words *immutable.Map[string, *node]
@@ -21,7 +21,7 @@ type node struct {
 	hash  *node
 }
 
-// topicHashMax is how many # a pattern may have: each multiplies the ways through the trie.
+// topicHashMax is how many # a pattern may have: each multiplies the paths through the trie.
 const topicHashMax = 2
 
 func bindTopic(b *Binding) *protocol.Error {
@@ -51,7 +51,7 @@ func (x *topic) Without(b *Binding) Index {
 
 func (x *topic) ByKey() bool { return true }
 
-// changed returns a copy in which the bindings of a pattern are what change makes of them.
+// changed returns a copy with change applied to the bindings of a pattern.
 func (x *topic) changed(pattern string, change func(list) list) Index {
 	if n := x.root.changed(pattern, pattern != "", change); n != nil {
 		return &topic{*n}
@@ -59,7 +59,7 @@ func (x *topic) changed(pattern string, change func(list) list) Index {
 	return &topic{}
 }
 
-// changed does so from n on, which may be nil: an empty one. It gives nil if nothing is left.
+// changed is topic.changed for the subtree at n; a nil n is an empty node. It returns nil if the result is empty.
 func (n *node) changed(pattern string, more bool, change func(list) list) *node {
 	next := node{}
 	if n != nil {
@@ -93,7 +93,7 @@ func (x *topic) Match(m *Message, visit func(*Target)) {
 	x.root.match(m.Key, m.Key != "", visit)
 }
 
-// match visits what the words of key select from here on; more tells that there is a word, perhaps an empty one.
+// match visits the targets that the words of key select in this subtree. more means that key has a word left, possibly an empty one.
 func (n *node) match(key string, more bool, visit func(*Target)) {
 	if n.hash != nil {
 		n.hash.matchTail(key, more, visit)
@@ -113,10 +113,10 @@ func (n *node) match(key string, more bool, visit func(*Target)) {
 	}
 }
 
-// matchTail tries every number of words that a # may swallow.
+// matchTail tries every number of words that a # may consume.
 func (n *node) matchTail(key string, more bool, visit func(*Target)) {
 	if n.words == nil && n.star == nil && n.hash == nil {
-		n.here.each(visit) // a # at the end swallows all
+		n.here.each(visit) // a trailing # consumes all words
 		return
 	}
 	for {

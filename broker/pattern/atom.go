@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// form is a piece of PCRE's grammar. It is compiled when it is needed, which most brokers never do.
+// tokenRegexp returns the matcher for a token of PCRE's grammar. It is compiled lazily, since most brokers never need it.
 func form(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:` + text + `)`) })
 }
@@ -25,7 +25,7 @@ const (
 	vertical   = `\n-\r\x{85}\x{2028}\x{2029}`
 )
 
-// escapes and members are what PCRE knows and Go's parser does not, outside and inside of brackets.
+// escapes and members translate what PCRE supports and Go's parser does not, outside and inside brackets respectively.
 var (
 	escapes = map[string]string{
 		`\h`: `[` + horizontal + `]`, `\H`: `[^` + horizontal + `]`, `\V`: `[^` + vertical + `]`, `\N`: `[^\n]`,
@@ -34,14 +34,14 @@ var (
 	members = map[string]string{`\h`: horizontal, `\e`: `\x1b`, `\b`: `\x08`}
 )
 
-// atom reads a character, a class of them, or an anchor.
+// atom reads a character, a character class or an anchor.
 func (r *reader) atom() part {
 	switch {
 	case r.take(`\Q`):
 		return r.quoted()
-	case r.take(`\K`): // where the match begins is of no interest
+	case r.take(`\K`): // the start of the match is irrelevant
 		return nothing
-	case r.take(`\X`): // a character with its accents
+	case r.take(`\X`): // a character with its combining marks
 		return r.atomic(r.sequence([]part{r.simple(`(?s:.)`), r.repeat(r.simple(`\pM`), 0, unbounded, false)}))
 	case r.take(`\R`):
 		return r.atomic(r.either([]part{r.sequence([]part{r.simple(`\r`), r.simple(`\n`)}), r.simple(`[` + vertical + `]`)}))
@@ -65,13 +65,13 @@ func translate(by map[string]string, text string) string {
 	if letter, control := strings.CutPrefix(text, `\c`); control && len(letter) == 1 {
 		return fmt.Sprintf(`\x%02x`, strings.ToUpper(letter)[0]^0x40)
 	}
-	if number, is := strings.CutPrefix(text, `\u`); is && number != "" { // not PCRE's, but the first release has stored it
+	if number, is := strings.CutPrefix(text, `\u`); is && number != "" { // not PCRE syntax, but the first release accepted and stored it
 		return `\x{` + number + `}`
 	}
 	return text
 }
 
-// quoted reads the characters up to \E. A quantifier behind them repeats the last.
+// quoted reads the characters up to \E. A following quantifier applies to the last one.
 func (r *reader) quoted() part {
 	var text string
 	if text, r.rest, _ = strings.Cut(r.rest, `\E`); text == "" {
@@ -88,7 +88,7 @@ func (r *reader) quoted() part {
 	return r.sequence(list)
 }
 
-// class reads the rest of what stands in brackets.
+// class reads the rest of a bracketed character class.
 func (r *reader) class(opening string) part {
 	text := []byte(opening)
 	for member := r.token(memberForm); member != nil; member = r.token(memberForm) {
@@ -100,7 +100,7 @@ func (r *reader) class(opening string) part {
 	return r.simple(string(text) + "]")
 }
 
-// simple has Go's parser read an atom, under the flags that are on.
+// simple parses an atom with Go's parser, under the current flags.
 func (r *reader) simple(text string) part {
 	flags := syntax.Perl
 	if r.on("i") {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Error says which pattern could not be read.
+// Error is the error for a pattern that could not be compiled.
 type Error struct {
 	Pattern string
 	Err     error
@@ -17,15 +17,15 @@ func (e *Error) Error() string {
 	return "invalid regular expression " + e.Pattern + ": " + e.Err.Error()
 }
 
-// Unwrap gives what the pattern's compiler said.
+// Unwrap returns the compiler's error.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Describe says what is wrong in the words of PCRE, and after how many characters that shows.
+// Describe returns the error in PCRE's wording, and the offset at which it is detected.
 func (e *Error) Describe() (reason string, at int) {
 	_, err := syntax.Parse(e.Pattern, syntax.Perl)
 	var fault *syntax.Error
 	if !errors.As(err, &fault) || fault.Code == syntax.ErrInvalidPerlOp || fault.Code == syntax.ErrInvalidEscape {
-		if !errors.As(e.Err, &fault) { // what Go's parser does not know is not what is wrong
+		if !errors.As(e.Err, &fault) { // syntax that only Go's parser lacks is not the real error
 			return e.Err.Error(), len(e.Pattern)
 		}
 	}
@@ -52,7 +52,7 @@ func (e *Error) Describe() (reason string, at int) {
 	return fault.Code.String(), end
 }
 
-// surplusParen is how far one reads until a parenthesis closes that none has opened.
+// surplusParen returns the offset just after the first unmatched closing parenthesis.
 func surplusParen(pattern string) int {
 	open := 0
 	for i := 0; i < len(pattern); i++ {

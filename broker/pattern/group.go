@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// What may follow an opening parenthesis, and the ways to name a group.
+// Tokens that may follow an opening parenthesis, and the ways to refer to a group.
 var (
 	lookForm      = form(`\?(<?)([=!])`)
 	namedForm     = form(`\?P?<(\w+)>|\?'(\w+)'`)
@@ -16,7 +16,7 @@ var (
 	callForm      = form(`\(\?R\)|\(\?([+-]?\d+)\)|\(\?(?:&|P>)(\w+)\)|\\g<([+-]?\w+)>|\\g'([+-]?\w+)'`)
 )
 
-// group reads what stands behind an opening parenthesis.
+// group reads what follows an opening parenthesis.
 func (r *reader) group() part {
 	if look := r.token(lookForm); look != nil {
 		return r.choose(r.lookAround(look, false), nothing, never)
@@ -46,7 +46,7 @@ func (r *reader) group() part {
 	return r.capture()
 }
 
-// body reads the branches of a group, and its end. Flags that change within hold no further.
+// body reads the branches of a group and its closing parenthesis. Flag changes inside end with the group.
 func (r *reader) body(reset bool) []part {
 	if r.depth++; r.depth > depthMax {
 		r.fail(errLarge)
@@ -72,7 +72,7 @@ func (r *reader) capture() part {
 	return group
 }
 
-// flagged changes the flags: for a group of its own, or up to the end of the one around it.
+// flagged changes the flags, either for a group of its own or up to the end of the enclosing group.
 func (r *reader) flagged(anew bool, set, unset string, own bool) part {
 	before := r.flags
 	if !anew {
@@ -92,7 +92,7 @@ func (r *reader) flagged(anew bool, set, unset string, own bool) part {
 	return group
 }
 
-// lookAround reads the rest of what began as lookForm. As in PCRE, verbs reach out of it unless it is negative or a condition.
+// lookAround reads the rest of a group that began with lookForm. As in PCRE, verbs inside affect the outer search unless it is negative or a condition.
 func (r *reader) lookAround(opening []string, condition bool) test {
 	branches, op, negative := r.body(false), opAhead, opening[2] == "!"
 	if opening[1] == "<" {
@@ -125,7 +125,7 @@ func (r *reader) conditional() part {
 	return r.choose(holds, list[0], list[1])
 }
 
-// condition returns nil if none stands next.
+// condition reads a condition. It returns nil if none follows.
 func (r *reader) condition() test {
 	if look := r.token(lookForm); look != nil {
 		return r.lookAround(look, true)
@@ -142,11 +142,11 @@ func (r *reader) condition() test {
 	}
 }
 
-// refer is a reference to what a group has matched, or a call of it.
+// refer returns a back reference to a group, or a call of it.
 func (r *reader) refer(op op, group string) part { return r.choose(r.about(op, group), nothing, never) }
 
-// about makes an instruction about a group, which may come later in the pattern. It has a name, or a number that counts from here
-// if it has a sign; "" is the whole pattern.
+// groupTest returns an instruction that refers to a group, which may come later in the pattern. group is a name or a number, relative if it
+// has a sign; "" is the whole pattern.
 func (r *reader) about(op op, group string) test {
 	r.refers = true
 	number, err := strconv.Atoi(group)

@@ -1,11 +1,10 @@
-// Package pattern owns the regular expressions that users write for names: of permissions, policies, limits and filters. They are
-// PCRE's, searched for anywhere in a name.
+// Package pattern implements the regular expressions that users write for names in permissions, policies, limits and filters. They use PCRE
+// syntax and are unanchored.
 //
-//  1. Compile reads a pattern. What Go's engine knows and is short goes to it. The rest, with look-around, possessive quantifiers,
-//     conditions, recursion or references to groups, goes to a search of this package.
-//  2. Match says whether a name has the pattern. That takes a number of steps that is bounded, is the same on every node, and
-//     depends on no clock.
-//  3. Foresee asks for names before somebody has to wait for the answers, and tells if the pattern is too slow for them.
+//  1. Compile parses a pattern. Short patterns that Go's engine supports use that engine. The rest (look-around, possessive quantifiers,
+//     conditions, recursion, back references) use this package's backtracking search.
+//  2. Match reports whether a name matches. The number of steps is bounded, is the same on every node, and does not depend on a clock.
+//  3. Precompute matches names in advance, before others have to wait for the results, and reports if the pattern is too slow for them.
 package pattern
 
 import (
@@ -28,20 +27,20 @@ type Pattern struct {
 	linear *regexp.Regexp
 	other  *program
 
-	foreseen atomic.Int64 // how many names there are in answers
-	answers  sync.Map     // by name
+	foreseen atomic.Int64 // number of names in answers
+	answers  sync.Map     // precomputed results, by name
 }
 
-// shortMax is how many instructions a pattern may have that Go's engine gets: it has no limit on its steps.
+// shortMax is the most instructions of a pattern that is left to Go's engine, which has no step limit.
 const shortMax = 500
 
-// compiled are patterns by their texts: the one that somebody has asked for names is the one that a policy gets. What is in it is the
-// same for everybody. The least recently used is forgotten.
-var compiled, _ = lru.New[string, *Pattern](compiledMax) // the size is right
+// compiled is a process-wide LRU cache of patterns by text, so that a policy gets the very Pattern whose results were precomputed. Its
+// contents are the same for all callers.
+var compiled, _ = lru.New[string, *Pattern](compiledMax) // the size is valid
 
 const compiledMax = 1024
 
-// Compile reads a pattern; the error is for the one who wrote it.
+// Compile parses a pattern. The error is meant for the pattern's author.
 func Compile(text string) (*Pattern, error) {
 	if p, known := compiled.Get(text); known {
 		return p, nil
@@ -50,16 +49,16 @@ func Compile(text string) (*Pattern, error) {
 	if err != nil {
 		return nil, err
 	}
-	if first, known, _ := compiled.PeekOrAdd(text, p); known { // somebody else was faster
+	if first, known, _ := compiled.PeekOrAdd(text, p); known { // another goroutine was faster
 		return first, nil
 	}
 	return p, nil
 }
 
-// Empty is the pattern that the empty name has alone, written as nothing: a permission for no name that there is.
+// Empty is the empty permission pattern. It matches only the empty name, and so permits no real name.
 var Empty = &Pattern{linear: regexp.MustCompile("^$")}
 
-// Stored is Compile for a pattern that was accepted once. If it can no longer be read it matches nothing.
+// Stored is Compile for a pattern that was accepted earlier. If it fails to compile, it matches nothing.
 func Stored(text string) *Pattern {
 	p, err := Compile(text)
 	if err != nil {
@@ -94,7 +93,7 @@ func compileNew(text string) (*Pattern, error) {
 // String is the pattern as it was written.
 func (p *Pattern) String() string { return p.text }
 
-// Match searches a name. One that takes too many steps does not match.
+// Match reports whether a name matches. A search that exceeds the step limit does not match.
 func (p *Pattern) Match(name string) bool {
 	if p == nil {
 		return false
@@ -118,20 +117,20 @@ func (p *Pattern) search(name string) (found, decided bool) {
 	return false, true
 }
 
-// Quick tells that no name takes long.
+// Quick reports whether matching is fast for every name.
 func (p *Pattern) Quick() bool { return p == nil || p.other == nil }
 
-// A pattern is too slow if it takes longer than slowTime for all names, and more than slowName for one of them on average.
+// A pattern is too slow if it takes more than slowTime for all names together and more than slowName per name on average.
 const (
 	slowTime = time.Second
 	slowName = 20 * time.Microsecond
 )
 
-// ErrSlow is returned for a pattern that takes too long for the names that it is for.
+// ErrSlow is returned for a pattern that is too slow for the names it will be matched against.
 var ErrSlow = errors.New("too slow")
 
-// Foresee finds the answers for names, which Match gives without a search until forget is called. The error says for which name the
-// pattern is too slow.
+// Precompute caches the results for names; Match returns them without a search until forget is called. The error reports the name for which
+// the pattern is too slow.
 func (p *Pattern) Foresee(names iter.Seq[string]) (forget func(), err error) {
 	var asked []string
 	forget = func() {

@@ -5,61 +5,62 @@ import (
 	"slices"
 )
 
-// program is a pattern as instructions. It is made once and then only read.
+// program is a pattern compiled to instructions. It is immutable.
 type program struct {
 	code   []instruction
 	whole  routine
-	called map[int]int // where the groups begin that are called, by their first edges
-	refers bool        // to groups: what they hold matters, and not only where the search is
+	called map[int]int // entry points of called groups, by their opening edge
+	refers bool        // refers to groups, so captures matter and not only the position
 }
 
-// programMax is how many instructions a pattern may have: what a search remembers grows with them.
+// programMax is the most instructions a pattern may have: the memory of a search grows with them.
 const programMax = 50_000
 
-// routine is instructions that are searched by themselves: size of them from first on.
+// routine is a range of instructions that is searched on its own: size instructions from first, entered at start.
 type routine struct{ start, first, size int }
 
 type op uint8
 
-// An instruction goes on at next if it holds, and else at other.
+// An instruction continues at next if it succeeds, otherwise at other.
 const (
 	opAtom      op = iota // a character or an anchor
-	opSplit               // next first, and other if that leads nowhere
+	opSplit               // try next, then other if that fails
 	opEnd                 // of a routine
-	opAhead               // within follows here
-	opBehind              // within ends here
-	opBack                // edge characters back
-	opAtomic              // the first way in which within matches, and no other
+	opAhead               // within matches starting here
+	opBehind              // within matches ending here
+	opBack                // step back edge characters
+	opAtomic              // the first match of within, without backtracking into it
 	opSave                // a group begins or ends here
-	opReference           // what a group holds stands here again
-	opIfHeld              // a group holds something
-	opIfCalled            // this is within a call
+	opReference           // back reference to a group
+	opIfHeld              // condition: a group has captured something
+	opIfCalled            // condition: inside a call
 	opCall                // of a group
 	opReturn              // from it
-	opEnter               // a round of a loop
-	opLeave               // the round has taken a character
+	opEnter               // an iteration of a loop begins
+	opLeave               // succeeds if the iteration consumed a character
 	opBranch              // an alternative begins
 	opAccept              // the call, or else the routine, has matched
-	opThen                // the search comes back here: on with the next alternative
-	opPrune               // ... with the next place in the name
-	opSkip                // ... with this place, or that of a mark
-	opCommit              // ... with nothing
+	opThen                // on backtracking: continue with the next alternative
+	opPrune               // ... with the next start position
+	opSkip                // ... at this position, or that of a mark
+	opCommit              // ... not at all
 )
 
 type instruction struct {
 	op          op
-	folding     bool // upper and lower case are the same
-	confines    bool // verbs in within hold there alone
+	folding     bool // case-insensitive
+	confines    bool // verbs in within affect only within
 	next, other int
-	edge        int // twice the number of a group, and one more for its end
+	edge        int // twice the group's number, plus one for its end
 	atom        *syntax.Inst
 	within      routine
 }
 
-// nowhere is where a thread ends. No instruction is there.
+// nowhere is the address at which a thread fails. It holds no instruction.
 const nowhere = 0
 
-// A program is written from its end. A part adds its instructions in front of next, and gives where they begin; a test does so with two ways on.
+// A program is emitted back to front. A part emits its instructions so that they continue at next, and returns their entry point; a test
+// does the same with two continuations.
 type (
 	part func(next int) int
 	test func(yes, no int) int
@@ -68,7 +69,7 @@ type (
 func nothing(next int) int { return next }
 func never(int) int        { return nowhere }
 
-// link writes the whole pattern, and once more each group that is called.
+// link emits the whole pattern, and another copy of each called group.
 func (r *reader) link() {
 	r.code, r.called, r.items = make([]instruction, 1), map[int]int{}, 0
 	r.whole = r.apart(r.groups[0])
@@ -89,7 +90,7 @@ func (r *reader) add(i instruction) int {
 	return len(r.code) - 1
 }
 
-// write counts a part as it is written: repetitions of repetitions take time even if they add nothing.
+// write emits a part and counts it: nested repetitions take time even if they emit nothing.
 func (r *reader) write(p part, next int) int {
 	if r.items++; r.items > 4*programMax || r.wrong != nil {
 		return r.fail(errLarge)(next)
@@ -146,7 +147,7 @@ func (r *reader) atomic(p part) part {
 	return func(next int) int { return r.add(instruction{op: opAtomic, within: r.apart(p), next: next}) }
 }
 
-// unbounded is the most of a repetition that has none.
+// unbounded is the maximum of a repetition without an upper bound.
 const unbounded = -1
 
 func (r *reader) repeat(p part, least, most int, lazy bool) part {
@@ -165,7 +166,7 @@ func (r *reader) repeat(p part, least, most int, lazy bool) part {
 	}
 }
 
-// loop repeats a part any number of times, or at least once. A round that takes no character is the last.
+// loop repeats a part zero or more times, or one or more if once is set. An iteration that consumes nothing is the last.
 func (r *reader) loop(p part, next int, once, lazy bool) int {
 	again := r.add(instruction{})
 	round := r.write(p, r.add(instruction{op: opLeave, next: again, other: next}))

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// reader takes a pattern apart by PCRE's grammar. Single characters and classes of them are left to Go's parser.
+// reader parses a pattern by PCRE's grammar. Single characters and character classes are left to Go's parser.
 type reader struct {
 	program
 	rest     string
-	flags    string // the letters of those that are on
+	flags    string // letters of the active flags
 	depth    int
 	items    int // read so far
 	captures int // groups opened so far
 	names    map[string]int
 	groups   map[int]part // 0 is the whole pattern
-	wrong    error        // the first fault; nothing is read behind it
+	wrong    error        // the first error; parsing stops there
 
 	labels        map[string]int // of marks, by their names
 	lastLabel     int
 	marksBranches bool // there is a (*THEN)
-	branch        int  // the label of the alternative that is being written
+	branch        int  // label of the alternative being emitted
 }
 
 // depthMax is how deep groups may be nested.
@@ -34,7 +34,7 @@ const routinesMax = 32
 
 var errLarge = errors.New("the pattern is too long, or nested too deep")
 
-// read makes a program of a pattern.
+// read compiles a pattern to a program.
 func read(text string) (*program, error) {
 	r := &reader{rest: text, names: map[string]int{}, groups: map[int]part{}, labels: map[string]int{}}
 	r.token(settingForm)
@@ -63,13 +63,13 @@ func (r *reader) refuse(code syntax.ErrorCode, where string) part {
 
 func (r *reader) on(flag string) bool { return strings.Contains(r.flags, flag) }
 
-// take steps over a text if it stands next.
+// take consumes text if it comes next.
 func (r *reader) take(text string) (taken bool) {
 	r.rest, taken = strings.CutPrefix(r.rest, text)
 	return taken
 }
 
-// token steps over a form if it stands next, and gives it with its groups.
+// token consumes a token if it comes next, and returns it with its submatches.
 func (r *reader) token(form func() *regexp.Regexp) []string {
 	found := form().FindStringSubmatch(r.rest)
 	if found != nil {
@@ -78,7 +78,7 @@ func (r *reader) token(form func() *regexp.Regexp) []string {
 	return found
 }
 
-// branches reads alternatives up to a closing parenthesis. With reset, each numbers its groups from the same number on.
+// branches reads alternatives up to a closing parenthesis. With reset, group numbering restarts in each.
 func (r *reader) branches(reset bool) (list []part) {
 	first, most := r.captures, r.captures
 	for more := true; more; more = r.take("|") {
@@ -96,7 +96,7 @@ func (r *reader) branches(reset bool) (list []part) {
 }
 
 var (
-	remarkForm     = form(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which call nobody in RabbitMQ
+	remarkForm     = form(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which do nothing in RabbitMQ
 	spaceForm      = form(`[\s\v]+|#.*`)
 	quantifierForm = form(`[*+?]|\{(\d+,?\d*|,\d+)\}`)
 )
@@ -127,7 +127,7 @@ func (r *reader) item() part {
 	return r.atom()
 }
 
-// quantified reads the quantifier behind an item, if there is one.
+// quantified reads the quantifier after an item, if there is one.
 func (r *reader) quantified(item part) part {
 	r.skipRemarks()
 	q := r.token(quantifierForm)

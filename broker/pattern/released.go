@@ -6,7 +6,7 @@ import (
 	"github.com/dlclark/regexp2"
 )
 
-// Released reports whether the first release can read a pattern, by asking its two engines. Neither searches anything here.
+// Released reports whether the first release can compile a pattern, by trying its two engines. Neither is used for matching here.
 func Released(text string) bool {
 	if _, err := regexp.Compile(text); err == nil {
 		return true

@@ -6,46 +6,45 @@ import (
 	"unicode/utf8"
 )
 
-// stepsMax is how many steps one name may take. It bounds references to groups, and patterns of unusual length: others need some
-// steps for each character.
+// stepsMax is the step limit for one name. It matters for back references and unusually long patterns: others need a few steps per character.
 const stepsMax = 500_000
 
-// searchesMax is how many routines may be under way within each other, by calls.
+// searchesMax is how deeply routines may be nested at run time through calls.
 const searchesMax = 1000
 
-// search is one name under way.
+// search is the state of matching one name.
 type search struct {
 	*program
 	name   string
-	steps  int // that are left
+	steps  int // remaining
 	depth  int
-	caller *thread // of the call that the routine at hand was begun in
+	caller *thread // the call in which the current routine was started
 
-	// What verbs have said: the search from this place is given up, or has matched; the next begins no earlier than here.
+	// Set by verbs: the attempt at this position is abandoned, or has matched; the next attempt starts no earlier than next.
 	pruned, accepted bool
 	next             int
 }
 
-// thread is a place in the program and one in the name. The rest is kept only if the program refers to groups.
+// thread is a position in the program and one in the name. The other fields are used only if the program refers to groups.
 type thread struct {
 	pc, at int
 	held   *hold
-	rounds *hold   // where the rounds began of the loops that it is in
-	caller *thread // as it goes on behind the call
-	below  int     // how many threads wait, that were begun before
-	verb   bool    // it goes nowhere, but stands for the verb at pc
+	rounds *hold   // start positions of the current iterations of enclosing loops
+	caller *thread // the thread that continues after the call
+	below  int     // number of older threads on the backtracking stack
+	verb   bool    // a marker for the verb at pc, not a runnable thread
 }
 
-// hold is where a group begins or ends, with what was held before.
+// savedPosition is where a group begins or ends, linked to the earlier ones.
 type hold struct {
 	edge, at int
 	before   *hold
 }
 
-// anywhere is where a search may end that may end anywhere.
+// anywhere is the end position for a search that may end at any position.
 const anywhere = -1
 
-// find searches the name from every place on.
+// find tries a match at every start position of the name.
 func (p *program) find(name string) (found, decided bool) {
 	s := &search{program: p, name: name, steps: stepsMax}
 	seen := s.marks(p.whole)
@@ -62,7 +61,7 @@ func (p *program) find(name string) (found, decided bool) {
 	return false, s.steps > 0
 }
 
-// marks has room for every thread of a routine: none that has failed is tried twice, which keeps the time in bounds.
+// marks returns a bit set for all states of a routine. A failed state is never retried, which bounds the time.
 func (s *search) marks(r routine) []uint64 {
 	if s.refers {
 		return nil
@@ -72,7 +71,7 @@ func (s *search) marks(r routine) []uint64 {
 	return make([]uint64, words)
 }
 
-// run goes through a routine from where a thread is, what the pattern prefers first, and gives the thread that gets to its end.
+// run runs a routine from a thread's position, preferred alternatives first, and returns the thread that reaches its end.
 func (s *search) run(r routine, from thread, to int, seen []uint64) (end thread, ok bool) {
 	from.pc = r.start
 	threads := []thread{from}
@@ -111,7 +110,7 @@ func (s *search) run(r routine, from thread, to int, seen []uint64) (end thread,
 	return from, false
 }
 
-// mark sets a bit, and tells whether it was set.
+// mark sets a bit and reports whether it was already set.
 func mark(seen []uint64, bit int) (was bool) {
 	if seen != nil {
 		was = seen[bit/64]&(1<<(bit%64)) != 0
@@ -120,7 +119,7 @@ func mark(seen []uint64, bit int) (was bool) {
 	return was
 }
 
-// step takes a thread over an instruction, and tells whether that holds.
+// step executes an instruction for a thread and reports whether it succeeded.
 func (s *search) step(t *thread, i *instruction) bool {
 	switch {
 	case i.op == opAtom:
@@ -164,7 +163,7 @@ func (s *search) step(t *thread, i *instruction) bool {
 	return true
 }
 
-// passes takes a thread over a character or an anchor.
+// matchAtom advances a thread over a character or an anchor, if it matches.
 func (s *search) passes(t *thread, atom *syntax.Inst) bool {
 	before, after, size := rune(-1), rune(-1), 0
 	if t.at < len(s.name) {
@@ -180,7 +179,7 @@ func (s *search) passes(t *thread, atom *syntax.Inst) bool {
 	return atom.MatchEmptyWidth(before, after)
 }
 
-// ask searches the routine of an instruction. The thread keeps what groups in it have matched.
+// searchRoutine runs the routine of an instruction. The thread keeps the captures made in it.
 func (s *search) ask(t *thread, i *instruction) bool {
 	if s.depth++; s.depth > searchesMax {
 		s.steps = 0
@@ -212,7 +211,7 @@ func (s *search) ask(t *thread, i *instruction) bool {
 	return found
 }
 
-// heldBy returns what a group has matched last.
+// capturedBy returns the last capture of a group.
 func (s *search) heldBy(t *thread, opens int) (text string, held bool) {
 	end := -1
 	for h := t.held; h != nil; h = h.before {
@@ -227,7 +226,7 @@ func (s *search) heldBy(t *thread, opens int) (text string, held bool) {
 	return "", false
 }
 
-// repeats takes the thread over what a group has matched, if that stands here again.
+// matchReference advances the thread over a repeat of a group's capture, if one follows.
 func (s *search) repeats(t *thread, i *instruction) bool {
 	text, held := s.heldBy(t, i.edge)
 	here := s.name[t.at:min(t.at+len(text), len(s.name))]

@@ -6,16 +6,16 @@ import (
 	"unicode/utf8"
 )
 
-// Verbs, such as (*PRUNE), control backtracking. A thread passes them; when the search comes back to one, it gives up other threads too.
-// With them it matters how a thread came to its place, as with references to groups.
+// Verbs, such as (*PRUNE), control backtracking. A thread passes over them; when the search backtracks to one, it abandons other threads
+// too. As with back references, the path by which a thread reached its position then matters.
 
 var (
 	verbForm = form(`\*(ACCEPT|COMMIT|FAIL|F|MARK|PRUNE|SKIP|THEN)(?::([^)]*))?\)|\*:([^)]+)\)`)
-	// settingForm is what may stand first in a pattern to tune PCRE, or to ask for what holds here anyway.
+	// settingForm matches the leading options that tune PCRE or request what is the default here.
 	settingForm = form(`(?:\(\*(?:UTF8?|LF|BSR_UNICODE|NO_(?:AUTO_POSSESS|DOTSTAR_ANCHOR|JIT|START_OPT)|LIMIT_[A-Z]+=\d+)\))+`)
 )
 
-// verb makes what verbForm has read.
+// verb returns the part for a verb matched by verbForm.
 func (r *reader) verb(name, label string) part {
 	if strings.HasPrefix(name, "F") {
 		return never
@@ -37,7 +37,8 @@ func (r *reader) verb(name, label string) part {
 	return r.single(instruction{op: opSave, edge: r.label(label)})
 }
 
-// label returns the edge under which a thread holds the place of a (*MARK), or where a branch began. These are below those of groups; 0 is none.
+// label returns the edge under which a thread saves the position of a (*MARK) or the start of a branch. Labels are negative, below the
+// edges of groups; 0 is none.
 func (r *reader) label(name string) int {
 	if _, known := r.labels[name]; !known && name != "" {
 		r.labels[name] = r.newLabel()
@@ -62,8 +63,8 @@ func (r *reader) writeBranch(p part, next int) int {
 	return r.add(instruction{op: opBranch, edge: own, next: start})
 }
 
-// backwards writes a look-behind as PCRE searches it: each branch from as far back as it is long, so that verbs are passed where they are there.
-// It tells whether all branches have one length each.
+// backwards emits a look-behind as PCRE runs it: each branch starts as far back as it is long, so that verbs are passed at the same
+// positions as in PCRE. It reports whether every branch has a fixed length.
 func (r *reader) backwards(branches []part) (within routine, fixed bool) {
 	fixed = true
 	list := make([]part, len(branches))
@@ -79,7 +80,7 @@ func (r *reader) backwards(branches []part) (within routine, fixed bool) {
 	return within, fixed
 }
 
-// length counts the characters between two instructions, if only one way leads there.
+// length counts the characters between two instructions, if there is only one path.
 func (r *reader) length(from, to int) (characters int, known bool) {
 	for ; from != to; from = max(r.code[from].next, r.code[from].other) { // one of them is nowhere
 		switch i := &r.code[from]; {
@@ -92,7 +93,7 @@ func (r *reader) length(from, to int) (characters int, known bool) {
 	return characters, true
 }
 
-// stepBack takes a thread back over characters, if there are as many.
+// stepBack moves a thread back by a number of characters, if there are that many.
 func (s *search) stepBack(t *thread, characters int) bool {
 	for ; characters > 0 && t.at > 0; characters-- {
 		_, size := utf8.DecodeLastRuneInString(s.name[:t.at])
@@ -101,7 +102,7 @@ func (s *search) stepBack(t *thread, characters int) bool {
 	return characters == 0
 }
 
-// backOver takes the search back over the verb that a thread has passed, and gives the threads that are left.
+// backtrackOverVerb applies a verb when the search backtracks over it, and returns the remaining threads.
 func (s *search) backOver(t thread, threads []thread) []thread {
 	i := &s.code[t.pc]
 	at, held := s.placeOf(t.held, i.edge)
@@ -123,7 +124,7 @@ func (s *search) backOver(t thread, threads []thread) []thread {
 	return nil
 }
 
-// placeOf returns what is held under a label.
+// placeOf returns the position saved under a label.
 func (s *search) placeOf(h *hold, label int) (at int, held bool) {
 	for ; h != nil && label != 0; h = h.before {
 		if s.steps--; h.edge == label {

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Note puts into a message what one of its headers tells queues and streams, which do not read headers.
+// Note copies a header that affects queues and streams into the message's own fields, since they do not read headers.
 func Note(m *message.Message, header []byte, value protocol.RawValue) {
 	switch string(header) {
 	case headerKey:
@@ -24,7 +24,7 @@ func Note(m *message.Message, header []byte, value protocol.RawValue) {
 	}
 }
 
-// FilterValue is what stands for a filter value: itself, or a digest if it is too long for a record.
+// FilterValue returns the stored form of a filter value: the value itself, or a digest if it is too long for a record.
 func FilterValue(text []byte) []byte {
 	if len(text) <= math.MaxUint8 {
 		return text
@@ -33,11 +33,11 @@ func FilterValue(text []byte) []byte {
 	return digest[:]
 }
 
-// keyMax is the longest key that is kept as it is.
+// keyMax is the longest deduplication key that is stored unhashed.
 const keyMax = 64
 
-// dedupKey returns what a message is recognised by, nil if the value is of no use for that. Values of different types differ, but
-// integers of all widths are one type.
+// dedupKey returns a message's deduplication key, nil if the value is unusable. Values of different types differ, but integers of all
+// widths count as one type.
 func dedupKey(value protocol.RawValue) []byte {
 	var key []byte
 	switch n, isInteger := value.Int(); {

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Headers that exchanges with a memory look at.
+// Headers read by exchanges that have a hidden queue.
 const (
 	headerDelay   = "x-delay"
 	headerKey     = "x-deduplication-header"
@@ -18,7 +18,8 @@ const (
 	headerNoStore = "x-recent-history-no-store"
 )
 
-// hold gives a message to the memory of an exchange, and tells whether it is held there: then nobody else gets it now.
+// hold routes a message to an exchange's hidden queue where needed. It reports whether the message is held there, in which case the
+// exchange's bindings are not followed yet.
 func (w *walk) hold(x *topology.Exchange) bool {
 	w.route.Kept, w.route.Held = false, true
 	switch x.Remembering() {
@@ -27,7 +28,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 			return false
 		}
 		w.route.Delays = true
-	case matching.Deduplicates: // what has no key passes too: it must not overtake what has one
+	case matching.Deduplicates: // messages without a key are queued too, so that they do not overtake keyed ones
 		if w.m.Through || w.circles(x) {
 			return false
 		}
@@ -45,8 +46,8 @@ func (w *walk) hold(x *topology.Exchange) bool {
 	return true
 }
 
-// circles reports whether a message would go round for ever if x held it: it has no key to be dropped by, and x leads back to the exchange that
-// has let it go. A walk remembers where it has been; a message that is held does not.
+// wouldLoop reports whether a message would loop for ever if x held it: it has no deduplication key, and x leads back to the exchange that
+// released it. A walk tracks the visited exchanges, but a held message does not.
 func (w *walk) circles(x *topology.Exchange) bool {
 	if w.m.Released == "" {
 		return false
@@ -60,7 +61,7 @@ func (w *walk) circles(x *topology.Exchange) bool {
 // delayMax is the longest x-delay, in milliseconds: a hundred years.
 const delayMax = 100 * 365 * 24 * 3600 * 1000
 
-// Delay reads a message's x-delay, in milliseconds. ok is false if it asks for none.
+// Delay reads a message's x-delay, in milliseconds. ok is false if it has no valid delay.
 func Delay(headers protocol.RawTable) (ms uint64, ok bool) {
 	value, given := headers.Lookup(headerDelay)
 	if !given {
@@ -73,17 +74,17 @@ func Delay(headers protocol.RawTable) (ms uint64, ok bool) {
 	return uint64(n), true
 }
 
-// Hold notes in a message what the exchanges with a memory on its route want to know.
+// Hold stores in a message the delay or cache TTL that the hidden queues on its route need.
 func (r *Route) Hold(m *message.Message) {
 	if !r.Held {
 		return
 	}
 	headers, _ := protocol.Properties(m.Props).Headers()
-	m.Flags &^= message.FlagDelay // which was for another exchange
+	m.Flags &^= message.FlagDelay // it was set for another exchange
 	m.Hold(HeldFor(headers, r.Delays))
 }
 
-// HeldFor returns for how many milliseconds an exchange that delays holds a message, or another one remembers its key; 0: as the exchange says.
+// HeldFor returns, in milliseconds, how long a delaying exchange holds a message or a deduplicating one caches its key; 0: the exchange's default.
 func HeldFor(headers protocol.RawTable, delays bool) uint64 {
 	if ms, delayed := Delay(headers); delayed && delays {
 		return ms
@@ -91,14 +92,14 @@ func HeldFor(headers protocol.RawTable, delays bool) uint64 {
 	return cacheTTL(headers)
 }
 
-// cacheTTL reads for how many milliseconds a message's key is to be remembered; 0: as the exchange says.
+// cacheTTL reads how long a message's key is to be cached, in milliseconds; 0: the exchange's default.
 func cacheTTL(headers protocol.RawTable) uint64 {
 	value, _ := headers.Lookup(headerTTL)
 	n, _ := number(value)
 	return uint64(max(n, 0))
 }
 
-// number reads an integer, however it is written.
+// number reads an integer from an integer, float or string value.
 func number(value protocol.RawValue) (int64, bool) {
 	if n, ok := value.Int(); ok {
 		return n, true

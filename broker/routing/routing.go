@@ -1,8 +1,7 @@
-// Package routing owns the question which queues a message goes to.
+// Package routing determines which queues a message goes to.
 //
-// It is pure: a Catalog and a message in, a Route out. Find walks from the exchange along its bindings, through
-// exchange-to-exchange bindings, with the alternate exchange wherever a hop yields nothing; every exchange is visited and
-// every queue taken at most once.
+// It is pure: a Catalog and a message in, a Route out. Find walks from the exchange along its bindings, through exchange-to-exchange
+// bindings, and to the alternate exchange wherever a hop yields nothing. Each exchange is visited and each queue added at most once.
 package routing
 
 import (
@@ -14,18 +13,18 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Route is where a message goes. It is immutable and may be kept for as long as the Catalog it was found in.
+// Route is where a message goes. It is immutable and valid for as long as the Catalog it was found in.
 type Route struct {
 	Groups []GroupQueues
-	// Kept tells that the exchange's bindings and the routing key alone decided.
+	// Kept means that the route depends only on the bindings and the routing key, so it may be cached.
 	Kept bool
-	// Held tells that an exchange with a memory is on the way, which looks at the message's headers.
+	// Held means that the route passes an exchange with a hidden queue, which reads the message's headers.
 	Held bool
-	// Delays tells that one of these holds the message back for its x-delay.
+	// Delays means that one of these exchanges holds the message back for its x-delay.
 	Delays bool
-	// Unroutable tells that no queue gets the message now: only exchanges' memories do, if anything.
+	// Unroutable means that no queue receives the message now, except possibly hidden queues of exchanges.
 	Unroutable bool
-	// Paced are the queues on it whose policies limit rates.
+	// Paced are the route's queues whose policies set limits; see topology.Queue.Paced.
 	Paced []*topology.Queue
 }
 
@@ -38,26 +37,26 @@ type GroupQueues struct {
 // Empty reports whether the message goes nowhere.
 func (r *Route) Empty() bool { return len(r.Groups) == 0 }
 
-// Message is what routing looks at.
+// Message is the part of a message that routing uses.
 type Message struct {
 	matching.Message
-	// More are the further routing keys, from CC and BCC.
+	// More are the additional routing keys, from CC and BCC.
 	More []string
-	// Released is the exchange whose memory has let the message go, if any: it does not hold it again.
+	// Released is the exchange whose hidden queue released the message, if any. It does not hold the message again.
 	Released string
-	// Through tells that no deduplicating exchange holds the message: the route is where they would send it.
+	// Through makes the message bypass the hidden queues of deduplicating exchanges: the route is where they would send it.
 	Through bool
-	// Due tells the same of exchanges that delay.
+	// Due does the same for delaying exchanges.
 	Due bool
 }
 
-// NewMessage is a message with a routing key and properties, which are borrowed.
+// NewMessage returns a Message for a routing key and properties, which are borrowed.
 func NewMessage(key string, props protocol.Properties) *Message {
 	headers, _ := props.Headers()
 	return &Message{Message: matching.Message{Key: key, Properties: props, Headers: headers}}
 }
 
-// Keys returns a routing key, and the further ones in some headers of its message: CC, BCC.
+// Keys returns a message's routing key and the additional ones in the named headers (CC, BCC).
 func Keys(own []byte, props protocol.Properties, names ...string) []string {
 	keys := []string{string(own)}
 	headers, _ := props.Headers()
@@ -85,19 +84,19 @@ func Find(v *topology.VHost, x *topology.Exchange, m *Message) *Route {
 	return w.route
 }
 
-// walk is one search.
+// walk is the state of one Find.
 type walk struct {
 	v       *topology.VHost
 	m       *Message
 	route   *Route
 	pending []*topology.Exchange
 	seen    []*topology.Exchange
-	many    map[*topology.Exchange]struct{} // seen, once there are too many to search
+	many    map[*topology.Exchange]struct{} // replaces seen once that is too long to scan
 	found   bool
-	queues  map[uint64]struct{} // taken, once there are too many to search the route
+	queues  map[uint64]struct{} // queues on the route, once there are too many to scan
 }
 
-// visit takes what one exchange selects, or hands on to its alternate.
+// visit adds the targets that one exchange selects or, if there are none, its alternate exchange.
 func (w *walk) visit(x *topology.Exchange) {
 	if w.visited(x) {
 		return
@@ -121,7 +120,7 @@ func (w *walk) visit(x *topology.Exchange) {
 	}
 }
 
-// visited reports whether the walk has been at an exchange, and notes that it is now.
+// visited reports whether the walk has already visited an exchange, and marks it as visited.
 func (w *walk) visited(x *topology.Exchange) bool {
 	if w.many == nil {
 		if slices.Contains(w.seen, x) {
@@ -167,14 +166,14 @@ func (w *walk) take(t *matching.Target) {
 	}
 }
 
-// pace notes a queue whose rates are limited.
+// pace adds a queue to Route.Paced if its policies set limits.
 func (w *walk) pace(name string) {
 	if q := w.v.Queue(name); q != nil && q.Paced() && !slices.Contains(w.route.Paced, q) {
 		w.route.Paced = append(w.route.Paced, q)
 	}
 }
 
-// searchMax is how many queues, or exchanges, a route may hold before a map tells whether it has one.
+// searchMax is the number of queues or exchanges from which a walk uses a map instead of a linear scan.
 const searchMax = 16
 
 func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) {
@@ -195,7 +194,7 @@ func (r *Route) add(t *matching.Target, taken *map[uint64]struct{}) {
 	r.Groups = append(r.Groups, GroupQueues{Group: t.Group, Queues: []queue.ID{id}})
 }
 
-// has reports whether a group's part of the route holds a queue already, and notes it if a map is kept.
+// has reports whether a group's part of the route already contains a queue, and adds it to the map if one is in use.
 func (r *Route) has(g *GroupQueues, id queue.ID, taken *map[uint64]struct{}) bool {
 	if *taken == nil {
 		if len(g.Queues) < searchMax {
