@@ -5,8 +5,8 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Act has a topology.Editor do something as the user. Others wait for an Editor, so that it must not wait for a back end: where
-// it wants to know what is not known yet, it gives up, the back end is asked, and it is called again.
+// Act runs a topology.Editor operation as the user. The Editor must not wait for a back end, because other changes wait for the Editor.
+// When it needs an answer that is not known yet, do fails, the back end is asked, and do is called again.
 func (p Principal) Act(do func(by topology.Actor) error) error {
 	if p.operator || p.InCatalog() || p.rights.may.Load().AtOnce {
 		return do(p)
@@ -22,7 +22,7 @@ func (p Principal) Act(do func(by topology.Actor) error) error {
 	}
 }
 
-// asker is an Actor that answers what it knows, and notes the first question that it cannot answer.
+// deferringActor is an Actor that answers from known results and records the first question it cannot answer.
 type asker struct {
 	Principal
 	known map[Question]*protocol.Error
@@ -35,7 +35,7 @@ func (a *asker) answer(q Question, ask func() *protocol.Error) *protocol.Error {
 		a.ask = func() { a.known[q] = ask() }
 	}
 	if !known {
-		return protocol.AccessRefused("not known yet") // nobody sees it: Act asks again
+		return protocol.AccessRefused("not known yet") // never surfaces: Act retries
 	}
 	return refusal
 }

@@ -2,13 +2,13 @@ package auth
 
 import "sync/atomic"
 
-// Attempts is how often clients have tried to log in by a protocol, in RabbitMQ's name for it.
+// Attempts counts the logins over one protocol, which has RabbitMQ's name.
 type Attempts struct {
 	Protocol          string
 	Succeeded, Failed uint64
 }
 
-// attempts counts logins by a protocol.
+// attempts counts the logins over one protocol.
 type attempts struct{ succeeded, failed atomic.Uint64 }
 
 func (t *attempts) note(err error) {
@@ -19,7 +19,7 @@ func (t *attempts) note(err error) {
 	}
 }
 
-// Attempts returns the logins since the start, or since they were forgotten. Protocols by which nobody has tried are left out.
+// Attempts returns the login counts since the start or the last ForgetAttempts. Protocols without attempts are omitted.
 func (a *Authority) Attempts() (list []Attempts) {
 	for _, one := range []struct {
 		protocol string
@@ -33,7 +33,7 @@ func (a *Authority) Attempts() (list []Attempts) {
 	return list
 }
 
-// ForgetAttempts begins to count anew.
+// ForgetAttempts resets the login counts.
 func (a *Authority) ForgetAttempts() {
 	for _, t := range []*attempts{&a.overAMQP, &a.overWeb} {
 		t.succeeded.Store(0)

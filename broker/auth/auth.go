@@ -1,11 +1,11 @@
-// Package auth owns who somebody is and what they may do: SASL mechanisms, password hashes, the chain of back ends, and the one
-// Authorize that AMQP and HTTP both ask.
+// Package auth implements authentication and authorisation: SASL mechanisms, password hashes, the chain of back ends, and the one Authorize
+// that both AMQP and HTTP call.
 //
-//  1. Login takes a SASL mechanism and response and gives a Principal, or says why not; Request does so for HTTP.
-//  2. Both go along the chain of back ends (Step), of which Internal is one, until somebody knows the user.
-//  3. Principal.Authorize and AuthorizeTopic refuse, in RabbitMQ's words, what the permissions of the Catalog at hand, or
-//     the back end, do not cover. Of the Catalog nothing is remembered: a permission that is taken back is gone with the next
-//     question. What a back end allows is remembered as rights says.
+//  1. Login takes a SASL mechanism and response and returns a Principal or an error; Request does the same for HTTP.
+//  2. Both try the chain of back ends (Step), of which Internal is one, until one accepts the user.
+//  3. Principal.Authorize and AuthorizeTopic reject, with RabbitMQ's texts, whatever the permissions in the given Catalog, or the back end,
+//     do not allow. Nothing from the Catalog is cached: a revoked permission takes effect at the next check. What a back end allows is
+//     cached as described at rights.
 package auth
 
 import (
@@ -28,30 +28,30 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Authority checks who somebody is.
+// Authority authenticates users.
 type Authority struct {
 	// Catalog returns the newest metadata.
 	Catalog func() *topology.Catalog
-	// Chain says who is asked, in this order, and WebChain who is asked about requests over HTTP. Without a link it is Internal;
-	// without one in WebChain it is Chain.
+	// Chain lists the back ends in the order they are tried, WebChain those for HTTP requests. An empty Chain means Internal; an empty
+	// WebChain means Chain.
 	Chain, WebChain []Step
-	// Patience bounds all questions of one login together, and each question after it. Default 8 s.
+	// Patience is the timeout for all back end queries of one login together, and for each later query. Default 8 s.
 	Patience time.Duration
-	// Remember is how long a connection goes by what a back end has allowed, until it asks again. Default 15 s.
+	// Remember is how long a connection relies on a back end's permission before asking again. Default 15 s.
 	Remember time.Duration
 	// Anonymous and AnonymousPassword are what the mechanism ANONYMOUS logs in with; without a user, or with "none", the mechanism is off.
 	Anonymous, AnonymousPassword string
-	// Allowed are the mechanisms that may be used. Nil: all but EXTERNAL.
+	// Allowed are the mechanisms that may be used. nil: all but EXTERNAL.
 	Allowed []string
-	// CertificateName returns the user that a certificate stands for, for the mechanism EXTERNAL. Default: DistinguishedName.
+	// CertificateName returns the user name for a certificate, for the mechanism EXTERNAL. Default: DistinguishedName.
 	CertificateName func(*x509.Certificate) (string, error)
-	// WithoutBasic refuses names and passwords over HTTP, but for the operator's.
+	// WithoutBasic rejects HTTP basic authentication, except for the operator.
 	WithoutBasic bool
-	// Validate refuses a new password that is not good enough. Nil: every password is.
+	// Validate rejects a new password that is too weak. nil: all are accepted.
 	Validate func(password string) error
-	// Opened are the exchanges that others than administrators may listen to.
+	// Opened are the system exchanges that non-administrators may read from.
 	Opened Opened
-	// Audit is told of every login.
+	// Audit records logins.
 	Audit  *audit.Log
 	Logger zerolog.Logger
 
@@ -59,31 +59,31 @@ type Authority struct {
 	overWeb      attempts
 	algorithm    atomic.Pointer[string]
 	loopbackOnly atomic.Pointer[[]string]
-	forgotten    atomic.Pointer[time.Time] // what was allowed before is old
+	forgotten    atomic.Pointer[time.Time] // grants requested before this are stale
 	cache        cache
 	throttle     throttle
-	tickets      sync.Map // principals by their words: who has logged in may open a connection of the broker to itself
+	tickets      sync.Map // principals by ticket: lets a logged-in user open an in-process connection
 	operatorOnce sync.Once
 	operatorKey  string
 
-	besideMu  sync.Mutex // guards what follows: questions that nobody waits for
+	besideMu  sync.Mutex // guards what follows: background queries
 	asking    int
 	reviews   []review
 	reviewers int
-	quiet     time.Time // until then the log hears nothing of those that are not answered
+	quiet     time.Time // unanswered background queries are not logged until then
 	closed    bool
 	work      context.Context
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 }
 
-// SetLoopbackOnly says which users may only come from this machine.
+// SetLoopbackOnly sets the users that may connect only from this machine.
 func (a *Authority) SetLoopbackOnly(users []string) { a.loopbackOnly.Store(new(slices.Clone(users))) }
 
-// SetAlgorithm says how new passwords are kept.
+// SetAlgorithm sets the hashing algorithm for new passwords.
 func (a *Authority) SetAlgorithm(name string) { a.algorithm.Store(&name) }
 
-// Algorithm is how new passwords are kept, Default if nobody says.
+// Algorithm returns the hashing algorithm for new passwords, Default if none is set.
 func (a *Authority) Algorithm() string {
 	if name := a.algorithm.Load(); name != nil {
 		return *name
@@ -91,7 +91,7 @@ func (a *Authority) Algorithm() string {
 	return Default
 }
 
-// SetLimits says how often somebody may be wrong. Without it there is no bound.
+// SetLimits sets the limits on failed logins. By default there are none.
 func (a *Authority) SetLimits(l Limits) { a.throttle.set(l) }
 
 // Login errors.
@@ -100,23 +100,23 @@ var (
 	ErrMechanism = errors.New("authentication mechanism")
 	// ErrResponse is returned for a SASL response that is malformed.
 	ErrResponse = errors.New("malformed authentication response")
-	// ErrRefused is returned when the credentials do not fit.
+	// ErrRefused is returned for invalid credentials.
 	ErrRefused = errors.New("invalid credentials")
-	// ErrLoopback is returned when a user may not come from afar.
+	// ErrLoopback is returned when a loopback-only user connects remotely.
 	ErrLoopback = errors.New("can only connect via localhost")
-	// ErrThrottled is an ErrRefused without a look at the credentials: there were too many that did not fit.
+	// ErrThrottled is an ErrRefused returned without checking the credentials, after too many failed logins.
 	ErrThrottled = fmt.Errorf("%w: too many failed logins", ErrRefused)
-	// ErrUnanswered is returned when a back end that might know gives no answer.
+	// ErrUnanswered is returned when a back end that might know the user does not answer.
 	ErrUnanswered = errors.New("the login could not be checked")
 )
 
-// External is the SASL mechanism of those who show a certificate.
+// External is the SASL mechanism for client certificates.
 const External = "EXTERNAL"
 
-// Mechanisms are the SASL mechanisms that there are, in the order in which they are offered.
+// Mechanisms are the supported SASL mechanisms, in the order in which they are offered.
 var Mechanisms = []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", External}
 
-// Offers reports whether clients may use a mechanism. EXTERNAL is for those whose connection is secure, and only if it is named.
+// Offers reports whether clients may use a mechanism. EXTERNAL must be listed in Allowed, and is only for TLS connections.
 func (a *Authority) Offers(mechanism string) bool {
 	switch {
 	case !slices.Contains(Mechanisms, mechanism), mechanism == "ANONYMOUS" && (a.Anonymous == "" || a.Anonymous == "none"):
@@ -133,8 +133,7 @@ func (a *Authority) Mechanisms(secure bool) string {
 	return strings.Join(offered, " ")
 }
 
-// Login checks a SASL response. state is that of TLS, nil without it. The user name in question comes back with an error too,
-// where there was one.
+// Login checks a SASL response. state is the TLS state, nil without TLS. On error the Principal still carries the attempted user name, if there was one.
 func (a *Authority) Login(mechanism string, response []byte, peer net.Addr, state *tls.ConnectionState) (Principal, error) {
 	p, err := a.login(mechanism, response, peer, state)
 	a.record(p, peer, mechanism, err)
@@ -142,8 +141,7 @@ func (a *Authority) Login(mechanism string, response []byte, peer net.Addr, stat
 	return p, err
 }
 
-// login finds user and password, whichever way they come: nobody becomes somebody without a password that is right now, or a
-// certificate.
+// login extracts and checks the credentials for any mechanism. Every login needs a currently valid password or a certificate.
 func (a *Authority) login(mechanism string, response []byte, peer net.Addr, state *tls.ConnectionState) (Principal, error) {
 	if !a.Offers(mechanism) {
 		wrong := "unknown"
@@ -168,12 +166,12 @@ func (a *Authority) login(mechanism string, response []byte, peer net.Addr, stat
 	return a.check(&Credentials{User: user, Password: Secret(password), Peer: peer}, a.Chain)
 }
 
-// Password checks a user's password. Over HTTP every request is such a check, so that the audit log is told of refusals only.
+// Password checks a user's password. Every HTTP request makes such a check, so only failures are audited.
 func (a *Authority) Password(user, password string, peer net.Addr) (Principal, error) {
 	return a.overHTTP(&Credentials{User: user, Password: Secret(password), Peer: peer}, "password")
 }
 
-// record tells the audit log how a login ended.
+// record writes the outcome of a login to the audit log.
 func (a *Authority) record(p Principal, peer net.Addr, how string, err error) {
 	if a.Audit == nil {
 		return

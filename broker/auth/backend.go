@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Secret is a password or a token. Whatever prints it prints ***.
+// Secret is a password or a token. It always prints as ***.
 type Secret string
 
 const masked = "***"
@@ -27,46 +27,45 @@ func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(masked)) }
 // MarshalText implements encoding.TextMarshaler, and so JSON.
 func (Secret) MarshalText() ([]byte, error) { return []byte(masked), nil }
 
-// Credentials are what somebody says of themselves.
+// Credentials are what a client presents to log in.
 type Credentials struct {
 	User     string
 	Password Secret
-	// Vouched tells that somebody else has found out who it is: a certificate, or the back end before this one.
+	// Vouched means that the user is already authenticated, by a certificate or by the preceding back end.
 	Vouched bool
 	Peer    net.Addr
-	// VHost is the vhost that a request over HTTP is about; "" if it is about none.
+	// VHost is the vhost that an HTTP request refers to; "" if none.
 	VHost string
 }
 
-// Backend knows people: who they are, and what they may do. It is asked by many at a time, and answers before the context
-// ends.
+// Backend authenticates and authorises users. It is called concurrently and must return before the context ends.
 type Backend interface {
-	// Name is what the log calls it.
+	// Name identifies the back end in the log.
 	Name() string
-	// Login finds somebody. An error that is ErrRefused is a no. Any other error says why there is no answer, which lets
-	// nobody in either. Neither shows a secret.
+	// Login authenticates a user. An ErrRefused is a denial. Any other error means that there is no answer, which admits no user either.
+	// Errors must not contain secrets.
 	Login(ctx context.Context, c *Credentials) (*Account, error)
 }
 
-// Account is somebody as a back end knows them. It is not changed.
+// Account is a user as a back end knows it. It is immutable.
 type Account struct {
-	// Name is the user's name, which may be another than the one given.
+	// Name is the user's name, which may differ from the one presented.
 	Name string
 	// Tags are the user's tags, such as administrator.
 	Tags []string
-	// Check reports whether the user may do something: nil is yes, an ErrRefused no, any other error says why there is no answer.
+	// Check reports whether the user may do something: nil allows it, an ErrRefused denies it, and any other error means that there is no answer.
 	Check func(ctx context.Context, q Question) error
-	// AtOnce tells that Check asks nobody, so that there is no need to remember its answers.
+	// AtOnce means that Check decides locally, so its answers need no caching.
 	AtOnce bool
 	// Expires is when the login ends; zero is never.
 	Expires time.Time
-	// Renew returns the account that a new secret stands for. Nil: a new secret changes nothing.
+	// Renew returns the account for a new secret. nil: a new secret changes nothing.
 	Renew func(ctx context.Context, secret Secret) (*Account, error)
 
-	kept bool // the Catalog says what the user may do
+	kept bool // the permissions are in the Catalog
 }
 
-// Question is what somebody wants to do. Without a Resource it is to enter the vhost.
+// Question is an access request. Without a Resource it asks for access to the vhost.
 type Question struct {
 	VHost      string
 	Resource   string // queue, exchange or topic
@@ -89,9 +88,9 @@ type builtIn string
 
 // The back ends that are part of the broker.
 const (
-	// Internal knows the users of the Catalog.
+	// Internal is the back end for the users in the Catalog.
 	Internal = builtIn("internal")
-	// InternalLoopback is Internal for whoever comes from this machine.
+	// InternalLoopback is Internal, restricted to clients on this machine.
 	InternalLoopback = builtIn("internal_loopback")
 )
 
@@ -103,6 +102,5 @@ func (b builtIn) Login(context.Context, *Credentials) (*Account, error) {
 	return nil, fmt.Errorf("the back end %s is asked by an Authority only", string(b))
 }
 
-// Step is a link of a chain: who finds out who somebody is, and who says what they may do. The first link that knows
-// somebody holds.
+// Step is a link of a chain: Who authenticates and May authorises. The first link that accepts the user wins.
 type Step struct{ Who, May Backend }

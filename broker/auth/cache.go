@@ -13,14 +13,14 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// cache remembers, for a while, what somebody tried and whether it was right, so that thousands of reconnects do not pay for
-// a hash that is dear by design. It holds keyed digests, never a password.
+// cache keeps the outcome of recent login attempts, so that thousands of reconnects do not each pay for a deliberately expensive hash. It
+// holds keyed digests, never a password.
 type cache struct {
 	once           sync.Once
 	key            []byte
 	right, wrong   memory // passwords of users in the Catalog
 	fits           fitting
-	passed, failed memory // logins, whoever was asked
+	passed, failed memory // logins through any back end
 	hashing        singleflight.Group
 }
 
@@ -28,11 +28,11 @@ type digestSum [sha256.Size]byte
 
 const (
 	cacheTime = 5 * time.Minute
-	cacheSize = 4096 // then it is emptied
+	cacheSize = 4096 // a full cache is cleared
 )
 
-// decoy is the algorithm whose time the login of a user that there is not takes: that of one of the users, picked by the
-// name, so that neither one try nor many tell which users there are.
+// decoy returns the algorithm whose timing is imitated for an unknown user: that of an existing user, picked by the name, so that neither
+// one attempt nor many reveal which users exist.
 func (c *cache) decoy(catalog *topology.Catalog, name string) (algorithm string) {
 	count := uint64(0)
 	catalog.Users(func(*topology.User) bool { count++; return true })
@@ -49,7 +49,7 @@ func (c *cache) decoy(catalog *topology.Catalog, name string) (algorithm string)
 	return algorithm
 }
 
-// sum is a hash that nobody outside can compute.
+// sum returns an HMAC under a random key of this cache.
 func (c *cache) sum(words ...string) digestSum {
 	c.once.Do(func() {
 		c.key = make([]byte, sha256.Size)
@@ -63,7 +63,7 @@ func (c *cache) sum(words ...string) digestSum {
 	return digestSum(h.Sum(nil))
 }
 
-// digests is something about each of some digests.
+// digests is a bounded map keyed by digest.
 type digests[V any] struct {
 	mu    sync.Mutex
 	known map[digestSum]V
@@ -85,7 +85,7 @@ func (m *digests[V]) add(d digestSum, value V) {
 	m.known[d] = value
 }
 
-// memory is digests, each with the time at which it was noted.
+// memory is a set of digests, each with the time at which it was added.
 type memory struct{ digests[time.Time] }
 
 func (m *memory) has(d digestSum, now time.Time) bool {
@@ -93,10 +93,10 @@ func (m *memory) has(d digestSum, now time.Time) bool {
 	return known && now.Sub(since) < cacheTime
 }
 
-// fitting is the password that fits a record, for records of which somebody has had it: another one does not, and needs no hash.
+// knownPasswords maps a user record to the digest of its password, once that has been verified. Any other password is then wrong and needs no hashing.
 type fitting struct{ digests[digestSum] }
 
-// another reports whether what was tried is not what is known to fit.
+// another reports whether the record's password is known and differs from tried.
 func (f *fitting) another(record, tried digestSum) bool {
 	fits, known := f.get(record)
 	return known && fits != tried

@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 )
 
-// attributeNames are those of RFC 4514 and RabbitMQ's further ones, by their numbers.
+// attributeNames are the attribute names of RFC 4514 and RabbitMQ's additions, by OID.
 var attributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "SERIALNUMBER", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET",
 	"2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "TITLE", "2.5.4.42": "GIVENNAME", "2.5.4.43": "INITIALS",
@@ -26,7 +26,7 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-// attributeSET is a part of a name; its own name tells encoding/asn1 that it is a set.
+// attributeSET is one part (RDN) of a name. The suffix SET makes encoding/asn1 treat it as a set.
 type attributeSET []attribute
 
 func subjectOf(c *x509.Certificate) (parts []attributeSET, err error) {
@@ -60,12 +60,12 @@ func DistinguishedName(c *x509.Certificate) (string, error) {
 	return strings.Join(words, ","), nil
 }
 
-// IssuerName returns who has signed a certificate, written as DistinguishedName does.
+// IssuerName returns a certificate's issuer, formatted like DistinguishedName.
 func IssuerName(c *x509.Certificate) (string, error) {
 	return DistinguishedName(&x509.Certificate{RawSubject: c.RawIssuer})
 }
 
-// CommonName returns the common name in the subject; of several all, with commas between them.
+// CommonName returns the subject's common name; several are joined with commas.
 func CommonName(c *x509.Certificate) (string, error) {
 	parts, err := subjectOf(c)
 	if err != nil {
@@ -131,7 +131,7 @@ func alternativeText(kind string, v *asn1.RawValue) (string, error) {
 	return string(v.Bytes), nil
 }
 
-// textOf returns a string of ASN.1 as UTF-8.
+// textOf converts an ASN.1 string to UTF-8.
 func textOf(v asn1.RawValue) string {
 	var runes []rune
 	switch b := v.Bytes; v.Tag {
@@ -155,7 +155,7 @@ func textOf(v asn1.RawValue) string {
 	return string(runes)
 }
 
-// escapeValue escapes a value as RFC 4514 wants it, and whatever is not printable ASCII, as RabbitMQ does.
+// escapeValue escapes a value as RFC 4514 requires and, like RabbitMQ, anything that is not printable ASCII.
 func escapeValue(value string) string {
 	var out strings.Builder
 	for i := range len(value) {

@@ -11,14 +11,14 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// defaultPatience bounds a login if nobody says how long it may take.
+// defaultPatience is the default for Authority.Patience.
 const defaultPatience = 8 * time.Second
 
 func (a *Authority) patience() time.Duration { return cmp.Or(max(a.Patience, 0), defaultPatience) }
 
-// check finds out who somebody is. Whoever was wrong too often is refused unheard, except with what was right a moment ago:
-// one who guesses does not lock out the others behind the same address. The same wrong password again is no further guess:
-// programs that retry an old one do not lock out those who know the new one.
+// check authenticates a user. After too many failures a client is rejected without a check, unless the same credentials succeeded recently:
+// an attacker must not lock out others behind the same address. Repeating the same wrong password does not count as a new failure: programs
+// that retry an old password must not lock out those with the new one.
 func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 	if !c.Vouched && a.operator(c.User, string(c.Password)) {
 		return Principal{user: c.User, operator: true}, nil
@@ -39,15 +39,15 @@ func (a *Authority) check(c *Credentials, chain []Step) (Principal, error) {
 	return p, err
 }
 
-// guessed reports whether a login that could not be checked everywhere was at least a wrong password for one of the Catalog's users: while
-// another back end is away, nobody may guess those unhindered.
+// guessed reports whether a login that some back end did not answer was at least a wrong password for a Catalog user. Such attempts count
+// as failures, so that an outage of another back end does not allow unlimited guessing.
 func (a *Authority) guessed(err error, c *Credentials, chain []Step) bool {
 	u := a.Catalog().User(c.User)
 	return errors.Is(err, ErrUnanswered) && !c.Vouched && u != nil && u.PasswordHash != "" &&
 		slices.ContainsFunc(chain, func(s Step) bool { return s.Who == Internal || s.Who == InternalLoopback })
 }
 
-// ask goes along the chain. Each back end that may be slow has its share of the time that is left.
+// ask tries the links of the chain in order. Each gets an equal share of the remaining time.
 func (a *Authority) ask(c *Credentials, chain []Step) (Principal, error) {
 	if len(chain) == 0 {
 		chain = []Step{{Internal, Internal}}
@@ -114,8 +114,8 @@ func (a *Authority) account(ctx context.Context, b Backend, c *Credentials) (*Ac
 	return account, err
 }
 
-// knows reports whether the Catalog has the user, with that password if nobody vouches. It takes the same time whether there is
-// the user or not.
+// checkInternal reports whether the Catalog has the user and, unless c is vouched, whether the password is right. It takes the same time
+// whether or not the user exists.
 func (a *Authority) knows(c *Credentials) bool {
 	u := a.Catalog().User(c.User)
 	if c.Vouched {
@@ -137,7 +137,7 @@ func (a *Authority) knows(c *Credentials) bool {
 		a.cache.wrong.add(tried, now)
 		return false
 	}
-	right, _, _ := a.cache.hashing.Do(string(tried[:]), func() (any, error) { // a hundred programs that connect at once cost one hash
+	right, _, _ := a.cache.hashing.Do(string(tried[:]), func() (any, error) { // a hundred concurrent logins cost one hash
 		right := a.cache.right.has(tried, now) || verify(&u.UserRecord, password)
 		if right {
 			a.cache.right.add(tried, now)
@@ -150,7 +150,7 @@ func (a *Authority) knows(c *Credentials) bool {
 	return right == true
 }
 
-// stored is what the Catalog keeps of a password: another one with every change.
+// stored returns the Catalog's form of a user's password, which differs after every change.
 func stored(u *topology.User) string {
 	if u == nil {
 		return ""
@@ -158,7 +158,7 @@ func stored(u *topology.User) string {
 	return u.Algorithm + ":" + u.PasswordHash
 }
 
-// attempt is a digest of what somebody tries, whoever is asked about it.
+// attempt returns a digest of the credentials, independent of the back end.
 func (a *Authority) attempt(c *Credentials) digestSum {
 	how := "password"
 	if c.Vouched {

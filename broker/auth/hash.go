@@ -27,7 +27,7 @@ const (
 	Default = Argon2
 )
 
-// salted are RabbitMQ's algorithms: the hash of salt and password, behind the salt.
+// salted are RabbitMQ's algorithms: the salt, followed by the hash of salt and password.
 var salted = map[string]func() hash.Hash{SHA256: sha256.New, SHA512: sha512.New, MD5: md5.New}
 
 const saltSize = 4
@@ -41,18 +41,18 @@ const (
 	argonKey       = 32
 )
 
-// argonPlaces is how many argon2id hashes are computed at a time: a flood of logins waits, instead of taking 19 MiB each and all processors.
+// argonPlaces limits concurrent argon2id hashes: a flood of logins queues instead of taking 19 MiB each and all processors.
 var argonPlaces = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
-// argonTime is how long an argon2id hash took of late, in nanoseconds; 0: there was none.
+// argonTime is the duration of the last argon2id hash, in nanoseconds; 0: none yet.
 var argonTime atomic.Int64
 
 // Known reports whether passwords can be hashed with that algorithm.
 func Known(algorithm string) bool { return algorithm == Argon2 || salted[algorithm] != nil }
 
-// AlgorithmOf tells by its length which of RabbitMQ's algorithms has made a hash; SHA256 if none has.
+// AlgorithmOf infers from a hash's length which of RabbitMQ's algorithms made it; SHA256 if none fits.
 func AlgorithmOf(hash string) string {
-	stored, _ := base64.StdEncoding.DecodeString(hash) // what is not base64 fits none
+	stored, _ := base64.StdEncoding.DecodeString(hash) // invalid base64 fits none
 	for name, fresh := range salted {
 		if len(stored) == saltSize+fresh().Size() {
 			return name
@@ -61,7 +61,7 @@ func AlgorithmOf(hash string) string {
 	return SHA256
 }
 
-// Hash makes the record of a password: base64 of the salt and the hash behind it.
+// Hash returns the stored form of a password: base64 of the salt followed by the hash.
 func Hash(algorithm, password string) (string, error) {
 	salt := make([]byte, saltBytes(algorithm))
 	rand.Read(salt)
@@ -98,7 +98,7 @@ func digest(algorithm string, salt []byte, password string) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// verify reports whether the password is the one of the record, in a time that does not depend on where they differ.
+// verify reports whether the password matches the record. The comparison takes constant time.
 func verify(u *topology.UserRecord, password string) bool {
 	stored, err := base64.StdEncoding.DecodeString(u.PasswordHash)
 	size := saltBytes(u.Algorithm)
@@ -109,8 +109,8 @@ func verify(u *topology.UserRecord, password string) bool {
 	return err == nil && subtle.ConstantTimeCompare(sum, stored[size:]) == 1
 }
 
-// pretend takes as long as verify, for a password of which it is known that it is wrong: the time tells nobody which users there are. For a hash that is dear
-// it waits in the same queue, and leaves the processors to others.
+// fakeVerify takes as long as verify for a password known to be wrong, so that timing does not reveal which users exist. For argon2id it
+// waits in the same queue, but sleeps instead of using a processor.
 func pretend(algorithm, password string) {
 	took := time.Duration(argonTime.Load())
 	if algorithm != Argon2 || took == 0 {

@@ -5,11 +5,11 @@ import (
 	"crypto/subtle"
 )
 
-// operatorName is who administers the broker from its own machine. It is no user of the metadata.
+// operatorName is the name of the local administrator. It is not a user in the metadata.
 const operatorName = "rmq-cli"
 
-// Operator returns the credentials of whoever administers the broker from its own machine: they may do everything, everywhere,
-// and are nowhere but in this process. Whoever hands them on answers for who that is.
+// Operator returns the credentials of the local administrator. They allow everything and exist only in this process. A caller that passes
+// them on is responsible for authenticating the recipient.
 func (a *Authority) Operator() (user, password string) {
 	a.operatorOnce.Do(func() { a.operatorKey = rand.Text() })
 	return operatorName, a.operatorKey

@@ -9,12 +9,12 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Principal is somebody who has logged in.
+// Principal is an authenticated user.
 type Principal struct {
 	user     string
 	operator bool
 	opened   Opened
-	rights   *rights // nil: the Catalog alone says what they may do
+	rights   *rights // nil: the Catalog alone decides
 }
 
 // System is the broker itself, which may do everything.
@@ -23,15 +23,15 @@ var System = topology.Unlimited("rmq-internal")
 // Name is the user's name.
 func (p Principal) Name() string { return p.user }
 
-// Opened says which of the exchanges that tell of all vhosts an operator has asked for, as one has to in RabbitMQ. Permissions say who may
-// listen to those; to the others only administrators may.
+// Opened lists which of the exchanges that report on all vhosts the operator has enabled, as is required in RabbitMQ. Permissions govern
+// reading from an enabled one; the others are restricted to administrators.
 type Opened struct{ Events, Log bool }
 
 func (o Opened) hides(exchange string) bool {
 	return exchange == "amq.rabbitmq.event" && !o.Events || exchange == "amq.rabbitmq.log" && !o.Log
 }
 
-// Authorize refuses what the user may not do with a resource of the vhost; kind is "queue" or "exchange".
+// Authorize returns an error if the user may not perform the operation on a resource of the vhost; kind is "queue" or "exchange".
 func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Operation, kind, name string) *protocol.Error {
 	if p.operator {
 		return nil
@@ -53,7 +53,7 @@ func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Opera
 	return protocol.AccessRefused("%s access to %s '%s' in vhost '%s' refused for user '%s'%s", o, kind, name, vhost, p.user, because(err))
 }
 
-// because is what a refusal says of its reason.
+// reasonSuffix returns the reason that is appended to an access error, if any.
 func because(err error) string {
 	switch denied, is := errors.AsType[*Denied](err); {
 	case is:
@@ -64,7 +64,7 @@ func because(err error) string {
 	return ": the back end that knows gives no answer"
 }
 
-// AuthorizeAny refuses unless the user may do anything at all with the resource.
+// AuthorizeAny returns an error unless the user has some permission on the resource.
 func (p Principal) AuthorizeAny(c *topology.Catalog, vhost, kind, name string) *protocol.Error {
 	if p.Authorize(c, vhost, topology.Write, kind, name) == nil || p.Authorize(c, vhost, topology.Read, kind, name) == nil {
 		return nil
@@ -72,8 +72,8 @@ func (p Principal) AuthorizeAny(c *topology.Catalog, vhost, kind, name string) *
 	return p.Authorize(c, vhost, topology.Configure, kind, name)
 }
 
-// AuthorizeTopic refuses a routing key that the user may not use with a topic exchange. Without a topic permission for
-// the exchange every key may be used.
+// AuthorizeTopic returns an error if the user may not use the routing key with a topic exchange. Without a topic permission for the
+// exchange, every key is allowed.
 func (p Principal) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.Operation, exchange, routingKey string) *protocol.Error {
 	v := c.VHost(vhost)
 	if v == nil || p.operator {
@@ -90,10 +90,10 @@ func (p Principal) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.
 	return protocol.AccessRefused("%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'%s", o, routingKey, exchange, vhost, p.user, because(err))
 }
 
-// MayEnter reports whether the user may do anything in the vhost.
+// MayEnter reports whether the user has access to the vhost.
 func (p Principal) MayEnter(c *topology.Catalog, vhost string) bool { return p.Enter(c, vhost) == nil }
 
-// Enter refuses whoever may do nothing in the vhost.
+// Enter returns an error if the user has no access to the vhost.
 func (p Principal) Enter(c *topology.Catalog, vhost string) *protocol.Error {
 	v := c.VHost(vhost)
 	err := ErrRefused
@@ -109,7 +109,7 @@ func (p Principal) Enter(c *topology.Catalog, vhost string) *protocol.Error {
 	return p.outside(vhost, err)
 }
 
-// Outside is the refusal of somebody who may do nothing in the vhost.
+// Outside returns the error for a user without access to the vhost.
 func (p Principal) Outside(vhost string) *protocol.Error { return p.outside(vhost, ErrRefused) }
 
 func (p Principal) outside(vhost string, err error) *protocol.Error {
@@ -144,10 +144,10 @@ func (p Principal) Tags(c *topology.Catalog) []string {
 	return slices.Compact(tags)
 }
 
-// InCatalog reports whether it is the Catalog that says what the user may do.
+// InCatalog reports whether the user's permissions come from the Catalog.
 func (p Principal) InCatalog() bool { return p.rights == nil || p.rights.may.Load().kept }
 
-// Turn changes when answers that were given before may no longer hold, apart from changes of the Catalog.
+// Turn returns a number that changes when earlier authorisation results may have become invalid for reasons other than a change of the Catalog.
 func (p Principal) Turn() uint64 {
 	if p.InCatalog() {
 		return 0
@@ -167,7 +167,7 @@ func (p Principal) Expires() time.Time {
 	return p.rights.expires()
 }
 
-// Renew takes a new secret, such as a fresh token: what it lets the user do holds at once. For most it changes nothing.
+// Renew replaces the secret, for example with a fresh token, whose permissions apply immediately. For most back ends it changes nothing.
 func (p Principal) Renew(secret Secret) (changed bool, err error) {
 	if p.rights == nil {
 		return false, nil

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// reviewersMax is how many connections are reviewed at a time; the others wait for their turn. So the back end has little to do
-// however many there are, and places left for those who log in.
+// reviewersMax is how many connections are reviewed at a time; the others queue. This keeps the load on the back end low however many there
+// are, and leaves it capacity for logins.
 const reviewersMax = 8
 
-// review is what a connection uses, to be asked about again.
+// review is a request to recheck the permissions that a connection uses.
 type review struct {
 	rights *rights
 	uses   []Question
 	done   func(lost []Question)
 }
 
-// ReviewEvery is after how long somebody has to ask (Review) whether the user may still do what a connection uses, though nothing is
-// done on it: the back end that says so does not tell when it changes its mind. 0 is never.
+// ReviewEvery returns the interval at which the caller must call Review for what a connection uses, even if the connection is idle: the
+// back end does not announce revocations. 0 is never.
 func (p Principal) ReviewEvery() time.Duration {
 	if p.operator || p.InCatalog() || p.rights.may.Load().AtOnce {
 		return 0
@@ -26,8 +26,8 @@ func (p Principal) ReviewEvery() time.Duration {
 	return p.rights.authority.remember()
 }
 
-// Review has the back end asked again, beside the work, whether the user may still do what a connection uses. done is told what is
-// refused by now, from another goroutine; not after Authority.Close. What the back end does not answer stays allowed.
+// Review asks the back end again, in the background, whether the user may still do what a connection uses. done is called on another
+// goroutine with what is denied, but not after Authority.Close. Whatever the back end does not answer stays allowed.
 func (p Principal) Review(uses []Question, done func(lost []Question)) {
 	a := p.rights.authority
 	a.besideMu.Lock()
@@ -43,7 +43,7 @@ func (p Principal) Review(uses []Question, done func(lost []Question)) {
 	}
 }
 
-// reviewAll goes on until nobody waits for a review.
+// reviewAll runs reviews until none is waiting.
 func (a *Authority) reviewAll(work context.Context) {
 	for next, found := a.nextReview(); found; next, found = a.nextReview() {
 		next.done(next.ask(work))
@@ -63,7 +63,7 @@ func (a *Authority) nextReview() (next review, found bool) {
 	return next, true
 }
 
-// ask returns what is refused. A back end that does not answer is not asked for the rest.
+// ask returns the uses that are denied. It stops at the first one that the back end does not answer.
 func (r *review) ask(work context.Context) (lost []Question) {
 	may := r.rights.may.Load()
 	for _, q := range r.uses {

@@ -12,17 +12,17 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// defaultRemember is how long an answer counts if nobody says.
+// defaultRemember is the default for Authority.Remember.
 const defaultRemember = 15 * time.Second
 
-// rights are what back ends say that somebody may do. A connection that has leave to do something keeps it while the back end
-// does not answer, so that one that is slow or away holds up nobody who works: when the answer is old, the next use has it
-// asked again beside the work. A no holds from the moment at which it comes.
+// rights are a user's permissions according to back ends. A connection keeps a grant while the back end does not answer, so that a slow or
+// unavailable back end does not stall working clients: the next use of a stale grant triggers a recheck in the background. A denial takes
+// effect as soon as it arrives.
 type rights struct {
 	authority *Authority
 	user      string
-	keptTags  bool                    // the Catalog's tags are theirs
-	who, may  atomic.Pointer[Account] // who they are, and what they may do: often the same
+	keptTags  bool                    // the user's tags in the Catalog apply
+	who, may  atomic.Pointer[Account] // the authenticating and the authorising account, often the same
 	changes   atomic.Uint64
 	since     time.Time
 
@@ -30,14 +30,14 @@ type rights struct {
 	leaves map[Question]*leave
 }
 
-// leave is a yes, when it was asked for, until when it counts, and whether it is being asked for again.
+// grant is a cached positive answer: when it was requested, when it goes stale, and whether a recheck is in flight.
 type leave struct {
 	asked  time.Time
 	until  time.Time
 	asking bool
 }
 
-// leavesMax bounds what is remembered for a connection; then it is forgotten, and asked again.
+// grantsMax bounds the grants cached for a connection. A full cache is cleared.
 const leavesMax = 4096
 
 func newRights(a *Authority, who, may *Account) *rights {
@@ -59,7 +59,7 @@ func (r *rights) hasTag(c *topology.Catalog, tags []string) bool {
 	return r.keptTags && u != nil && u.HasTag(tags...)
 }
 
-// ask gives nil if the user may do something.
+// ask returns nil if the user may do something.
 func (r *rights) ask(q Question) error {
 	may := r.may.Load()
 	if !may.AtOnce && r.remembers(may, q) {
@@ -87,7 +87,7 @@ func (r *rights) note(q Question, asked time.Time) {
 	r.leaves[q] = &leave{asked: asked, until: time.Now().Add(r.authority.remember())}
 }
 
-// remembers reports whether there is leave. If that is old, it has it asked for again.
+// remembers reports whether a grant is cached. If it is stale, a recheck is started.
 func (r *rights) remembers(may *Account, q Question) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,13 +101,13 @@ func (r *rights) remembers(may *Account, q Question) bool {
 	return true
 }
 
-// old reports whether leave no longer counts without being asked for again.
+// isStale reports whether a grant needs a recheck.
 func (a *Authority) old(l *leave) bool {
 	forgotten := a.forgotten.Load()
 	return time.Now().After(l.until) || forgotten != nil && l.asked.Before(*forgotten)
 }
 
-// Forget has back ends asked anew: those that remember answers forget them, and a connection asks again with its next use of what it was allowed.
+// Forget invalidates cached answers: caching back ends drop theirs, and connections recheck each grant on its next use.
 func (a *Authority) Forget() {
 	for _, step := range slices.Concat(a.Chain, a.WebChain) {
 		for _, b := range []Backend{step.Who, step.May} {
@@ -119,7 +119,7 @@ func (a *Authority) Forget() {
 	a.forgotten.Store(new(time.Now()))
 }
 
-// again asks anew about what was allowed. A no takes it back; no answer changes nothing.
+// recheck asks again about a grant. A denial revokes it; without an answer it stays.
 func (r *rights) again(ctx context.Context, may *Account, q Question) error {
 	began := time.Now()
 	err := may.Check(ctx, q)
@@ -138,7 +138,7 @@ func (r *rights) again(ctx context.Context, may *Account, q Question) error {
 	return err
 }
 
-// expires is when the first of both ends; zero is never.
+// expires returns the earlier expiry of the two accounts; zero is never.
 func (r *rights) expires() time.Time {
 	who, may := r.who.Load().Expires, r.may.Load().Expires
 	if may.IsZero() || !who.IsZero() && who.Before(may) {
@@ -147,7 +147,7 @@ func (r *rights) expires() time.Time {
 	return may
 }
 
-// renew takes what a new secret stands for. It tells whether that changes anything.
+// renew switches to the accounts for a new secret and reports whether anything changed.
 func (r *rights) renew(secret Secret) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.authority.patience())
 	defer cancel()
@@ -171,7 +171,7 @@ func (r *rights) renew(secret Secret) (changed bool, err error) {
 	return true, nil
 }
 
-// renewed returns the account that a new secret stands for; the same one if it has no use for secrets.
+// renewed returns the account for a new secret, or have if that does not support renewal.
 func (r *rights) renewed(ctx context.Context, have *Account, secret Secret) (*Account, error) {
 	if have.Renew == nil {
 		return have, nil
@@ -183,10 +183,10 @@ func (r *rights) renewed(ctx context.Context, have *Account, secret Secret) (*Ac
 	return fresh, err
 }
 
-// besideMax is how many questions are asked beside the work at a time; others wait until they come up again.
+// backgroundMax is how many background rechecks may run at a time; others are skipped until their next use.
 const besideMax = 64
 
-// beside does something that nobody waits for. It gives false if there is too much of it.
+// inBackground runs do on another goroutine. It returns false if too many are running or the Authority is closed.
 func (a *Authority) beside(do func(context.Context)) bool {
 	a.besideMu.Lock()
 	defer a.besideMu.Unlock()
@@ -206,7 +206,7 @@ func (a *Authority) beside(do func(context.Context)) bool {
 	return true
 }
 
-// working is the context of what is asked beside the work. besideMu is held.
+// backgroundContext returns the context of background queries. The caller holds backgroundMu.
 func (a *Authority) working() context.Context {
 	if a.work == nil {
 		a.work, a.stop = context.WithCancel(context.Background())
@@ -214,8 +214,7 @@ func (a *Authority) working() context.Context {
 	return a.work
 }
 
-// complains reports whether the log is to hear that a back end does not answer beside the work: once in a while, however many
-// connections there are.
+// shouldWarn reports whether to log an unanswered background query. It limits the rate of these warnings, however many connections there are.
 func (a *Authority) complains() bool {
 	a.besideMu.Lock()
 	defer a.besideMu.Unlock()
@@ -227,7 +226,7 @@ func (a *Authority) complains() bool {
 	return true
 }
 
-// Close ends what is asked beside the work.
+// Close cancels the background queries and waits for them.
 func (a *Authority) Close() {
 	a.besideMu.Lock()
 	a.closed = true

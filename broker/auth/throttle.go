@@ -8,16 +8,16 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// Limits bound how often somebody may be wrong, in failed logins a minute. 0 is no bound.
+// Limits are the allowed failed logins per minute. 0 is unlimited.
 type Limits struct {
-	// Address is for one address, whatever users it tries. This machine has no such bound.
+	// Address is the limit for one address, over all users. Loopback addresses are exempt.
 	Address int
-	// User is for one user from one address. Who gives no name, as with a token, has no such bound.
+	// User is the limit for one user from one address. Logins without a name, such as by token, are exempt.
 	User int
 }
 
-// throttle counts failed logins, in buckets that empty steadily: whoever has failed as often as a minute allows is refused
-// unheard until there is room again. What it remembers is bounded; who was least recently wrong is forgotten first.
+// throttle counts failed logins in leaky buckets: a client that has used up a minute's allowance is rejected without a check until its
+// bucket has drained enough. The buckets are kept in a bounded LRU cache, ordered by last failure.
 type throttle struct {
 	mu      sync.Mutex
 	limits  Limits
@@ -26,7 +26,7 @@ type throttle struct {
 
 type bucketKey struct{ address, user string }
 
-// bucket is how many failures there were, as of a moment.
+// bucket is a failure count as of a point in time.
 type bucket struct {
 	level float64
 	at    time.Time
@@ -42,7 +42,7 @@ func (t *throttle) set(l Limits) {
 	t.limits = l
 }
 
-// full reports whether somebody has been wrong too often.
+// full reports whether a client has failed too often.
 func (t *throttle) full(peer net.Addr, user string, now time.Time) bool {
 	address := hostOf(peer)
 	t.mu.Lock()
@@ -57,7 +57,7 @@ func (t *throttle) failed(peer net.Addr, user string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.buckets == nil {
-		t.buckets, _ = lru.NewLRU[bucketKey, bucket](throttleSize, nil) // the size is right
+		t.buckets, _ = lru.NewLRU[bucketKey, bucket](throttleSize, nil) // the size is valid
 	}
 	add := func(k bucketKey, limit int) {
 		if limit > 0 {
@@ -68,7 +68,7 @@ func (t *throttle) failed(peer net.Addr, user string, now time.Time) {
 	add(bucketKey{address: address}, t.limits.Address)
 }
 
-// level is what a bucket holds by now.
+// level returns a bucket's current level.
 func (t *throttle) level(k bucketKey, limit int, now time.Time) float64 {
 	if t.buckets == nil {
 		return 0

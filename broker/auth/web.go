@@ -12,14 +12,14 @@ import (
 
 // Errors of requests over HTTP.
 var (
-	// ErrNoCredentials is returned for a request that does not say whose it is.
+	// ErrNoCredentials is returned for a request without credentials.
 	ErrNoCredentials = errors.New("no credentials")
-	// ErrBasic is returned for a name and a password where these are not taken.
+	// ErrBasic is returned for basic authentication when that is disabled.
 	ErrBasic = errors.New("HTTP access denied: basic auth disabled")
 )
 
-// Request finds out who makes a request: by a name and a password, by a token, or, where EXTERNAL is on offer, by the client's
-// certificate, which no page of somebody else's may use through a browser. vhost is the one that the request is about, "" if it is about none.
+// Request authenticates an HTTP request: by name and password, by token or, if EXTERNAL is offered, by client certificate. The certificate
+// is not accepted for a browser's cross-site request. vhost is the vhost that the request refers to, "" if none.
 func (a *Authority) Request(r *http.Request, peer net.Addr, vhost string) (Principal, error) {
 	if user, password, given := r.BasicAuth(); given {
 		if a.WithoutBasic && !a.operator(user, password) && r.Context().Value(forOperator{}) == nil {
@@ -44,7 +44,7 @@ func (a *Authority) Request(r *http.Request, peer net.Addr, vhost string) (Princ
 
 type forOperator struct{}
 
-// ForOperator marks a request of who administers the broker from its own machine, who may have any name and password checked.
+// ForOperator marks a request as coming from the local administrator, who may have any name and password checked.
 func ForOperator(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), forOperator{}, true))
 }
@@ -65,7 +65,7 @@ func (a *Authority) overHTTP(c *Credentials, how string) (Principal, error) {
 	return p, err
 }
 
-// certified logs in whoever a client's certificate stands for. Only one that was checked, up to an authority, counts.
+// certified logs in the user named by the client certificate, which must have a verified chain.
 func (a *Authority) certified(peer net.Addr, state *tls.ConnectionState, chain []Step) (Principal, error) {
 	switch {
 	case state == nil:
@@ -89,10 +89,10 @@ func (a *Authority) certified(peer net.Addr, state *tls.ConnectionState, chain [
 	return a.check(&Credentials{User: user, Vouched: true, Peer: peer}, chain)
 }
 
-// Refused is an ErrRefused whose reason is for the log alone.
+// Refused returns an ErrRefused whose reason is only for the log.
 func Refused(reason string) error { return &refusedError{reason} }
 
-// refusedError is what Refused gives.
+// refusedError is the error that Refused returns.
 type refusedError struct{ reason string }
 
 // Error implements error.
@@ -101,14 +101,14 @@ func (r *refusedError) Error() string { return r.reason }
 // Is makes it an ErrRefused.
 func (r *refusedError) Is(target error) bool { return target == ErrRefused }
 
-// Ticket returns a word that Redeem takes once for the principal. cancel forgets it, if nobody has come with it.
+// Ticket returns a single-use ticket that Redeem exchanges for the principal. cancel discards it if it is unused.
 func (a *Authority) Ticket(p Principal) (word string, cancel func()) {
 	word = rand.Text()
 	a.tickets.Store(word, p)
 	return word, func() { a.Redeem(word) }
 }
 
-// Redeem returns the principal whose ticket it is.
+// Redeem consumes a ticket and returns its principal.
 func (a *Authority) Redeem(word string) (p Principal, valid bool) {
 	held, _ := a.tickets.LoadAndDelete(word)
 	p, valid = held.(Principal)

@@ -1,9 +1,9 @@
-// Package cached owns the memory of what another back end has answered.
+// Package cached caches the answers of another back end.
 //
-//  1. Backend.Login gives the account that the other gave for the same credentials a while ago, or asks it.
-//  2. The account's Check does the same for what somebody may do.
+//  1. Backend.Login returns the account cached for the same credentials, or asks the other back end.
+//  2. The account's Check does the same for permissions.
 //
-// An answer counts for TTL from when it came, and no longer. That there was no answer is not remembered.
+// An answer is valid for the TTL, counted from when it was requested. A failure to answer is not cached.
 package cached
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 )
 
-// Backend remembers what another back end answers. It is safe for concurrent use.
+// Backend caches the answers of another back end. It is safe for concurrent use.
 type Backend struct {
 	auth.Backend
 	ttl      time.Duration
@@ -32,10 +32,10 @@ type Backend struct {
 
 	mu      sync.Mutex
 	answers *lru.LRU[question, answer]
-	round   int // how often everything was forgotten
+	round   int // number of calls of Forget
 }
 
-// question is a login, or with more in it what somebody may do.
+// question is the cache key: a login alone, or a login and a permission check.
 type question struct {
 	login [sha256.Size]byte
 	auth.Question
@@ -47,18 +47,18 @@ type answer struct {
 	until   time.Time
 }
 
-// size bounds the memory; what was not used for longest is forgotten first.
+// size is the capacity of the LRU cache.
 const size = 65536
 
-// New remembers what b answers for ttl; a no only if refusals says so.
+// New returns a back end that caches the answers of b for ttl, denials only if refusals is set.
 func New(b auth.Backend, ttl time.Duration, refusals bool) *Backend {
 	c := &Backend{Backend: b, ttl: ttl, refusals: refusals, key: make([]byte, sha256.Size), now: time.Now}
 	rand.Read(c.key)
-	c.answers, _ = lru.NewLRU[question, answer](size, nil) // the size is right
+	c.answers, _ = lru.NewLRU[question, answer](size, nil) // the size is valid
 	return c
 }
 
-// Forget has the other back end asked anew about everything.
+// Forget empties the cache.
 func (b *Backend) Forget() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -78,7 +78,7 @@ func (b *Backend) Login(ctx context.Context, c *auth.Credentials) (*auth.Account
 	})
 }
 
-// wrap returns an account whose answers are remembered.
+// wrap returns an account whose answers are cached.
 func (b *Backend) wrap(q question, account *auth.Account) *auth.Account {
 	if account.AtOnce {
 		return account
@@ -108,7 +108,7 @@ func (b *Backend) get(q question, ask func() (*auth.Account, error)) (*auth.Acco
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if round != b.round {
-		return a.account, a.err // it was asked before
+		return a.account, a.err // requested before Forget, so not cached
 	}
 	if a.err == nil || b.refusals && errors.Is(a.err, auth.ErrRefused) {
 		b.answers.Add(q, a)
@@ -118,7 +118,7 @@ func (b *Backend) get(q question, ask func() (*auth.Account, error)) (*auth.Acco
 	return a.account, a.err
 }
 
-// digest tells credentials from others, without holding the password.
+// digest identifies credentials without keeping the password.
 func (b *Backend) digest(c *auth.Credentials) (sum [sha256.Size]byte) {
 	host := ""
 	if tcp, is := c.Peer.(*net.TCPAddr); is {

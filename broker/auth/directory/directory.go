@@ -1,11 +1,11 @@
-// Package directory owns the back end that asks LDAP servers who somebody is and what they may do, in RabbitMQ's way.
+// Package directory is the back end that authenticates and authorises users against LDAP servers, as RabbitMQ does.
 //
-//  1. Directory.Login finds the user's distinguished name, from a pattern or by looking it up, and binds with it and the
-//     password. A server that accepts it has said who it is.
-//  2. The queries for tags say what the user is.
-//  3. The account's Check asks the queries for vhosts, resources and topics.
+//  1. Directory.Login finds the user's distinguished name, from a pattern or by a lookup, and binds with it and the password. A successful
+//     bind authenticates the user.
+//  2. The tag queries determine the user's tags.
+//  3. The account's Check runs the queries for vhosts, resources and topics.
 //
-// A query is a term of Erlang (term.go) made into functions (query.go). Connections are in a pool.
+// A query is an Erlang term (term.go) compiled to functions (query.go). Connections are pooled.
 package directory
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 )
 
-// Bind is as whom the servers are asked. The zero value is as the user.
+// Bind is the identity used for queries. The zero value means the user's own.
 type Bind struct {
 	Anonymous bool
 	DN        string
@@ -30,30 +30,31 @@ type Bind struct {
 
 func (b *Bind) asUser() bool { return !b.Anonymous && b.DN == "" }
 
-// Config says where the servers are, and what is asked. Durations and numbers have to be given.
+// Config specifies the servers and the queries. Durations and numbers have no defaults.
 type Config struct {
 	Servers              []string // hosts
 	Port                 int
 	Connections          int
 	Timeout, IdleTimeout time.Duration
-	// Secure has TLS from the start, StartTLS on an open connection. TLS is how; nil is with the system's authorities.
+	// Secure uses TLS from the start, StartTLS upgrades an open connection. TLS is the configuration; nil uses the system's authorities.
 	Secure, StartTLS bool
 	TLS              *tls.Config
 
 	// UserDN and UserBind are patterns with ${username}: the user's distinguished name, and what to bind with if it is not that.
 	UserDN, UserBind string
-	// LookupAttribute holds what UserDN gives, in an entry below LookupBase, if the name has to be looked up; LookupBind says as whom.
+	// LookupAttribute, if set, enables the lookup of the distinguished name: it finds the entry below LookupBase in which this attribute
+	// equals the filled-in UserDN. LookupBind is the identity for the lookup.
 	LookupAttribute, LookupBase string
 	LookupBind                  Bind
-	// OtherBind is as whom everything else is asked.
+	// OtherBind is the identity for all other queries.
 	OtherBind Bind
-	// GroupBase is below which entry nested groups are looked for. "": LookupBase.
+	// GroupBase is the search base for nested groups. "": LookupBase.
 	GroupBase string
 
-	// VHost, Resource and Topic say who may do what. Nil: everybody may.
+	// VHost, Resource and Topic are the authorisation queries. nil: allow all.
 	VHost, Resource, Topic Query
 	Tags                   []Tag
-	// Log is told what is asked and answered, without passwords. Nil: nobody is.
+	// Log receives queries and results, without passwords. It may be nil.
 	Log func(string)
 }
 
@@ -63,7 +64,7 @@ type Directory struct {
 	pool *pool
 }
 
-// New makes the back end. Nobody is asked yet.
+// New returns the back end. It does not connect yet.
 func New(c Config) *Directory {
 	d := &Directory{Config: c}
 	d.GroupBase = cmp.Or(d.GroupBase, d.LookupBase)
@@ -80,7 +81,7 @@ func (d *Directory) Login(ctx context.Context, c *auth.Credentials) (*auth.Accou
 	switch {
 	case c.User == "":
 		return nil, auth.ErrRefused
-	case c.Password == "" && !c.Vouched: // a bind without a password succeeds, and says nothing (RFC 4513, 5.1.2)
+	case c.Password == "" && !c.Vouched: // a bind without a password succeeds but proves nothing (RFC 4513, 5.1.2)
 		return nil, auth.ErrRefused
 	case c.Password == "" && d.OtherBind.asUser():
 		return nil, errors.New("who logs in without a password, such as by a certificate, can be asked about only if there is auth_ldap.other_bind")
@@ -106,7 +107,7 @@ type person struct {
 	password  auth.Secret
 }
 
-// login finds the distinguished name, has the server check the password, and gives the tags.
+// login finds the distinguished name, has the server check the password, and returns the tags.
 func (p *person) login(ctx context.Context) (tags []string, err error) {
 	d := p.directory
 	e := evaluation{args: p.args()}
@@ -158,7 +159,7 @@ func (p *person) login(ctx context.Context) (tags []string, err error) {
 	})
 }
 
-// lookUp finds the distinguished name. If there is not exactly one, that of the pattern stays.
+// lookUp finds the distinguished name. Unless there is exactly one match, the name from the pattern is kept.
 func (p *person) lookUp(conn *ldap.Conn) error {
 	d := p.directory
 	e := p.about(conn, p.args())
@@ -188,7 +189,7 @@ func (p *person) about(conn *ldap.Conn, args map[string]string) *evaluation {
 	return &evaluation{conn: conn, args: args, userDN: p.dn, groups: p.directory.GroupBase}
 }
 
-// as lends a connection on which somebody has logged in.
+// as runs do on a pooled connection that is bound as who.
 func (p *person) as(ctx context.Context, who Bind, do func(*ldap.Conn) error) error {
 	return p.directory.pool.use(ctx, func(conn *ldap.Conn) error {
 		switch {
@@ -209,7 +210,7 @@ func (p *person) as(ctx context.Context, who Bind, do func(*ldap.Conn) error) er
 	})
 }
 
-// noes are the codes with which a server says that it does not let somebody in; others say that it cannot tell.
+// refusalCodes are the result codes that deny a login; all others count as no answer.
 var noes = []uint16{
 	ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultNoSuchObject,
 	ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultConstraintViolation, ldap.LDAPResultInsufficientAccessRights,
@@ -222,7 +223,7 @@ func refusal(err error) error {
 	return err
 }
 
-// check answers what the user may do.
+// check runs the authorisation query for q.
 func (p *person) check(ctx context.Context, q auth.Question) error {
 	d := p.directory
 	args, ask := p.args(), d.VHost

@@ -14,8 +14,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// pool keeps connections to the servers that nobody uses at the moment. No more than its places are open at a time; whoever
-// comes then waits.
+// pool keeps idle connections to the servers. places limits the connections in use; further callers wait.
 type pool struct {
 	config *Config
 	places chan struct{}
@@ -24,7 +23,7 @@ type pool struct {
 	idle []*idle
 }
 
-// idle is a connection that is closed when its time is over.
+// idle is an unused connection with the timer that closes it.
 type idle struct {
 	conn *ldap.Conn
 	end  *time.Timer
@@ -32,7 +31,7 @@ type idle struct {
 
 func newPool(c *Config) *pool { return &pool{config: c, places: make(chan struct{}, c.Connections)} }
 
-// use lends a connection. One that turns out to have ended is replaced once.
+// use runs do on a connection. After a network error on a pooled connection it retries on the next, and finally on a new one.
 func (p *pool) use(ctx context.Context, do func(*ldap.Conn) error) error {
 	select {
 	case p.places <- struct{}{}:
@@ -53,7 +52,7 @@ func (p *pool) use(ctx context.Context, do func(*ldap.Conn) error) error {
 	return p.run(ctx, conn, do)
 }
 
-// run does something over a connection before the context ends, and keeps the connection if it is still good.
+// run calls do on a connection, closing that if the context ends, and returns it to the pool if it is still usable.
 func (p *pool) run(ctx context.Context, conn *ldap.Conn, do func(*ldap.Conn) error) error {
 	conn.SetTimeout(p.config.Timeout)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
@@ -85,7 +84,7 @@ func (p *pool) put(conn *ldap.Conn) {
 	p.idle = append(p.idle, &idle{conn, time.AfterFunc(p.config.IdleTimeout, func() { _ = conn.Close() })})
 }
 
-// connect goes along the servers until one can be reached. Each has its share of the time that is left.
+// connect tries the servers in order until one is reachable. Each gets an equal share of the remaining time.
 func (p *pool) connect(ctx context.Context) (*ldap.Conn, error) {
 	end, _ := ctx.Deadline()
 	if limit := time.Now().Add(p.config.Timeout); end.IsZero() || limit.Before(end) {
@@ -127,7 +126,7 @@ func (p *pool) dial(ctx context.Context, server string, end time.Time) (*ldap.Co
 	return conn, socket.SetDeadline(time.Time{})
 }
 
-// begin speaks LDAP over a socket, secured as the settings say. It never goes on in the clear where TLS was wanted.
+// begin starts LDAP on a socket, with TLS if configured. It never falls back to plain text.
 func (p *pool) begin(ctx context.Context, socket net.Conn, config *tls.Config) (*ldap.Conn, error) {
 	if p.config.Secure {
 		secure := tls.Client(socket, config)

@@ -12,21 +12,21 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// evaluation is a query being answered: over which connection, about whom, and what the variables stand for.
+// evaluation is the context of a running query: the connection, the user and the values of the variables.
 type evaluation struct {
 	conn   *ldap.Conn
 	args   map[string]string
 	userDN string
-	groups string // below which entry groups are looked for
+	groups string // search base for groups
 }
 
-// Query is a question about a user, with yes or no for an answer.
+// Query is a boolean query about a user.
 type Query func(*evaluation) (bool, error)
 
-// words is a question with texts for an answer, of which one has to fit.
+// words is a query that yields strings, of which one must match.
 type words func(*evaluation) ([]string, error)
 
-// ParseQuery reads a query as RabbitMQ's configuration has it.
+// ParseQuery parses a query in the syntax of RabbitMQ's configuration.
 func ParseQuery(text string) (Query, error) {
 	term, err := parseTerm(text)
 	if err != nil {
@@ -35,7 +35,7 @@ func ParseQuery(text string) (Query, error) {
 	return compile(term)
 }
 
-// Tag is a tag, and the query that says who has it.
+// Tag is a tag and the query that decides who has it.
 type Tag struct {
 	Name string
 	Has  Query
@@ -98,8 +98,8 @@ func compile(term any) (Query, error) {
 	return nil, fmt.Errorf("there is no query {%s, ...} with %d parts", name, len(t))
 }
 
-// compileAll is for and, which stops at the first no, and for or, which stops at the first yes. What could not be answered is a
-// no, and an error if it decides.
+// compileAll compiles "and", which stops at the first false, or "or", which stops at the first true. A failed subquery counts as false, and
+// its error is returned if the result is false.
 func compileAll(term any, and bool) (Query, error) {
 	items, isList := term.(list)
 	if !isList {
@@ -160,7 +160,7 @@ func compileFor(term any) (Query, error) {
 	}, nil
 }
 
-// compilePair compares two texts, or matches the first with the second.
+// compilePair compiles a comparison of two strings, or a match of the first against the second as a pattern.
 func compilePair(t tuple, match bool) (Query, error) {
 	left, err := compileWords(t[1], false)
 	if err != nil {
@@ -189,7 +189,7 @@ func compilePair(t tuple, match bool) (Query, error) {
 	}, nil
 }
 
-// compileWords is for what gives a text. In a pattern the variables are quoted: no name can widen it.
+// compileWords compiles a term that yields strings. In a pattern the variables are quoted, so that no name can widen it.
 func compileWords(term any, isPattern bool) (words, error) {
 	t, _ := term.(tuple)
 	text, isText := term.(string)
@@ -220,7 +220,7 @@ func compileWords(term any, isPattern bool) (words, error) {
 	}, nil
 }
 
-// compileEntry is for questions about one entry: whether it is there, and whether the user is a member of it.
+// compileEntry compiles a query about one entry: whether it exists, or whether the user is a member of it.
 func compileEntry(name atom, t tuple) (Query, error) {
 	dn, isText := t[1].(string)
 	attribute, scope := "member", ldap.ScopeWholeSubtree
@@ -254,7 +254,7 @@ func compileEntry(name atom, t tuple) (Query, error) {
 	}, nil
 }
 
-// inNested looks for the groups that have the member, the groups that have these, and so on.
+// inNested reports whether member belongs to group, directly or through other groups.
 func (e *evaluation) inNested(member, group, attribute string, scope int, seen map[string]bool) (bool, error) {
 	if seen[strings.ToLower(member)] {
 		return false, nil
@@ -275,7 +275,7 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 	return false, nil
 }
 
-// search returns the entries that a filter fits; none if there is nothing below the base.
+// search returns the entries that match a filter; none if the base does not exist.
 func (e *evaluation) search(base string, scope int, filter string, attributes ...string) ([]*ldap.Entry, error) {
 	found, err := e.conn.Search(ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
@@ -287,7 +287,7 @@ func (e *evaluation) search(base string, scope int, filter string, attributes ..
 	return found.Entries, nil
 }
 
-// fill puts values in the place of ${NAME}; a name that nobody knows stays.
+// fill substitutes values for ${NAME}. Unknown names are left as they are.
 func (e *evaluation) fill(text string, quote func(name, value string) string) string {
 	return variable.ReplaceAllStringFunc(text, func(found string) string {
 		name := found[2 : len(found)-1]
@@ -300,7 +300,7 @@ func (e *evaluation) fill(text string, quote func(name, value string) string) st
 
 var variable = regexp.MustCompile(`\$\{[a-z_.]+\}`)
 
-// fillDN is fill for a distinguished name: no value can be more than a part of it, but for the user's own whole one.
+// fillDN is fill for a distinguished name. Values are escaped so that they cannot add components, except user_dn, which is a complete name.
 func (e *evaluation) fillDN(text string) string {
 	return e.fill(text, func(name, value string) string {
 		switch name {
@@ -313,8 +313,8 @@ func (e *evaluation) fillDN(text string) string {
 	})
 }
 
-// fillBind is fill for the name that a user binds with. In a pattern that is no distinguished name, such as ${username} or
-// ${username}@example.com, there is nothing to escape from: the user's name may be a whole one itself.
+// fillBind is fill for the name that a user binds with. A pattern that is not a distinguished name, such as ${username} or
+// ${username}@example.com, is not escaped: the user name may itself be a complete distinguished name.
 func (e *evaluation) fillBind(text string) string {
 	if strings.Contains(text, "=") {
 		return e.fillDN(text)
@@ -324,7 +324,7 @@ func (e *evaluation) fillBind(text string) string {
 
 func verbatim(_, value string) string { return value }
 
-// escapeUser leaves the backslash of Windows' DOMAIN\user alone, which servers want as it is.
+// escapeUser escapes a user name but keeps the backslash of a Windows DOMAIN\user, which servers expect verbatim.
 func escapeUser(name string) string {
 	domain, user, split := splitDomain(name)
 	if !split || strings.HasPrefix(ldap.EscapeDN(user), `\`) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Queries are written as terms of Erlang. A term is an atom, a string, a tuple or a list.
+// Queries are written as Erlang terms. A term is an atom, a string, a tuple or a list.
 type (
 	atom  string
 	tuple []any
@@ -25,7 +25,7 @@ type termParser struct {
 // depthMax is how deep a term may be nested.
 const depthMax = 100
 
-// parseTerm reads one term, behind which a dot may stand.
+// parseTerm parses one term, optionally followed by a dot.
 func parseTerm(text string) (any, error) {
 	p := termParser{text: text}
 	term, err := p.term()
@@ -41,7 +41,7 @@ func parseTerm(text string) (any, error) {
 	return term, nil
 }
 
-// rest is what is left, without the blanks and comments in front.
+// rest skips white space and comments and returns the remaining text.
 func (p *termParser) rest() string {
 	for {
 		left := p.text[p.at:]
@@ -95,7 +95,7 @@ func (p *termParser) term() (any, error) {
 // bareAtom is an atom without quotes.
 var bareAtom = regexp.MustCompile(`^[a-z][\w@]*`)
 
-// items reads what stands between brackets, with commas.
+// items reads the comma-separated terms between brackets.
 func (p *termParser) items(closing byte) (items []any, err error) {
 	p.at++
 	if rest := p.rest(); rest != "" && rest[0] == closing {
@@ -120,7 +120,7 @@ func (p *termParser) items(closing byte) (items []any, err error) {
 	}
 }
 
-// escapes are what may stand behind a backslash, apart from what means itself.
+// escapes are the backslash escapes. Any other escaped character stands for itself.
 var escapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 's': ' '}
 
 func (p *termParser) quoted(quote byte) (string, error) {

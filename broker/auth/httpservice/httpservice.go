@@ -1,10 +1,10 @@
-// Package httpservice owns the back end that asks a service over HTTP who somebody is and what they may do, in RabbitMQ's way.
+// Package httpservice is the back end that authenticates and authorises users through an HTTP service, as RabbitMQ does.
 //
-//  1. Service.Login sends a user's name and password to the service's path for users.
-//  2. The account's Check sends what somebody wants to do to one of three further paths.
-//  3. The service answers allow, which may be followed by tags, or deny, which may be followed by a reason.
+//  1. Service.Login sends a user's name and password to the service's user path.
+//  2. The account's Check sends an access request to one of three further paths.
+//  3. The service answers allow, optionally followed by tags, or deny, optionally followed by a reason.
 //
-// Whatever else it answers lets nobody in.
+// Any other answer grants no access.
 package httpservice
 
 import (
@@ -21,14 +21,14 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 )
 
-// Config says where the service is and how it is asked.
+// Config specifies the service's URLs and how it is called.
 type Config struct {
 	User, VHost, Resource, Topic string // URLs
 	Post                         bool
 	Timeout                      time.Duration // of a request
-	// Disclose tells clients the reason behind deny.
+	// Disclose passes the reason after deny on to clients.
 	Disclose bool
-	// Transport makes the connections. Nil: http.DefaultTransport.
+	// Transport makes the connections. nil: http.DefaultTransport.
 	Transport http.RoundTripper
 }
 
@@ -41,10 +41,10 @@ type Service struct {
 // answerMax is how long an answer may be, in bytes.
 const answerMax = 64 << 10
 
-// redirectsMax is how often the service may send a question elsewhere on the same host.
+// redirectsMax is how many redirects are followed, all on the same host.
 const redirectsMax = 3
 
-// New makes the back end. Nobody is asked yet.
+// New returns the back end. It does not connect yet.
 func New(c Config) *Service {
 	s := &Service{Config: c}
 	s.client = http.Client{Transport: c.Transport, Timeout: c.Timeout, CheckRedirect: func(to *http.Request, via []*http.Request) error {
@@ -112,7 +112,7 @@ func (p parameters) encode() string {
 	return strings.Join(words, "&")
 }
 
-// ask returns the tags behind allow. No error shows what was asked: that may be a password.
+// ask sends a request and returns the tags after allow. Errors never include the request, which may contain a password.
 func (s *Service) ask(ctx context.Context, path string, form parameters) (tags []string, err error) {
 	method, address, body := http.MethodGet, path+"?"+form.encode(), io.Reader(nil)
 	if s.Post {

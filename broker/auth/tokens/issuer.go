@@ -23,39 +23,39 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// Issuer is who signs tokens. It is made by NewIssuer.
+// Issuer is a signer of tokens. Create one with NewIssuer.
 type Issuer struct {
 	IssuerConfig
 	given jwkset.Storage
-	files int // that given is from
+	files int // number of files that given was read from
 	http  http.Client
 
-	turn    chan struct{} // who holds it fetches keys
+	turn    chan struct{} // a lock, held while keys are fetched
 	fetched atomic.Pointer[keys]
-	found   *endpoints // owner: who has the turn
+	found   *endpoints // owner: the holder of turn
 }
 
-// IssuerConfig says where an issuer is.
+// IssuerConfig specifies an issuer.
 type IssuerConfig struct {
-	// URL is the issuer's own. Discovery is the path below it that tells its addresses, with its parameters.
+	// URL is the issuer's base URL. Discovery is the path of its discovery document, requested with Parameters.
 	URL, Discovery string
 	Parameters     url.Values
-	// Keys is where its keys are. "": the issuer says.
+	// Keys is the URL of its key set. "": from discovery.
 	Keys string
 	// DefaultKey is the key of tokens that name none.
 	DefaultKey string
-	// Algorithms may be used for signatures. Nil: all that fit the key.
+	// Algorithms are the accepted signature algorithms. nil: all that fit the key.
 	Algorithms []string
-	// Introspection says what an opaque token stands for, to whom it knows by IntrospectionID. "": the issuer says where that is.
+	// Introspection is the endpoint that resolves opaque tokens; the broker authenticates to it as IntrospectionID. "": from discovery.
 	Introspection, IntrospectionID string
 	IntrospectionSecret            auth.Secret
 	// Transport makes the connections.
 	Transport http.RoundTripper
-	// Failed is told when the keys cannot be fetched and the last ones stay. Nil: nobody is.
+	// Failed is called when the keys cannot be refreshed and the previous ones stay in use. It may be nil.
 	Failed func(error)
 }
 
-// About is the address where the issuer tells its others.
+// About returns the URL of the issuer's discovery document.
 func (c IssuerConfig) About() string {
 	path := cmp.Or(c.Discovery, ".well-known/openid-configuration")
 	at := strings.TrimRight(c.URL, "/") + "/" + strings.TrimLeft(path, "/")
@@ -65,14 +65,14 @@ func (c IssuerConfig) About() string {
 	return at
 }
 
-// keys are what an issuer signs with, and when they were fetched.
+// keys are an issuer's signing keys, and when they were fetched.
 type keys struct {
 	storage jwkset.Storage
-	at      time.Time // also of an attempt that failed,
-	err     error     // for this reason
+	at      time.Time // also set by a failed attempt
+	err     error     // why that attempt failed
 }
 
-// endpoints are what an issuer tells of itself.
+// endpoints are the URLs from an issuer's discovery document.
 type endpoints struct {
 	Keys          string `json:"jwks_uri"`
 	Introspection string `json:"introspection_endpoint"`
@@ -80,14 +80,14 @@ type endpoints struct {
 
 const (
 	keysTime      = 5 * time.Minute // after which keys are fetched again
-	fetchInterval = time.Second     // between two fetches for keys that are not known
-	fetchTime     = 5 * time.Second // that an issuer has for an answer
+	fetchInterval = time.Second     // between two fetches caused by unknown keys
+	fetchTime     = 5 * time.Second // timeout of a request to the issuer
 	answerMax     = 1 << 20         // bytes of an answer
 )
 
 var errSilent = errors.New("the issuer of tokens gives no answer")
 
-// NewIssuer makes an issuer. files are PEM files of keys by their ids. Nobody is asked yet.
+// NewIssuer returns an Issuer. files are PEM key files by key id. It does not connect yet.
 func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	i := &Issuer{IssuerConfig: c, given: jwkset.NewMemoryStorage(), files: len(files), turn: make(chan struct{}, 1)}
 	i.http = http.Client{Transport: c.Transport, Timeout: fetchTime, CheckRedirect: func(to *http.Request, via []*http.Request) error {
@@ -108,7 +108,7 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	return i, nil
 }
 
-// HasKeys reports whether there are keys that nobody has to be asked for.
+// HasKeys reports whether the issuer has keys from files, which need no fetching.
 func (i *Issuer) HasKeys() bool { return i.files > 0 }
 
 func readKey(file, id string) (key jwkset.JWK, err error) {
@@ -133,7 +133,7 @@ func readKey(file, id string) (key jwkset.JWK, err error) {
 	return jwkset.NewJWKFromKey(raw, jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: id}, Marshal: jwkset.JWKMarshalOptions{Private: true}})
 }
 
-// verify returns the claims of a token whose signature is right. Whether it still holds is not looked at.
+// verify checks a token's signature and returns its claims. It does not check the validity period.
 func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error) {
 	claims, err := i.parse(ctx, token, i.given)
 	if err == nil || i.Keys == "" && i.URL == "" {
@@ -157,7 +157,7 @@ func (i *Issuer) verify(ctx context.Context, token string) (jwt.MapClaims, error
 	return claims, refuse(err)
 }
 
-// refuse makes a refusal of what is wrong with a token.
+// refuse converts a token error to an auth.ErrRefused.
 func refuse(err error) error {
 	if err == nil {
 		return nil
@@ -184,7 +184,7 @@ func (i *Issuer) parse(ctx context.Context, token string, from jwkset.Storage) (
 	return claims, err
 }
 
-// renew fetches keys that are old, unless somebody does. If that fails, the old ones stay for as long again.
+// renew refreshes stale keys, unless a fetch is in progress. If that fails, the old keys stay for another keysTime.
 func (i *Issuer) renew(ctx context.Context, have *keys) *keys {
 	select {
 	case i.turn <- struct{}{}:
@@ -203,7 +203,7 @@ func (i *Issuer) renew(ctx context.Context, have *keys) *keys {
 	return fresh
 }
 
-// fetch returns keys that are newer than since. However many ask for keys that are not known, the issuer is asked once a second.
+// fetch returns keys fetched after since. The issuer is asked at most once a second, however many tokens have unknown keys.
 func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	select {
 	case i.turn <- struct{}{}:
@@ -230,7 +230,7 @@ func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	return fresh, err
 }
 
-// load fetches the keys. An answer without a key changes nothing.
+// load fetches the keys. A response without a usable key is an error.
 func (i *Issuer) load(ctx context.Context) (*keys, error) {
 	at := i.Keys
 	if at == "" {
@@ -249,7 +249,7 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 	for _, raw := range answer.Keys {
 		key, err := jwkset.NewJWKFromRawJSON(raw, jwkset.JWKMarshalOptions{Private: true}, jwkset.JWKValidateOptions{})
 		if err != nil || key.Marshal().KTY == jwkset.KtyOct {
-			continue // of a kind for something else, or a secret that anybody can fetch
+			continue // an unusable kind of key, or a shared secret that is public
 		}
 		if err := fresh.storage.KeyWrite(ctx, key); err != nil {
 			return nil, err
@@ -262,7 +262,7 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 	return fresh, nil
 }
 
-// discover asks the issuer for its addresses, once.
+// discover fetches the issuer's endpoints, once.
 func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	if i.found != nil {
 		return i.found, nil
@@ -284,7 +284,7 @@ func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	return i.found, nil
 }
 
-// introspect returns what an opaque token stands for (RFC 7662).
+// introspect returns the claims of an opaque token (RFC 7662).
 func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, error) {
 	at := i.Introspection
 	if at == "" {
@@ -312,7 +312,7 @@ func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, e
 	return claims, nil
 }
 
-// ask reads JSON. With a form it is posted, as whom the issuer knows. No error shows the form.
+// ask fetches JSON. With a form it is a POST, authenticated as IntrospectionID. Errors never include the form.
 func (i *Issuer) ask(ctx context.Context, at string, form url.Values, into any) error {
 	method := http.MethodGet
 	if form != nil {

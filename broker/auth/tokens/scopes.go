@@ -21,10 +21,10 @@ type grants struct {
 	regex  bool
 }
 
-// scope is a permission for what its patterns name, such as read:VHOST/NAME or write:VHOST/NAME/ROUTING_KEY.
+// scope is a permission for whatever its patterns match, such as read:VHOST/NAME or write:VHOST/NAME/ROUTING_KEY.
 type scope struct {
 	permission string
-	patterns   []string // vhost, name, and perhaps routing key
+	patterns   []string // vhost, name, and optionally routing key
 }
 
 const (
@@ -32,10 +32,10 @@ const (
 	patternMax = 2048 // bytes of a regular expression
 )
 
-// requesting is where tokens of User-Managed Access have their scopes.
+// umaScopesPath is the claim path of the scopes in User-Managed Access tokens.
 const requesting = "authorization.permissions.scopes"
 
-// grants reads a token's scopes, wherever they stand.
+// grants collects a token's scopes from all claims that may hold them.
 func (s *Server) grants(claims jwt.MapClaims) (*grants, error) {
 	all := textsOf(claims["scope"])
 	for _, path := range append([]string{requesting}, s.MoreScopes...) {
@@ -94,7 +94,7 @@ func (s *Server) scopesAt(value any, path []string) (scopes []string) {
 	return scopes
 }
 
-// detailed makes scopes of rich authorisation requests (RFC 9396) that are for this server.
+// detailed converts the rich authorisation requests (RFC 9396) for this server to scopes.
 func (s *Server) detailed(value any) (scopes []string) {
 	details, _ := value.([]any)
 	for _, one := range details {
@@ -119,7 +119,7 @@ func (s *Server) detailed(value any) (scopes []string) {
 	return scopes
 }
 
-// listOf returns a text, or the texts of a list, as they are.
+// listOf returns a string, or the strings of a list, without splitting them.
 func listOf(value any) []string {
 	if text, isText := value.(string); isText {
 		return []string{text}
@@ -127,7 +127,7 @@ func listOf(value any) []string {
 	return textsOf(value)
 }
 
-// locate reads a location: cluster:ID/vhost:VHOST/queue:NAME, or exchange:NAME with routing-key:KEY. What is not said is anything.
+// locate parses a location: cluster:ID/vhost:VHOST/queue:NAME, or exchange:NAME with routing-key:KEY. Omitted parts other than the cluster match anything.
 func (s *Server) locate(location string) (where string, ours bool) {
 	parts := map[string]string{}
 	for _, part := range strings.Split(location, "/") {
@@ -143,7 +143,7 @@ func (s *Server) locate(location string) (where string, ours bool) {
 	return cmp.Or(parts["vhost"], "*") + "/" + cmp.Or(queue, exchange, "*") + "/" + cmp.Or(parts["routing-key"], "*"), true
 }
 
-// allow reports whether a scope covers what somebody wants to do.
+// allow reports whether a scope covers the request.
 func (g *grants) allow(q auth.Question) bool {
 	return slices.ContainsFunc(g.scopes, func(s scope) bool {
 		switch {
@@ -158,10 +158,10 @@ func (g *grants) allow(q auth.Question) bool {
 	})
 }
 
-// variable is a claim of the token, or the vhost, in a scope.
+// variable matches a placeholder in a scope: a claim of the token, or the vhost.
 var variable = regexp.MustCompile(`\{[^{}]*\}`)
 
-// match compares with a pattern, whose variables are filled in so that no value can widen it.
+// match matches text against a pattern, whose variables are quoted so that no value can widen it.
 func (g *grants) match(text, wanted, vhost string) bool {
 	quote := func(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "*", "%2A") }
 	if g.regex {
@@ -190,7 +190,7 @@ func (g *grants) match(text, wanted, vhost string) bool {
 	return err == nil && p.Match(text)
 }
 
-// matchWildcard compares with a pattern in which * is anything. What a pattern cannot hold is written with a % in it.
+// matchWildcard matches text against a pattern in which * matches anything. Special characters in the pattern are percent-encoded.
 func matchWildcard(text, wanted string) bool {
 	parts := strings.Split(wanted, "*")
 	for i, part := range parts {

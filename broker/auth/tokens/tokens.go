@@ -1,9 +1,9 @@
-// Package tokens owns the back end that takes tokens of OAuth 2, in RabbitMQ's way.
+// Package tokens is the back end that accepts OAuth 2 tokens, as RabbitMQ does.
 //
-//  1. Tokens.Login is given a token as the password. It finds out for which resource server it is (aud), and has that one's
-//     Issuer check it: signature and keys, or, if it is no JSON web token, by asking the issuer what it stands for.
-//  2. The token's scopes say what its bearer may do (scopes.go). Nobody is asked for that: the account answers at once.
-//  3. Renew does the same with a fresh token. What it does not allow any more is gone.
+//  1. Tokens.Login receives a token as the password. It finds the token's resource server (aud), whose Issuer checks it: by signature or,
+//     if it is not a JSON web token, by introspection.
+//  2. The token's scopes determine its bearer's permissions (scopes.go). These checks are local (Account.AtOnce).
+//  3. Renew does the same with a fresh token. Permissions that the new token lacks are revoked.
 package tokens
 
 import (
@@ -20,21 +20,21 @@ import (
 	"github.com/warrenmq/warren/broker/auth"
 )
 
-// Server is a resource server: what tokens are for.
+// Server is a resource server, the audience of tokens.
 type Server struct {
 	ID     string // in the claim aud
 	Issuer *Issuer
-	// Prefix is what scopes for this server begin with. Type is that of its authorization_details.
+	// Prefix is the prefix of this server's scopes. Type is the type of its authorization_details.
 	Prefix, Type string
-	// MoreScopes are claims with further scopes, by their paths.
+	// MoreScopes are the paths of claims with additional scopes.
 	MoreScopes []string
-	// Aliases are the scopes that others stand for.
+	// Aliases maps a scope to the scopes that it implies.
 	Aliases map[string][]string
-	// Regex tells that scopes name what they are for by regular expressions.
+	// Regex means that the patterns in scopes are regular expressions.
 	Regex bool
-	// AnyAudience takes tokens that are for nobody here, if no other Server does. Endless takes tokens that do not expire.
+	// AnyAudience accepts tokens whose audience names no configured Server. Endless accepts tokens that do not expire.
 	AnyAudience, Endless bool
-	// NameClaims are where the user's name is taken from, the first that is there.
+	// NameClaims are the claims for the user's name; the first one present is used.
 	NameClaims []string
 }
 
@@ -52,7 +52,7 @@ func (t *Tokens) Login(ctx context.Context, c *auth.Credentials) (*auth.Account,
 	return t.account(ctx, c.Password)
 }
 
-// account returns whom a token stands for.
+// account checks a token and returns its account.
 func (t *Tokens) account(ctx context.Context, token auth.Secret) (*auth.Account, error) {
 	claims := jwt.MapClaims{}
 	_, _, err := jwt.NewParser().ParseUnverified(string(token), claims)
@@ -70,7 +70,7 @@ func (t *Tokens) account(ctx context.Context, token auth.Secret) (*auth.Account,
 	return t.accept(server, claims)
 }
 
-// accept makes an account of the claims of a token that was checked.
+// accept builds an account from the claims of a verified token.
 func (t *Tokens) accept(s *Server, claims jwt.MapClaims) (*auth.Account, error) {
 	expires, err := s.expiry(claims)
 	if err != nil {
@@ -94,7 +94,7 @@ func (t *Tokens) accept(s *Server, claims jwt.MapClaims) (*auth.Account, error) 
 	}, nil
 }
 
-// serverOf finds the resource server that a token is for. Only one may be meant.
+// serverOf finds a token's resource server. There must be exactly one.
 func (t *Tokens) serverOf(claims jwt.MapClaims) (*Server, error) {
 	audience := textsOf(claims["aud"])
 	var named, open []*Server
@@ -121,7 +121,7 @@ func (t *Tokens) serverOf(claims jwt.MapClaims) (*Server, error) {
 // timeMax is the last second that a token may name: the end of the year 9999.
 const timeMax = 253402300799
 
-// expiry returns when a token expires, and refuses one that has, or does not hold yet. Clocks may differ by a minute for the latter.
+// expiry returns when a token expires, and rejects one that has expired or is not valid yet. The latter check allows a minute of clock skew.
 func (s *Server) expiry(claims jwt.MapClaims) (time.Time, error) {
 	seconds, given, err := numberOf(claims, "exp")
 	switch {
@@ -148,7 +148,7 @@ func (s *Server) expiry(claims jwt.MapClaims) (time.Time, error) {
 	return end, nil
 }
 
-// numberOf returns a time, which may have a fraction.
+// numberOf reads a time claim in seconds, dropping any fraction.
 func numberOf(claims jwt.MapClaims, name string) (seconds int64, given bool, err error) {
 	value, given := claims[name]
 	if !given {
@@ -171,7 +171,7 @@ func (s *Server) userOf(claims jwt.MapClaims) string {
 	return "unknown"
 }
 
-// introspect asks the issuers that can tell what an opaque token stands for. None speaks for a resource server of another issuer.
+// introspect asks the issuers that support introspection about an opaque token. An issuer cannot vouch for another issuer's resource server.
 func (t *Tokens) introspect(ctx context.Context, token string) (*Server, jwt.MapClaims, error) {
 	refusal := auth.Refused("what was given for a password is no token")
 	var asked []*Issuer
@@ -195,7 +195,7 @@ func (t *Tokens) introspect(ctx context.Context, token string) (*Server, jwt.Map
 	return nil, nil, refusal
 }
 
-// textsOf returns the words of a text, or the texts of a list.
+// textsOf returns the words of a string, or the strings of a list.
 func textsOf(value any) (texts []string) {
 	switch v := value.(type) {
 	case string:
