@@ -1,9 +1,8 @@
-// Package revocation owns whether a certificate was revoked: lists of revoked certificates (RFC 5280, 5) from directories, or
-// from where the certificates say that theirs are.
+// Package revocation checks certificates against revocation lists (RFC 5280, 5), read from directories or from the certificates' distribution points.
 //
-//  1. Checker.Check is given a chain that was verified, a client's certificate first.
-//  2. It finds the list of each certificate's issuer, and reads it anew when it is no longer current. While that fails, the last one stays.
-//  3. A certificate that is on a list is refused, and so is one whose list cannot be had, unless BestEffort says otherwise.
+//  1. Checker.Check takes a verified chain, with the client's certificate first.
+//  2. It finds the list of each certificate's issuer and reloads it when it is out of date. While that fails, the last list stays in use.
+//  3. A listed certificate is rejected. So is one whose list is unavailable, unless BestEffort is set.
 //
 // It never decides whether a chain is trusted.
 package revocation
@@ -31,16 +30,16 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// Checker knows lists of revoked certificates. It is safe for concurrent use.
+// Checker caches certificate revocation lists. It is safe for concurrent use.
 type Checker struct {
 	// Directories hold lists as PEM or DER, one or more in each file.
 	Directories []string
-	// Fetch has lists fetched from where a certificate says its list is. Timeout bounds it.
+	// Fetch enables downloading lists from a certificate's distribution points. Timeout limits a download.
 	Fetch   bool
 	Timeout time.Duration
-	// PeerOnly leaves the certificates above the client's alone.
+	// PeerOnly checks only the client's own certificate.
 	PeerOnly bool
-	// BestEffort lets a certificate pass whose list cannot be had. Failed is told.
+	// BestEffort accepts a certificate whose list is unavailable, and calls Failed.
 	BestEffort bool
 	Failed     func(error)
 
@@ -50,7 +49,7 @@ type Checker struct {
 
 // known is what was found in a directory or at a URL, and when.
 type known struct {
-	read  func() // returns when the rest is filled in, which Checker.mu guards until then
+	read  func() // returns once the other fields are set; Checker.mu guards them until then
 	files files
 	at    time.Time
 	err   error
@@ -62,17 +61,17 @@ type files map[string][]*x509.RevocationList
 func (f files) all() []*x509.RevocationList { return slices.Concat(slices.Collect(maps.Values(f))...) }
 
 const (
-	freshTime  = time.Minute      // for which lists are not read again
-	fetchTime  = time.Hour        // for which lists of a server are not, while they are current
-	failedTime = 10 * time.Second // for which what failed is left alone
+	freshTime  = time.Minute      // minimum time before lists are reloaded
+	fetchTime  = time.Hour        // the same for a server's lists while they are current
+	failedTime = 10 * time.Second // delay before a failed read is retried
 	sizeMax    = 32 << 20         // bytes of a list
-	listsMax   = 256              // lists that are kept; then all are forgotten
+	listsMax   = 256              // cached sources; a full cache is cleared
 )
 
-// errNoList is what a certificate gets whose issuer's list is nowhere.
+// errNoList is the error for a certificate whose issuer has no current list.
 var errNoList = errors.New("there is no current list of revoked certificates from its issuer")
 
-// Check refuses a chain of which a certificate was revoked. The last, which is trusted for its own sake, is not looked up.
+// Check rejects a chain that contains a revoked certificate. The last one, the trust anchor, is not looked up.
 func (c *Checker) Check(chain []*x509.Certificate) error {
 	for i := 0; i+1 < len(chain); i++ {
 		if i > 0 && c.PeerOnly {
@@ -93,7 +92,7 @@ func (c *Checker) Check(chain []*x509.Certificate) error {
 	return nil
 }
 
-// isRevoked goes by the lists that are current. Without one, what is on an older list is still revoked.
+// isRevoked checks the current lists. If there is none, a certificate on an outdated list still counts as revoked.
 func (c *Checker) isRevoked(certificate, issuer *x509.Certificate) (bool, error) {
 	lists, err := c.find(certificate)
 	found, formerly := false, false
@@ -124,7 +123,7 @@ func isCurrent(list *x509.RevocationList) bool {
 	return list.NextUpdate.IsZero() || time.Now().Before(list.NextUpdate)
 }
 
-// find returns the lists that may be about a certificate.
+// find returns the lists that may cover a certificate.
 func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationList, err error) {
 	add := func(k *known) { lists, err = append(lists, k.files.all()...), errors.Join(err, k.err) }
 	for _, dir := range c.Directories {
@@ -138,7 +137,8 @@ func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationL
 	return lists, err
 }
 
-// remembered returns what is known by a name, for so long at most, or has it read: once for all who ask meanwhile, and not under the lock.
+// remembered returns the cached lists of a source if they are younger than longest, and otherwise reads them: once for all concurrent
+// callers, and outside the lock.
 func (c *Checker) remembered(name string, longest time.Duration, read func(name string, before files) (files, error)) *known {
 	c.mu.Lock()
 	k := c.lists[name]
@@ -174,7 +174,7 @@ func (k *known) holds(longest time.Duration) bool {
 	}
 }
 
-// readDirectory keeps what a file had that cannot be read now: it may be half written.
+// readDirectory reads a directory's lists. An unreadable file keeps its previous lists, since it may be half written.
 func readDirectory(dir string, before files) (files, error) {
 	entries, failed := os.ReadDir(dir)
 	if failed != nil {
@@ -219,7 +219,7 @@ func parse(from string, text []byte) (lists []*x509.RevocationList, err error) {
 	return lists, nil
 }
 
-// parseDER also reads a list of version 1, which x509 does not: it is one of version 2 that lacks the version in front.
+// parseDER also reads a version 1 list, which x509 does not: it is a version 2 list without the leading version field.
 func parseDER(der []byte) (*x509.RevocationList, error) {
 	var parts struct{ Signed, Algorithm, Signature asn1.RawValue }
 	if _, err := asn1.Unmarshal(der, &parts); err != nil || bytes.HasPrefix(parts.Signed.Bytes, []byte{asn1.TagInteger}) {
@@ -235,7 +235,7 @@ func parseDER(der []byte) (*x509.RevocationList, error) {
 	return list, err
 }
 
-// readServer keeps what a server had that fails now.
+// readServer fetches a server's lists, and keeps the previous ones on failure.
 func (c *Checker) readServer(url string, before files) (files, error) {
 	lists, err := c.fetch(url)
 	if err != nil {

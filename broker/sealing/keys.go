@@ -18,26 +18,26 @@ import (
 type Env struct {
 	Service Service // nil: there is none
 	Catalog func() *topology.Catalog
-	// Patience is how long a reader waits for a key that the metadata do not have yet: another node may know it already. Default: not at all.
+	// Patience is how long a reader waits for a key that this node's metadata do not have yet, but another node may already use. Default: no wait.
 	Patience time.Duration
-	// Closed is told of a vhost that was open, and is closed now. Nil: nobody wants to know.
+	// Closed is called when an open vhost has been closed. It may be nil.
 	Closed func(vhost string)
-	// Waits is told of a vhost that is closed or slow to open, and again within the time that it is told. Nil: the same.
+	// Waits is called for a vhost that is closed or slow to open, and repeatedly while that lasts, each time within again. It may be nil.
 	Waits  func(v *topology.VHost, again time.Duration)
 	Logger zerolog.Logger
 }
 
-// Keys are the keys of all vhosts, as far as somebody on this node needs them. It is safe for concurrent use. Those that are nil know no encrypted vhosts.
+// Keys holds the keys of the encrypted vhosts on this node. It is safe for concurrent use. A nil Keys has no encrypted vhosts.
 type Keys struct {
 	Env
-	changed chan struct{} // holds a token when there is something to look at
+	changed chan struct{} // signals Watch to run a check
 	refused atomic.Uint64
 
 	mu     sync.Mutex // guards what follows
 	vhosts map[identity]*VHost
 }
 
-// identity tells an encrypted vhost from others that had its name, or will have it.
+// identity distinguishes an encrypted vhost from earlier and later ones of the same name.
 type identity struct {
 	name  string
 	first uint32 // the number of its first key
@@ -45,12 +45,12 @@ type identity struct {
 
 func identityOf(record *topology.VHost) identity { return identity{record.Name, record.Keys[0].Number} }
 
-// New makes the keys of a node.
+// New returns the Keys of a node.
 func New(env Env) *Keys {
 	return &Keys{Env: env, vhosts: map[identity]*VHost{}, changed: make(chan struct{}, 1)}
 }
 
-// VHost returns the keys of a vhost, nil if it is not encrypted, or not there. It may have to ask the service.
+// VHost returns the keys of a vhost, nil if it is not encrypted or does not exist. It may have to call the service.
 func (k *Keys) VHost(ctx context.Context, name string) (*VHost, error) {
 	record := k.ifEncrypted(name)
 	if record == nil {
@@ -85,7 +85,7 @@ func (k *Keys) vhost(record *topology.VHost) *VHost {
 	return v
 }
 
-// Follow takes over what has changed in the metadata. It does not wait.
+// Follow applies a change of the metadata. It does not block.
 func (k *Keys) Follow(change topology.Change) {
 	if len(change.VHosts) > 0 {
 		k.mu.Lock()
@@ -98,26 +98,26 @@ func (k *Keys) Follow(change topology.Change) {
 	k.Look()
 }
 
-// Look has Watch look at all vhosts now.
+// Look makes Watch check all vhosts now.
 func (k *Keys) Look() {
 	select {
 	case k.changed <- struct{}{}:
-	default: // it is about to
+	default: // already signalled
 	}
 }
 
 const (
-	lookPause = 5 * time.Second  // between two looks at all vhosts when nothing changes
-	lookTime  = 15 * time.Second // for one: a service that is silent is asked no more in it
-	sayPause  = time.Minute      // between two lines of the log that say the same
+	lookPause = 5 * time.Second  // between two checks of all vhosts when nothing changes
+	lookTime  = 15 * time.Second // timeout of a whole check: an unresponsive service is not called again in it
+	sayPause  = time.Minute      // between two identical log lines
 
-	slowTime  = 200 * time.Millisecond // of a look, after which vhosts that are not open yet count as closed
-	waitsTime = 2*lookPause + lookTime // between two words to Env.Waits, at most, and some to spare
+	slowTime  = 200 * time.Millisecond // into a check, vhosts that are not open yet count as closed
+	waitsTime = 2*lookPause + lookTime // the longest gap between two calls of Env.Waits, with a margin
 )
 
-// Watch opens the encrypted vhosts, takes over new keys, and tells the log what is closed and why, until the context ends.
+// Watch opens the encrypted vhosts, picks up new keys, and logs which vhosts are closed and why, until the context ends.
 func (k *Keys) Watch(ctx context.Context) {
-	said := map[string]time.Time{} // when a vhost was last said to be closed
+	said := map[string]time.Time{} // when a vhost was last logged as closed
 	for ctx.Err() == nil {
 		k.look(ctx, said)
 		select {
@@ -139,7 +139,7 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 		if wasOpen {
 			err = v.confirm(ctx, k.Service, record.Keys)
 		}
-		k.tellWaits(record, v) // before its consumers go
+		k.tellWaits(record, v) // before Closed removes its consumers
 		if wasOpen && err != nil && k.Closed != nil {
 			k.Closed(record.Name)
 		}
@@ -170,14 +170,14 @@ func (k *Keys) encrypted(visit func(*topology.VHost, *VHost)) {
 	}
 }
 
-// State is how an encrypted vhost is on this node.
+// State is the state of an encrypted vhost on this node.
 type State struct {
 	VHost string
 	Err   error // why it is closed. nil: it is open
 	Unfit error // why it would be closed after a restart: see NoteFit
 }
 
-// NoteFit notes why the master key does not fit a vhost any more, nil if it does.
+// NoteFit records why the master key does not fit a vhost; nil if it fits.
 func (k *Keys) NoteFit(record *topology.VHost, unfit error) {
 	v := k.vhost(record)
 	v.mu.Lock()
@@ -185,7 +185,7 @@ func (k *Keys) NoteFit(record *topology.VHost, unfit error) {
 	v.unfit = unfit
 }
 
-// States tells how all encrypted vhosts are. Nobody is asked for that.
+// States returns the state of all encrypted vhosts, without calling the service.
 func (k *Keys) States() (list []State) {
 	if k != nil {
 		k.encrypted(func(_ *topology.VHost, v *VHost) { list = append(list, v.state()) })
@@ -193,7 +193,7 @@ func (k *Keys) States() (list []State) {
 	return list
 }
 
-// Refused is how many messages were not delivered because they were not what was sealed.
+// Refused returns how many messages were not delivered because they failed authentication (ErrChanged).
 func (k *Keys) Refused() uint64 {
 	if k == nil {
 		return 0
@@ -201,5 +201,5 @@ func (k *Keys) Refused() uint64 {
 	return k.refused.Load()
 }
 
-// errClosed is why a vhost is closed that was open.
+// errClosed is the reason for closing a vhost that was open.
 var errClosed = errors.New("its key was not confirmed for too long")

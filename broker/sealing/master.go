@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Master is a Service whose keys are in this process: from a file, or from what a command says. The first wraps, the others only unwrap.
+// Master is a Service whose keys are in this process, read from a file or a command's output. The first key wraps; the others only unwrap.
 type Master struct {
 	name string
 	read func(context.Context) ([]byte, error)
@@ -24,17 +24,17 @@ type Master struct {
 }
 
 type masterKey struct {
-	name string // by which what it has wrapped is known
+	name string // identifies the key in VHostKey.By
 	aead cipher.AEAD
 }
 
-// NewMaster reads the keys. name says where they are.
+// NewMaster reads the keys. name describes their source.
 func NewMaster(ctx context.Context, name string, read func(context.Context) ([]byte, error)) (*Master, error) {
 	m := &Master{name: name, read: read}
 	return m, m.Reload(ctx)
 }
 
-// Reload reads the keys again. If they cannot be read, those from before stay.
+// Reload reads the keys again. On failure the previous keys stay in use.
 func (m *Master) Reload(ctx context.Context) error {
 	text, err := m.read(ctx)
 	if err != nil {
@@ -50,7 +50,7 @@ func (m *Master) Reload(ctx context.Context) error {
 
 var errMaster = errors.New("a key is 32 random octets, as they are or in Base64; several are in Base64, a line each, the newest first")
 
-// parseMaster reads a key of 32 octets, or lines of Base64.
+// parseMaster parses a raw 32-byte key, or lines of Base64.
 func parseMaster(text []byte) (keys []masterKey, err error) {
 	list := [][]byte{text}
 	if len(text) != keySize {
@@ -96,7 +96,7 @@ func (m *Master) Newest(context.Context, string) (string, error) {
 // Lasts implements Service: the master key is in this process.
 func (m *Master) Lasts() time.Duration { return 0 }
 
-// Delete implements Service: all vhosts have the same.
+// Delete implements Service. It does nothing, since all vhosts share the master key.
 func (m *Master) Delete(context.Context, string) error { return nil }
 
 // Wrap implements Service.

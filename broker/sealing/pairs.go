@@ -8,28 +8,28 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 )
 
-// Pair reads and seals messages of one vhost. Both are nil if it is not encrypted.
+// Pair opens and seals the messages of one vhost. Opener and Sealer are nil if it is not encrypted.
 type Pair struct {
 	*Opener
 	message.Sealer
 	keys *VHost
 }
 
-// Pairs are for one owner who has to do with several vhosts.
+// Pairs caches a Pair per vhost, for a single owner that serves several vhosts.
 type Pairs struct {
 	keys  *Keys
 	known map[string]Pair
 }
 
-// askTime is how long such an owner waits for keys: he has others to serve.
+// askTime is how long the owner waits for keys: it has other vhosts to serve.
 const askTime = 2 * time.Second
 
-// Pairs makes Pairs without any in it.
+// Pairs returns an empty Pairs.
 func (k *Keys) Pairs() *Pairs { return &Pairs{keys: k, known: map[string]Pair{}} }
 
-// Of returns what reads and seals messages of a vhost. An error means that its keys cannot be had now.
+// Of returns the Pair of a vhost. An error means that its keys are currently unavailable.
 func (p *Pairs) Of(vhost string) (Pair, error) {
-	if p.keys.ifEncrypted(vhost) == nil { // it is asked for each message, and a timer is not for free
+	if p.keys.ifEncrypted(vhost) == nil { // fast path without a timer: Of is called for every message
 		return Pair{}, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)

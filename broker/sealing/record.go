@@ -9,16 +9,16 @@ import (
 	"github.com/warrenmq/warren/broker/message"
 )
 
-// Sealer seals the records of one who publishes. It implements message.Sealer.
+// Sealer seals the records of one publisher. It implements message.Sealer.
 type Sealer struct {
 	vhost     *VHost
 	period    *period
-	next, end uint64 // of the numbers it has taken
+	next, end uint64 // its reserved range of nonces
 	nonce     [12]byte
 	seal      [message.SealSize]byte
 }
 
-// Sealer makes a Sealer. A vhost that is not encrypted has none.
+// Sealer returns a new Sealer, nil for a vhost that is not encrypted.
 func (v *VHost) Sealer() message.Sealer {
 	if v == nil {
 		return nil
@@ -37,7 +37,7 @@ func (s *Sealer) Next() []byte {
 	return s.seal[:message.MarkSize]
 }
 
-// take takes numbers that nobody else has.
+// take reserves a block of nonces.
 func (s *Sealer) take() {
 	for {
 		s.period = s.vhost.period.Load()
@@ -62,13 +62,13 @@ func (s *Sealer) Seal(record []byte, bytes int) {
 }
 
 var (
-	// ErrChanged is returned, wrapped, for a record that is not what was sealed.
+	// ErrChanged is returned, wrapped, for a record that fails authentication.
 	ErrChanged = errors.New("it is not what was sealed")
 	errClear   = fmt.Errorf("%w: it is not sealed at all", ErrChanged)
 	errOther   = fmt.Errorf("%w for this queue", ErrChanged)
 )
 
-// Damaged reports whether an error of Parse means that nobody can read the record. Otherwise a key is missing, which may still come.
+// Damaged reports whether an error from Parse means that the record is permanently unreadable. Otherwise a key is missing, which may still arrive.
 func Damaged(err error) bool {
 	return errors.Is(err, ErrChanged) || errors.Is(err, message.ErrTruncated)
 }
@@ -76,7 +76,7 @@ func Damaged(err error) bool {
 // KeyOf returns the number of the key that has sealed a record.
 func KeyOf(sealed *message.Head) uint32 { return binary.LittleEndian.Uint32(sealed.Seal) }
 
-// Opener reads records for one who is shown messages. That of a vhost which is not encrypted is nil, and reads what is clear.
+// Opener opens records for one reader. The Opener of an unencrypted vhost is nil, and parses plain records.
 type Opener struct {
 	vhost  *VHost
 	period periodName
@@ -85,7 +85,7 @@ type Opener struct {
 	opened []byte
 }
 
-// Opener makes an Opener.
+// Opener returns a new Opener.
 func (v *VHost) Opener() *Opener {
 	if v == nil {
 		return nil
@@ -93,11 +93,11 @@ func (v *VHost) Opener() *Opener {
 	return &Opener{vhost: v}
 }
 
-// openedKept is the memory that an Opener keeps. Bytes.
+// openedKept is the largest buffer that an Opener keeps for smaller records, in bytes.
 const openedKept = 64 << 10
 
-// Parse reads a record that lies in a queue, 0 if nobody knows in which. Properties and body are borrowed until the next call, the rest from the record. The error is ErrChanged
-// if somebody has changed it, or has put it into this queue who is not the broker.
+// Parse opens a record stored in a queue; queue is 0 if unknown. Properties and body are borrowed until the next call, the other fields
+// from the record. The error is ErrChanged if the record was altered, or put into this queue by anything but the broker.
 func (o *Opener) Parse(record []byte, queue uint64, m *message.Message) error {
 	if o == nil {
 		return message.Parse(record, m)
@@ -158,14 +158,14 @@ func (o *Opener) enter(name periodName) error {
 	return nil
 }
 
-// Wrap seals what goes to another node and is no record.
+// Wrap seals data for another node that is not a record.
 func (v *VHost) Wrap(data []byte) []byte {
 	m := message.Message{Body: data, Sealer: v.Sealer()}
 	message.Bind(&m, []uint64{})
 	return message.AppendRecord(nil, &m)
 }
 
-// Unwrap reads what Wrap has made.
+// Unwrap opens the result of Wrap.
 func (v *VHost) Unwrap(data []byte) ([]byte, error) {
 	var m message.Message
 	err := v.Opener().Parse(data, 0, &m)

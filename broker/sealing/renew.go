@@ -7,11 +7,11 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// Renewer seals records anew that were sealed with an older key of their vhost, where they lie. It has one owner.
+// Renewer reseals, in place, records that were sealed with an older key of their vhost. It has one owner.
 type Renewer struct {
-	// Renewed counts the records that were sealed anew, Left those that could not be read: they stay as they are.
+	// Renewed counts the resealed records, Left the unreadable ones, which stay as they are.
 	Renewed, Left uint64
-	// Newest has the vhosts that it is for, each with the number of the key that it seals with.
+	// Newest maps the vhosts it covers to the number of the key that it seals with.
 	Newest map[string]uint32
 	old    map[uint32]*renewed // by the numbers of keys that are not the newest of their vhost
 }
@@ -22,10 +22,10 @@ type renewed struct {
 	sealer message.Sealer
 }
 
-// gap is what stands before each record in a log: its length.
+// lengthPrefix is the size of the length field before each record in a log.
 const gap = 4
 
-// Renewer makes a Renewer for all vhosts that have more than one key, nil if there are none. Those that are closed are left out.
+// Renewer returns a Renewer for all open vhosts that have more than one key, nil if there are none.
 func (k *Keys) Renewer() *Renewer {
 	r := &Renewer{Newest: map[string]uint32{}, old: map[uint32]*renewed{}}
 	k.encrypted(func(record *topology.VHost, v *VHost) {
@@ -44,7 +44,7 @@ func (k *Keys) Renewer() *Renewer {
 	return r
 }
 
-// Records goes through records that lie one behind the other, each behind its length, and seals anew which need it. It tells whether there were any.
+// Records reseals those of a sequence of length-prefixed records that need it, and reports whether there were any.
 func (r *Renewer) Records(data []byte) (changed bool) {
 	for len(data) >= gap {
 		end := gap + uint64(binary.LittleEndian.Uint32(data))
@@ -66,7 +66,7 @@ func (r *Renewer) record(record []byte) bool {
 	if of == nil {
 		return false
 	}
-	seal := m.Seal // it lies in the record
+	seal := m.Seal // aliases the record
 	if err := of.opener.Parse(record, 0, &m); err != nil {
 		r.Left++
 		return false

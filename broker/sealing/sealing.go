@@ -1,10 +1,10 @@
-// Package sealing owns the keys of encrypted vhosts, and what is done with them: messages are sealed before they leave the memory of whoever
-// publishes them, and opened when they are delivered. docs/design/022-encryption.md says why it is done like this.
+// Package sealing manages the keys of encrypted vhosts and the encryption itself: messages are sealed before they leave the memory of the
+// publishing session, and opened on delivery. docs/design/022-encryption.md gives the reasons.
 //
-//  1. NewKey makes a key for a vhost. What the metadata have of it is wrapped by the Service, which alone can unwrap it.
-//  2. Keys.VHost gives the keys of a vhost, unwrapped, or says why they cannot be had. A vhost that is not encrypted has none.
-//  3. A Sealer seals the records of one who publishes. Each has its own stretch of numbers, so that none comes twice.
-//  4. An Opener opens records for one who reads, and refuses what was changed, or was meant for another queue.
+//  1. NewKey creates a key for a vhost. The metadata store it wrapped by the Service, which alone can unwrap it.
+//  2. Keys.VHost returns the unwrapped keys of a vhost, or the reason why they are unavailable. An unencrypted vhost has none.
+//  3. A Sealer seals the records of one publisher. Each has its own range of nonces, so that none is used twice.
+//  4. An Opener opens records for one reader, and rejects those that were altered or meant for another queue.
 //  5. Keys.Watch keeps the vhosts open, and closes those whose key the Service has not confirmed for too long.
 package sealing
 
@@ -23,22 +23,22 @@ import (
 
 // Service keeps the master key, and wraps the keys of vhosts with it. It is safe for concurrent use.
 type Service interface {
-	// Name says where the master key is, for errors.
+	// Name describes where the master key is, for error messages.
 	Name() string
-	// Wrap wraps a key of a vhost. by names what it was wrapped with, and like what other keys of the vhost were; "" if it is the first.
+	// Wrap wraps a key of a vhost. by names the master key used; like names the one used for the vhost's other keys, "" for the first key.
 	Wrap(ctx context.Context, vhost, like string, key []byte) (wrapped, by string, err error)
-	// Unwrap returns the key back. The error is ErrLost if the service answers, and does not have what it was wrapped with.
+	// Unwrap returns the plain key. The error is ErrLost if the service answers but does not have the master key.
 	Unwrap(ctx context.Context, vhost, wrapped, by string) ([]byte, error)
-	// Newest names what a key would be wrapped with now. What was wrapped with something else is to be wrapped anew.
+	// Newest names the master key that Wrap would currently use. Keys wrapped with another should be rewrapped.
 	Newest(ctx context.Context, like string) (by string, err error)
-	// Lasts is how long a key may be used that was unwrapped once, when the service does not answer any more. 0: for ever.
+	// Lasts is how long an unwrapped key may be used while the service does not answer. 0: for ever.
 	Lasts() time.Duration
-	// Delete deletes what the keys of a vhost were wrapped with, if those of no other were: nobody unwraps them any more.
+	// Delete deletes a vhost's master key, unless other vhosts share it. The vhost's keys can then never be unwrapped again.
 	Delete(ctx context.Context, by string) error
 }
 
 var (
-	// ErrNone is returned where a key is needed, and nobody has said where the master key is.
+	// ErrNone is returned when a key is needed but no master key is configured.
 	ErrNone = errors.New("there is no master key: encryption.key_file, encryption.key_command or encryption.transit.url says where it is")
 	// ErrLost is returned, wrapped, for a key that no master key unwraps.
 	ErrLost = errors.New("the master key that it needs is not there")
@@ -46,8 +46,8 @@ var (
 
 const keySize = 32
 
-// NewKey makes a key for a vhost beside those that it has. Its number is hardly another's. A vhost opens only with all its keys, so one that
-// has some gets another only from a service that unwraps them all.
+// NewKey creates a key for a vhost in addition to those it has. Its number is random, so a collision is unlikely. A vhost opens only with
+// all its keys, so the service must be able to unwrap all existing ones.
 func NewKey(ctx context.Context, s Service, vhost string, has []topology.VHostKey) (topology.VHostKey, error) {
 	if s == nil {
 		return topology.VHostKey{}, ErrNone
@@ -64,7 +64,7 @@ func NewKey(ctx context.Context, s Service, vhost string, has []topology.VHostKe
 	return wrapKey(ctx, s, vhost, like, binary.LittleEndian.Uint32(random[keySize:]), random[:keySize])
 }
 
-// Rewrap wraps those keys of a vhost anew that were not wrapped with what is the newest. It gives nil if there are none.
+// Rewrap rewraps those keys of a vhost that are not wrapped with the newest master key. It returns nil if there are none.
 func Rewrap(ctx context.Context, s Service, vhost string, keys []topology.VHostKey) ([]topology.VHostKey, error) {
 	newest, err := s.Newest(ctx, keys[len(keys)-1].By)
 	if err != nil {
@@ -89,7 +89,7 @@ func Rewrap(ctx context.Context, s Service, vhost string, keys []topology.VHostK
 	return renewed, nil
 }
 
-// wrapKey wraps a key of a vhost. Unless it is the first, messages depend on the answer, so the service has to show that it gives the key back.
+// wrapKey wraps a key of a vhost. Unless it is the first key, messages depend on the result, so it is verified by unwrapping.
 func wrapKey(ctx context.Context, s Service, vhost, like string, number uint32, key []byte) (k topology.VHostKey, err error) {
 	k.Number = number
 	if k.Wrapped, k.By, err = s.Wrap(ctx, vhost, like, key); err != nil {
@@ -105,7 +105,7 @@ func wrapKey(ctx context.Context, s Service, vhost, like string, number uint32, 
 	return k, err
 }
 
-// unwrapKey unwraps a key of a vhost, and refuses an answer that is none.
+// unwrapKey unwraps a key of a vhost and checks its length.
 func unwrapKey(ctx context.Context, s Service, vhost string, k topology.VHostKey) ([]byte, error) {
 	key, err := s.Unwrap(ctx, vhost, k.Wrapped, k.By)
 	if err == nil && len(key) != keySize {

@@ -17,33 +17,33 @@ import (
 	"time"
 )
 
-// Transit is a Service that keeps the master keys itself, one for each vhost, and wraps for whoever asks: the transit engine of Vault, or OpenBao.
+// Transit is a Service for the transit engine of Vault or OpenBao, which keeps one master key per vhost and wraps keys on request.
 type Transit struct {
 	TransitConfig
 	client http.Client
 }
 
-// TransitConfig says where the engine is.
+// TransitConfig specifies the engine.
 type TransitConfig struct {
 	URL    string // of the server
 	Mount  string // of the engine
-	Prefix string // begins the names of keys
+	Prefix string // of key names
 	// Namespace is where the engine is mounted. Default: there are no namespaces.
 	Namespace string
-	// Token returns what the server knows the broker by. It may change.
+	// Token returns the broker's token for the server. It may change.
 	Token func() (string, error)
-	// Lasts is how long open vhosts go on when the engine does not answer.
+	// Lasts is how long open vhosts stay open while the engine does not answer.
 	Lasts time.Duration
-	// Transport makes the connections. Nil: http.DefaultTransport.
+	// Transport makes the connections. nil: http.DefaultTransport.
 	Transport http.RoundTripper
 }
 
 const (
-	transitTime      = 10 * time.Second // for an answer
-	transitAnswerMax = 1 << 20          // bytes of one
+	transitTime      = 10 * time.Second // timeout of a request
+	transitAnswerMax = 1 << 20          // bytes of a response
 )
 
-// NewTransit makes a Transit. Nobody is asked yet.
+// NewTransit returns a Transit. It does not connect yet.
 func NewTransit(c TransitConfig) *Transit {
 	t := &Transit{TransitConfig: c}
 	t.client = http.Client{Transport: c.Transport, Timeout: transitTime, CheckRedirect: func(to *http.Request, _ []*http.Request) error {
@@ -58,7 +58,7 @@ func (t *Transit) Name() string { return t.URL }
 // Lasts implements Service.
 func (t *Transit) Lasts() time.Duration { return t.TransitConfig.Lasts }
 
-// answer is what of the engine's answers is read.
+// answer holds the fields of the engine's responses that are used.
 type answer struct {
 	Errors []string
 	Data   struct {
@@ -88,7 +88,7 @@ func (t *Transit) Wrap(ctx context.Context, vhost, like string, key []byte) (wra
 	return a.Data.Ciphertext, name + ":" + words[1], nil
 }
 
-// make makes a master key for a vhost, with a name that tells people which it is. A vhost that is made again gets another.
+// make creates a master key for a vhost, with a name that people can recognise. A recreated vhost gets a different one.
 func (t *Transit) make(ctx context.Context, vhost string) (name string, err error) {
 	chance := make([]byte, 6)
 	rand.Read(chance)
@@ -135,7 +135,7 @@ func (t *Transit) Delete(ctx context.Context, by string) error {
 	return err
 }
 
-// ask asks the engine. It says ErrLost if there is no such key, or the key cannot do what is wanted.
+// ask sends a request to the engine. It returns ErrLost if the key does not exist or cannot perform the operation.
 func (t *Transit) ask(ctx context.Context, method, path string, body map[string]any) (a answer, err error) {
 	at, err := url.JoinPath(t.URL, "v1", t.Mount, path)
 	if err != nil {

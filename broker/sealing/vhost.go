@@ -24,34 +24,34 @@ import (
 type VHost struct {
 	name   string
 	of     *Keys
-	period atomic.Pointer[period]              // in which records are sealed now
-	known  *lru.Cache[periodName, cipher.AEAD] // periods of which records were opened
+	period atomic.Pointer[period]              // the current period for sealing
+	known  *lru.Cache[periodName, cipher.AEAD] // ciphers of the periods of recently opened records
 
-	turn sync.Mutex // held while the service is asked
+	turn sync.Mutex // held while the service is called
 
 	mu        sync.RWMutex // guards what follows
 	keys      map[uint32]dataKey
 	newest    uint32
-	missed    map[uint32]int64 // keys that were waited for in vain, with the revision that the vhost had
-	failed    error            // why the service did not help
-	asked     time.Time        // when it was asked
-	confirmed time.Time        // when it last helped
-	closed    bool             // that is too long ago
+	missed    map[uint32]int64 // keys waited for in vain, with the vhost's revision at the time
+	failed    error            // error of the last call to the service
+	asked     time.Time        // time of that call
+	confirmed time.Time        // time of the last success
+	closed    bool             // the key has not been confirmed for too long, or is lost
 	unfit     error            // see Keys.NoteFit
 }
 
-// dataKey is a key of the vhost, unwrapped, and what it was unwrapped from.
+// dataKey is an unwrapped key of the vhost, with its wrapped form.
 type dataKey struct {
 	topology.VHostKey
 	key []byte
 }
 
-// periodName is what a record says of its period: the number of the vhost's key, and a salt.
+// periodName identifies a period in a record: the number of the vhost's key, and a salt.
 type periodName [4 + saltSize]byte
 
 const saltSize = 12
 
-// period is a time in which one node seals records of a vhost. Its key is nobody else's, and numbers its records.
+// period is a span in which one node seals a vhost's records with one derived key. The key is unique to the period, and a counter supplies the nonces.
 type period struct {
 	name periodName
 	aead cipher.AEAD
@@ -59,23 +59,23 @@ type period struct {
 }
 
 const (
-	// periodMax is how many records a period has at most: with the largest messages there are, AES-GCM is still far from its bounds.
+	// periodMax is the most records in a period. Even with the largest messages, AES-GCM stays far from its limits.
 	periodMax = 1 << 28
-	// stretch is how many numbers a Sealer takes at once.
+	// nonceBlock is how many nonces a Sealer reserves at a time.
 	stretch = 1 << 10
-	// periodsKnown is of how many periods the keys are remembered. Another one costs some microseconds.
+	// periodsKnown is how many period keys are cached. Deriving another costs a few microseconds.
 	periodsKnown = 256
 )
 
 func newVHost(name string, of *Keys) *VHost {
-	known, _ := lru.New[periodName, cipher.AEAD](periodsKnown) // the size is right
+	known, _ := lru.New[periodName, cipher.AEAD](periodsKnown) // the size is valid
 	return &VHost{name: name, of: of, known: known, keys: map[uint32]dataKey{}, missed: map[uint32]int64{}}
 }
 
-// retryPause is how long a service is left alone that did not help.
+// retryPause is the delay before a service that failed is called again.
 const retryPause = time.Second
 
-// open unwraps what is new among the keys that the metadata have. An open vhost stays open with those that it has.
+// open unwraps the keys in the metadata that are new. If that fails, an open vhost stays open with the keys it has.
 func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) error {
 	if v.has(keys) {
 		return nil
@@ -83,9 +83,9 @@ func (v *VHost) open(ctx context.Context, s Service, keys []topology.VHostKey) e
 	v.turn.Lock()
 	defer v.turn.Unlock()
 	if now := v.of.ifEncrypted(v.name); now != nil && now.Keys[0].Number == keys[0].Number {
-		keys = now.Keys // the caller's may be older than those that are known
+		keys = now.Keys // the caller's may be older than those already unwrapped
 	}
-	if v.has(keys) { // somebody else was faster
+	if v.has(keys) { // another goroutine was faster
 		return nil
 	}
 	v.mu.RLock()
@@ -107,7 +107,7 @@ func (v *VHost) isOpen() bool {
 	return v.period.Load() != nil && !v.closed
 }
 
-// state tells why the vhost is closed, nil if it is open, or about to be.
+// state returns the vhost's State. Err is nil if it is open or about to be.
 func (v *VHost) state() State {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -117,7 +117,7 @@ func (v *VHost) state() State {
 	return State{VHost: v.name, Err: v.failed}
 }
 
-// unwrap takes over the keys that the metadata have, and seals with the last of them: whoever finds it known finds it in use.
+// unwrap installs the keys from the metadata and starts sealing with the last. Both happen under one lock, so a key that is known is also in use.
 func (v *VHost) unwrap(ctx context.Context, s Service, keys []topology.VHostKey) error {
 	unwrapped, err := v.unwrapAll(ctx, s, keys)
 	v.mu.Lock()
@@ -154,10 +154,11 @@ func (v *VHost) unwrapAll(ctx context.Context, s Service, keys []topology.VHostK
 	return unwrapped, nil
 }
 
-// confirmShare: a key is confirmed so many times in the time that it lasts.
+// confirmShare is how many times a key is confirmed within Service.Lasts.
 const confirmShare = 10
 
-// confirm asks the service now and then whether it still has what the newest key was wrapped with. The vhost is closed if it says no, or nothing for too long.
+// confirm periodically checks that the service can still unwrap the newest key. It closes the vhost if the master key is lost, or the
+// service has not answered for too long.
 func (v *VHost) confirm(ctx context.Context, s Service, keys []topology.VHostKey) error {
 	lasts := s.Lasts()
 	v.mu.RLock()
@@ -180,7 +181,7 @@ func (v *VHost) confirm(ctx context.Context, s Service, keys []topology.VHostKey
 	return v.failed
 }
 
-// has reports whether all keys are those that are known.
+// has reports whether the vhost is open with exactly these keys.
 func (v *VHost) has(keys []topology.VHostKey) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -195,7 +196,7 @@ func (v *VHost) has(keys []topology.VHostKey) bool {
 	return true
 }
 
-// begin begins a new period, unless somebody has done so since over was in force. The caller holds mu, if only for reading.
+// begin starts a new period, unless another goroutine has already replaced over. The caller holds mu, at least for reading.
 func (v *VHost) begin(over *period) error {
 	next := &period{}
 	binary.LittleEndian.PutUint32(next.name[:], v.newest)
@@ -208,7 +209,7 @@ func (v *VHost) begin(over *period) error {
 	return nil
 }
 
-// derive makes the key of a period from one of the vhost.
+// derive derives the key of a period from a key of the vhost.
 func (v *VHost) derive(of []byte, name periodName) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, of, name[4:], "warren record "+v.name, keySize)
 	if err != nil {
@@ -217,11 +218,11 @@ func (v *VHost) derive(of []byte, name periodName) (cipher.AEAD, error) {
 	return newAEAD(key)
 }
 
-// newsPause is how often it is looked whether a key has come.
+// keyPollInterval is how often a reader checks whether a missing key has arrived.
 const newsPause = 10 * time.Millisecond
 
-// key returns a key of the vhost. One that was made on another node a moment ago may still have to come. It is waited for once, and again only when
-// the vhost's keys have changed: who asks has others to serve, and may have many records of that key.
+// key returns a key of the vhost. One just created on another node may not have arrived yet. It is waited for once, and again only after
+// the vhost has changed: the caller has other work, and may have many records with that key.
 func (v *VHost) key(number uint32) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), v.of.Patience)
 	defer cancel()

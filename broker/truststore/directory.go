@@ -18,7 +18,7 @@ func (d Directory) String() string { return string(d) }
 // List implements Source.
 func (d Directory) List(_ context.Context, _ map[string]*x509.Certificate, failed func(error)) (map[string]*x509.Certificate, error) {
 	entries, err := os.ReadDir(string(d))
-	if errors.Is(err, os.ErrNotExist) { // its certificates are removed with it
+	if errors.Is(err, os.ErrNotExist) { // removing the directory removes its certificates
 		failed(err)
 	} else if err != nil {
 		return nil, err

@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Server tells over HTTP which certificates there are: GET URL gives {"certificates": [{"id": ID, "path": PATH}]}, and GET
-// URL/PATH one of them. What has an id that is known is not fetched again.
+// Server is an HTTP source of certificates: GET URL returns {"certificates": [{"id": ID, "path": PATH}]}, and GET URL/PATH one of them. A
+// certificate with a known id is not fetched again.
 type Server struct {
 	URL     string
 	Client  *http.Client
 	Timeout time.Duration // of each request
 
-	modified string // what the server said of its last list
+	modified string // Last-Modified of the last complete list
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 	certificateMax = 1 << 20  // and of a certificate
 )
 
-// String implements Source. A password in the URL is not for the log.
+// String implements Source. It redacts a password in the URL.
 func (s *Server) String() string {
 	at, err := url.Parse(s.URL)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Server) fetch(ctx context.Context, path string) (*x509.Certificate, err
 	return parse(text)
 }
 
-// errSame is a list that has not changed.
+// errSame means that the list has not changed.
 var errSame = errors.New("not modified")
 
 func (s *Server) get(ctx context.Context, at, since string, most int64) ([]byte, http.Header, error) {

@@ -1,11 +1,10 @@
-// Package truststore owns which certificates are trusted for their own sake: those of a directory, or of a server that tells
-// which there are. It is what RabbitMQ's plugin of that name does.
+// Package truststore holds the individually trusted certificates, from a directory or an HTTP server, like RabbitMQ's plugin of that name.
 //
-//  1. Store.Trusts is asked about a client's certificate that no authority vouches for.
-//  2. Lists are read anew when Every has passed, by whoever asks then. A source that cannot be read keeps what it had.
-//  3. Whoever asks waits for a slow source once and not for long: the list from before holds meanwhile.
+//  1. Store.Trusts is called for a client certificate that no authority vouches for.
+//  2. The first call after Every has passed reloads the lists. A source that cannot be read keeps its previous list.
+//  3. Callers wait for a slow source only once and briefly; the previous list applies in the meantime.
 //
-// It never looks at the time that a certificate is good for, nor at who signed it.
+// It checks neither a certificate's validity period nor its signer.
 package truststore
 
 import (
@@ -26,19 +25,19 @@ import (
 
 // Source is where certificates come from.
 type Source interface {
-	// List returns what there is now, with what was there before at hand. Certificates that cannot be read are left out and told.
+	// List returns the current certificates; before is the previous result. Unreadable certificates are omitted and passed to failed.
 	List(ctx context.Context, before map[string]*x509.Certificate, failed func(error)) (map[string]*x509.Certificate, error)
-	// String names the source for whoever reads the log.
+	// String names the source for the log.
 	String() string
 }
 
-// Store is what several sources trust. It is safe for concurrent use.
+// Store holds the certificates trusted by several sources. It is safe for concurrent use.
 type Store struct {
-	// Sources are asked one after the other.
+	// Sources are read in order.
 	Sources []Source
-	// Every is how often they are; 0 is once.
+	// Every is the reload interval; 0: they are read once.
 	Every time.Duration
-	// Failed is told what cannot be read, once for as long as it stays the same.
+	// Failed is called with read errors, once for as long as an error persists.
 	Failed func(error)
 
 	mu      sync.Mutex // guards what follows
@@ -46,8 +45,8 @@ type Store struct {
 	trusted map[[sha256.Size]byte]bool
 	told    map[string]bool
 	read    time.Time
-	reading chan struct{} // closed when the sources are read; nil while nobody reads them
-	slow    bool          // whoever waited for that gave up
+	reading chan struct{} // closed when the reload is done; nil if none is in progress
+	slow    bool          // a caller timed out waiting for this reload
 }
 
 // patience is how long a client waits for a slow source.
@@ -75,7 +74,7 @@ func (s *Store) Trusts(certificate *x509.Certificate) bool {
 	return s.trusted[sha256.Sum256(certificate.Raw)]
 }
 
-// Refresh reads the sources now. If somebody does already, they may have been read before what has changed since: then they are read again.
+// Refresh reloads the sources now. A reload already in progress may have missed a change, so Refresh waits for it and starts another.
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	reading := s.reading
@@ -90,7 +89,7 @@ func (s *Store) Refresh() {
 	<-reading
 }
 
-// Certificates are those that are trusted, by their names, which are those of files where there are any.
+// Certificates returns the trusted certificates by name, which is the file name if they come from files.
 func (s *Store) Certificates() map[string]*x509.Certificate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +100,7 @@ func (s *Store) Certificates() map[string]*x509.Certificate {
 	return all
 }
 
-// begin has the sources read, unless somebody does. The caller holds mu.
+// begin starts a reload unless one is in progress. The caller holds mu.
 func (s *Store) begin() {
 	if s.reading != nil {
 		return
@@ -134,7 +133,7 @@ func (s *Store) readAll(lists []map[string]*x509.Certificate) {
 	s.reading = nil
 }
 
-// tell says what is wrong, unless that was said the last time too.
+// tell reports an error unless the previous reload reported it too.
 func (s *Store) tell(err error, told map[string]bool) {
 	told[err.Error()] = true
 	if s.Failed != nil && !s.told[err.Error()] {
