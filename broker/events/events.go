@@ -1,11 +1,12 @@
-// Package events owns what the broker says about itself through exchanges: what happens to amq.rabbitmq.event, what it logs
-// to amq.rabbitmq.log, and of vhosts that are traced every message that passes to their amq.rabbitmq.trace.
+// Package events publishes the broker's own reports to exchanges: events to amq.rabbitmq.event, log lines to amq.rabbitmq.log, and every
+// message of a traced vhost to its amq.rabbitmq.trace.
 //
-//  1. Whoever knows of something calls Tell, Log or Trace. Nothing is made of it while nobody has bound a queue.
-//  2. One goroutine publishes what was said, in order, as the broker itself.
+//  1. Other packages call Tell or Done for events, Run for log lines, and Published or Delivered for traces. No message is built while the
+//     exchange has no bindings.
+//  2. One goroutine publishes the announcements in order, as the broker itself.
 //
-// Tell, Done and Log never wait: what comes too fast is dropped, and counted in the log. The events of one change wait as one,
-// however many they are. Trace waits, as the firehose must not leave anything out.
+// Tell, Done and Run never block: on overload announcements are dropped, and their number is logged. The events of one change are queued as
+// a unit, however many they are. Tracing blocks, because the firehose must not omit anything.
 package events
 
 import (
@@ -26,44 +27,44 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Names of the exchanges. Those of events and of the log are in one vhost, those of traces in every one.
+// Names of the exchanges. The event and log exchanges exist in one vhost, the trace exchange in every vhost.
 const (
 	eventExchange = "amq.rabbitmq.event"
 	logExchange   = "amq.rabbitmq.log"
 	traceExchange = "amq.rabbitmq.trace"
 )
 
-// Exchanges are the exchanges of events and of the log, which have to be made in the vhost of Env.
+// Exchanges are the event and log exchanges, which must be created in Env.VHost.
 var Exchanges = []string{eventExchange, logExchange}
 
 // Env is what an Announcer needs.
 type Env struct {
 	Node    uint64
-	Session uint64 // a session number that is nobody else's
+	Session uint64 // a session number reserved for the Announcer
 	Name    string // of the node, as clients see it
 	VHost   string // of the exchanges for events and for the log
 	Catalog func() *topology.Catalog
 	Groups  dispatch.Groups
 	Inboxes *group.Inboxes
-	Renew   func(queue.SessionKey) // lets a session that groups have forgotten begin anew there
+	Renew   func(queue.SessionKey) // restarts a session in the groups that have forgotten it
 	Clock   func() int64           // milliseconds since the epoch
 	Keys    *sealing.Keys          // of encrypted vhosts; nil: there are none
 	Logger  zerolog.Logger
 }
 
-// Announcer publishes what the broker says about itself. A nil Announcer says nothing.
+// Announcer publishes the broker's events, log lines and traces. A nil Announcer does nothing.
 type Announcer struct {
 	Env
 	door    *dispatch.Door
 	said    chan announcement
-	room    *semaphore.Weighted // bytes of what waits
+	room    *semaphore.Weighted // bounds the bytes of pending announcements
 	dropped atomic.Int64
 	ctx     context.Context
 	stop    context.CancelFunc
 	done    chan struct{}
 
-	publishers map[string]*dispatch.Publisher // by vhost; owner: run, as of the next
-	seen       *topology.Catalog              // they are of it, or of a newer one
+	publishers map[string]*dispatch.Publisher // by vhost; owner: run, also of the next field
+	seen       *topology.Catalog              // publishers use this Catalog or a newer one
 	pairs      *sealing.Pairs
 }
 
@@ -75,23 +76,23 @@ type announcement struct {
 	change               *change
 }
 
-// change is what one change of the metadata has brought about. Its messages are made when their turn comes.
+// change holds the events of one metadata change. Their messages are built when it is dequeued.
 type change struct {
 	by     string
 	atMs   int64
 	events []topology.Event
 }
 
-// Announcements wait until they are published: so many, and so many bytes of them.
+// Limits on the number and bytes of pending announcements.
 const (
 	waitingMax = 4096
 	octetsMax  = 8 << 20
-	// A change takes eventOctets of the room for each event, and changeOctetsMax at most: the largest leave room for others.
+	// A change is charged eventOctets per event, and at most changeOctetsMax, so that the largest leave space for others.
 	eventOctets     = 256
 	changeOctetsMax = octetsMax / 8
 )
 
-// size is how many bytes of the room an announcement takes: a larger one than all of it waits alone.
+// size returns the bytes charged for an announcement. One larger than octetsMax takes the whole budget.
 func (a *announcement) size() int64 {
 	if a.change != nil {
 		return int64(min(len(a.change.events)*eventOctets, changeOctetsMax))
@@ -112,7 +113,7 @@ func New(env Env) *Announcer {
 	return a
 }
 
-// Close ends the Announcer; what was not published yet is lost.
+// Close stops the Announcer. Pending announcements are lost.
 func (a *Announcer) Close() {
 	if a == nil {
 		return
@@ -139,13 +140,13 @@ func (a *Announcer) Post(events []group.Event) {
 // Room implements group.Inbox: nothing is delivered to an Announcer.
 func (a *Announcer) Room(queue.SessionKey, group.Waker) bool { return true }
 
-// heard reports whether somebody has bound something to an exchange.
+// hasBindings reports whether an exchange exists and has outgoing bindings.
 func (a *Announcer) heard(vhost, exchange string) bool {
 	x := a.Catalog().VHost(vhost).Exchange(exchange)
 	return x != nil && !x.Unbound()
 }
 
-// Tell says that something has happened, if anybody listens. fields makes the headers of the event.
+// Tell publishes an event if the event exchange has bindings. fields builds its headers.
 func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
 	if a == nil || !a.heard(a.VHost, eventExchange) {
 		return
@@ -153,7 +154,7 @@ func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
 	a.offer(a.event(name, user, a.Clock(), fields()))
 }
 
-// event makes the message of an event.
+// event builds the message for an event.
 func (a *Announcer) event(name, user string, now int64, headers protocol.Table) announcement {
 	if _, named := headers.Get(topology.ActorField); user != "" && !named {
 		headers = append(headers, protocol.Field{Key: topology.ActorField, Value: user})
@@ -166,7 +167,7 @@ func (a *Announcer) event(name, user string, now int64, headers protocol.Table) 
 	return announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)}
 }
 
-// Done says what a change of the metadata has brought about.
+// Done publishes the events of a metadata change.
 func (a *Announcer) Done(by string, done func() []topology.Event) {
 	if a == nil || !a.heard(a.VHost, eventExchange) {
 		return
@@ -176,7 +177,7 @@ func (a *Announcer) Done(by string, done func() []topology.Event) {
 	}
 }
 
-// Run implements zerolog.Hook: lines of the log go to the log's exchange.
+// Run implements zerolog.Hook: it publishes log lines to the log exchange.
 func (a *Announcer) Run(_ *zerolog.Event, level zerolog.Level, text string) {
 	key, known := levels[level]
 	if a == nil || !known || !a.heard(a.VHost, logExchange) {
@@ -197,7 +198,7 @@ var levels = map[zerolog.Level]string{
 	zerolog.FatalLevel: "critical", zerolog.PanicLevel: "critical",
 }
 
-// offer hands an announcement in, or drops it.
+// offer enqueues an announcement, or drops it if the queue is full.
 func (a *Announcer) offer(one announcement) {
 	if !a.room.TryAcquire(one.size()) {
 		a.dropped.Add(1)
@@ -234,7 +235,7 @@ func (a *Announcer) run() {
 	}
 }
 
-// flush hands in what was published, and waits for the groups.
+// flush submits the published messages and waits for the groups.
 func (a *Announcer) flush() {
 	if err := a.door.Flush(); err != nil {
 		a.Logger.Error().Err(err).Msg("an announcement was not taken")
@@ -259,8 +260,8 @@ func (a *Announcer) publishChange(c *change) {
 	}
 }
 
-// publisher returns the way into a vhost. Each holds on to the Catalog that it has last routed by, so all go when there is another: their vhosts
-// may be gone, or traced no more.
+// publisher returns the Publisher for a vhost. Each retains the Catalog that it last routed by, so all are dropped when the Catalog
+// changes: their vhosts may be gone or not traced any more.
 func (a *Announcer) publisher(vhost string) *dispatch.Publisher {
 	if c := a.Catalog(); c != a.seen {
 		a.seen = c

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Passing is a message on its way, as the firehose shows it. Its slices are borrowed.
+// Passing is a message in transit, for the firehose. Its slices are borrowed.
 type Passing struct {
 	VHost, User, Connection string
 	Channel                 uint16
@@ -18,7 +18,7 @@ type Passing struct {
 	Body                    []byte
 }
 
-// Traced reports whether messages of a vhost are to be shown.
+// Traced reports whether tracing is enabled for a vhost.
 func (a *Announcer) Traced(vhost string) bool {
 	if a == nil {
 		return false
@@ -27,7 +27,7 @@ func (a *Announcer) Traced(vhost string) bool {
 	return v != nil && v.Tracing
 }
 
-// Published shows a message that came in, and the queues it goes to.
+// Published traces an incoming message and the queues it is routed to.
 func (a *Announcer) Published(p *Passing, queues []string) {
 	if string(p.Exchange) == traceExchange || !a.heard(p.VHost, traceExchange) {
 		return
@@ -35,7 +35,7 @@ func (a *Announcer) Published(p *Passing, queues []string) {
 	a.trace(p, "publish."+string(p.Exchange), protocol.Field{Key: "routed_queues", Value: protocol.ArrayOf(queues)})
 }
 
-// Delivered shows a message that goes out.
+// Delivered traces an outgoing message.
 func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
 	if string(p.Exchange) == traceExchange || !a.heard(p.VHost, traceExchange) {
 		return
@@ -47,7 +47,7 @@ func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
 	a.trace(p, "deliver."+queue, protocol.Field{Key: "redelivered", Value: again})
 }
 
-// trace waits until the announcement is taken.
+// trace enqueues a trace message, blocking until there is space.
 func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	list := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{
 		{Key: "exchange_name", Value: string(p.Exchange)},
@@ -71,7 +71,7 @@ func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	}
 }
 
-// properties are those of a message as a table.
+// properties returns a message's properties as a table.
 func properties(p protocol.Properties) protocol.Table {
 	t := protocol.Table{}
 	for name, value := range property.Of(p) {

@@ -16,7 +16,7 @@ const (
 // String is the type's name in declarations.
 func (t QueueType) String() string { return [...]string{"classic", "quorum", "stream"}[t] }
 
-// QueueTypeOf returns the type of a name. What it does not know is classic.
+// QueueTypeOf returns the type with a name; Classic if the name is unknown.
 func QueueTypeOf(name string) QueueType {
 	for t := range QueueTypes {
 		if t.String() == name {
@@ -26,16 +26,16 @@ func QueueTypeOf(name string) QueueType {
 	return Classic
 }
 
-// Flow is what passes through a node, counted in ways that a vhost does not count it. It only ever grows.
+// Flow holds node-wide message counters that are not kept per vhost. They only grow.
 type Flow struct {
-	Routed      atomic.Uint64 // copies of messages that queues got
+	Routed      atomic.Uint64 // copies of messages routed to queues
 	WantConfirm atomic.Uint64 // messages whose publisher waits for a confirm
 	ByType      [QueueTypes]Shared
 	Sizes       SharedSizes // of published messages
 	Deaths      Deaths
 }
 
-// Strategy is what a queue does with messages that die.
+// Strategy is a queue's dead-letter strategy.
 type Strategy uint8
 
 // Strategies.
@@ -46,13 +46,13 @@ const (
 	Strategies // how many there are
 )
 
-// Deaths counts the messages that have died in queues while these were led here.
+// Deaths counts the messages that died in queues while this node led them.
 type Deaths struct {
-	Died    [QueueTypes][Strategies][4]atomic.Uint64 // the last index is queue.Reason, less one
+	Died    [QueueTypes][Strategies][4]atomic.Uint64 // the last index is queue.Reason minus one
 	Arrived atomic.Uint64                            // at-least-once letters that their targets have confirmed
 }
 
-// SizeLimits are the largest bodies that the buckets of Sizes hold, in bytes. What is larger is in one more bucket.
+// SizeLimits are the upper bounds of the buckets of Sizes, in bytes. Larger bodies go into one more bucket.
 var SizeLimits = [...]int{100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 50_000_000, 100_000_000}
 
 // Sizes counts bodies by their size. It has one owner.
@@ -61,7 +61,7 @@ type Sizes struct {
 	Sum     uint64 // bytes
 }
 
-// Note counts a body of so many bytes.
+// Note counts a body of this many bytes.
 func (s *Sizes) Note(bytes int) {
 	at := 0
 	for at < len(SizeLimits) && bytes > SizeLimits[at] {
@@ -71,13 +71,13 @@ func (s *Sizes) Note(bytes int) {
 	s.Sum += uint64(bytes)
 }
 
-// SharedSizes is sizes that many add to and many read. The zero value is ready for use.
+// SharedSizes is Sizes for concurrent use. The zero value is ready for use.
 type SharedSizes struct {
 	buckets [len(SizeLimits) + 1]atomic.Uint64
 	sum     atomic.Uint64
 }
 
-// Take adds what was counted, and begins the count anew.
+// Take adds c and resets it.
 func (s *SharedSizes) Take(c *Sizes) {
 	for i, n := range c.Buckets {
 		if n != 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// LatencyLimits are the longest times that the buckets of Latencies hold. What took longer is in one more bucket.
+// LatencyLimits are the upper bounds of the buckets of Latencies. Longer times go into one more bucket.
 var LatencyLimits = [...]time.Duration{
 	100 * time.Microsecond, 200 * time.Microsecond, 500 * time.Microsecond, time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond,
 	10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond,
@@ -16,20 +16,20 @@ var LatencyLimits = [...]time.Duration{
 // LatencyBuckets is how many buckets there are.
 const LatencyBuckets = len(LatencyLimits) + 1
 
-// Latencies counts how long something took. It is safe for concurrent use, and the zero value is ready for it.
+// Latencies is a histogram of durations. It is safe for concurrent use, and the zero value is ready for use.
 type Latencies struct {
 	buckets [LatencyBuckets]atomic.Uint64
 	sum     atomic.Int64
 }
 
-// Note counts one time.
+// Note records one duration.
 func (l *Latencies) Note(took time.Duration) {
 	at, _ := slices.BinarySearch(LatencyLimits[:], took)
 	l.buckets[at].Add(1)
 	l.sum.Add(int64(took))
 }
 
-// Load returns how many times are in each bucket, and their sum.
+// Load returns the count in each bucket, and the sum of the durations.
 func (l *Latencies) Load() (buckets [LatencyBuckets]int64, sum time.Duration) {
 	for i := range buckets {
 		buckets[i] = int64(l.buckets[i].Load())
@@ -37,7 +37,7 @@ func (l *Latencies) Load() (buckets [LatencyBuckets]int64, sum time.Duration) {
 	return buckets, time.Duration(l.sum.Load())
 }
 
-// Quantile is how long a part of what was counted took at most, as far as its bucket tells. ok is false if nothing was.
+// Quantile estimates the quantile part by interpolating within its bucket. ok is false if the histogram is empty.
 func Quantile(buckets *[LatencyBuckets]int64, part float64) (took time.Duration, ok bool) {
 	all := int64(0)
 	for _, n := range buckets {

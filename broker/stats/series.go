@@ -13,7 +13,7 @@ const Interval = 5 * time.Second
 
 const intervalMs = int64(Interval / time.Millisecond)
 
-// detailMs is for how long every sample is kept; of older ones, coarseMs apart, as many as cover a day.
+// Every sample is kept for detailMs. Older ones are thinned to one per coarseMs and kept for a day.
 const (
 	detailMs = 600_000
 	coarseMs = 60_000
@@ -24,7 +24,7 @@ const (
 // but always the two that a rate needs.
 const samplesMax = 400_000
 
-// Table is the history of the numbers of many things of a kind. It is safe for concurrent use.
+// Table holds the time series of many objects of one kind. It is safe for concurrent use.
 type Table[K comparable] struct {
 	long bool // keep a day
 
@@ -40,21 +40,20 @@ func NewTable[K comparable](long bool) *Table[K] {
 	return &Table[K]{long: long, series: map[K]*series{}}
 }
 
-// series is the samples of one thing, oldest first. A stretch without change is two samples: its first and its last.
+// series holds the samples of one object, oldest first. A stretch without change is two samples: its first and its last.
 type series struct {
 	rows  []row
-	round uint64 // in which it was seen last
-	cut   bool   // there was more before
+	round uint64 // in which it was last sampled
+	cut   bool   // older samples were dropped
 }
 
-// row is the numbers of a thing at a time.
+// row is the values of an object at one time.
 type row struct {
 	ms     int64
 	values []int64 // never changed, since rows share them
 }
 
-// Sample notes the numbers of everything at a time. each calls record once for each thing; the slice is borrowed. What it
-// does not mention is forgotten.
+// Sample records the values of all objects at one time. each calls record once per object; the slice is borrowed. Objects that it omits are forgotten.
 func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int64))) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +73,7 @@ func (t *Table[K]) Sample(nowMs int64, each func(record func(key K, values []int
 	maps.DeleteFunc(t.series, func(_ K, s *series) bool { return s.round != t.round })
 }
 
-// push adds a sample. Its values take no memory if they are those of the sample before, or of the thing before: idle things are alike.
+// push adds a sample. It shares its values with the previous sample, or with the previous object, if they are equal: idle objects are alike.
 func (t *Table[K]) push(s *series, values []int64) {
 	n := len(s.rows)
 	switch {
@@ -95,7 +94,7 @@ func endsUnchanged(rows []row) bool {
 	return n >= 2 && slices.Equal(rows[n-1].values, rows[n-2].values)
 }
 
-// trim drops what is too old, and in a long series all but one sample a minute of what is not quite new.
+// trim drops samples that are too old, and thins the older ones of a long series to one a minute.
 func (t *Table[K]) trim(s *series, now int64, keep int) {
 	oldest := now - detailMs - intervalMs
 	if t.long {
@@ -110,7 +109,7 @@ func (t *Table[K]) trim(s *series, now int64, keep int) {
 	s.rows = slices.Delete(s.rows, 0, drop)
 }
 
-// thin drops the second of the first three samples that lie before a time and within a minute.
+// thin looks at the newest three samples older than before, and drops the middle one if they span at most a minute.
 func (s *series) thin(before int64) {
 	for i := len(s.rows) - 3; i >= 0; i-- {
 		if s.rows[i+2].ms < before {
@@ -122,14 +121,14 @@ func (s *series) thin(before int64) {
 	}
 }
 
-// View is the history of one thing, to be read at leisure.
+// View is a snapshot of the history of one object.
 type View struct {
 	rows []row
-	now  int64 // when everything was sampled last
-	cut  bool  // there was more before
+	now  int64 // time of the table's last sample
+	cut  bool  // older samples were dropped
 }
 
-// View returns the history of a thing: an empty one if there is none.
+// View returns the history of an object, an empty one if there is none.
 func (t *Table[K]) View(key K) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -138,15 +137,14 @@ func (t *Table[K]) View(key K) View {
 	return v
 }
 
-// Read calls f with a way to look at histories, all as of one moment. What it gives is borrowed until f is done, and samples
-// wait meanwhile.
+// Read calls f with a function that returns histories, all as of one moment. They are borrowed until f returns, and sampling is blocked until then.
 func (t *Table[K]) Read(f func(view func(K) View)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f(t.borrow)
 }
 
-// borrow is a View that holds while the table is locked.
+// borrow returns a View that is valid while the table is locked.
 func (t *Table[K]) borrow(key K) View {
 	if s := t.series[key]; s != nil {
 		return View{rows: s.rows, now: t.nowMs, cut: s.cut}
@@ -154,7 +152,7 @@ func (t *Table[K]) borrow(key K) View {
 	return View{now: t.nowMs}
 }
 
-// Empty reports whether nothing is known.
+// Empty reports whether there are no samples.
 func (v View) Empty() bool { return len(v.rows) == 0 }
 
 // Last is the time of the newest sample, in milliseconds; 0 if there is none.
@@ -165,7 +163,7 @@ func (v View) Last() int64 {
 	return v.rows[len(v.rows)-1].ms
 }
 
-// IdleSince is when the numbers were seen to change last.
+// IdleSince returns when the values were last seen to change.
 func (v View) IdleSince() int64 {
 	if endsUnchanged(v.rows) {
 		return v.rows[len(v.rows)-2].ms
@@ -185,7 +183,7 @@ func (v View) At(i int, ms int64) (value int64, ok bool) {
 	return v.rows[at].values[i], true
 }
 
-// Rate is how much number i changes in a second, as of the newest sample.
+// Rate returns the change of number i per second, as of the newest sample.
 func (v View) Rate(i int) float64 {
 	n := len(v.rows)
 	if n < 2 {
@@ -209,12 +207,12 @@ type Sample struct {
 	Time  int64 `json:"timestamp"` // milliseconds
 }
 
-// samplesGiven bounds what one question is answered with, and samplesMade how many there are if some are from before anything was known:
-// a day by the minute.
+// samplesGiven is the most samples in one result. samplesMade is the most if it must be padded with times before the first sample: a day at
+// one per minute.
 const samplesGiven, samplesMade = 10_000, 1_500
 
-// Samples returns number i every step, newest first, over so long a time: who draws it gets as many as were asked for. Before there was anything
-// it is 0, as in RabbitMQ; where only the history is shorter, it is the oldest that is known.
+// Samples returns number i at every step over the last age, newest first, so that a chart gets as many points as it asked for. Before the
+// object existed the value is 0, as in RabbitMQ; where the history was only truncated, it is the oldest known value.
 func (v View) Samples(i int, age, step time.Duration) []Sample {
 	list := []Sample{}
 	stepMs := step.Milliseconds()
@@ -223,7 +221,7 @@ func (v View) Samples(i int, age, step time.Duration) []Sample {
 	}
 	end := v.now / stepMs * stepMs
 	for ms := end; ms >= end-age.Milliseconds() && len(list) < samplesGiven; ms -= stepMs {
-		value, known := v.At(i, ms+intervalMs-1) // samples are not taken at such round times, but once in each interval
+		value, known := v.At(i, ms+intervalMs-1) // samples are taken once per interval, but not at round times
 		if !known && len(list) >= samplesMade {
 			break
 		}

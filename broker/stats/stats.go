@@ -1,9 +1,9 @@
-// Package stats owns counters and how they were a while ago.
+// Package stats holds counters and their recent history.
 //
-//  1. Whoever does something counts it in Counts of its own, which cost an addition. At the end of a round it adds them to
-//     a Shared, which others may read at any time.
-//  2. A Board holds the Shared of vhosts and exchanges, and Churn: what came and went.
-//  3. A Table samples such numbers every few seconds. Its Series tell rates, and what was when.
+//  1. Each goroutine counts in its own Counts, which costs one addition. At the end of a round it adds them to a Shared, which others may
+//     read at any time.
+//  2. A Board holds the Shared of vhosts and exchanges, and Churn: objects created and deleted.
+//  3. A Table samples such numbers every few seconds. Its Views provide rates and past values.
 package stats
 
 import (
@@ -29,8 +29,8 @@ const (
 	Redeliver
 	Ack
 	PublishIn  // of an exchange
-	PublishOut // of an exchange: copies that queues got
-	OctetsIn   // of connections that are closed
+	PublishOut // of an exchange: copies routed to queues
+	OctetsIn   // of closed connections
 	OctetsOut
 	Kinds // how many there are
 )
@@ -46,7 +46,7 @@ func (k Kind) String() string {
 // Counts counts messages, by Kind. It has one owner.
 type Counts [Kinds]uint64
 
-// Shared is counts that many add to and many read. The zero value is ready for use.
+// Shared is Counts for concurrent use. The zero value is ready for use.
 type Shared struct{ n [Kinds]atomic.Uint64 }
 
 // Add adds what was counted.
@@ -66,11 +66,11 @@ func (s *Shared) Load() (c Counts) {
 	return c
 }
 
-// Churn counts what came and went. The zero value is ready for use.
+// Churn counts created and deleted objects. The zero value is ready for use.
 type Churn struct {
 	ConnectionsCreated, ConnectionsClosed atomic.Uint64
 	ChannelsCreated, ChannelsClosed       atomic.Uint64
-	QueuesDeclared                        atomic.Uint64 // by every declaration, also of those there were
+	QueuesDeclared                        atomic.Uint64 // all declarations, including those of existing queues
 	QueuesCreated, QueuesDeleted          atomic.Uint64
 }
 
@@ -78,12 +78,12 @@ type Churn struct {
 type Board struct {
 	Churn    Churn
 	Flow     Flow
-	Confirms Latencies // how long publishers wait for them, of some messages
+	Confirms Latencies // confirm latency, of a sample of messages
 
 	mu        sync.Mutex // guards what follows
 	vhosts    map[string]*Shared
 	exchanges map[[2]string]*Shared
-	gone      Counts // of vhosts that are no more
+	gone      Counts // of deleted vhosts
 }
 
 // NewBoard makes an empty board.
@@ -114,7 +114,7 @@ func entry[K comparable](m map[K]*Shared, key K) *Shared {
 	return s
 }
 
-// Total adds up all vhosts, those that are no more too.
+// Total adds up all vhosts, including deleted ones.
 func (b *Board) Total() Counts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -125,7 +125,7 @@ func (b *Board) Total() Counts {
 	return total
 }
 
-// Add adds what another has counted.
+// Add adds more to c.
 func (c *Counts) Add(more Counts) {
 	for k, n := range more {
 		c[k] += n
@@ -150,7 +150,7 @@ func (b *Board) VHosts(visit func(name string, c Counts)) {
 	}
 }
 
-// Prune forgets the vhosts and exchanges that are no more; an empty exchange name asks about the vhost.
+// Prune drops the counters of deleted vhosts and exchanges. exists is asked about a vhost with isVHost set and an empty exchange name.
 func (b *Board) Prune(exists func(vhost, exchange string, isVHost bool) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -15,14 +15,13 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Ledger is the hours that are over, in the metadata. A group's hour has the keys
+// Ledger stores the finished hours in the metadata. An hour of a group has the keys
 //
 //	usage/HOUR/GROUP/PART
 //
-// HOUR is its beginning, in UTC. A part is the JSON of some accounts; all that file the same hour make the same parts of it. It is safe for
-// concurrent use.
+// HOUR is its start, in UTC. A part is the JSON of some accounts; all nodes that file the same hour produce the same parts. It is safe for concurrent use.
 type Ledger struct {
-	// CaughtUp calls done, once, as soon as the store has told all that there was when it was called. Nil: nobody can tell.
+	// CaughtUp calls done, once, when the store's watch has delivered everything that existed at the time of the call. nil: not supported.
 	CaughtUp func(done func())
 
 	store meta.Store
@@ -38,13 +37,13 @@ const (
 	hourFormat = "2006-01-02T15"
 )
 
-// partAccounts is how many accounts a part has at most: with the longest names it fits into what etcd takes in one piece.
+// partAccounts is the most accounts in a part: even with the longest names it fits into one etcd request.
 const partAccounts = 1000
 
-// OpenLedger finds what is filed, and follows it.
+// OpenLedger loads the filed hours and watches for changes.
 func OpenLedger(ctx context.Context, store meta.Store) (*Ledger, error) {
 	l := &Ledger{store: store, parts: map[string]meta.KV{}, arrived: make(chan struct{})}
-	l.mu.Lock() // what comes now comes after what is there
+	l.mu.Lock() // watch events must be applied after the initial load
 	defer l.mu.Unlock()
 	pairs, revision, err := store.Load(ctx, l.follow)
 	if err != nil {
@@ -64,7 +63,7 @@ func (l *Ledger) follow(e meta.Event) {
 	l.arrived = make(chan struct{})
 }
 
-// take notes pairs. The lock is held.
+// take applies pairs. The caller holds mu.
 func (l *Ledger) take(pairs []meta.KV) {
 	for _, kv := range pairs {
 		switch {
@@ -83,7 +82,7 @@ func keyOf(hour int64, group uint64, part int) string {
 	return fmt.Sprintf("%s%s/%d/%d", section, beginOf(hour).Format(hourFormat), group, part)
 }
 
-// split undoes keyOf.
+// split is the inverse of keyOf.
 func split(key string) (hour int64, group uint64, ok bool) {
 	fields := strings.Split(strings.TrimPrefix(key, section), "/")
 	begin, err := time.Parse(hourFormat, fields[0])
@@ -94,7 +93,7 @@ func split(key string) (hour int64, group uint64, ok bool) {
 	return begin.UnixMilli() / queue.HourMs, group, err == nil
 }
 
-// File puts a group's hour into the metadata, unless it is there, and gives the first revision that has all of it.
+// File writes a group's hour to the metadata unless it is already there, and returns the first revision that has all of it.
 func (l *Ledger) File(ctx context.Context, group uint64, h *queue.HourUsage) (revision int64, err error) {
 	n := 0
 	for some := range slices.Chunk(h.Accounts, partAccounts) {
@@ -120,7 +119,7 @@ func (l *Ledger) write(ctx context.Context, key string, accounts []queue.Account
 	txn := meta.Txn{Guards: []meta.Guard{{Key: key}}, Ops: []meta.Op{{Key: key, Value: value}}}
 	if _, err := l.store.Commit(ctx, txn, func(err error) { durable <- err }); err != nil {
 		if errors.Is(err, meta.ErrConflict) {
-			return nil // another leader was faster, with the same
+			return nil // another leader has already written the same value
 		}
 		return err
 	}
@@ -132,14 +131,14 @@ func (l *Ledger) write(ctx context.Context, key string, accounts []queue.Account
 	}
 }
 
-// revisionOf is that of a key; 0: it is not there.
+// revisionOf returns the revision of a key; 0: it does not exist.
 func (l *Ledger) revisionOf(key string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.parts[key].Revision
 }
 
-// Drop removes the hours of a group that began before one.
+// Drop removes a group's hours earlier than before.
 func (l *Ledger) Drop(ctx context.Context, group uint64, before int64) error {
 	var ops []meta.Op
 	l.mu.Lock()
@@ -156,8 +155,8 @@ func (l *Ledger) Drop(ctx context.Context, group uint64, before int64) error {
 	return err
 }
 
-// Wait waits until the ledger has what is in a revision of the metadata, or all there is: the revision may be that of a store before this
-// one, which was copied or restored, and then it does not come.
+// Wait waits until the ledger has reached a revision of the metadata, or has caught up with the store. The revision may come from an
+// earlier store that was copied or restored, and is then never reached.
 func (l *Ledger) Wait(ctx context.Context, revision int64) error {
 	all := make(chan struct{})
 	for asked := false; ; asked = true {
@@ -180,7 +179,7 @@ func (l *Ledger) Wait(ctx context.Context, revision int64) error {
 	}
 }
 
-// Each visits what is filed of the hours from one up to another, which is not among them.
+// Each visits the filed hours in [from, to).
 func (l *Ledger) Each(from, to int64, visit func(group uint64, h queue.HourUsage)) error {
 	l.mu.Lock()
 	parts := maps.Clone(l.parts)

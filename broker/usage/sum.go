@@ -11,14 +11,14 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Query says what a bill is about.
+// Query selects the time range and grouping of a usage report.
 type Query struct {
-	From, To time.Time // whole hours; To is not in it
-	// What there is a row for: each vhost, user, hour, or any of them together.
+	From, To time.Time // whole hours; To is exclusive
+	// The grouping of rows: by any combination of vhost, user and hour.
 	ByVHost, ByUser, ByHour bool
 }
 
-// Row is what was used in a span of time. What the rows are not about is empty.
+// Row is the usage in a span of time. Fields that are not grouped by are empty.
 type Row struct {
 	VHost           string    `json:"vhost"`
 	User            string    `json:"user"`
@@ -33,7 +33,7 @@ type Row struct {
 	Requests        int64     `json:"requests"`
 }
 
-// Group sets what there is a row for, by names with commas between them.
+// Group sets the grouping from a comma-separated list of names.
 func (q *Query) Group(by string) error {
 	q.ByVHost, q.ByUser, q.ByHour = false, false, false
 	for _, name := range strings.Split(by, ",") {
@@ -52,18 +52,18 @@ func (q *Query) Group(by string) error {
 	return nil
 }
 
-// hours returns the first hour, and the first that is not in the query any more.
+// hours returns the query's range of hours; to is exclusive.
 func (q *Query) hours() (from, to int64) {
 	return q.From.UnixMilli() / queue.HourMs, (q.To.UnixMilli() + queue.HourMs - 1) / queue.HourMs
 }
 
-// slot is whom and when a row is about.
+// slot is the account and hour of a row.
 type slot struct {
 	queue.Account
 	hour int64
 }
 
-// Sum makes rows of what groups say and of what is filed. An hour that a group says and that is filed too counts once.
+// Sum builds rows from the hours that groups report and those filed in the ledger. An hour in both counts once.
 func Sum(q Query, ledger *Ledger, groups []GroupUsage) ([]Row, error) {
 	type groupHour struct {
 		group uint64
@@ -129,5 +129,5 @@ func (q *Query) row(s slot, used *queue.Usage) Row {
 	}
 }
 
-// rounded cuts what nobody bills.
+// rounded rounds to three decimals.
 func rounded(hours float64) float64 { return math.Round(hours*1000) / 1000 }

@@ -9,12 +9,12 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Tally counts what a node alone knows of: connections, requests, and messages that reach no durable queue. It is safe for concurrent
-// use. A nil Tally counts nothing.
+// Tally counts what only this node knows: connections, requests, and messages that reach no durable queue. It is safe for concurrent use. A
+// nil Tally counts nothing.
 type Tally struct {
 	// Ready reports whether groups can count.
 	Ready func() bool
-	// SpanMax is the most time that a connection counts for between two calls; 0: there is no bound.
+	// SpanMax is the most time that a connection is charged between two calls; 0: unlimited.
 	SpanMax time.Duration
 
 	mu       sync.Mutex // guards what follows
@@ -25,13 +25,13 @@ type Tally struct {
 type tallied struct {
 	queue.Usage
 	connections int64
-	since       time.Time // connections are counted up to here
+	since       time.Time // connection time is counted up to here
 }
 
 // Counts reports whether anything is counted at the moment.
 func (t *Tally) Counts() bool { return t != nil && t.Ready() }
 
-// Connect notes connections that an account has more, or fewer.
+// Connect records a change in the number of an account's connections.
 func (t *Tally) Connect(a queue.Account, more int64, now time.Time) {
 	if t == nil {
 		return
@@ -53,7 +53,7 @@ func (t *Tally) Add(a queue.Account, used *queue.Usage) {
 	t.of(a).Add(used)
 }
 
-// of finds an account. The lock is held.
+// of finds or creates an account. The caller holds mu.
 func (t *Tally) of(a queue.Account) *tallied {
 	of := t.accounts[a]
 	if of == nil {
@@ -74,7 +74,7 @@ func (of *tallied) advance(now time.Time, spanMax time.Duration) {
 	of.since = now
 }
 
-// Take returns what was counted since the last time, by vhost and user.
+// Take returns and resets the counts, sorted by vhost and user.
 func (t *Tally) Take(now time.Time) (list []queue.AccountUsage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

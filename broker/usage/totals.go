@@ -7,8 +7,8 @@ import (
 	"github.com/warrenmq/warren/broker/queue"
 )
 
-// Totals are what groups have counted while this node led them, for metrics: counters that never go back while their account is there. It is
-// safe for concurrent use.
+// Totals sums, for metrics, what groups have counted while this node led them. The counters are monotonic for as long as their account
+// exists. It is safe for concurrent use.
 type Totals struct {
 	mu   sync.Mutex // guards what follows
 	sums map[queue.Account]total
@@ -21,7 +21,7 @@ type total struct {
 	hour int64
 }
 
-// Look notes what a group has counted by now. What it had when it was looked at first is another node's, or another life's.
+// Look records a group's current counts. The counts at the first call are only a baseline: they belong to another node or another life.
 func (t *Totals) Look(group uint64, hours []queue.HourUsage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,17 +46,17 @@ func (t *Totals) Look(group uint64, hours []queue.HourUsage) {
 	t.last[group] = now
 }
 
-// Keep forgets the groups that are not led here any more.
+// Keep forgets the groups that this node does not lead.
 func (t *Totals) Keep(led func(group uint64) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.last, func(group uint64, _ map[slot]queue.Usage) bool { return !led(group) })
 }
 
-// idleHours is how long the sum of an account that is not known outlasts its last use. It may be of a user whom only an outside service knows.
+// idleHours is how long the sum of an unknown account is kept after its last use. It may belong to a user that only an external back end knows.
 const idleHours = 24
 
-// Prune forgets the accounts that are not known, and have used nothing for a day.
+// Prune forgets unknown accounts that have been idle for a day.
 func (t *Totals) Prune(nowMs int64, known func(queue.Account) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
