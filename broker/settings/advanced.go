@@ -9,17 +9,17 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// advancedFile is RabbitMQ's second file of settings. It is written in Erlang, and not read.
+// advancedFile is RabbitMQ's second configuration file. It is written in Erlang, and Warren does not read it.
 const advancedFile = "advanced.config"
 
-// nothingAdvanced is a file that sets nothing, without its comments.
+// nothingAdvanced matches a file that sets nothing, once its comments are removed.
 var nothingAdvanced, advancedComment = regexp.MustCompile(`^\[\s*\]\s*\.?$|^$`), regexp.MustCompile(`(?m)%.*$`)
 
-// advanced warns of a file that RabbitMQ would read and that says something: the one that its variable names, or the one beside rabbitmq.conf.
+// advanced warns about a non-empty advanced.config that RabbitMQ would read: the one that its variable names, or the one next to rabbitmq.conf.
 func (l *loading) advanced() {
 	var files []string
 	if said := l.environ["RABBITMQ_ADVANCED_CONFIG_FILE"]; said != "" {
-		files = []string{said, said + ".config"} // RabbitMQ takes both
+		files = []string{said, said + ".config"} // RabbitMQ accepts both
 	} else {
 		for _, file := range l.values.Files {
 			if filepath.Base(file) == "rabbitmq.conf" {

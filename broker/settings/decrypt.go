@@ -19,7 +19,7 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// encrypted begins a value as "rabbitmqctl encrypt_conf_value" makes it.
+// encrypted is the prefix of a value from "rabbitmqctl encrypt_conf_value".
 const encrypted = "encrypted:"
 
 // The settings of the decoder.
@@ -31,12 +31,12 @@ const (
 	decoderIterations = "config_entry_decoder.iterations"
 )
 
-// keySizes are the bytes of the ciphers' keys.
+// keySizes are the ciphers' key sizes in bytes.
 var keySizes = map[string]int{"aes_128_cbc": 16, "aes_192_cbc": 24, "aes_256_cbc": 32}
 
 var keyHashes = map[string]func() hash.Hash{"sha": sha1.New, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New}
 
-// manners are RabbitMQ's defaults, those of today and those of its first versions.
+// defaultEncryptions are RabbitMQ's defaults: the current ones, then those of its early versions.
 var manners = []Encryption{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
 
 func (e Encryption) block(passphrase string, salt []byte) (cipher.Block, error) {
@@ -47,7 +47,7 @@ func (e Encryption) block(passphrase string, salt []byte) (cipher.Block, error) 
 	return aes.NewCipher(key)
 }
 
-// decipher puts the plain text in the place of every value that is encrypted, wherever it was said.
+// decipher replaces every encrypted value with its plain text, whatever its source.
 func (l *loading) decipher() error {
 	passphrase := ""
 	for _, key := range slices.Sorted(maps.Keys(l.values.set)) {
@@ -79,7 +79,7 @@ func (l *loading) decipher() error {
 	return nil
 }
 
-// passphrase finds what opens encrypted values.
+// passphrase returns the passphrase for encrypted values.
 func (l *loading) passphrase() (string, error) {
 	v := l.values
 	text := v.Text(decoderPassphrase)
@@ -104,7 +104,7 @@ func (l *loading) passphrase() (string, error) {
 	return text, nil
 }
 
-// decrypt opens a value in the manner that the settings say, or in RabbitMQ's.
+// decrypt decrypts a value with the configured parameters, or RabbitMQ's defaults.
 func (l *loading) decrypt(text, passphrase string) (string, error) {
 	said := Encryption{Cipher: l.said(decoderCipher), Hash: l.said(decoderHash), Iterations: l.values.Int(decoderIterations)}
 	plain, err := said.Decrypt(text, passphrase)
@@ -123,7 +123,7 @@ func (l *loading) said(key string) string {
 
 var errNotOpened = errors.New("the passphrase does not open it")
 
-// open decrypts salt, initialization vector and blocks, whose last byte says how many of them fill the last block.
+// open decrypts data, which is salt, initialisation vector and blocks. The last plain byte is the length of the padding.
 func (e Encryption) open(data []byte, passphrase string) ([]byte, bool) {
 	salt, vector, text := data[:aes.BlockSize], data[aes.BlockSize:2*aes.BlockSize], slices.Clone(data[2*aes.BlockSize:])
 	block, err := e.block(passphrase, salt)

@@ -15,19 +15,19 @@ import (
 	"strings"
 )
 
-// Encryption is how values are encrypted, in RabbitMQ's words. What is not said is as in RabbitMQ.
+// Encryption specifies how values are encrypted, with RabbitMQ's names. Unset fields take RabbitMQ's defaults.
 type Encryption struct {
 	Cipher, Hash string
 	Iterations   int
 }
 
-// Ciphers and Hashes are what an Encryption may name.
+// Ciphers returns the valid values of Encryption.Cipher.
 func Ciphers() []string { return slices.Sorted(maps.Keys(keySizes)) }
 
-// Hashes are what an Encryption may name.
+// Hashes returns the valid values of Encryption.Hash.
 func Hashes() []string { return slices.Sorted(maps.Keys(keyHashes)) }
 
-// over returns a manner with what is said in place of its own.
+// over returns m overridden by the fields set in e, and validates the result.
 func (e Encryption) over(m Encryption) (Encryption, error) {
 	m = Encryption{cmp.Or(e.Cipher, m.Cipher), cmp.Or(e.Hash, m.Hash), cmp.Or(e.Iterations, m.Iterations)}
 	switch {
@@ -41,7 +41,7 @@ func (e Encryption) over(m Encryption) (Encryption, error) {
 	return m, nil
 }
 
-// Encrypt makes what stands behind "encrypted:" in a file.
+// Encrypt returns the text that follows "encrypted:" in a file.
 func (e Encryption) Encrypt(value, passphrase string) (string, error) {
 	m, err := e.over(manners[0])
 	if err != nil {
@@ -61,7 +61,7 @@ func (e Encryption) Encrypt(value, passphrase string) (string, error) {
 	return base64.StdEncoding.EncodeToString(append(data, text...)), nil
 }
 
-// Decrypt opens what stands behind "encrypted:" in a file.
+// Decrypt decrypts the text that follows "encrypted:" in a file.
 func (e Encryption) Decrypt(text, passphrase string) (string, error) {
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(data) < 3*aes.BlockSize || len(data)%aes.BlockSize != 0 {

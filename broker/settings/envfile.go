@@ -11,21 +11,21 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// envFileVariable says where RabbitMQ's file of variables is.
+// envFileVariable names the location of RabbitMQ's environment file.
 const envFileVariable = "RABBITMQ_CONF_ENV_FILE"
 
-// rabbitPrefix begins RabbitMQ's variables; in its file it may be left out.
+// rabbitPrefix is the prefix of RabbitMQ's variables; it may be omitted in the environment file.
 const rabbitPrefix = "RABBITMQ_"
 
-// envFile reads RabbitMQ's file of variables, rabbitmq-env.conf: what the environment itself says wins. For RabbitMQ it is a
-// program of the shell; here it is assignments, and anything else is a warning.
+// envFile reads RabbitMQ's environment file, rabbitmq-env.conf; the real environment takes precedence. RabbitMQ runs it as a shell script.
+// Warren reads only assignments and warns about anything else.
 func (l *loading) envFile(file string) error {
 	if file = cmp.Or(l.environ[envFileVariable], file); file == "" {
 		return nil
 	}
 	text, err := os.ReadFile(file)
 	switch {
-	case errors.Is(err, os.ErrNotExist): // as for RabbitMQ
+	case errors.Is(err, os.ErrNotExist): // not an error, as in RabbitMQ
 		return nil
 	case err != nil:
 		return &ParseError{envFileVariable, err.Error()}
@@ -45,7 +45,7 @@ func (l *loading) envFile(file string) error {
 		name, value, ok, err := assignment(line, lookup)
 		short := strings.TrimPrefix(name, rabbitPrefix)
 		switch {
-		case err != nil && (short == "DEFAULT_USER" || short == "DEFAULT_PASS"): // else the first user would be guest, with its password
+		case err != nil && (short == "DEFAULT_USER" || short == "DEFAULT_PASS"): // otherwise the first user would be guest, with the default password
 			return &ParseError{where, err.Error()}
 		case err != nil:
 			l.warn("%s: %v", where, err)
@@ -69,7 +69,7 @@ func (l *loading) envFile(file string) error {
 	return nil
 }
 
-// rabbitVariables are those of RabbitMQ's variables that do something.
+// rabbitVariables returns those of RabbitMQ's variables that have an effect.
 func rabbitVariables() map[string]bool {
 	used := map[string]bool{}
 	for i := range List {
@@ -81,11 +81,11 @@ func rabbitVariables() map[string]bool {
 	return used
 }
 
-// letters are those of a variable's name.
+// letters are the characters allowed in a variable's name.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789"
 
-// assignment reads a line NAME=value as a shell does: with or without export, the value bare or in quotes, with the variables in
-// it that lookup knows. ok is false for a line without one.
+// assignment parses a line NAME=value as a shell does: with or without export, the value bare or quoted, with variables expanded through
+// lookup. ok is false for a line without an assignment.
 func assignment(line string, lookup func(string) (string, bool)) (name, value string, ok bool, err error) {
 	line = strings.TrimSpace(line)
 	line = strings.TrimSpace(strings.TrimPrefix(line, "export "))
@@ -103,7 +103,7 @@ func assignment(line string, lookup func(string) (string, bool)) (name, value st
 	return name, value, err == nil, err
 }
 
-// shellWord takes a value from the begin of a text.
+// shellWord parses a value at the start of text.
 func shellWord(text string, lookup func(string) (string, bool)) (value, rest string, err error) {
 	value = text
 	if strings.HasPrefix(text, "'") || strings.HasPrefix(text, `"`) {
@@ -123,7 +123,7 @@ func shellWord(text string, lookup func(string) (string, bool)) (value, rest str
 // variable is $NAME or ${NAME}.
 var variable = regexp.MustCompile(`\$(?:([A-Za-z_][A-Za-z0-9_]*)|\{([A-Za-z_][A-Za-z0-9_]*)\})`)
 
-// expand puts the values of variables in their places. What else a shell does is an error.
+// expand substitutes variables. Any other shell expansion is an error.
 func expand(value string, lookup func(string) (string, bool)) (string, error) {
 	if strings.ContainsAny(variable.ReplaceAllString(value, ""), "$`\\") {
 		return "", fmt.Errorf("%q would have to be worked out by a shell", value)

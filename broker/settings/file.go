@@ -16,14 +16,14 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// line is a setting as a file has it.
+// line is a setting as written in a file.
 type line struct {
 	key, value string
 	number     int
 	include    bool // the value names files to read in this place
 }
 
-// ParseError says what is wrong with a place of a configuration file, a variable or a flag.
+// ParseError is an error at a position in a configuration file, or in a variable or flag.
 type ParseError struct {
 	Where string // such as rabbitmq.conf:12 or WARREN_LISTEN
 	What  string
@@ -32,8 +32,8 @@ type ParseError struct {
 // Error implements error.
 func (e *ParseError) Error() string { return e.Where + ": " + e.What }
 
-// parse reads lines "key = value", and "include FILES". A # begins a comment wherever it stands. A value may stand between quotes, '
-// or ", and then is what is between them; between three of them it may have several lines.
+// parse reads lines "key = value" and "include FILES". A # starts a comment anywhere outside quotes. A value may be quoted with ' or "; in
+// three single quotes it may span several lines.
 func parse(name string, text []byte) (lines []line, err error) {
 	scanner := bufio.NewScanner(bytes.NewReader(plaintext.Of(text)))
 	scanner.Buffer(nil, 1<<20)
@@ -77,7 +77,7 @@ func parse(name string, text []byte) (lines []line, err error) {
 	return lines, nil
 }
 
-// quotes stand around a value of several lines.
+// quotes delimit a multi-line value.
 const quotes = "'''"
 
 func unquoteLong(rest string) (text, problem string) {
@@ -92,7 +92,7 @@ func unquoteLong(rest string) (text, problem string) {
 	return strings.Trim(text, "\r\n"), ""
 }
 
-// unquote takes quotes or a comment off a value.
+// unquote strips quotes or a comment from a value.
 func unquote(value string) (text, problem string) {
 	if value != "" && (value[0] == '\'' || value[0] == '"') {
 		text, rest, ended := strings.Cut(value[1:], value[:1])
@@ -109,15 +109,15 @@ func unquote(value string) (text, problem string) {
 	return strings.TrimSpace(text), ""
 }
 
-// filesOf returns the files that a path names: itself, what a pattern matches, or the *.conf of a directory, sorted. With or
-// without .conf at its end, as RabbitMQ takes it.
+// filesOf returns the files that a path names: the file itself, the matches of a pattern, or the *.conf of a directory, sorted. As in
+// RabbitMQ, the suffix .conf may be omitted.
 func filesOf(path string) ([]string, error) {
 	if isAbsent(path) && !isAbsent(path+".conf") {
 		path += ".conf"
 	}
 	info, err := os.Stat(path)
 	switch target, _ := os.Readlink(path); {
-	case isPattern(path) && (isAbsent(path) || err != nil && runtime.GOOS == "windows"): // there no file can have such a name
+	case isPattern(path) && (isAbsent(path) || err != nil && runtime.GOOS == "windows"): // on Windows no file can have such a name
 		return glob(path)
 	case err != nil && target != "":
 		return nil, fmt.Errorf("%w (it is a link to %s)", err, target)
@@ -131,7 +131,7 @@ func filesOf(path string) ([]string, error) {
 	return []string{path}, nil
 }
 
-// isAbsent reports whether there is surely nothing by a name. In a directory that is closed, or behind a link that leads nowhere, there may be.
+// isAbsent reports whether a path certainly does not exist. That is not certain in an inaccessible directory or below a dangling link.
 func isAbsent(path string) bool {
 	_, err := os.Lstat(path)
 	if parent := filepath.Dir(path); errors.Is(err, os.ErrNotExist) && parent != path {
@@ -142,7 +142,7 @@ func isAbsent(path string) bool {
 
 func isPattern(path string) bool { return strings.ContainsAny(path, "*?[") }
 
-// glob is filepath.Glob for which a directory that cannot be read is an error.
+// glob is like filepath.Glob, but an unreadable directory is an error.
 func glob(pattern string) (list []string, err error) {
 	if _, err := filepath.Match(pattern, ""); err != nil || !isPattern(pattern) && isAbsent(pattern) {
 		return nil, err
@@ -165,11 +165,11 @@ func glob(pattern string) (list []string, err error) {
 	return list, nil
 }
 
-// FilesIn returns what a pattern matches in a directory, sorted. The name of the directory is no pattern, and one that cannot be read is an error.
+// FilesIn returns the matches of a pattern in a directory, sorted. dir is taken literally, and an unreadable directory is an error.
 func FilesIn(dir, pattern string) (list []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		if fits, _ := filepath.Match(pattern, entry.Name()); fits { // the pattern is the caller's own
+		if fits, _ := filepath.Match(pattern, entry.Name()); fits { // the caller supplies a valid pattern
 			list = append(list, filepath.Join(dir, entry.Name()))
 		}
 	}

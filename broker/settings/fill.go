@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// placed is a line with the file that it stands in.
+// placed is a line with the file it comes from.
 type placed struct {
 	line
 	file string
@@ -19,19 +19,19 @@ type placed struct {
 
 func (p *placed) where() string { return fmt.Sprintf("%s:%d", p.file, p.number) }
 
-// filledMax is how long a value may become, in bytes: few lines could make one that fills the memory.
+// filledMax is the maximum size of an expanded value, in bytes: a few lines could otherwise exhaust the memory.
 const filledMax = 1 << 20
 
-// filling works out what $(NAME) stands for in the values of files, as RabbitMQ does: the value of that key, or else the
-// variable NAME of the environment. What a variable holds is taken as it is.
+// filling expands $(NAME) in file values as RabbitMQ does: to the value of that key, or else of the environment variable NAME. A variable's
+// value is not expanded further.
 type filling struct {
-	said    map[string]string // by key, what files say last
-	done    map[string]bool   // what of it is worked out
+	said    map[string]string // the last value of each key in the files
+	done    map[string]bool   // keys whose value is already expanded
 	environ map[string]string
 	values  *Values
 }
 
-// fill works out a value. open are the keys whose values wait for it.
+// fill expands a value. open are the keys being expanded, for cycle detection.
 func (f *filling) fill(value string, open []string) (string, error) {
 	var out strings.Builder
 	for {
@@ -76,7 +76,7 @@ func (f *filling) named(name string, open []string) (string, error) {
 	return "", fmt.Errorf("has $(%s), and the environment has no variable %s; set it for the broker", name, name)
 }
 
-// contents returns the text of the file that a value "$(<FILE)" names, from the directory of the file that it stands in.
+// contents returns the text of the file named by a value "$(<FILE)", relative to the directory of the configuration file.
 func (p *placed) contents() (text string, is bool, err error) {
 	name, is := strings.CutPrefix(p.value, "$(<")
 	name, ended := strings.CutSuffix(name, ")")
@@ -91,7 +91,7 @@ func (p *placed) contents() (text string, is bool, err error) {
 	return strings.TrimRight(string(plaintext.Of(data)), "\r\n"), true, err
 }
 
-// take takes what the files say, with everything filled in. A line that a later one replaces needs nothing of it.
+// take expands and applies the lines of the files. A line that a later one overrides is not expanded.
 func (l *loading) take() error {
 	l.lines = renameListener(l.lines)
 	f := filling{map[string]string{}, map[string]bool{}, l.environ, l.values}
@@ -125,8 +125,8 @@ func (l *loading) take() error {
 	return nil
 }
 
-// whole fills in a variable or flag whose value is "$(NAME)" and nothing else: whatever should have filled it in, a shell or a
-// cluster's scheduler, has not. Everything else may be a password.
+// expandWholeValue expands a variable or flag whose entire value is "$(NAME)", which a shell or a cluster's scheduler has failed to expand.
+// Any other value may be a password and is left alone.
 func (l *loading) whole(value string) (string, error) {
 	name, is := strings.CutPrefix(value, "$(")
 	name, ended := strings.CutSuffix(name, ")")

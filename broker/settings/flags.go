@@ -11,8 +11,8 @@ import (
 // ErrHelp is what ReadFlags returns for --help.
 var ErrHelp = errors.New("help wanted")
 
-// ReadFlags reads --flag=value, --flag value and, for booleans, --flag, with one dash or two. It gives the values by the
-// settings' names, and what follows the flags.
+// ReadFlags parses --flag=value, --flag value and, for booleans, --flag, with one dash or two. It returns the values by setting name, and
+// the remaining arguments.
 func ReadFlags(args []string) (values map[string]string, rest []string, err error) {
 	values = map[string]string{}
 	byFlag := map[string]*Setting{}

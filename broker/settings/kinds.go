@@ -17,46 +17,46 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// Kind says what values a setting can have.
+// Kind is the type of a setting's values.
 type Kind int
 
 // The kinds of settings.
 const (
 	Text      Kind = iota // any text
 	Number                // a whole number
-	Ratio                 // a number of 0 to 1, or a percentage
+	Ratio                 // a number from 0 to 1, or a percentage
 	Boolean               // true or false; on, off, yes and no count as well
 	Size                  // bytes: 1048576, 1MiB, 1MB
 	Duration              // a time with its unit: 500ms, 30s, 1h30m
 	Choice                // one of the setting's choices
 	Level                 // of a log
 	Address               // host:port, :port or port
-	Addresses             // several of them, between commas
-	Networks              // addresses or networks 10.0.0.0/8, between commas
+	Addresses             // comma-separated addresses
+	Networks              // comma-separated addresses or networks such as 10.0.0.0/8
 	Pattern               // a regular expression
-	Words                 // words between commas
-	Span                  // a time in RabbitMQ's words: 2w, 1d12h, 1h30m, 1s500ms
+	Words                 // comma-separated words
+	Span                  // a duration in RabbitMQ's syntax: 2w, 1d12h, 1h30m, 1s500ms
 	Secure                // a URL that begins with https://
-	Bytes                 // more than 0: 1000, 1KB, which is 1024 here as it is in RabbitMQ, 1MiB
+	Bytes                 // more than 0: 1000, 1KB (1024, as in RabbitMQ), 1MiB
 )
 
 var kindNames = [...]string{
 	"text", "number", "ratio", "boolean", "size", "duration", "choice", "level", "address", "addresses", "networks", "pattern", "words", "span", "https URL", "bytes",
 }
 
-// String is the word in the table.
+// String returns the kind's name as shown in the table of settings.
 func (k Kind) String() string { return kindNames[k] }
 
-// levels are RabbitMQ's log levels, and what they are called in a log here.
+// levels maps RabbitMQ's log levels to Warren's.
 var levels = map[string]string{
 	"debug": "debug", "info": "info", "notice": "info", "warning": "warn", "warn": "warn", "error": "error",
 	"critical": "error", "alert": "error", "emergency": "error", "none": "disabled", "false": "disabled",
 }
 
-// LevelName returns a level of RabbitMQ's as a log here calls it, "" for what is none.
+// LevelName returns Warren's name for a RabbitMQ log level, "" if name is not a level.
 func LevelName(name string) string { return levels[name] }
 
-// check tells why the setting cannot have a value.
+// check returns an error if a value is invalid for the setting.
 func (s *Setting) check(value string) (err error) {
 	switch s.Kind {
 	case Number:
@@ -107,14 +107,14 @@ func (s *Setting) check(value string) (err error) {
 	return err
 }
 
-// idle says why a value of RabbitMQ's has no effect here, "" if it has.
+// whyIneffective returns the reason why a RabbitMQ value has no effect in Warren, "" if it has one.
 func (s *Setting) idle(value string) string {
 	switch {
 	case s.Kind == Address && (strings.HasPrefix(value, "local:") || strings.HasPrefix(value, "unix:")):
 		return "it listens on TCP only"
 	case strings.HasSuffix(s.Name, ".versions.$n") && (value == "tlsv1.1" || value == "tlsv1" || value == "sslv3"):
 		return "it is not safe"
-	case s.Name == "password_hash" && strings.Contains(value, "_") && s.Means[value] == "": // another module of Erlang
+	case s.Name == "password_hash" && strings.Contains(value, "_") && s.Means[value] == "": // some other Erlang module
 		return "new passwords are hashed with argon2id, sha256 or sha512"
 	case strings.HasSuffix(s.Name, ".hostname_verification") && value == "none":
 		return "as in RabbitMQ, a server's certificate has to have its name all the same, or the one that sni says"
@@ -162,7 +162,7 @@ func ratio(value string) (float64, error) {
 	return f, nil
 }
 
-// units are what a size may end in; those without an i are powers of ten, as in RabbitMQ.
+// units are the suffixes of a size; those without an i are powers of ten, as in RabbitMQ.
 var units = map[string]uint64{
 	"": 1, "b": 1,
 	"ki": 1 << 10, "kib": 1 << 10, "k": 1e3, "kb": 1e3, "mi": 1 << 20, "mib": 1 << 20, "m": 1e6, "mb": 1e6,
@@ -196,7 +196,7 @@ func bytesOf(value string) (uint64, error) {
 	return n, err
 }
 
-// spanUnits are what a number in a span may be followed by; each is a time of its own.
+// spanUnits are the units of a span, with their durations.
 var spanUnits = map[string]time.Duration{
 	"f": 14 * 24 * time.Hour, "w": 7 * 24 * time.Hour, "d": 24 * time.Hour, "h": time.Hour, "m": time.Minute, "s": time.Second, "ms": time.Millisecond,
 }
@@ -222,12 +222,12 @@ func spanOf(value string) (span time.Duration, err error) {
 	return span, nil
 }
 
-// address makes host:port of what may be a port alone, which is on all interfaces.
+// address normalises a value to host:port. A port alone means all interfaces.
 func address(value string) (string, error) {
 	if _, err := strconv.Atoi(value); err == nil {
 		value = ":" + value
 	}
-	if at := strings.LastIndexByte(value, ':'); at > 0 && !strings.HasPrefix(value, "[") { // ::1:5672, as RabbitMQ takes it
+	if at := strings.LastIndexByte(value, ':'); at > 0 && !strings.HasPrefix(value, "[") { // ::1:5672, which RabbitMQ accepts
 		if ip, err := netip.ParseAddr(value[:at]); err == nil && ip.Is6() {
 			value = net.JoinHostPort(value[:at], value[at+1:])
 		}
@@ -253,7 +253,7 @@ func network(value string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// each reads the words between commas.
+// each parses the comma-separated words of a value.
 func each[T any](value string, read func(string) (T, error)) (list []T, err error) {
 	for word := range strings.SplitSeq(value, ",") {
 		if word = strings.TrimSpace(word); word == "" {

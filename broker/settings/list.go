@@ -9,13 +9,13 @@ var (
 	queueOf   = []string{"classic", "quorum", "stream"}
 	appliesTo = []string{"all", "exchanges", "queues", "classic_queues", "quorum_queues", "streams"}
 	protocol  = []string{"tlsv1.2", "tlsv1.3"}
-	noBound   = map[string]string{"0": "65535", "infinity": "65535"} // of channels: there are no more numbers
-	endless   = map[string]string{"infinity": "9007199254740992"}    // more than there can be
-	// As in RabbitMQ, 0 lets no more be made. So does 1, for there is one from the start.
+	noBound   = map[string]string{"0": "65535", "infinity": "65535"} // for channels: the highest channel number
+	endless   = map[string]string{"infinity": "9007199254740992"}    // beyond any real count
+	// As in RabbitMQ, 0 allows no more to be created. It maps to 1, which has the same effect because one exists from the start.
 	noneOrEndless = map[string]string{"0": "1", "infinity": endless["infinity"]}
 )
 
-// web are the settings of a listener for HTTP, plain and over TLS, by RabbitMQ's keys.
+// web returns the settings of an HTTP listener, plain and TLS, with RabbitMQ's keys.
 func web(kind, what string) []Setting {
 	return []Setting{
 		{Name: kind + ".tcp.port", Kind: Number, Most: 65535, Text: "port for " + what + ", with " + kind + ".tcp.ip"},
@@ -35,9 +35,9 @@ func web(kind, what string) []Setting {
 // List is every setting there is, in the order in which they are shown.
 var List = slices.Concat(nodeSettings, web("management", "the HTTP API"), web("prometheus", "Prometheus"), furtherSettings, loginSettings)
 
-// nodeSettings are what a start is about, listeners for AMQP, and TLS.
+// nodeSettings are the settings for start-up, the cluster, AMQP listeners and TLS.
 var nodeSettings = []Setting{
-	// What a start is about.
+	// Start-up.
 	{Name: "config", FlagOnly: true, Also: []string{"RABBITMQ_CONFIG_FILE"}, Text: "configuration file; without it /etc/warren/warren.conf, if there is one"},
 	{Name: "config_dir", FlagOnly: true, Also: []string{"RABBITMQ_CONFIG_FILES"}, Text: "directory whose *.conf are read after the file, or a pattern; without it conf.d beside the file"},
 	{Name: decoderPassphrase, Secret: true, Text: "passphrase of values that begin with encrypted:, or prompt: whoever starts the broker is asked"},
@@ -103,7 +103,7 @@ var nodeSettings = []Setting{
 	{Name: "etcd_peer_address", Text: "where other members reach it; without it etcd_peer_listen"},
 	{Name: "etcd_members", Text: "the first members of the embedded etcd, as NAME=PEER_URL between commas, the same for all; without it this one alone"},
 
-	// Listeners, by RabbitMQ's keys.
+	// Listeners, with RabbitMQ's keys.
 	{Name: "listeners.tcp.$name", Kind: Address, Text: "an address for AMQP; a port alone is on all interfaces"},
 	{Name: "listeners.tcp", Kind: Choice, Choices: []string{"none"}, Text: "none: no AMQP without TLS"},
 	{Name: "listeners.ssl.$name", Kind: Address, Text: "an address for AMQP over TLS"},
@@ -128,9 +128,9 @@ var nodeSettings = []Setting{
 	{Name: "ssl_handshake_timeout", Kind: Number, Default: "5000", Least: 1, Text: "milliseconds that a TLS handshake may take"},
 }
 
-// furtherSettings are the rest: what else there is about HTTP, the first user, who may come, bounds, logs.
+// furtherSettings are the rest: other HTTP settings, the first user, access control, limits, logs.
 var furtherSettings = []Setting{
-	// What is asked for over HTTP.
+	// HTTP endpoints.
 	{Name: "prometheus.tcp.listener", Text: "none: there is nothing for Prometheus without TLS; or an address, as prometheus.tcp.ip"},
 	{Name: "prometheus.path", Default: "/metrics", Text: "path of what Prometheus reads"},
 	{Name: "prometheus.return_per_object_metrics", Kind: Boolean, Default: "false", Text: "the path gives the numbers of each queue, channel and connection"},
@@ -153,7 +153,7 @@ var furtherSettings = []Setting{
 	// Traces.
 	{Name: "tracing.otlp.endpoint", Text: "URL of a receiver of spans by OTLP over HTTP, such as http://127.0.0.1:4318; without it OTEL_EXPORTER_OTLP_ENDPOINT says where, and without that there are none"},
 
-	// What an empty broker begins with.
+	// Initial contents of an empty broker.
 	{Name: "default_user", Default: "guest", Also: []string{"RABBITMQ_DEFAULT_USER"}, Text: "first user of an empty broker"},
 	{Name: "default_pass", Default: "guest", Secret: true, Also: []string{"RABBITMQ_DEFAULT_PASS"}, Text: "password of the first user"},
 	{Name: "default_vhost", Default: "/", Also: []string{"RABBITMQ_DEFAULT_VHOST"}, Text: "first vhost of an empty broker"},
@@ -221,7 +221,7 @@ var furtherSettings = []Setting{
 	{Name: "definitions.hashing.algorithm", Kind: Choice, Choices: []string{"sha", "sha224", "sha256", "sha384", "sha512"}, Default: "sha256", Text: "what tells them from others"},
 	{Name: "default_queue_type", Kind: Choice, Choices: queueOf, Default: "classic", Text: "type of a queue that does not say"},
 
-	// Who may come, and how often.
+	// Access control and its limits.
 	{Name: "loopback_users.$user", Kind: Boolean, Reload: true, Text: "the user may come from this machine only; without any: guest"},
 	{Name: "loopback_users", Kind: Choice, Choices: []string{"none"}, Reload: true, Text: "none: every user may come from everywhere"},
 	{Name: "auth_mechanisms.$name", Kind: Choice, Choices: []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", "EXTERNAL"}, Text: "a SASL mechanism that clients may use; without any all but EXTERNAL, which takes a client's certificate"},

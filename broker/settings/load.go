@@ -31,12 +31,12 @@ var withoutEffect = sync.OnceValue(func() map[string]bool {
 	return names
 })
 
-// elsewhere begins keys of what is not here: RabbitMQ's plugins, and options of Erlang's sockets.
+// ignoredPrefixes are the first words of keys for features that Warren lacks: RabbitMQ's plugins, and Erlang's socket options.
 var elsewhere = []string{
 	"mqtt", "stomp", "stream", "tcp_listen_options", "web_mqtt", "web_stomp",
 }
 
-// anyway are values of keys without effect that ask for what Warren does: nobody has to be warned.
+// harmlessValues are values of ineffective keys that match what Warren does anyway, and so need no warning.
 var anyway = map[string][]string{
 	"classic_queue.default_version": {"2"}, "management.disable_stats": {"false"},
 	"ssl_options.honor_cipher_order": {"true"}, "ssl_options.honor_ecc_order": {"true"}, "ssl_options.client_renegotiation": {"false"},
@@ -46,7 +46,7 @@ var anyway = map[string][]string{
 	"tcp_listen_options.keepalive": {"true"}, "tcp_listen_options.nodelay": {"true"}, "vm_memory_calculation_strategy": {"rss"},
 }
 
-// isKnown reports whether a key is RabbitMQ's, though it does nothing here.
+// isKnown reports whether a key is one of RabbitMQ's that has no effect here.
 func isKnown(key string) bool {
 	words := strings.Split(key, ".")
 	if withoutEffect()[key] || len(words) > 1 && slices.Contains(elsewhere, words[0]) {
@@ -62,23 +62,23 @@ func isKnown(key string) bool {
 
 // Sources are where values come from.
 type Sources struct {
-	// Flags are the command line's, by the settings' names.
+	// Flags are the command line's values, by setting name.
 	Flags map[string]string
 	// Environ is the environment: NAME=value each.
 	Environ []string
-	// Files are where a file is looked for if nothing names one; the first that is there is read.
+	// Files are the candidates for the configuration file if none is specified; the first that exists is read.
 	Files []string
-	// EnvFile is where RabbitMQ's file of variables is looked for if RABBITMQ_CONF_ENV_FILE does not say; "" is nowhere.
+	// EnvFile is the default location of RabbitMQ's environment file if RABBITMQ_CONF_ENV_FILE is not set; "": none.
 	EnvFile string
-	// Defaults stand in for those of the list, by the settings' names.
+	// Defaults override those in List, by setting name.
 	Defaults map[string]string
-	// Prompt asks whoever starts the broker for the passphrase of encrypted values. Nil: nobody can be asked.
+	// Prompt asks the person starting the broker for the passphrase of encrypted values. nil: prompting is not possible.
 	Prompt func() (string, error)
-	// Partial leaves out values that cannot be filled in or decrypted here, and directories that cannot be read, for who looks for a broker that knows more.
+	// Partial skips values that cannot be expanded or decrypted here, and unreadable directories. It is for tools that only need to locate a broker.
 	Partial bool
 }
 
-// loading is a Load under way.
+// loading is the state of a Load.
 type loading struct {
 	values  *Values
 	environ map[string]string
@@ -87,7 +87,7 @@ type loading struct {
 	partial bool
 }
 
-// Load reads all sources. What is odd but can be borne is in Values.Warnings, what has no meaning here in Values.Idle; what cannot be borne is the error.
+// Load reads all sources. Tolerable problems go to Values.Warnings, keys without effect to Values.Idle; anything else is an error.
 func Load(from Sources) (*Values, error) {
 	l := loading{
 		values: &Values{set: map[string]Value{}, defaults: from.Defaults}, environ: map[string]string{}, prompt: from.Prompt, partial: from.Partial,
@@ -125,7 +125,7 @@ func Load(from Sources) (*Values, error) {
 	return l.values.placeNode(), l.values.agree()
 }
 
-// name finds a setting that says where to look for others: it stands on the command line or in the environment.
+// name looks up a setting that locates other settings, and so comes from the command line or the environment.
 func (l *loading) name(from Sources, name string) (value, where string) {
 	if value, ok := from.Flags[name]; ok {
 		return value, "--" + Find(name).Flag()
@@ -158,8 +158,8 @@ func (l *loading) files(from Sources) error {
 	return l.readPath(dir, dirWhere)
 }
 
-// readPath reads the files that a path names; where is who has said it, "" for nobody. As for RabbitMQ, it may be absent, unless a flag or one
-// of Warren's variables names it.
+// readPath reads the files that a path names; where is the flag or variable that specified it, "" for a default. As in RabbitMQ, the path
+// need not exist, unless a flag or one of Warren's variables names it.
 func (l *loading) readPath(path, where string) error {
 	list, err := filesOf(path)
 	mayLack := where == "" || strings.HasPrefix(where, rabbitPrefix)
@@ -179,7 +179,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// read notes the lines of files, and those of the files that they include.
+// read collects the lines of files, and of the files that they include.
 func (l *loading) read(files []string) error {
 	for _, file := range files {
 		if len(l.values.Files) >= filesMax {
@@ -219,7 +219,7 @@ func (l *loading) read(files []string) error {
 	return nil
 }
 
-// includedBy is the pattern of what a file includes. The name of the file's own directory is taken as it is.
+// includedBy returns the pattern for an include in file. The file's own directory is escaped, so that it is taken literally.
 func includedBy(file, pattern string) string {
 	if filepath.IsAbs(pattern) {
 		return pattern
@@ -227,7 +227,7 @@ func includedBy(file, pattern string) string {
 	return filepath.Join(strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(filepath.Dir(file)), pattern)
 }
 
-// filesMax is how many files there may be.
+// filesMax is the maximum number of configuration files.
 const filesMax = 1000
 
 // aliases are other names that RabbitMQ has for a key.
@@ -289,10 +289,10 @@ func (l *loading) variables() error {
 	return nil
 }
 
-// isServiceLink reports whether a variable is one of those that Kubernetes gives every pod for each Service of its namespace.
+// isServiceLink reports whether a variable is one of those that Kubernetes sets in every pod for each Service of its namespace.
 func (l *loading) isServiceLink(name string) bool {
 	if service, is := strings.CutSuffix(name, "_PORT"); is && l.environ[service+"_SERVICE_HOST"] != "" {
-		return strings.Contains(l.environ[name], "://") // else it was set on purpose
+		return strings.Contains(l.environ[name], "://") // otherwise it was set on purpose
 	}
 	service, _, is := strings.Cut(name, "_SERVICE_")
 	if !is {
@@ -308,7 +308,7 @@ func didYouMean(nearest string) string {
 	return "; did you mean " + nearest + "?"
 }
 
-// variable returns the value of a variable. A secret may stand in a file that NAME_FILE names.
+// variable returns the value of a variable. A secret may be read from the file that NAME_FILE names.
 func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 	value, ok := l.environ[name]
 	file := l.environ[name+"_FILE"]
@@ -320,13 +320,13 @@ func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 		return "", false, &ParseError{name + "_FILE", err.Error()}
 	}
 	value = strings.TrimRight(string(plaintext.Of(text)), "\r\n")
-	if value == "" && s.Default != "" && !l.partial { // the default, which everybody knows, would take its place
+	if value == "" && s.Default != "" && !l.partial { // otherwise the well-known default would apply
 		return "", false, &ParseError{name + "_FILE", file + " is empty"}
 	}
 	return value, true, nil
 }
 
-// putWhole notes what a variable or a flag says.
+// putWhole records the value of a variable or flag.
 func (l *loading) putWhole(s *Setting, value, where string, from origin) error {
 	value, err := l.whole(value)
 	switch {
@@ -338,7 +338,7 @@ func (l *loading) putWhole(s *Setting, value, where string, from origin) error {
 	return l.put(s, s.Name, value, where, from)
 }
 
-// put notes a value, if the setting can have it. One that is encrypted is looked at later.
+// put validates and records a value. An encrypted value is validated later.
 func (l *loading) put(s *Setting, key, value, where string, from origin) error {
 	if strings.HasPrefix(value, encrypted) {
 		l.values.set[key] = Value{Key: key, Text: value, Where: where, Setting: s, from: from}

@@ -20,7 +20,7 @@ func backend(name, what string) Setting {
 	return Setting{Name: name, Kind: Choice, Choices: backends, Means: backendNames, Text: what}
 }
 
-// client are the settings of TLS towards a server, by RabbitMQ's keys.
+// client returns the TLS settings for connections to a server, with RabbitMQ's keys.
 func client(prefix, what string) []Setting {
 	return []Setting{
 		{Name: prefix + ".cacertfile", Text: "PEM file of the authorities that the certificate of " + what + " is checked with; without it the system's"},
@@ -37,7 +37,7 @@ func client(prefix, what string) []Setting {
 	}
 }
 
-// issuer are the settings of an issuer of tokens: of the only one, or of one of several.
+// issuer returns the settings of a token issuer: the only one, or one of several.
 func issuer(prefix string) []Setting {
 	return append([]Setting{
 		{Name: prefix + ".issuer", Kind: Secure, Text: "URL of the issuer of tokens, where its other addresses are found out"},
@@ -57,7 +57,7 @@ func issuer(prefix string) []Setting {
 	}, client(prefix+".https", "the issuer")...)
 }
 
-// audience are the settings of a resource server: of the only one, or of one of several.
+// audience returns the settings of a resource server: the only one, or one of several.
 func audience(prefix string) []Setting {
 	return []Setting{
 		{Name: prefix + ".scope_prefix", Text: "what scopes for this broker begin with; without it its id and a dot"},
@@ -73,7 +73,7 @@ func audience(prefix string) []Setting {
 	}
 }
 
-// loginSettings say who else than the broker itself knows users.
+// loginSettings are the settings for authentication and its back ends.
 var loginSettings = slices.Concat([]Setting{
 	backend("auth_backends.$n", "who is asked who somebody is and what they may do: the first that knows them holds; without any internal"),
 	backend("auth_backends.$n.authn", "who is asked who somebody is"),
@@ -167,7 +167,7 @@ var loginSettings = slices.Concat([]Setting{
 	strictness("ssl_options"), strictness("management.ssl"), strictness("prometheus.ssl"),
 )
 
-// trustStore are the settings of certificates that are trusted for their own sake.
+// trustStore are the settings for individually trusted certificates.
 var trustStore = []Setting{
 	{Name: "trust_store.directory", Text: "directory of clients' certificates that are trusted for their own sake, one in each file; with it every client has to show one"},
 	{Name: "trust_store.url", Text: "URL of a server that tells which there are"},
@@ -179,7 +179,7 @@ var trustStore = []Setting{
 	{Name: "trust_store.ssl_options", Kind: Choice, Choices: []string{"none"}, Text: "none: there are none"},
 }
 
-// strictness are the settings of what a listener for TLS does not take.
+// tlsRestrictions returns the settings that restrict what a TLS listener accepts.
 func strictness(prefix string) []Setting {
 	return []Setting{
 		{Name: prefix + ".ciphers.$n", Text: "a cipher that may be used, by OpenSSL's name or its own; without any all that are safe. Of TLS 1.3 all or none"},

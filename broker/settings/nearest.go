@@ -2,7 +2,7 @@ package settings
 
 import "strings"
 
-// Nearest returns the known name that is most like a word, or "" if none is like it.
+// Nearest returns the known name most similar to word, or "" if none is similar.
 func Nearest(word string, known []string) string {
 	best, least := "", len(word)/3+2
 	for _, name := range known {
@@ -13,8 +13,7 @@ func Nearest(word string, known []string) string {
 	return best
 }
 
-// distance is how many letters have to be changed, added, left out or swapped with their neighbour, or most if those are
-// as many.
+// distance returns the edit distance of a and b (substitutions, insertions, deletions, adjacent swaps), capped at most.
 func distance(a, b string, most int) int {
 	if len(a)-len(b) >= most || len(b)-len(a) >= most {
 		return most
@@ -40,7 +39,7 @@ func distance(a, b string, most int) int {
 	return min(last[len(b)], most)
 }
 
-// NearestKey returns the known key that is most like one that is not known. Words that stand for any are taken as said.
+// NearestKey returns the known key most similar to an unknown one. Placeholders are filled in from key.
 func NearestKey(key string) string {
 	words := strings.Split(key, ".")
 	var names []string
@@ -55,7 +54,7 @@ func NearestKey(key string) string {
 	return Nearest(key, names)
 }
 
-// as puts the words of a key where a name has words that stand for any.
+// as replaces the placeholders in name with the corresponding words of a key.
 func as(name string, words []string) string {
 	if !strings.Contains(name, "$") {
 		return name

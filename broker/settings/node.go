@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// WithHost returns the name of a node that has no host that of this machine, as RabbitMQ does.
+// WithHost appends this machine's host name to a node name that has none, as RabbitMQ does.
 func WithHost(name string) string {
 	if strings.Contains(name, "@") {
 		return name
 	}
-	host, _ := os.Hostname() // without one, there is localhost
+	host, _ := os.Hostname() // on failure, localhost is used
 	return name + "@" + cmp.Or(host, "localhost")
 }
 
-// DirBeside is where the node keeps its data if another node of this machine has data_dir; "" if data_dir was said for this node alone.
+// DirBeside returns the node's data directory for the case that another node on this machine uses data_dir; "" if data_dir was set for this node alone.
 func (v *Values) DirBeside() string {
 	if v.Said("data_dir") && v.Where("data_dir") != "RABBITMQ_MNESIA_BASE" {
 		return ""
@@ -30,11 +30,11 @@ func (v *Values) DirBeside() string {
 	return filepath.Join(v.Text("data_dir"), "nodes", url.PathEscape(name))
 }
 
-// managementAbove is how far the port of the HTTP API lies above that of AMQP.
+// managementAbove is the offset of the HTTP API's port from the AMQP port.
 const managementAbove = 10000
 
-// placeNode completes the name that RabbitMQ's variable gives, and finds the directory of a node that runs beside others. Such a node
-// leaves the usual ports for HTTP to the first.
+// placeNode completes a node name from RabbitMQ's variable, and finds the directory of a node that runs alongside others on this machine.
+// Such a node leaves the default HTTP ports to the first.
 func (v *Values) placeNode() *Values {
 	change := func(key, text string) {
 		value := v.value(key)

@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// oldListener begins the keys that the listener of the HTTP API had in RabbitMQ's first configuration files. They are still taken there.
+// oldListener is the prefix of the legacy keys for the HTTP API's listener, which RabbitMQ still accepts.
 const oldListener = "management.listener."
 
-// renameListener returns these keys the names of today: management.ssl. if that listener speaks TLS, else management.tcp. One that has no other name stays.
+// renameListener renames the legacy keys to the current ones: management.ssl. if the listener uses TLS, else management.tcp. A key without
+// a current name is kept.
 func renameListener(lines []placed) []placed {
 	kind, secure := "management.tcp.", false
 	for i := range lines {

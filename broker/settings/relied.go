@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// relied is a key of RabbitMQ's that does nothing here, though somebody may rely on it to be safe: the start is refused, with the
-// reason, unless the value asks for what is so anyway.
+// safetyKey is a RabbitMQ key that has no effect here, but that an operator may rely on for safety. Start-up fails with the reason, unless
+// the value matches what Warren does anyway.
 type relied struct {
 	name   string
-	anyway []string // values
+	anyway []string // accepted values
 	why    string
 }
 
@@ -28,7 +28,7 @@ var reliedOn = []relied{
 	{"prevent_startup_if_node_was_reset", []string{"false"}, "a node whose data directory is empty begins anew"},
 }
 
-// relies returns the reason to refuse a line, "" if there is none. so tells that the line asks for what is so anyway.
+// checkUnsupported returns the reason to reject a line, "" if there is none. so means that the line matches what Warren does anyway.
 func relies(key, value string) (why string, so bool) {
 	words := strings.Split(key, ".")
 	for _, r := range reliedOn {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Difference tells what a later Values changes: what a running broker takes, and what needs a start.
+// Difference returns what later changes: the values that a running broker can reload, and those that need a restart.
 func (v *Values) Difference(later *Values) (reload, restart []Value) {
 	before, changed := v.byKey(), later.byKey()
 	for key, old := range before {
@@ -36,7 +36,7 @@ func (v *Values) byKey() map[string]Value {
 	return m
 }
 
-// Taking returns what is in force in a broker that runs with v and takes later: a setting that needs a start stays as it is.
+// Taking returns the values in force after a broker running with v reloads later. Settings that need a restart keep their value.
 func (v *Values) Taking(later *Values) *Values {
 	taken := *v
 	taken.Files, taken.Warnings, taken.Idle, taken.filled = later.Files, later.Warnings, later.Idle, later.filled
@@ -50,11 +50,11 @@ func (v *Values) Taking(later *Values) *Values {
 	return &taken
 }
 
-// guards begin the names of the settings that protect logins and are taken by a running broker.
+// loginProtectionKeys are the prefixes of the reloadable settings that protect logins.
 var guards = []string{"loopback_users", "login_failures_", "password_hash"}
 
-// Vanished refuses later values that change how logins are protected while a file has become empty or is gone. So it is for a moment
-// when a program rewrites it, and logs are rotated at any time.
+// Vanished rejects a reload that changes login protection while a file has become empty or is gone. A file looks like that briefly while a
+// program rewrites it, and log rotation can trigger a reload at any time.
 func (v *Values) Vanished(later *Values) error {
 	file := slices.IndexFunc(v.filled, func(file string) bool { return !slices.Contains(later.filled, file) })
 	if file < 0 {

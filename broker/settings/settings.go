@@ -1,12 +1,12 @@
-// Package settings owns what an operator can tell Warren: one list of settings, and the values they have.
+// Package settings holds Warren's configuration: one list of settings, and their values.
 //
-//  1. List is the list. A setting has one name, which is its key in a configuration file; its flag and its variable follow
-//     from the name, so that there is nothing else to keep in step.
-//  2. Load reads the defaults, then the files, then the environment, then the flags. What comes later wins. A value that
-//     cannot be is an error that says where it stands; a key that nobody knows is a warning with the nearest name.
-//  3. Values answers by name, in the setting's type, and knows where each value came from.
+//  1. List is that list. A setting has one name, its key in a configuration file. Its flag and variable are derived from the name, so
+//     nothing else needs to be kept in step.
+//  2. Load reads the defaults, then the files, the environment and the flags; later sources win. An invalid value is an error with its
+//     location; an unknown key is a warning with the nearest name.
+//  3. Values returns typed values by name, and knows where each came from.
 //
-// It never acts on a value: what a setting does is the business of whoever asks for it.
+// It never acts on a value: that is up to the caller.
 package settings
 
 import (
@@ -15,36 +15,36 @@ import (
 	"sync"
 )
 
-// Setting is one line of the list.
+// Setting is one entry of List.
 type Setting struct {
-	// Name is the key in a configuration file: words with dots. A word "$name" stands for any word.
+	// Name is the key in a configuration file: words separated by dots. A word "$name" is a placeholder for any word.
 	Name string
-	// Kind says what values there are.
+	// Kind is the type of the values.
 	Kind Kind
-	// Default is the value when nobody says anything, as one would write it. "" is none.
+	// Default is the default value, as it would be written in a file. "" is none.
 	Default string
-	// Text says in a line what the setting does.
+	// Text is a one-line description.
 	Text string
-	// Also are further variables of the environment: the names that RabbitMQ has for it.
+	// Also are additional environment variables: RabbitMQ's names for the setting.
 	Also []string
 	// Choices are the values of a Choice.
 	Choices []string
 	// Least and Most bound a Number and Bytes, Most a Ratio too; Most 0 is no bound.
 	Least, Most int64
-	// Means are words that RabbitMQ has for values, and the values.
+	// Means maps RabbitMQ's spellings of values to the values used here.
 	Means map[string]string
-	// Reload tells that a running broker takes a new value.
+	// Reload means that a running broker accepts a new value.
 	Reload bool
-	// Secret tells that the value is never shown.
+	// Secret means that the value is never shown.
 	Secret bool
-	// FlagOnly tells that the setting is about one start, so that a file has no place for it.
+	// FlagOnly means that the setting concerns a single start, and cannot be set in a file.
 	FlagOnly bool
 }
 
-// Open tells that the name has a word that stands for any.
+// Open reports whether the name has a placeholder.
 func (s *Setting) Open() bool { return strings.Contains(s.Name, "$") }
 
-// Flag is the setting's name on the command line, without dashes in front; "" for a setting with an open name.
+// Flag returns the setting's command line name without leading dashes; "" if the name has a placeholder.
 func (s *Setting) Flag() string {
 	if s.Open() {
 		return ""
@@ -54,7 +54,7 @@ func (s *Setting) Flag() string {
 
 var dashes = strings.NewReplacer(".", "-", "_", "-")
 
-// Variables are the setting's names in the environment, the most particular last.
+// Variables returns the setting's environment variables, the most specific last.
 func (s *Setting) Variables() []string {
 	if s.Open() {
 		return s.Also
@@ -78,12 +78,12 @@ func Find(key string) *Setting {
 	return nil
 }
 
-// fits reports whether a key's words are those of a name, whose words "$name" stand for any.
+// fits reports whether a key's words match those of a name, in which "$name" matches any word.
 func fits(name, words []string) bool {
 	return slices.EqualFunc(name, words, func(own, word string) bool { return own == word || strings.HasPrefix(own, "$") && word != "" })
 }
 
-// finder is where the settings stand in the list.
+// finder is an index into List.
 type finder struct {
 	exact map[string]int
 	open  []int

@@ -7,8 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// WriteEffective writes what is in force, in the form of a configuration file: every setting that has a value, where it
-// comes from behind it, secrets masked.
+// WriteEffective writes the values in force as a configuration file: every setting that has a value, followed by its source, with secrets masked.
 func (v *Values) WriteEffective(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, value := range v.All() {
@@ -23,8 +22,7 @@ func (v *Values) WriteEffective(w io.Writer) error {
 	return table.Flush()
 }
 
-// WriteList writes the list: for each setting a line with its key, type, default, and whether a running broker takes a new value, and
-// below it what it means and by which flag and variables it can be said.
+// WriteList writes List: for each setting a line with its key, type, default and whether it is reloadable, then its description, flag and variables.
 func WriteList(w io.Writer) error {
 	for i := range List {
 		s := &List[i]

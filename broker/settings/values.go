@@ -21,9 +21,9 @@ const (
 	fromFlag
 )
 
-// Value is what somebody said a setting is, or its default.
+// Value is the configured value of a setting, or its default.
 type Value struct {
-	Key     string // as it was written: the setting's name, with words where that has "$name"
+	Key     string // as written: the setting's name with its placeholders filled in
 	Text    string
 	Where   string // such as rabbitmq.conf:12, WARREN_LISTEN, --listen; "default"
 	Setting *Setting
@@ -32,7 +32,7 @@ type Value struct {
 	hidden bool // it was encrypted
 }
 
-// Shown is the value as it may be printed: a secret is not.
+// Shown returns the value for printing, with secrets masked.
 func (v Value) Shown() string {
 	if (v.Setting.Secret || v.hidden) && v.Text != "" {
 		return Masked
@@ -40,13 +40,13 @@ func (v Value) Shown() string {
 	return v.Text
 }
 
-// True reports whether a Boolean is.
+// True returns the value of a Boolean.
 func (v Value) True() bool {
 	b, _ := boolean(v.Text) // it was checked
 	return b
 }
 
-// Addresses returns the host:port that the value is.
+// Addresses returns the value as a list of one host:port, nil if it is not an address.
 func (v Value) Addresses() []string {
 	a, err := address(v.Text)
 	if err != nil {
@@ -55,24 +55,24 @@ func (v Value) Addresses() []string {
 	return []string{a}
 }
 
-// Masked stands where a secret is not shown.
+// Masked is shown in place of a secret.
 const Masked = "***"
 
-// Values are all settings as they are. It is not changed once it is loaded.
+// Values holds the values of all settings. It is immutable once loaded.
 type Values struct {
 	// Files are the files that were read.
 	Files []string
-	// Warnings are what was odd.
+	// Warnings are the tolerable problems found while loading.
 	Warnings []string
-	// Idle are the settings of RabbitMQ that mean nothing here, each with where it stands.
+	// Idle are the RabbitMQ settings that have no effect here, each with its location.
 	Idle []string
 
-	filled   []string // the files of settings that held anything, if only a comment
+	filled   []string // configuration files that were not empty; a comment counts
 	set      map[string]Value
-	defaults map[string]string // in place of the list's
+	defaults map[string]string // override those in List
 }
 
-// value returns what a setting is. Asking for one that is not in the list is a bug.
+// value returns a setting's value. Asking for one that is not in List is a bug.
 func (v *Values) value(key string) Value {
 	if said, ok := v.set[key]; ok {
 		return said
@@ -84,7 +84,7 @@ func (v *Values) value(key string) Value {
 	return Value{Key: key, Text: v.fallback(s), Where: "default", Setting: s}
 }
 
-// fallback is what a setting is if nobody says anything.
+// fallback returns a setting's default.
 func (v *Values) fallback(s *Setting) string {
 	if text, ok := v.defaults[s.Name]; ok {
 		return text
@@ -101,13 +101,13 @@ func (v *Values) WithDefaults(defaults map[string]string) *Values {
 	return &with
 }
 
-// Where tells where a setting was said, such as rabbitmq.conf:12.
+// Where returns the source of a setting's value, such as rabbitmq.conf:12.
 func (v *Values) Where(key string) string { return v.value(key).Where }
 
-// Said reports whether somebody said what the setting is.
+// Said reports whether the setting was set explicitly.
 func (v *Values) Said(key string) bool { _, ok := v.set[key]; return ok }
 
-// Above reports whether the setting was said in a source that wins over where the other one was said.
+// Above reports whether key was set in a source that takes precedence over the source of other.
 func (v *Values) Above(key, other string) bool {
 	return v.Said(key) && v.value(key).from > v.value(other).from
 }
@@ -121,7 +121,7 @@ func (v *Values) Number(key string) int64 {
 	return n
 }
 
-// Int returns a Number as an int. One that does not fit, on a machine of 32 bits, is the largest there is.
+// Int returns a Number as an int, clamped to the maximum on 32-bit machines.
 func (v *Values) Int(key string) int { return int(min(v.Number(key), math.MaxInt)) }
 
 // Ratio returns a Ratio, 0 where there is none.
@@ -130,7 +130,7 @@ func (v *Values) Ratio(key string) float64 {
 	return f
 }
 
-// Boolean gives a Boolean, false where there is none.
+// Boolean returns a Boolean, false where there is none.
 func (v *Values) Boolean(key string) bool { return v.value(key).True() }
 
 // Size returns the bytes of a Size, 0 where there is none.
@@ -160,7 +160,7 @@ func (v Value) Bytes() int64 {
 	return int64(n)
 }
 
-// Level returns a Level as the logger calls it, "" where there is none.
+// Level returns a Level by the logger's name for it, "" where there is none.
 func (v *Values) Level(key string) string { return levels[v.Text(key)] }
 
 // Address returns host:port, "" where there is none.
@@ -181,8 +181,7 @@ func (v *Values) Networks(key string) []netip.Prefix {
 	return list
 }
 
-// Each returns the values of a setting with an open name, such as listeners.tcp.$name, by the words that stand for its
-// first "$name"; in the order of the words.
+// Each returns the values of a setting with a placeholder, such as listeners.tcp.$name, by the word that fills its first placeholder. words is sorted.
 func (v *Values) Each(name string) (words []string, values map[string]Value) {
 	values = map[string]Value{}
 	at := slices.IndexFunc(strings.Split(name, "."), func(w string) bool { return strings.HasPrefix(w, "$") })
@@ -200,7 +199,7 @@ func (v *Values) Each(name string) (words []string, values map[string]Value) {
 	return words, values
 }
 
-// All returns every setting that has a value, in the order of the list: its default or what was said.
+// All returns every setting that has a configured or default value, in the order of List.
 func (v *Values) All() (list []Value) {
 	said := map[string][]Value{}
 	for _, value := range v.set {
@@ -221,7 +220,7 @@ func (v *Values) All() (list []Value) {
 // largestMessage is the most that max_message_size can be, as in RabbitMQ.
 const largestMessage = 512 << 20
 
-// agree checks what one setting alone does not show.
+// checkConsistency makes the checks that a setting's Kind cannot, such as those between settings.
 func (v *Values) agree() error {
 	refuse := func(key, what string) error {
 		return &ParseError{v.value(key).Where, key + ": " + what}
