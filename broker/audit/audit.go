@@ -1,10 +1,10 @@
-// Package audit owns the record of who did what that matters for security: logins, changes of users, permissions, policies
-// and other metadata over HTTP, deletions, purges, exports.
+// Package audit records security-relevant actions: logins; changes to users, permissions, policies and other metadata over HTTP; deletions,
+// purges and exports.
 //
-//  1. Whoever does such a thing calls Log.Record with an Event, once it is known how it ended.
-//  2. Log writes one JSON object a line, with the time in front.
+//  1. The code that performs such an action calls Log.Record with an Event once the outcome is known.
+//  2. Log writes one timestamped JSON object per line.
 //
-// It never holds a password, a body or a token, and nothing waits for it but its own writer.
+// It never records a password, a body or a token, and blocks only on its own writer.
 package audit
 
 import (
@@ -24,21 +24,21 @@ import (
 type Event struct {
 	// Action is a noun and what was done to it: user.login, queue.delete, queue.purge, exchange.delete, http.
 	Action string
-	// User is who did it, or said so.
+	// User is the acting user, or the name that the client claimed.
 	User string
-	// From is where the user came from: an address.
+	// From is the client's address.
 	From string
-	// VHost and Name are what it was done to.
+	// VHost and Name identify the object of the action.
 	VHost, Name string
-	// Detail is what else there is to know, such as a login's mechanism.
+	// Detail is additional information, such as a login's mechanism.
 	Detail string
-	// Refused is why it was not done; "" if it was.
+	// Refused is why the action was rejected; "" if it succeeded.
 	Refused string
-	// Status is the answer's over HTTP.
+	// Status is the HTTP status of the response.
 	Status int
 }
 
-// Log takes events. A nil Log takes them and forgets them.
+// Log records events. A nil Log discards them.
 type Log struct{ logger zerolog.Logger }
 
 // New makes a Log that writes to w, whose Write is called by one goroutine at a time.
@@ -46,7 +46,7 @@ func New(w io.Writer) *Log {
 	return &Log{zerolog.New(zerolog.SyncWriter(w)).With().Timestamp().Logger()}
 }
 
-// Record notes an event.
+// Record writes an event.
 func (l *Log) Record(e Event) {
 	if l == nil {
 		return
@@ -65,7 +65,7 @@ func (l *Log) Record(e Event) {
 	line.Send()
 }
 
-// Handler records what next does that changes something, or that shows everything at once.
+// Handler records the requests to next that change something or export all definitions.
 func Handler(l *Log, next http.Handler) http.Handler {
 	if l == nil {
 		return next
@@ -86,21 +86,21 @@ func Handler(l *Log, next http.Handler) http.Handler {
 	})
 }
 
-// userKey is where the context of a request that is recorded has the user's name.
+// userKey is the context key of the user name of an audited request.
 type userKey struct{}
 
-// Identify says whose a request has turned out to be, before it is answered. A token or a certificate names its user, whatever name comes with it.
+// Identify sets the authenticated user of a request, before it is answered. A token or certificate determines the user, whatever name was sent with it.
 func Identify(r *http.Request, user string) {
 	if name, recorded := r.Context().Value(userKey{}).(*string); recorded {
 		*name = user
 	}
 }
 
-// audited reports whether a request is one to remember: not the reading ones, but exports are; not messages. It goes by the places of words in
-// the path, for a user or a queue may have any name.
+// audited reports whether a request is recorded: changes and exports are, other reads and the publishing and getting of messages are not.
+// It goes by the position of path segments, since a user or queue may have any name.
 func audited(r *http.Request) bool {
 	words := strings.Split(strings.TrimSuffix(strings.TrimPrefix(r.URL.EscapedPath(), "/api/"), "/"), "/")
-	first, _ := url.PathUnescape(words[0]) // what is malformed is no route
+	first, _ := url.PathUnescape(words[0]) // a malformed path matches no route
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		return first == "definitions" || first == "all-configuration"

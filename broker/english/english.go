@@ -1,4 +1,4 @@
-// Package english owns how the program's messages count things.
+// Package english formats counts in the program's messages.
 package english
 
 import "fmt"

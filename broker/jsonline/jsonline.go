@@ -1,7 +1,7 @@
-// Package jsonline owns the form in which messages lie in files: a line of JSON for each.
+// Package jsonline defines the file format for messages: one line of JSON each.
 //
-//  1. Writer.Write puts a message into a line, with everything that was stored of it.
-//  2. Parse makes the message again, or says what is wrong with the line.
+//  1. Writer.Write writes a message as a line, with everything that was stored of it.
+//  2. Parse rebuilds the message, or reports what is wrong with the line.
 package jsonline
 
 import (
@@ -19,13 +19,13 @@ type Message struct {
 	VHost, Queue string
 	// Uncertain: the state of the group is lost, and the message may have been settled. VHost is empty if it is lost too.
 	Uncertain bool
-	// Held: an exchange of the name Queue holds the message back, or remembers it.
+	// Held means that the message is in the hidden queue of the exchange named Queue.
 	Held bool
 	message.Message
 }
 
-// line is a message as it is written. The body is in base64, as JSON has it for bytes, and so is the record, which has everything else as it
-// was stored (package message, with no body): Parse goes by it. Lines from before there were records have none.
+// line is the JSON form of a message. The body is in base64, and so is the record, which has everything else as it was stored (package
+// message, without the body). Parse uses the record. Lines from older versions have none.
 type line struct {
 	VHost       string         `json:"vhost"`
 	Queue       string         `json:"queue"`
@@ -37,7 +37,7 @@ type line struct {
 	Properties  map[string]any `json:"properties"`
 	Record      []byte         `json:"record,omitempty"`
 	Body        []byte         `json:"body"`
-	Payload     any            `json:"payload,omitempty"` // where the HTTP API has the body; never written
+	Payload     any            `json:"payload,omitempty"` // the HTTP API's field for the body; never written
 }
 
 // Writer writes messages.
@@ -46,7 +46,7 @@ type Writer struct {
 	record []byte
 }
 
-// NewWriter makes a writer. It gathers nothing: each message is one Write.
+// NewWriter returns an unbuffered Writer: each message is one Write.
 func NewWriter(to io.Writer) *Writer {
 	w := &Writer{json: json.NewEncoder(to)}
 	w.json.SetEscapeHTML(false)
@@ -65,7 +65,7 @@ func (w *Writer) Write(m *Message) error {
 	})
 }
 
-// properties are AMQP's, by the names of the HTTP API. Those that cannot be parsed are given as they are.
+// properties returns the AMQP properties by their HTTP API names. Unparsable properties are returned raw.
 func properties(raw []byte) map[string]any {
 	p, err := protocol.ParseProperties(raw)
 	if err != nil {
@@ -109,7 +109,7 @@ func value(v protocol.RawValue) any {
 	return v.Decode()
 }
 
-// text is a string where the bytes are one, else the bytes.
+// text returns b as a string if it is valid UTF-8, else as a base64 object.
 func text(b []byte) any {
 	if utf8.Valid(b) {
 		return string(b)

@@ -17,17 +17,17 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// errLine is returned, wrapped, for what no Writer has written.
+// errLine is returned, wrapped, for a line that is not in Writer's format.
 var errLine = errors.New("this is not a message as Warren exports it")
 
-// ofThePast are flags of what was true of a message where it came from: which letter of which queue it was, and which number of a producer. There
-// it would be taken for a copy of itself.
+// originFlags mark a message's identity at its origin: its letter number in a queue's outbox, and its producer's sequence number. Imported
+// there with them, it would be taken for a duplicate of itself.
 const ofThePast = message.FlagLetter | message.FlagProducer
 
 // Parse reads a message that a Writer wrote.
 func Parse(text []byte) (m Message, err error) {
 	var l line
-	text = bytes.TrimPrefix(text, []byte("\ufeff")) // also within a file: files are put one behind the other
+	text = bytes.TrimPrefix(text, []byte("\ufeff")) // on any line, since files may be concatenated
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	if err := d.Decode(&l); err != nil {
@@ -39,7 +39,7 @@ func Parse(text []byte) (m Message, err error) {
 	if l.Queue == "" || l.VHost == "" {
 		return m, fmt.Errorf("%w: it does not say which queue of which vhost", errLine)
 	}
-	if l.Body == nil && l.Payload != nil && l.Payload != "" { // it would be stored empty
+	if l.Body == nil && l.Payload != nil && l.Payload != "" { // the message would be stored with an empty body
 		return m, fmt.Errorf(`%w: it has a "payload": write that as "body", in Base64`, errLine)
 	}
 	if len(l.Record) == 0 {
@@ -55,7 +55,7 @@ func Parse(text []byte) (m Message, err error) {
 	return m, nil
 }
 
-// unchanged refuses what somebody has changed beside the record, which would count for nothing. Numbers may be written in another way.
+// checkAgainstRecord rejects a line whose readable fields were edited, since the record would override the edit. Numbers may be formatted differently.
 func (l *line) unchanged(m *message.Message) error {
 	if _, err := protocol.ParseProperties(m.Props); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (l *line) unchanged(m *message.Message) error {
 	return nil
 }
 
-// readable makes a message of what people read: numbers in headers have lost their types.
+// fromFields builds a message from the readable fields, in which header numbers have lost their types.
 func (l *line) readable() (m message.Message, err error) {
 	if len(l.Exchange) > math.MaxUint8 || len(l.RoutingKey) > math.MaxUint8 {
 		return m, errors.New("a name is too long")
@@ -109,7 +109,7 @@ func (l *line) readable() (m message.Message, err error) {
 		m.Expiration = ms
 	}
 	m.Props = list.Append(nil)
-	if _, err = protocol.ParseProperties(m.Props); err != nil { // as if a client had sent them
+	if _, err = protocol.ParseProperties(m.Props); err != nil { // validate them as if a client had sent them
 		return m, err
 	}
 	for header, value := range list.Headers.Each {
@@ -161,7 +161,7 @@ func setProperty(l *protocol.PropertyList, name string, value any) error {
 	return nil
 }
 
-// hasLongName reports whether a JSON value has a name that no field of a table can have.
+// hasLongName reports whether a JSON value contains a key too long for a field table.
 func hasLongName(v any) bool {
 	list, _ := v.([]any)
 	object, _ := v.(map[string]any)
@@ -173,7 +173,7 @@ func hasLongName(v any) bool {
 	return slices.ContainsFunc(list, hasLongName)
 }
 
-// plain undoes value, as far as types are known.
+// plain is the inverse of value, as far as the types are known.
 func plain(v any) any {
 	switch v := v.(type) {
 	case json.Number:

@@ -10,19 +10,19 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Bug is what has ended a goroutine, and where, on its way to the goroutine that answers for it.
+// Bug is a recovered panic with its stack, to be passed to the goroutine responsible for the one that panicked.
 type Bug struct {
 	What  any
 	Stack []byte
 }
 
-// String says what it was.
+// String returns the panic value as text.
 func (b *Bug) String() string { return fmt.Sprint(b.What) }
 
-// Again ends the goroutine that answers for the one that the bug has ended.
+// Again raises the panic again on the responsible goroutine.
 func (b *Bug) Again() { panic(b) } //nolint:forbidigo // it ends whoever waits, as it ended what they wait for
 
-// Catch does something, and gives the bug that has ended it, nil if none has.
+// Catch calls do and returns its panic, nil if there was none.
 func Catch(do func()) (b *Bug) {
 	defer func() {
 		switch p := recover().(type) { //nolint:forbidigo // a bug in one request ends that request and no other
@@ -37,8 +37,8 @@ func Catch(do func()) (b *Bug) {
 	return nil
 }
 
-// Guard keeps a bug in the answer to one request from ending the others, or the process: the log has it with its stack, and the
-// client gets a 500. If a part of the answer is on its way the connection is cut: the part is not to be taken for the whole.
+// Guard keeps a panic in one request from affecting other requests or the process: it is logged with its stack, and the client gets a 500.
+// If part of the response was already sent, the connection is aborted, so that the part is not taken for the whole.
 func Guard(logger zerolog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g := &Watched{ResponseWriter: w}
@@ -54,11 +54,11 @@ func Guard(logger zerolog.Logger, next http.Handler) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusInternalServerError)
-		_, _ = io.WriteString(w, `{"error":"internal_server_error","reason":"Internal Server Error"}`) // whoever asked may be gone
+		_, _ = io.WriteString(w, `{"error":"internal_server_error","reason":"Internal Server Error"}`) // the client may be gone
 	})
 }
 
-// Watched notes what is answered.
+// Watched is an http.ResponseWriter that records the status.
 type Watched struct {
 	http.ResponseWriter
 	Status int // 0: nothing yet

@@ -1,8 +1,7 @@
-// Package logs owns where the log goes, what it looks like, and from which level on what is in it.
+// Package logs manages the log's destinations, format and levels.
 //
 //  1. New makes a Book of one or more Outputs.
-//  2. Book.Area gives the logger of an area: connection, channel, queue, user, ra, federation; every other word stands for
-//     the rest.
+//  2. Book.Area returns the logger of an area: connection, channel, queue, user, ra or federation. Any other name gets the default area.
 //  3. Book.SetLevels changes the levels while loggers are in use.
 package logs
 
@@ -16,21 +15,21 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Output is a place that the log goes to.
+// Output is a destination of the log.
 type Output struct {
 	Writer io.Writer
-	JSON   bool // an object a line; else text
-	// Level is the least level of what goes there.
+	JSON   bool // one object per line; otherwise text
+	// Level is the minimum level written to it.
 	Level zerolog.Level
 }
 
 // Areas have a level of their own.
 var Areas = []string{"connection", "channel", "queue", "user", "ra", "federation"}
 
-// rest is the area of what has no area.
+// rest is the area of everything outside Areas.
 const rest = "default"
 
-// Levels are levels by area; an area that is not there has that of "default".
+// Levels are levels by area; a missing area has the level of "default".
 type Levels map[string]zerolog.Level
 
 // Book is the log.
@@ -40,7 +39,7 @@ type Book struct {
 	areas   map[string]*area
 }
 
-// area lets pass what is of its level.
+// area is a hook that discards events below its level.
 type area struct{ level atomic.Int32 }
 
 // Run implements zerolog.Hook.
@@ -50,7 +49,7 @@ func (a *area) Run(e *zerolog.Event, level zerolog.Level, _ string) {
 	}
 }
 
-// output passes on what is of its level.
+// output is a writer that drops lines below its level.
 type output struct {
 	zerolog.LevelWriter
 	level atomic.Int32
@@ -64,7 +63,7 @@ func (o *output) WriteLevel(level zerolog.Level, line []byte) (int, error) {
 	return o.LevelWriter.WriteLevel(level, line)
 }
 
-// timeFormat is how the time looks in text.
+// timeFormat is the time format of text output.
 const timeFormat = "2006-01-02 15:04:05.000"
 
 // New makes a Book. It sets the precision of the time for all loggers of the process.
@@ -106,7 +105,7 @@ func (b *Book) SetLevels(levels Levels) {
 	}
 }
 
-// SetLevel sets the level of one area, or with "default" of all. Outputs that let pass less let pass as much from now on.
+// SetLevel sets the level of one area, or of all with "default". Outputs with a higher level are lowered to it.
 func (b *Book) SetLevel(name string, level zerolog.Level) error {
 	if name != rest && b.areas[name] == nil {
 		return fmt.Errorf("the log has no area %q", name)
@@ -122,10 +121,10 @@ func (b *Book) SetLevel(name string, level zerolog.Level) error {
 	return nil
 }
 
-// SetOutput sets the least level of the i-th output.
+// SetOutput sets the minimum level of the i-th output.
 func (b *Book) SetOutput(i int, level zerolog.Level) { b.outputs[i].level.Store(int32(level)) }
 
-// Write puts a line into the outputs that is an object with fields already, and has no level. It shows as info, and no level keeps it out.
+// Write writes a line that is already a JSON object, without a level, to all outputs. It is shown as info, and bypasses the level filters.
 func (b *Book) Write(line []byte) (int, error) {
 	leveled := append([]byte(`{"level":"info",`), bytes.TrimPrefix(line, []byte("{"))...)
 	for _, o := range b.outputs {
@@ -136,7 +135,7 @@ func (b *Book) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Level reads a level by its name in a log.
+// Level parses a level name.
 func Level(name string) (zerolog.Level, error) {
 	level, err := zerolog.ParseLevel(name)
 	if err != nil || name == "" {

@@ -9,8 +9,8 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// text writes lines as zerolog.ConsoleWriter does. That decodes each into a map, a seventh of what a short connection costs;
-// so lines of plain words and whole numbers are written here. It is not safe for concurrent use.
+// text formats lines as zerolog.ConsoleWriter does. That decodes each line into a map, which is a seventh of the cost of a short
+// connection, so lines of plain words and integers are formatted here. It is not safe for concurrent use.
 type text struct {
 	console zerolog.ConsoleWriter
 	fields  []field
@@ -19,7 +19,7 @@ type text struct {
 
 type field struct{ key, value []byte }
 
-// Write implements io.Writer, for one object of JSON.
+// Write implements io.Writer, for one JSON object.
 func (t *text) Write(line []byte) (int, error) {
 	if !t.format(line) {
 		return t.console.Write(line)
@@ -28,7 +28,7 @@ func (t *text) Write(line []byte) (int, error) {
 	return len(line), err
 }
 
-// format puts the text of a line into out, if the line is plain and of the level info.
+// format formats a line into out if it is plain and of level info.
 func (t *text) format(line []byte) bool {
 	rest, info := bytes.CutPrefix(line, []byte(`{"level":"info"`))
 	rest, whole := bytes.CutSuffix(rest, []byte("}\n"))
@@ -57,10 +57,10 @@ func (t *text) format(line []byte) bool {
 	return true
 }
 
-// special are the fields that have a place of their own.
+// special are the fields that ConsoleWriter formats specially.
 var special = []string{"level", "time", "message", "caller", "error"}
 
-// split finds the fields, each behind its comma, if they are all plain.
+// split parses the fields, each preceded by a comma, and reports whether all are plain.
 func (t *text) split(rest []byte) (plain bool) {
 	t.fields = t.fields[:0]
 	if slices.ContainsFunc(rest, func(b byte) bool { return b < ' ' || b > '~' || b == '\\' }) {

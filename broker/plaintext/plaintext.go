@@ -1,7 +1,7 @@
-// Package plaintext owns the forms in which people's editors save a text.
+// Package plaintext normalises the encodings in which editors save text.
 //
-//  1. Of makes UTF-8 with ordinary ends of lines of a file's bytes.
-//  2. Reader makes UTF-8 of a text that is too long to be read at once.
+//  1. Of converts a file's bytes to UTF-8 with ordinary line endings.
+//  2. Reader converts a text that is too long to read at once to UTF-8.
 package plaintext
 
 import (
@@ -10,10 +10,10 @@ import (
 	"unicode/utf8"
 )
 
-// Of takes the mark off that editors put before a text, makes UTF-8 of UTF-16, and ends lines as everybody does if they end as they did on old Macs. Other
-// bytes stay as they are, also those that are no UTF-8: nobody can tell what they were meant to be.
+// Of strips a byte order mark, converts UTF-16 to UTF-8, and converts old Mac line endings (CR) to LF. Other bytes are kept, even invalid
+// UTF-8, since their encoding is unknown.
 func Of(data []byte) []byte {
-	if len(data) > 0 && data[0] >= utf8.RuneSelf { // as every mark begins
+	if len(data) > 0 && data[0] >= utf8.RuneSelf { // every byte order mark starts like this
 		data, _ = io.ReadAll(Reader(bytes.NewReader(data))) // reading bytes does not fail
 	}
 	if bytes.IndexByte(data, '\n') < 0 && bytes.IndexByte(data, '\r') >= 0 {

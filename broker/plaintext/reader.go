@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Reader takes the mark off that editors put before a text, and makes UTF-8 of UTF-16. It waits for the first bytes.
+// Reader strips a byte order mark and converts UTF-16 to UTF-8. It blocks until the first bytes arrive.
 func Reader(from io.Reader) io.Reader {
 	r := bufio.NewReader(from)
 	switch {
@@ -21,14 +21,14 @@ func Reader(from io.Reader) io.Reader {
 	return r
 }
 
-// skip steps over a mark if it is there. It looks no further than it has to: somebody may be typing.
+// skip consumes a mark if it is present. It reads no further ahead than necessary, since the input may be interactive.
 func skip(r *bufio.Reader, mark string) bool {
 	for n := 1; n <= len(mark); n++ {
 		if head, _ := r.Peek(n); string(head) != mark[:n] {
 			return false
 		}
 	}
-	_, _ = r.Discard(len(mark)) // it was seen
+	_, _ = r.Discard(len(mark)) // already peeked
 	return true
 }
 

@@ -1,4 +1,4 @@
-// Package property owns the names that the properties of a message have outside AMQP: in the HTTP API, in files and in the firehose.
+// Package property defines the names of message properties outside AMQP: in the HTTP API, in files and in the firehose.
 package property
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Property is a property of a message, as tools show and take it.
+// Property is a message property, as tools show and accept it.
 type Property struct {
 	Name string
 	Flag protocol.PropertyFlags
