@@ -16,19 +16,19 @@ import (
 	"unicode/utf8"
 )
 
-// admin is a call of rabbitmqadmin, in the grammar of its first version: options, a verb, a noun, and key=value. asFirst makes that of the second's.
+// admin is an invocation of rabbitmqadmin in the v1 grammar: options, a verb, a noun, and key=value pairs. toV1 translates the v2 grammar into it.
 type admin struct {
 	Invocation
 	client *client
 	vhost  string // "": none was given
 	format string
-	order  string // of lists, as a query
+	order  string // sort order of lists, as a URL query
 	quiet  bool
 	values map[string]string
 	names  []string // arguments that are not key=value
 }
 
-// adminFlags are the options with a value, by all their names.
+// adminFlags maps every name of the options that take a value to the canonical name.
 var adminFlags = map[string]string{
 	"-H": "host", "--host": "host", "-P": "port", "--port": "port", "-V": "vhost", "--vhost": "vhost", "-u": "username", "--username": "username",
 	"-p": "password", "--password": "password", "-U": "base-uri", "--base-uri": "base-uri", "-f": "format", "--format": "format",
@@ -38,7 +38,7 @@ var adminFlags = map[string]string{
 	"--tls-ca-cert-file": "ca", "--tls-cert-file": "cert", "--tls-key-file": "key",
 }
 
-// adminSwitches are those without.
+// adminSwitches does the same for the options without a value.
 var adminSwitches = map[string]string{
 	"-q": "quiet", "--quiet": "quiet", "--non-interactive": "non-interactive", "-s": "ssl", "--ssl": "ssl", "--tls": "ssl", "-k": "ssl-insecure", "--ssl-insecure": "ssl-insecure",
 	"-R": "sort-reverse", "--sort-reverse": "sort-reverse", "--ssl-disable-hostname-verification": "ssl-insecure", "-h": "help", "--help": "help", "--version": "version",
@@ -115,17 +115,17 @@ func adminOptions(args []string) (flags map[string]string, rest []string, err er
 	return flags, rest, nil
 }
 
-// adminUsage is what is wrong with the command line.
+// adminUsage is an error in the command line.
 type adminUsage string
 
 func (u adminUsage) Error() string { return string(u) }
 
 func usage(format string, args ...any) error { return adminUsage(fmt.Sprintf(format, args...)) }
 
-// adminTimeout is how long a request may take, if --timeout does not say.
+// adminTimeout is the request timeout if --timeout is not given.
 const adminTimeout = 2 * time.Minute
 
-// connect takes the options, with those of the file, and finds the broker.
+// connect applies the options, including those in the config file, and creates the client.
 func (a *admin) connect(flags map[string]string) error {
 	if err := a.configure(flags); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (a *admin) connect(flags map[string]string) error {
 	} else if flags["non-interactive"] != "" {
 		a.format = "tsv"
 	}
-	if !slices.Contains(adminFormats, a.format) { // before get has taken what could not be shown
+	if !slices.Contains(adminFormats, a.format) { // fail before get removes messages that could not be shown
 		return usage("Format %q not recognised", a.format)
 	}
 	timeout, err := readTimeout(cmp.Or(flags["timeout"], "0"))
@@ -152,7 +152,7 @@ func (a *admin) connect(flags map[string]string) error {
 // adminFormats are what --format takes.
 var adminFormats = []string{"table", "tsv", "long", "kvp", "bash", "raw_json", "pretty_json"}
 
-// reach asks whom the options name. If they name nobody, the local broker is asked over its socket, if there is one.
+// reach creates the client for the broker that the options specify. If they specify none, it uses the local broker's socket, if that exists.
 func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	named := slices.ContainsFunc([]string{"host", "port", "username", "password", "base-uri", "ssl"}, func(f string) bool { return flags[f] != "" })
 	if !named && a.Getenv(variableURL) == "" && a.Socket != "" {
@@ -187,7 +187,7 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 	return cl.secure(flags)
 }
 
-// run does what verb and noun say.
+// run executes the verb and the noun.
 func (a *admin) run(args []string) error {
 	if line := asCommand(args); line != nil {
 		return a.explain(a.command(line))
@@ -224,7 +224,7 @@ func (a *admin) take(args []string) {
 	}
 }
 
-// explain gives a refusal in rabbitmqadmin's words.
+// explain rewords an error as rabbitmqadmin does.
 func (a *admin) explain(err error) error {
 	var r *refusal
 	var f *failure
@@ -239,7 +239,7 @@ func (a *admin) explain(err error) error {
 	return err
 }
 
-// done tells what was done, unless there is an error, which it gives back.
+// done prints a success message if err is nil, and returns err.
 func (a *admin) done(err error, format string, args ...any) error {
 	if err == nil && !a.quiet {
 		fmt.Fprintf(a.Stdout, format+"\n", args...)
@@ -247,7 +247,7 @@ func (a *admin) done(err error, format string, args ...any) error {
 	return err
 }
 
-// want returns values that must be there.
+// want returns the values of required keys.
 func (a *admin) want(keys ...string) ([]string, error) {
 	list := make([]string, len(keys))
 	for i, key := range keys {
@@ -260,7 +260,7 @@ func (a *admin) want(keys ...string) ([]string, error) {
 	return list, nil
 }
 
-// only refuses other keys than these and the vhost: with a misspelt one something else would be done than was meant.
+// only rejects all keys but these and the vhost: ignoring a misspelt key would do something other than intended.
 func (a *admin) only(keys ...string) error {
 	for _, key := range sorted(a.values) {
 		if key != "vhost" && !slices.Contains(keys, key) {
@@ -270,7 +270,7 @@ func (a *admin) only(keys ...string) error {
 	return nil
 }
 
-// takes returns the values that must be there, and refuses all others but those that may. Keys stand between blanks.
+// takes returns the values of the required keys (must), and rejects all other keys except the optional ones (may). Both lists are separated by spaces.
 func (a *admin) takes(must, may string) ([]string, error) {
 	if err := a.only(strings.Fields(must + " " + may)...); err != nil {
 		return nil, err
@@ -278,7 +278,7 @@ func (a *admin) takes(must, may string) ([]string, error) {
 	return a.want(strings.Fields(must)...)
 }
 
-// host is the vhost in question.
+// host returns the selected vhost.
 func (a *admin) host() string { return cmp.Or(a.values["vhost"], a.vhost, "/") }
 
 func (a *admin) publish() error {
@@ -295,7 +295,7 @@ func (a *admin) publish() error {
 		payload = string(text)
 	}
 	encoding := cmp.Or(a.values["payload_encoding"], "string")
-	if encoding == "string" && !utf8.ValidString(payload) { // JSON would replace what is no text
+	if encoding == "string" && !utf8.ValidString(payload) { // JSON encoding would replace invalid UTF-8
 		payload, encoding = base64.StdEncoding.EncodeToString([]byte(payload)), "base64"
 	}
 	properties, err := decoded(cmp.Or(a.values["properties"], "{}"))
@@ -336,7 +336,7 @@ func (a *admin) get() error {
 	return a.display(rows, []string{"routing_key", "exchange", "message_count", "payload", "payload_bytes", "payload_encoding", "properties", "redelivered"})
 }
 
-// writePayload takes a message, and writes its body as it was published.
+// writePayload fetches a message, and writes its body as it was published.
 func writePayload(w io.Writer, take func(into any) error) error {
 	var got []messageOf
 	if err := take(&got); err != nil {
@@ -370,7 +370,7 @@ func (a *admin) export() error {
 	return a.done(err, "Exported definitions for %s to %q", a.where(), a.names[0])
 }
 
-// definitions is the path of those of the vhost, or of all if none is named.
+// definitions returns the API path for the vhost's definitions, or for all definitions if no vhost is given.
 func (a *admin) definitions() string {
 	if a.vhost == "" {
 		return api("definitions")

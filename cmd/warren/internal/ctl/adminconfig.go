@@ -15,15 +15,15 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// configKeys are the keys of rabbitmqadmin's file, of both versions, and the options that they stand for.
+// configKeys maps the keys of rabbitmqadmin's config file, v1 and v2, to options.
 var configKeys = map[string]string{
 	"hostname": "host", "port": "port", "username": "username", "password": "password", "vhost": "vhost", "virtual_host": "vhost",
 	"base_uri": "base-uri", "path_prefix": "path-prefix", "ssl": "ssl", "tls": "ssl", "ssl_insecure": "ssl-insecure",
 	"ssl_ca_cert_file": "ca", "ssl_cert_file": "cert", "ssl_key_file": "key",
 }
 
-// configure adds to the options what a section of rabbitmqadmin's file says: that of --node in the file of --config. A file or a section that
-// is named has to be there, or the command would go to another broker than the one that is meant.
+// configure adds the settings in the section --node of the file --config to the options. A file or section that is named explicitly must
+// exist, or the command would go to the wrong broker.
 func (a *admin) configure(flags map[string]string) error {
 	named := flags["config"] != "" || flags["node"] != ""
 	if !named && (a.Getenv("HOME") == "" || a.Getenv(variableURL) != "") {
@@ -38,7 +38,7 @@ func (a *admin) configure(flags map[string]string) error {
 	if !found && named {
 		return usage("Could not read section '%s' in config file '%s'", node, file)
 	}
-	if flags["host"] != "" || flags["port"] != "" { // it would win over them
+	if flags["host"] != "" || flags["port"] != "" { // base_uri would override them
 		delete(section, "base_uri")
 	}
 	for key, value := range section {
@@ -51,7 +51,7 @@ func (a *admin) configure(flags map[string]string) error {
 	return nil
 }
 
-// configSection returns the keys of a section. The first version's file is INI, the second's is TOML, whose texts stand in quotes.
+// configSection returns the keys of a section. The v1 file is INI; the v2 file is TOML, with quoted strings.
 func configSection(text, name string) (keys map[string]string, found bool) {
 	keys = map[string]string{}
 	within := false
@@ -68,7 +68,7 @@ func configSection(text, name string) (keys map[string]string, found bool) {
 	return keys, found
 }
 
-// unquoted returns a value without its quotes, and without a comment behind it.
+// unquoted returns a value without its quotes and without a trailing comment.
 func unquoted(value string) string {
 	value = strings.TrimSpace(value)
 	if rest, literal := strings.CutPrefix(value, "'"); literal {
@@ -77,14 +77,14 @@ func unquoted(value string) string {
 		}
 	}
 	if quoted, err := strconv.QuotedPrefix(value); err == nil {
-		value, _ = strconv.Unquote(quoted) // it was found to be one
+		value, _ = strconv.Unquote(quoted) // QuotedPrefix has validated it
 		return value
 	}
 	value, _, _ = strings.Cut(value, " #")
 	return strings.TrimSpace(value)
 }
 
-// secure has the client trust whom rabbitmqadmin's options say, and show the certificate that they name.
+// secure configures the client's trusted CAs and its certificate from rabbitmqadmin's options.
 func (cl *client) secure(flags map[string]string) error {
 	config := &tls.Config{InsecureSkipVerify: flags["ssl-insecure"] != ""} //nolint:gosec // it was asked for
 	if file := flags["ca"]; file != "" {

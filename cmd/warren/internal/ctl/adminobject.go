@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// kind is a noun of rabbitmqadmin: where it is in the API, and what it takes.
+// kind describes a noun of rabbitmqadmin: its API path and its keys.
 type kind struct {
-	under string            // the first word of its path
-	keys  []string          // whose values are the others
-	body  map[string]string // further keys with their defaults; "" is none
+	under string            // the first segment of its path
+	keys  []string          // the keys whose values form the other segments
+	body  map[string]string // keys of the body, with their defaults; "" is none
 	must  []string          // keys of the body that must be given
 }
 
@@ -34,7 +34,7 @@ var kinds = map[string]kind{
 	"user_limit":  {under: "user-limits", keys: []string{"user", "name"}, body: map[string]string{"value": ""}, must: []string{"value"}},
 }
 
-// decoders say which keys hold no text.
+// jsonKeys are the keys whose values are JSON instead of plain strings.
 var decoders = map[string]bool{
 	"auto_delete": true, "durable": true, "internal": true, "arguments": true, "tracing": true, "value": true, "definition": true, "priority": true,
 }
@@ -48,7 +48,7 @@ func decoded(text string) (any, error) {
 	return value, nil
 }
 
-// place is the path of what a noun means, with the values in it.
+// objectPath returns the API path of the object that the noun and the given values identify.
 func (a *admin) place(noun string) (string, error) {
 	k, known := kinds[noun]
 	if !known {
@@ -122,7 +122,7 @@ func (a *admin) bind() error {
 	return a.done(err, "binding declared")
 }
 
-// binding is the path of bindings by their source and destination, and of one by its key behind these.
+// binding returns the API path for the bindings between a source and a destination, or for one of them if v has its key as a third element.
 func (a *admin) binding(v []string) string {
 	to := "q"
 	if a.values["destination_type"] == "exchange" {
@@ -139,7 +139,7 @@ func (a *admin) remove(noun string) error {
 	return a.gone(err, noun+" deleted")
 }
 
-// gone is done for what was to be taken away: it need not have been there, if that was said.
+// gone is like done, for deletions. With idempotently=true, a missing object is not an error.
 func (a *admin) gone(err error, text string) error {
 	if a.values["idempotently"] == "true" {
 		err = ignoreMissing(err)
@@ -147,7 +147,7 @@ func (a *admin) gone(err error, text string) error {
 	return a.done(err, "%s", text)
 }
 
-// boundAt is the path of a binding. The first version names it by its properties_key, the second by its routing key and its arguments.
+// boundAt returns the API path of a binding. v1 identifies a binding by its properties_key, v2 by its routing key and its arguments.
 func (a *admin) boundAt() (string, error) {
 	ends, err := a.takes("source destination", "properties_key destination_type routing_key arguments idempotently")
 	if err != nil {
@@ -176,7 +176,7 @@ func (a *admin) boundAt() (string, error) {
 	return "", &refusal{status: http.StatusNotFound}
 }
 
-// toRemove is the path of what is to be deleted.
+// toRemove returns the API path of the object to delete.
 func (a *admin) toRemove(noun string) (string, error) {
 	if noun == "binding" {
 		return a.boundAt()
@@ -210,7 +210,7 @@ func (a *admin) purge(noun string) error {
 	return a.done(err, "queue purged")
 }
 
-// adminLists are the lists there are, with their columns if none are asked for; those that know vhosts end in "@".
+// adminLists maps each list to its default columns. The names of lists that can be filtered by vhost end in "@".
 var adminLists = map[string]string{
 	"queues@": "name messages", "exchanges@": "name type", "bindings@": "source destination routing_key", "consumers@": "consumer_tag queue.name active",
 	"connections": "name user channels", "channels": "name user", "users": "name hashing_algorithm password_hash tags", "vhosts": "name messages",
@@ -249,7 +249,7 @@ func (a *admin) show(noun string) error {
 	return a.display([]object{o}, strings.Fields("rabbitmq_version cluster_name queue_totals.messages object_totals.queues"))
 }
 
-// display shows rows in the format that is wanted.
+// display prints rows in the selected format.
 func (a *admin) display(rows []object, columns []string) error {
 	if rows == nil {
 		rows = []object{}
@@ -279,7 +279,7 @@ func (a *admin) display(rows []object, columns []string) error {
 	return writeBox(a.Stdout, columns, texts, true)
 }
 
-// adminText shows a value as rabbitmqadmin does.
+// adminText formats a value as rabbitmqadmin does.
 func adminText(value any) string {
 	switch v := value.(type) {
 	case bool:
@@ -290,7 +290,7 @@ func adminText(value any) string {
 	return text(value)
 }
 
-// long shows a column a line, or with kvp a row a line.
+// long prints one column per line, or with kvp one row per line.
 func (a *admin) long(columns []string, rows [][]string) error {
 	width := 0
 	for _, name := range columns {

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// The second version of rabbitmqadmin has a grammar of its own: global options come first, an object and what is done with it in either order,
-// and --key value is what key=value is in the first. Both are taken.
+// rabbitmqadmin v2 has its own grammar: global options come first, then an object and a verb in either order, and --key value replaces v1's
+// key=value. Both grammars are accepted.
 
 var adminVerbs = []string{"declare", "delete", "list", "show", "close", "purge", "publish", "get", "export", "import"}
 
-// asOwn are commands of the second version that are commands of the other tools, by both of their words. What stands in <> is an option's value.
+// v2Aliases maps two-word v2 commands to the equivalent commands of the other tools. <name> stands for the value of an option.
 var asOwn = map[string]string{
 	"health_check local_alarms": "check_local_alarms", "health_check cluster_wide_alarms": "check_alarms", "health_check node_is_quorum_critical": "check_if_node_is_quorum_critical",
 	"health_check deprecated_features_in_use": "check_if_any_deprecated_features_are_used", "health_check port_listener": "check_port_listener <port>",
@@ -29,10 +29,10 @@ var asOwn = map[string]string{
 	"nodes memory_breakdown_in_bytes": "memory_breakdown", "nodes memory_breakdown_in_percent": "memory_breakdown",
 }
 
-// secondNames are the second version's words for what is done with an object, where the first has another.
+// v2Verbs maps v2 commands to v1 verbs, where the two differ.
 var secondNames = map[string]string{"definitions export_from_vhost": "export", "definitions import_into_vhost": "import"}
 
-// asCommand returns a command line of the other tools that does what one of the second version says, nil if there is none.
+// asCommand translates a v2 command line to one of the other tools. It returns nil if there is no equivalent.
 func asCommand(args []string) []string {
 	if len(args) < 2 || asOwn[args[0]+" "+args[1]] == "" {
 		return nil
@@ -51,7 +51,7 @@ func asCommand(args []string) []string {
 	return line
 }
 
-// command does what a command of the other tools does.
+// command runs a command of the other tools.
 func (a *admin) command(line []string) error {
 	c := &call{Invocation: a.Invocation, args: line[1:], cmd: find(ownTool, line[0]), client: a.client}
 	c.options = options{quiet: true, vhost: a.vhost, formatter: map[string]string{"table": "pretty_table", "raw_json": "json", "pretty_json": "json"}[a.format], more: map[string]string{"enabled": "true", "minimal": "true"}}
@@ -61,24 +61,24 @@ func (a *admin) command(line []string) error {
 	return c.cmd.perform(c)
 }
 
-// firstKeys are the keys of the first version whose names differ from the second's options, by these.
+// v1Keys maps v2 option names to v1 keys, where the two differ.
 var firstKeys = map[string]string{
 	"ack-mode": "ackmode", "apply-to": "apply-to", "k": "routing_key", "e": "exchange", "m": "payload", "p": "properties", "q": "queue", "c": "count", "a": "ackmode", "n": "name",
 }
 
-// secondDefaults are what the second version takes if nobody says, where the first takes something else or wants it said.
+// v2Defaults are v2's default values, where v1 has another default or none.
 var secondDefaults = map[string][]string{
 	"publish": {"routing_key=", "payload=test"}, "get": {"ackmode=ack_requeue_false"}, "declare user": {"tags="}, "declare stream": {"queue_type=stream"},
 }
 
-// asFirst returns a command line of the second version as the first has it. One of the first stays as it is.
+// toV1 translates a v2 command line to the v1 grammar. A v1 command line is returned unchanged.
 func asFirst(args []string) []string {
 	at := adminCommand(args)
 	if len(args) < at+2 {
 		return args
 	}
 	verb, noun, options := args[at], args[at+1], args[at+2:]
-	if asOwn[verb+" "+noun] != "" { // admin.run knows
+	if asOwn[verb+" "+noun] != "" { // handled by admin.run
 		return slices.Concat(args[:at], []string{verb, noun}, pairs("", options))
 	}
 	if does, is := map[string]string{"bind": "declare", "unbind": "delete"}[noun]; is && verb == "exchanges" {
@@ -109,7 +109,7 @@ func asFirst(args []string) []string {
 	return slices.Concat(args[:at], command, defaults, pairs(noun, options))
 }
 
-// adminCommand is where the command begins, behind the global options.
+// adminCommand returns the index at which the command begins, after the global options.
 func adminCommand(args []string) int {
 	at := 0
 	for at < len(args) && strings.HasPrefix(args[at], "-") {
@@ -121,7 +121,7 @@ func adminCommand(args []string) int {
 	return at
 }
 
-// ofSecond reports whether the first version has no such option.
+// isV2Option reports whether text is a long option that v1 does not have.
 func ofSecond(text string) bool {
 	name, _, _ := strings.Cut(text, "=")
 	return strings.HasPrefix(text, "--") && adminFlags[name] == "" && adminSwitches[name] == ""
@@ -134,10 +134,10 @@ func singular(noun string) string {
 	return strings.TrimSuffix(noun, "s")
 }
 
-// anywhere are the global options that may stand behind the command, too.
+// anywhere are the global options that may also follow the command.
 var anywhere = []string{"help", "vhost", "quiet", "non-interactive", "table-style"}
 
-// pairs makes key=value of options. One without a value is true.
+// pairs converts options to key=value pairs. An option without a value is true.
 func pairs(noun string, options []string) (list []string) {
 	for len(options) > 0 {
 		text := options[0]

@@ -13,11 +13,12 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// aim finds the node that -n names, and calls it by its own name from then on. It tries the local node, the others on this machine,
-// the local node's cluster, the cookie, and the local node's other name. A client that has found nobody says so when it is used.
+// aim returns a client for the node that -n names, and replaces the option with the node's real name. It tries the local node, the other
+// nodes on this machine, the local node's cluster, the cookie, and the local node's alias. If no node is found, the client returns that
+// error when it is used.
 func (c *call) aim(home *client, timeout time.Duration) *client {
 	wanted := c.options.node
-	here, _ := home.name() // there may be none
+	here, _ := home.name() // there may be no local node
 	if nodes.Called(here, wanted) {
 		c.options.node = here
 		return home
@@ -48,7 +49,7 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 	return home
 }
 
-// name returns that of the node that answers, also of one that is stopped.
+// name returns the name of the node that answers, even if its broker is stopped.
 func (cl *client) name() (string, error) {
 	var o struct{ Node string }
 	err := cl.get(api("overview"), &o)
@@ -58,7 +59,7 @@ func (cl *client) name() (string, error) {
 	return o.Node, err
 }
 
-// member returns the node of a name in the cluster; the zero value if there is none, or nobody answers.
+// member returns the cluster's node with a name, or the zero value if there is none or the request fails.
 func (cl *client) member(wanted string) nodeOf {
 	var all []nodeOf
 	_ = cl.get(api("nodes"), &all)
@@ -70,17 +71,17 @@ func (cl *client) member(wanted string) nodeOf {
 	return nodeOf{}
 }
 
-// resolve returns the name of the node that the API takes a name to mean, "" if there is none.
+// resolve returns the real name of the node that the API resolves a name to, or "" if there is none.
 func (cl *client) resolve(wanted string) string {
 	var n nodeOf
 	_ = cl.get(api("nodes", wanted), &n)
 	return n.Name
 }
 
-// called reports whether a node anywhere is meant by a name: its own, or the part before the @.
+// called reports whether wanted is a node's full name or the part before the @.
 func called(node, wanted string) bool { return node == wanted || strings.HasPrefix(node, wanted+"@") }
 
-// byCookie reaches the wanted node where it listens for other nodes: where its cluster says, or else its name.
+// byCookie connects to the wanted node's inter-node listener. The address comes from the cluster, or else from the node's name.
 func (c *call) byCookie(member nodeOf, timeout time.Duration) (*client, error) {
 	name, address := member.Name, member.Address
 	if name == "" {
@@ -107,7 +108,7 @@ func (c *call) byCookie(member nodeOf, timeout time.Duration) (*client, error) {
 	return far, nil
 }
 
-// cookie is that of the command line, or else of the settings.
+// cookie returns the cookie from the command line, or else from the settings.
 func (c *call) cookie() (cookie authority.Cookie, err error) {
 	if cookie = authority.Cookie(c.more["erlang-cookie"]); cookie == "" && c.Cookie != nil {
 		cookie, err = c.Cookie()
@@ -125,7 +126,7 @@ func whoIsHere(here string) string {
 	return fmt.Sprintf("the node here is '%s'", here)
 }
 
-// lostClient answers every request with why a node cannot be reached.
+// lostClient returns a client that fails every request with the reason why the node cannot be reached.
 func lostClient(wanted string, why error) *client {
 	return &client{lost: failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\n"+
 		"Run the command on that node, with --data-dir if its data is elsewhere; or reach its HTTP API with --url or %s", wanted, why, variableURL)}

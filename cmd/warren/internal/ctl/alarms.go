@@ -28,7 +28,7 @@ func (a alarm) String() string {
 	return "Memory alarm on node " + a.Node
 }
 
-// alarms is never nil: JSON has an empty list.
+// alarms never returns nil, so that JSON shows an empty list.
 func (n nodeOf) alarms() []alarm {
 	list := []alarm{}
 	if n.DiskAlarm {
@@ -40,7 +40,7 @@ func (n nodeOf) alarms() []alarm {
 	return list
 }
 
-// raised is the alarms that a node knows of, in words.
+// raised holds the alarms that a node knows of, as text.
 type raised struct {
 	node          string
 	local, others []string
@@ -64,7 +64,7 @@ func (c *call) alarms() (raised, error) {
 	return r, err
 }
 
-// text has an alarm a line; it is empty if there is none.
+// text returns one line per alarm, or "" if there are none.
 func (r raised) text() string { return strings.Join(append(r.local, r.others...), "\n") }
 
 func (r raised) fields() object {
@@ -97,7 +97,7 @@ func checkAlarms(c *call) (output, error) {
 	return r.check(noAlarms)
 }
 
-// checkLocalAlarms asks no other node: it is a probe of this one.
+// checkLocalAlarms probes only this node, and ignores the alarms of others.
 func checkLocalAlarms(c *call) (output, error) {
 	o, n, err := c.self()
 	if err != nil {

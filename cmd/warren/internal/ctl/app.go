@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Commands that stop and start the broker within its process, and what is done in between.
+// Commands that stop and start the broker within its process, and those that are used while it is stopped.
 var appCommands = []*command{
 	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: says("Stopping rabbit application on node {process} ..."),
 		run: func(c *call) (output, error) { return c.order("stop-app", object{}) }},
@@ -21,7 +21,7 @@ var appCommands = []*command{
 		banner: says("Clustering node {process} with {1}")},
 }
 
-// stopped is the answer of a process whose broker is stopped, or still starting.
+// stopped is the error response of a process whose broker is stopped, or still starting.
 type stopped struct {
 	Node    string
 	PID     json.Number
@@ -35,16 +35,16 @@ func (s *stopped) Error() string {
 	return "Error: this command requires the 'rabbit' app to be running on the target node. Start it with 'rabbitmqctl start_app'."
 }
 
-// Unwrap gives RabbitMQ's exit code for it.
+// Unwrap returns a failure with RabbitMQ's exit code for this case.
 func (s *stopped) Unwrap() error { return failPlain(exitUsage, "%s", s.Error()) }
 
-// asStopped returns the answer that an error is, or nil.
+// asStopped returns the *stopped in an error's chain, or nil.
 func asStopped(err error) *stopped {
 	s, _ := errors.AsType[*stopped](err)
 	return s
 }
 
-// process is node for commands that need no running broker.
+// process is like call.node, for commands that do not need a running broker.
 func (c *call) process() (name string, runs bool, err error) {
 	name, err = c.node()
 	s := asStopped(err)
@@ -54,7 +54,7 @@ func (c *call) process() (name string, runs bool, err error) {
 	return s.Node, false, nil
 }
 
-// order has the process do something, and shows what it says of it. A start waits for other nodes, and bounds that itself.
+// order sends a control command to the process, and shows its reply. There is no default timeout: a start waits for other nodes, and has its own.
 func (c *call) order(what string, wish object) (output, error) {
 	if c.client.relayTo != "" {
 		return output{}, failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\nRun the command on the node itself",
@@ -75,14 +75,14 @@ func (c *call) order(what string, wish object) (output, error) {
 }
 
 func startApp(c *call) (output, error) {
-	if _, runs, _ := c.process(); runs { // what else is wrong is said by order
+	if _, runs, _ := c.process(); runs { // order reports any error
 		return output{}, nil
 	}
 	return c.order("start-app", object{})
 }
 
 func reset(c *call, force bool) (output, error) {
-	if _, runs, _ := c.process(); runs { // what else is wrong is said by order
+	if _, runs, _ := c.process(); runs { // order reports any error
 		return output{}, failPlain(exitUsage, "Error: this command requires the 'rabbit' app to be stopped on the target node. Stop it with 'rabbitmqctl stop_app'.")
 	}
 	return c.order("reset", object{"force": force})
@@ -102,7 +102,7 @@ func joinCluster(c *call) (output, error) {
 	return c.order("join", object{"node": c.args[0], "cookie": c.more["erlang-cookie"]})
 }
 
-// stoppedStatus is the status of a process without a broker.
+// stoppedStatus shows the status of a process whose broker is not running.
 func stoppedStatus(c *call, s *stopped) (output, error) {
 	_, _, err := c.process()
 	state := "stopped"

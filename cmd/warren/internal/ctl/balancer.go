@@ -37,7 +37,7 @@ func balancerConfig(c *call) (output, error) {
 	return output{}, c.keepCurrent(file, text, known)
 }
 
-// balancer makes the configuration for the cluster as it is. See haproxy for known.
+// balancer generates the configuration for the current cluster. See haproxy for known.
 func (c *call) balancer(known map[string]balance.Node) (text string, err error) {
 	switch c.args[0] {
 	case "haproxy":
@@ -49,7 +49,7 @@ func (c *call) balancer(known map[string]balance.Node) (text string, err error) 
 	case "keepalived":
 		k := &balance.Keepalived{Interface: cmp.Or(c.more["interface"], "eth0"), Number: 1, Addresses: list(c.more["address"]), Peers: list(c.more["peers"])}
 		if n := c.more["number"]; n != "" {
-			k.Number, _ = strconv.Atoi(n) // what is no number is none of the two
+			k.Number, _ = strconv.Atoi(n) // a non-number yields 0, which is rejected
 		}
 		text, err = k.Config()
 	default:
@@ -68,8 +68,8 @@ func list(text string) []string {
 	return strings.Split(text, ",")
 }
 
-// haproxy asks for the nodes that live, and where they listen. Those stay that were known, as long as they belong to the cluster: whether they serve is
-// for the balancer to find out, and the node that is asked may be the one that is cut off.
+// haproxy collects the running nodes and their listeners. Nodes in known are kept while they belong to the cluster: the balancer checks
+// their health itself, and the queried node may be the one that is cut off.
 func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) {
 	var o overviewOf
 	var nodes []nodeOf
@@ -91,15 +91,15 @@ func (c *call) haproxy(known map[string]balance.Node) (*balance.HAProxy, error) 
 	return h, nil
 }
 
-// balanced is the node as a balancer sees it.
+// balanced returns the node as a load balancer sees it.
 func (n *nodeOf) balanced(listeners []listener) balance.Node {
-	host, _, _ := net.SplitHostPort(n.Address) // a node that is alone has none
+	host, _, _ := net.SplitHostPort(n.Address) // a standalone broker has no cluster address
 	ports := map[string]int{}
 	for _, l := range listeners {
 		if l.Node != n.Name {
 			continue
 		}
-		if ip := net.ParseIP(l.IP); ip != nil && !ip.IsUnspecified() { // it listens there alone
+		if ip := net.ParseIP(l.IP); ip != nil && !ip.IsUnspecified() { // it listens only on this address
 			host = l.IP
 		}
 		ports[l.Protocol] = l.Port
@@ -110,7 +110,7 @@ func (n *nodeOf) balanced(listeners []listener) balance.Node {
 	}
 }
 
-// replace replaces the file, and has the balancer read it.
+// replace replaces the file, and runs the balancer's reload command.
 func (c *call) replace(file, text string) error {
 	if err := writeFile(file, 0o644, content([]byte(text))); err != nil {
 		return fail(exitData, "%v", err)
@@ -125,10 +125,10 @@ func (c *call) replace(file, text string) error {
 	return nil
 }
 
-// watchEvery is how often the cluster is looked at.
+// watchEvery is the interval at which the cluster is polled.
 const watchEvery = 2 * time.Second
 
-// keepCurrent writes the file again whenever the cluster has changed, until it is interrupted. A broker that does not answer changes nothing.
+// keepCurrent rewrites the file whenever the cluster changes, until it is interrupted. While the broker does not answer, the file stays unchanged.
 func (c *call) keepCurrent(file, text string, known map[string]balance.Node) error {
 	silent := false
 	for range time.Tick(watchEvery) {
@@ -140,7 +140,7 @@ func (c *call) keepCurrent(file, text string, known map[string]balance.Node) err
 		case err == nil && now != text:
 			if err := c.replace(file, now); err != nil {
 				fmt.Fprintln(c.Stderr, err)
-				continue // and tries again
+				continue // retry at the next tick
 			}
 			text = now
 			fallthrough

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// says is a banner, with the places of fill.
+// bannerOf returns a banner whose placeholders are expanded by fill.
 func says(text string) func(*call) string { return func(c *call) string { return c.fill(text) } }
 
 var place = regexp.MustCompile(`\{\w+(:q)?\}`)
 
-// fill puts into a text what it names in braces: {1} is the first argument, {last} the last, {rest} all behind the first, {vhost} the one in
-// question; {1:q} stands in quotes. {node} is the name of the node, and {process} too where no broker has to run. If there is no such node the
-// text is empty: the command itself will say so.
+// fill expands the placeholders in a text: {1} is the first argument, {last} the last, {rest} all after the first, {vhost} the selected
+// vhost; {1:q} is quoted. {node} is the node's name, and so is {process}, which needs no running broker. If the node cannot be reached,
+// fill returns "": the command itself reports the error.
 func (c *call) fill(text string) string {
 	var err error
 	text = place.ReplaceAllStringFunc(text, func(found string) (value string) {
@@ -43,5 +43,5 @@ func (c *call) fill(text string) string {
 	return text
 }
 
-// path makes a path of the API of words between slashes, with the places of fill.
+// path builds an API path from slash-separated segments, whose placeholders are expanded by fill.
 func (c *call) path(words string) string { return api(each(strings.Split(words, "/"), c.fill)...) }

@@ -16,25 +16,25 @@ import (
 	"time"
 )
 
-// client asks a broker over HTTP.
+// client sends HTTP requests to a broker.
 type client struct {
 	base      string // such as http://127.0.0.1:15672
 	user      *url.Userinfo
 	local     bool // over the socket, where no credentials are needed
 	http      http.Client
 	nodeName  string
-	relayTo   string // the node that is meant, if it is not the one that is asked
-	notDirect error  // why that one is not asked itself, if that was tried
-	lost      error  // why there is nobody to ask
+	relayTo   string // the target node, if requests are relayed to it
+	notDirect error  // why the target could not be reached directly, if that was tried
+	lost      error  // why no node can be reached
 }
 
-// defaultTimeout is how long a command may take.
+// defaultTimeout is the default timeout of a command.
 const defaultTimeout = 60 * time.Second
 
-// variableURL names the broker if nothing else does.
+// variableURL is the environment variable with the broker's URL, used if no option specifies one.
 const variableURL = "WARREN_URL"
 
-// connect finds the broker: by --url, by the variable, over the local socket.
+// connect finds the broker: by --url, by the environment variable, or over the local socket.
 func connect(c *call) (*client, error) {
 	timeout, address := duration(c.seconds()), cmp.Or(c.more["url"], c.Getenv(variableURL))
 	if c.cmd.offline {
@@ -50,7 +50,7 @@ func connect(c *call) (*client, error) {
 	return c.aim(home, timeout), nil
 }
 
-// newClient asks over TCP: http://user:password@host:15672.
+// newClient returns a TCP client for an address such as http://user:password@host:15672.
 func newClient(address string, timeout time.Duration) (*client, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -63,7 +63,7 @@ func newClient(address string, timeout time.Duration) (*client, error) {
 	return cl, nil
 }
 
-// socketClient asks over a unix socket.
+// socketClient returns a client that uses a unix socket.
 func socketClient(path string, timeout time.Duration) *client {
 	cl := dialingClient(func(ctx context.Context) (net.Conn, error) {
 		if path == "" {
@@ -76,17 +76,17 @@ func socketClient(path string, timeout time.Duration) *client {
 	return cl
 }
 
-// dialingClient asks over connections that need no credentials.
+// dialingClient returns a client whose connections come from dial and need no credentials.
 func dialingClient(dial func(context.Context) (net.Conn, error), timeout time.Duration) *client {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
 	return &client{base: "http://local", http: http.Client{Timeout: timeout, Transport: transport, CheckRedirect: sameRequest}}
 }
 
-// redirectsMax is how many redirections are followed.
+// redirectsMax is how many redirects are followed.
 const redirectsMax = 10
 
-// sameRequest follows a redirection only if it does the same elsewhere. Otherwise a DELETE becomes a GET that succeeds, or, where a path with
-// an empty name is cleaned, deletes something else.
+// sameRequest follows a redirect only if it keeps the method and the path. Otherwise a DELETE could become a GET that succeeds, or delete
+// another object when a path with an empty name is cleaned.
 func sameRequest(r *http.Request, before []*http.Request) error {
 	first := before[0]
 	if len(before) >= redirectsMax || r.Method != first.Method || !strings.HasSuffix(r.URL.EscapedPath(), first.URL.EscapedPath()) {
@@ -95,7 +95,7 @@ func sameRequest(r *http.Request, before []*http.Request) error {
 	return nil
 }
 
-// refusal is an answer that is none of 2xx.
+// refusal is a response with a status other than 2xx.
 type refusal struct {
 	status        int
 	title, reason string
@@ -108,7 +108,7 @@ func (r *refusal) Error() string {
 	return r.reason
 }
 
-// status returns the status of a refusal, 0 of anything else.
+// status returns the HTTP status of a refusal, or 0 for any other error.
 func status(err error) int {
 	if r, is := errors.AsType[*refusal](err); is {
 		return r.status
@@ -116,7 +116,7 @@ func status(err error) int {
 	return 0
 }
 
-// ifMissing gives instead in place of an answer that there is no such thing.
+// ifMissing replaces a 404 refusal with instead.
 func ifMissing(err, instead error) error {
 	if status(err) == http.StatusNotFound {
 		return instead
@@ -124,10 +124,10 @@ func ifMissing(err, instead error) error {
 	return err
 }
 
-// bodyMax bounds what is read of an answer.
+// bodyMax limits how much of a response is read.
 const bodyMax = 1 << 30
 
-// do asks. What comes back is decoded into out, if there is one; a json.RawMessage takes it as it is.
+// do sends a request and decodes the response into out, unless out is nil. A json.RawMessage receives the body unchanged.
 func (cl *client) do(method, path string, in, out any, headers ...string) error {
 	var body io.Reader
 	switch in := in.(type) {
@@ -160,21 +160,21 @@ func (cl *client) do(method, path string, in, out any, headers ...string) error 
 	return decode(text, out)
 }
 
-// decode reads JSON, and leaves its numbers as they are written.
+// decode parses JSON, keeping numbers as json.Number.
 func decode(text []byte, out any) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	return decoder.Decode(out)
 }
 
-// stream sends a body of any length, and gives the answer, which may have any length too. There is no limit of time.
+// stream sends a body of any length and returns the response body, which may also have any length. There is no timeout.
 func (cl *client) stream(method, path string, body io.Reader) (io.ReadCloser, error) {
 	patient := *cl
 	patient.http.Timeout = 0
 	return patient.send(method, path, body, "Content-Type", "application/x-ndjson")
 }
 
-// send sends a request, and gives the body of the answer unless that is a refusal.
+// send sends a request and returns the response body, or an error if the status is not 2xx.
 func (cl *client) send(method, path string, body io.Reader, headers ...string) (io.ReadCloser, error) {
 	if cl.lost != nil {
 		return nil, cl.lost
@@ -236,18 +236,18 @@ func refused(code int, text []byte) error {
 	return r
 }
 
-// readable makes a text of a reason that the API gives as a list: what is wrong with a pattern, in it as numbers of characters.
+// readable converts a structured error reason to text. For an invalid pattern, the API sends strings as lists of character codes.
 func readable(reason any) string {
 	if list, _ := reason.([]any); len(list) == 3 && list[0] == "invalid_regexp" {
 		if what, _ := list[2].([]any); len(what) == 2 {
 			return fmt.Sprintf("invalid regular expression %q: %s, after %v characters", characters(list[1]), characters(what[0]), what[1])
 		}
 	}
-	again, _ := json.Marshal(reason) // it was JSON
+	again, _ := json.Marshal(reason) // it was decoded from JSON
 	return string(again)
 }
 
-// characters is a text that may be a list of its characters' numbers.
+// characters converts a string, or a list of character codes, to a string.
 func characters(value any) string {
 	if text, is := value.(string); is {
 		return text
@@ -261,7 +261,7 @@ func characters(value any) string {
 	return text.String()
 }
 
-// unreachable explains that nobody answers.
+// unreachable converts a transport error to a failure with an explanation.
 func (cl *client) unreachable(err error) error {
 	if timeout, is := errors.AsType[net.Error](err); is && timeout.Timeout() {
 		return fail(exitTempfail, "the operation timed out")
@@ -276,21 +276,21 @@ func (cl *client) unreachable(err error) error {
 	return &failure{code: exitUnavailable, text: fmt.Sprintf("Error: unable to perform an operation on %s: %v", cl.base, err), plain: true, cause: err}
 }
 
-// get asks for something.
+// get sends a GET request.
 func (cl *client) get(path string, out any) error { return cl.do(http.MethodGet, path, nil, out) }
 
-// put sets something.
+// put sends a PUT request.
 func (cl *client) put(path string, in any) error { return cl.do(http.MethodPut, path, in, nil) }
 
-// remove deletes something.
+// remove sends a DELETE request.
 func (cl *client) remove(path string, headers ...string) error {
 	return cl.do(http.MethodDelete, path, nil, nil, headers...)
 }
 
-// api makes a path of words.
+// api builds an API path from segments.
 func api(words ...string) string { return "/api/" + strings.Join(each(words, segment), "/") }
 
-// segment is a name as a part of a path, in which . and .. would be steps.
+// segment escapes a name for a path, including "." and "..", which would otherwise be resolved.
 func segment(name string) string {
 	if name == "." || name == ".." {
 		return strings.Repeat("%2E", len(name))
@@ -298,13 +298,13 @@ func segment(name string) string {
 	return url.PathEscape(name)
 }
 
-// answering is for commands that need the node that is meant to answer.
+// answering is a precondition for commands that need the target node to answer.
 func answering(c *call) error {
 	_, err := c.node()
 	return err
 }
 
-// node returns the name of the node that answers, and checks that it is the one that is meant.
+// node returns the name of the node that answers, and checks that it is the target node.
 func (c *call) node() (string, error) {
 	if c.client.nodeName == "" {
 		var o struct{ Node string }

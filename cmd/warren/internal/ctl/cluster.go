@@ -48,7 +48,7 @@ var clusterCommands = []*command{
 	{name: "doctor", group: healthGroup, help: "Says what is wrong, and what to do; exits with 1 if anything is", tools: diagnostics, run: doctor},
 }
 
-// drain ends when the node leads nothing and has no clients.
+// drain returns when the node leads no group and has no clients.
 func drain(c *call) (output, error) {
 	name, err := c.node()
 	if err != nil {
@@ -72,7 +72,7 @@ func drain(c *call) (output, error) {
 	})
 }
 
-// awaitEvery is how often awaitQuorum asks.
+// awaitEvery is the poll interval of awaitQuorum.
 const awaitEvery = 500 * time.Millisecond
 
 // awaitQuorum waits until the node is not critical for any group.
@@ -91,7 +91,7 @@ func awaitQuorum(c *call) (output, error) {
 	}
 }
 
-// members lists who holds a queue, by a path.
+// members returns a command that lists a queue's members, from the given API path.
 func members(path string) func(*call) (output, error) {
 	return func(c *call) (output, error) {
 		var rows []object
@@ -119,7 +119,7 @@ type groupOf struct {
 	RefusedOn []string `json:"refused_on"`
 }
 
-// stands is how a group is, and where what is new for it is refused.
+// statusText returns a group's status, and the nodes that reject new work for it.
 func (g *groupOf) stands() string {
 	if len(g.RefusedOn) == 0 {
 		return g.Status
@@ -132,7 +132,7 @@ func (c *call) groups() (groups []groupOf, err error) {
 	return groups, err
 }
 
-// shown is a group's members in words: those that are not as they should be say how they are.
+// shown describes a group's members, with the state or the lag of those that are not healthy.
 func (g *groupOf) shown() (members []string) {
 	for _, m := range g.Members {
 		switch {
@@ -157,7 +157,7 @@ func listGroups(c *call) (output, error) {
 	return out, err
 }
 
-// doctor says what is wrong. The exit code is 1 if anything is.
+// doctor prints the cluster's problems. The exit code is 1 if there are any.
 func doctor(c *call) (output, error) {
 	var found struct {
 		Status   string `json:"status"`
@@ -243,7 +243,7 @@ func clusterStatus(c *call) (output, error) {
 	}}, nil
 }
 
-// statusOf is what clusterStatus gathers of the nodes.
+// statusOf is what clusterStatus collects about the nodes.
 type statusOf struct {
 	disk, running                             []string
 	versionLines, coreLines, maintenanceLines []string

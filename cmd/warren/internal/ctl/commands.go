@@ -9,28 +9,28 @@ import (
 	"strings"
 )
 
-// command is one line of the table.
+// command is one entry of the command table.
 type command struct {
 	name  string
-	group string // of the overview
+	group string // its heading in the help overview
 	args  string // as the usage shows them
-	least int    // arguments
-	most  int    // -1: any number
+	least int    // minimum number of arguments
+	most  int    // maximum; -1: any number
 	help  string
-	tools string // the tools that have it, besides rabbitmqctl; "!" in front: not rabbitmqctl
-	// offline tells that no broker is asked.
+	tools string // the tools that have it, besides rabbitmqctl; a leading "!" excludes rabbitmqctl
+	// offline means that the command does not contact a broker.
 	offline bool
-	// direct tells that it is about a node's process, which another node is asked to reach only if there is no other way.
+	// direct means that the command concerns a node's process, so it is relayed through another node only as a last resort.
 	direct bool
-	// idle tells that it does nothing, whatever its options say.
+	// idle means that the command does nothing, whatever its options.
 	idle    bool
 	banner  func(c *call) string
-	needs   func(c *call) error // what has to be there before it runs; may be nil
+	needs   func(c *call) error // precondition for run; may be nil
 	run     func(c *call) (output, error)
-	columns *listing // of a list
+	columns *listing // for a list command
 }
 
-// The tools, as a command names them.
+// Tool names, as used in command.tools.
 const (
 	diagnostics = "rabbitmq-diagnostics"
 	plugins     = "rabbitmq-plugins"
@@ -40,10 +40,10 @@ const (
 	streams     = "rabbitmq-streams"
 )
 
-// commands is the table, by name.
+// commands is the command table, sorted by name.
 var commands []*command
 
-// The table is put together here and not where it is declared: a command may call others.
+// The table is built here and not in its declaration, which would be an initialisation cycle: a command may call others.
 func init() {
 	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, alarmCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
 		definitionCommands, usageCommands, listCommands(), pluginCommands)
@@ -69,7 +69,7 @@ func (cmd *command) in(tool string) bool {
 	return tool == "rabbitmqctl" && !only
 }
 
-// check says what is wrong with the arguments.
+// check returns what is wrong with the arguments, or "".
 func (cmd *command) check(c *call) string {
 	switch foreign := cmd.foreign(c); {
 	case len(foreign) > 0:
@@ -88,11 +88,11 @@ func (cmd *command) check(c *call) string {
 	return ""
 }
 
-// narrowing are the options that say what a command is to touch, or where it is to go. One that passed over them would do more than
-// it was told: purge_queue --match would drop every message.
+// narrowing are the options that restrict what a command affects, or set its target. A command that ignored them would do more than
+// requested: purge_queue --match would drop every message.
 var narrowing = strings.Fields("match count limit offset since if-empty if-unused pattern queue-pattern vhost-pattern user exchange routing-key to-vhost encrypted")
 
-// foreign returns those of them that were said, and that the usage does not have.
+// unsupportedOptions returns the narrowing options that were given but are not in the command's usage.
 func (cmd *command) foreign(c *call) (list []string) {
 	if cmd.idle || cmd.offline {
 		return nil
@@ -120,12 +120,12 @@ func (cmd *command) perform(c *call) error {
 	return out.write(c)
 }
 
-// request is a command that is one request to a path (call.path), and shows nothing. A refusal has the exit code.
+// request returns a command that sends one request to a path (call.path) and prints nothing. A refusal exits with code.
 func request(method, path string, code int) func(*call) (output, error) {
 	return func(c *call) (output, error) { return output{}, as(code, c.client.do(method, c.path(path), nil, nil)) }
 }
 
-// Parts of a usage.
+// Parts of a usage string.
 var (
 	argument = regexp.MustCompile(`<[^>]+>`)
 	optional = regexp.MustCompile(`\[[^\]]*\]`)
@@ -146,7 +146,7 @@ func (cmd *command) explain(i Invocation, w io.Writer) {
 	}
 }
 
-// help explains a command, or gives all of them.
+// help explains a command, or lists all commands.
 func help(i Invocation, args []string) int {
 	if len(args) > 1 {
 		cmd := find(i.Tool, args[1])
@@ -185,12 +185,12 @@ func commandsOf(tool string) []*command {
 	return slices.DeleteFunc(slices.Clone(commands), func(cmd *command) bool { return !cmd.in(tool) })
 }
 
-// namesOf returns their names.
+// namesOf returns the names of a tool's commands.
 func namesOf(tool string) []string {
 	return each(commandsOf(tool), func(cmd *command) string { return cmd.name })
 }
 
-// elsewhere are commands of RabbitMQ that Warren has no use for, and why.
+// unsupportedCommands maps the RabbitMQ commands that Warren does not need to the reason.
 var elsewhere = map[string]string{
 	"erlang_version": "there is no Erlang in it",
 	"eval":           "there is no Erlang in it", "eval_file": "there is no Erlang in it", "exec": "there is no Elixir in it",

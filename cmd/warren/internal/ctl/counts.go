@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Commands that show, or forget, what a node has counted.
+// Commands that show or reset a node's counters.
 var countCommands = []*command{
 	{name: "list_node_auth_attempt_stats", group: healthGroup, args: "[--by-source]", help: "Lists how often clients have tried to log in to the node", tools: diagnostics,
 		banner: says("Listing authentication attempts for node \"{node}\" ..."), needs: answering, run: loginAttempts},
@@ -58,7 +58,7 @@ func messageSizes(c *call) (output, error) {
 	return out, nil
 }
 
-// bytesInShort is a round number of bytes as RabbitMQ's tools write it.
+// bytesInShort formats a round number of bytes as RabbitMQ's tools do.
 func bytesInShort(n int64) string {
 	units := []string{"B", "KB", "MB", "GB"}
 	at := 0

@@ -1,12 +1,11 @@
-// Package ctl owns the administration of a broker from the command line, under the names and with the words, formats and
-// exit codes of RabbitMQ's tools.
+// Package ctl administers a broker from the command line, with the command names, messages, formats and exit codes of RabbitMQ's tools.
 //
 //  1. Run takes the tool's name and its arguments.
-//  2. parse takes the options apart and finds the command in the table.
-//  3. The command asks the broker over its HTTP API (client), over a unix socket where it is local, else by the cookie or with credentials (aim).
+//  2. parse separates the options from the arguments, and the command is looked up in the table.
+//  3. The command calls the broker's HTTP API (client): over a unix socket if it is local, otherwise with the cookie or with credentials (aim).
 //  4. Its output goes through a formatter: table, json, csv.
 //
-// It decides nothing: what may be done and what is right is the broker's to say.
+// It decides nothing: permissions and validation are up to the broker.
 package ctl
 
 import (
@@ -21,11 +20,11 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// Exit codes, as RabbitMQ's tools have them: those of sysexits.
+// Exit codes. Like RabbitMQ's tools, these follow sysexits.
 const (
 	exitOK          = 0
 	exitUsage       = 64 // the command line is wrong
-	exitData        = 65 // what it says is wrong
+	exitData        = 65 // the given data is wrong
 	exitNoUser      = 67
 	exitUnavailable = 69
 	exitSoftware    = 70
@@ -37,48 +36,48 @@ type Invocation struct {
 	// Tool is its name: rabbitmqctl, rabbitmq-diagnostics, rabbitmq-queues, rabbitmq-upgrade, rabbitmq-plugins, rabbitmqadmin.
 	Tool string
 	Args []string
-	// Stdin holds passwords that are not arguments.
+	// Stdin supplies passwords that are not given as arguments.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	// Getenv returns a variable of the environment.
 	Getenv func(string) string
-	// Socket is where the local broker may be reached; "" is nowhere.
+	// Socket is the path of the local broker's socket; "" if there is none.
 	Socket string
 	// Nearby has the other nodes on this machine.
 	Nearby nodes.List
-	// Cookie returns the one by which nodes on other machines are reached; nil gives none. They listen at the port of ClusterAddress.
+	// Cookie returns the cookie for reaching nodes on other machines; nil: there is none. Those nodes listen on the port of ClusterAddress.
 	Cookie         func() (authority.Cookie, error)
 	ClusterAddress string
 	// PluginsFile is the file of enabled plugins.
 	PluginsFile string
-	// Version is that of the binary, Compatible the version of RabbitMQ whose tool this is.
+	// Version is the binary's version. Compatible is the RabbitMQ version whose tools are imitated.
 	Version, Compatible string
 }
 
-// failure is what went wrong, with the exit code for it. Nothing is in front of the text of a plain one.
+// failure is an error with an exit code. A plain failure is printed without the prefix "Error:".
 type failure struct {
 	code  int
 	text  string
 	plain bool
 	cause error // may be nil
-	value any   // what JSON has in place of the text; may be nil
+	value any   // printed instead of the text with the JSON formatter; may be nil
 }
 
 func (f *failure) Error() string { return f.text }
 
-// Unwrap gives what the text explains.
+// Unwrap returns the cause.
 func (f *failure) Unwrap() error { return f.cause }
 
 func fail(code int, format string, args ...any) error {
 	return &failure{code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// failPlain is for the few texts that RabbitMQ's tools give without "Error:" in front.
+// failPlain is for the few messages that RabbitMQ's tools print without the prefix "Error:".
 func failPlain(code int, format string, args ...any) error {
 	return &failure{code: code, text: fmt.Sprintf(format, args...), plain: true}
 }
 
-// Run does what is asked for, and gives the exit code.
+// Run executes an invocation and returns the exit code.
 func Run(i Invocation) int {
 	if i.Tool == "rabbitmqadmin" {
 		return runAdmin(i)
@@ -108,7 +107,7 @@ func Run(i Invocation) int {
 	return c.do()
 }
 
-// misuse says what is wrong with the command line, and how it should be.
+// misuse prints an error in the command line, followed by the command's usage.
 func misuse(i Invocation, args []string, problem string) int {
 	fmt.Fprintf(i.Stderr, "Error (argument validation): %s\nArguments given:\n\t%s\n", problem, strings.Join(i.Args, " "))
 	if len(args) > 0 {
@@ -119,7 +118,7 @@ func misuse(i Invocation, args []string, problem string) int {
 	return exitUsage
 }
 
-// call is a command under way.
+// call is a command being executed.
 type call struct {
 	Invocation
 	options
@@ -128,7 +127,7 @@ type call struct {
 	client *client
 }
 
-// first is the first argument, or what stands for it if there is none.
+// first returns the first argument, or otherwise if there is none.
 func (c *call) first(otherwise string) string {
 	if len(c.args) == 0 {
 		return otherwise
@@ -146,7 +145,7 @@ func (c *call) do() int {
 			}
 		}
 		switch {
-		case c.has("dry-run"): // as in RabbitMQ's tools, the banner is all of it
+		case c.has("dry-run"): // as in RabbitMQ's tools, only the banner is printed
 		case c.formatter == "json":
 			err = c.cmd.performForJSON(c)
 		default:
@@ -156,7 +155,7 @@ func (c *call) do() int {
 	return c.complain(err)
 }
 
-// complain says what went wrong, as RabbitMQ's tools do, and gives the exit code.
+// complain prints an error as RabbitMQ's tools do, and returns the exit code.
 func (c *call) complain(err error) int {
 	if err == nil {
 		return exitOK
@@ -171,7 +170,7 @@ func (c *call) complain(err error) int {
 	switch {
 	case f.text == "":
 	case f.value != nil && c.formatter == "json":
-		_ = writeJSON(c.Stderr, f.value) // there is nowhere else to say it
+		_ = writeJSON(c.Stderr, f.value) // there is nowhere to report a write error
 	case f.plain:
 		fmt.Fprintln(c.Stderr, f.text)
 	default:
@@ -180,7 +179,7 @@ func (c *call) complain(err error) int {
 	return f.code
 }
 
-// unknown says that there is no such command, and which there may be.
+// unknown reports an unknown command, and suggests alternatives.
 func unknown(i Invocation, name string) int {
 	if there := elsewhere[name]; there != "" {
 		fmt.Fprintf(i.Stderr, "Error:\nWarren has no '%s': %s\n", name, there)

@@ -12,7 +12,7 @@ import (
 
 const howEncrypted = " [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]"
 
-// Commands that make values for files of settings, and read them. No broker is asked.
+// Commands that encrypt and decrypt values for configuration files. They do not contact a broker.
 var encryptCommands = []*command{
 	{name: "encrypt_conf_value", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
 		help:   "Encrypts a value of a configuration file; without a passphrase the first line of the standard input is it",
@@ -41,7 +41,7 @@ func names(list []string) output {
 	return result("["+strings.Join(list, ",")+"]", object{"value": list})
 }
 
-// encryption is what the options say, and the passphrase.
+// encryption returns the encryption options and the passphrase.
 func (c *call) encryption() (e settings.Encryption, passphrase string, err error) {
 	e = settings.Encryption{Cipher: c.more["cipher"], Hash: c.more["hash"]}
 	if text := c.more["iterations"]; text != "" {
@@ -81,10 +81,10 @@ func (c *call) encrypt(value string) (string, error) {
 	return text, nil
 }
 
-// wrapped is a value as an advanced.config has it.
+// wrapped matches a value in the form of an advanced.config.
 var wrapped = regexp.MustCompile(`^(?:\{\s*encrypted\s*,\s*)?<<"(.*)">>(?:\s*\})?$`)
 
-// erlangText is the text of a binary as Erlang writes it, or the text itself.
+// erlangText returns the contents of an Erlang binary literal, or else the text unchanged.
 func erlangText(text string) string {
 	if m := wrapped.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
 		return m[1]

@@ -19,7 +19,7 @@ var featureCommands = []*command{
 		}},
 }
 
-// formats says which formats of Warren are not in force yet, and why.
+// formats lists Warren's formats that are not in force yet, with the reason.
 func formats(features []object) (lines []string) {
 	for _, f := range features {
 		if f["provided_by"] != "warren" || f["state"] == "enabled" {

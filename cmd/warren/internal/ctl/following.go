@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Commands that print what a broker says of itself while it happens. They read it from a queue of their own, over the HTTP API.
+// Commands that stream a broker's events or its log. They read from a temporary queue, over the HTTP API.
 var followCommands = []*command{
 	{name: "consume_event_stream", group: healthGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
 		help: "Prints what happens in the broker, an object of JSON each; the pattern is that of a topic",
@@ -24,21 +24,21 @@ var followCommands = []*command{
 		}},
 }
 
-// told is a message in which the broker says something of itself.
+// streamedMessage is an event or a log line that the broker has published.
 type told struct {
 	Key        string `json:"routing_key"`
 	Payload    string `json:"payload"`
 	Properties any    `json:"properties"`
 }
 
-// headersOf returns the headers among the properties of a message. Where there are no properties the API has an empty list.
+// headersOf returns the headers in a message's properties. If there are no properties, the API sends an empty list.
 func headersOf(properties any) object {
 	all, _ := properties.(object)
 	headers, _ := all["headers"].(object)
 	return headers
 }
 
-// eventLine makes one object of an event: its name, and what is known of it.
+// eventLine formats an event as one JSON object: its name and its headers.
 func eventLine(m *told) (string, error) {
 	event := object{"event": m.Key}
 	maps.Copy(event, headersOf(m.Properties))
@@ -47,11 +47,11 @@ func eventLine(m *told) (string, error) {
 
 const (
 	followEvery  = 200 * time.Millisecond
-	followExpiry = 60_000 // ms that the queue outlives whoever is interrupted
+	followExpiry = 60_000 // ms that the queue outlives an interrupted command
 	followCount  = 1000   // messages at a time
 )
 
-// follow prints what comes to an exchange, for --duration seconds or until it is interrupted.
+// follow prints the messages published to an exchange, for --duration seconds or until it is interrupted.
 func (c *call) follow(exchange, pattern string, line func(*told) (string, error)) error {
 	over := time.Duration(0)
 	if text := c.more["duration"]; text != "" && text != "infinity" {
@@ -64,11 +64,11 @@ func (c *call) follow(exchange, pattern string, line func(*told) (string, error)
 	const vhost = "/"
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())
 	queue := api("queues", vhost, name)
-	// Durable, because a broker may permit no others.
+	// Durable, because a broker may forbid transient queues.
 	if err := c.client.put(queue, object{"durable": true, "arguments": object{"x-expires": followExpiry, "x-max-length": 100_000}}); err != nil {
 		return err
 	}
-	defer func() { _ = c.client.remove(queue) }() // else it expires
+	defer func() { _ = c.client.remove(queue) }() // if this fails, it expires
 	if err := c.client.do(http.MethodPost, api("bindings", vhost, "e", exchange, "q", name), object{"routing_key": pattern}, nil); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (c *call) follow(exchange, pattern string, line func(*told) (string, error)
 	return nil
 }
 
-// peeked is how much of a body peek shows, in octets.
+// peeked is how much of a body peek shows, in bytes.
 const peeked = 64
 
 // peek shows the message at a position of a queue, 1 being the first.
@@ -123,7 +123,7 @@ func peek(c *call) (output, error) {
 	}
 }
 
-// peekedMessage is a message with what else peek shows of it.
+// peekedMessage is a message with the additional fields that peek shows.
 type peekedMessage struct {
 	messageOf
 	Deliveries json.Number `json:"deliveries"`

@@ -13,7 +13,7 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// Commands of upgrades and of scripts. Where there is nothing to do they say so, and succeed: whoever calls them goes on.
+// Commands for upgrades and scripts. If there is nothing to do, they say so and succeed, so that the caller continues.
 var furtherCommands = slices.Concat([]*command{
 	{name: "await_online_nodes", group: clusterGroup, args: "<count>", least: 1, most: 1, help: "Waits for <count> nodes to join the cluster",
 		banner: says("Will wait for at least {1} nodes to join the cluster of {node}."), run: awaitNodes},
@@ -57,7 +57,7 @@ var furtherCommands = slices.Concat([]*command{
 		}},
 }, idleCommands())
 
-// idle are commands that have nothing to do here, by their names, with why, and the tools that have them.
+// idle lists the commands that do nothing in Warren: the name, the tools that have it, and the reason.
 var idle = []struct{ name, tools, why string }{
 	{"reset_stats_db", "", "numbers are kept with what they are about"},
 	{"schema_info", diagnostics, "metadata has no tables"},
@@ -85,7 +85,7 @@ func idleCommands() (list []*command) {
 		list = append(list, &command{
 			name: one.name, group: operationsGroup, tools: one.tools, most: -1, idle: true, help: "Does nothing: " + one.why,
 			run: func(c *call) (output, error) {
-				_, err := c.node() // there has to be a broker
+				_, err := c.node() // a broker must be running
 				if c.quiet {
 					return output{}, err
 				}
@@ -96,14 +96,14 @@ func idleCommands() (list []*command) {
 	return list
 }
 
-// awaitNodes waits until so many nodes run.
+// awaitNodes waits until the given number of nodes are running.
 func awaitNodes(c *call) (output, error) {
 	count, err := strconv.Atoi(c.args[0])
 	if err != nil || count < 1 {
 		return output{}, fail(exitData, "%q is no number of nodes", c.args[0])
 	}
 	err = c.await(func() bool {
-		running, _ := only(c, api("nodes"), func(n object) bool { return n["running"] == true }) // who does not answer is asked again
+		running, _ := only(c, api("nodes"), func(n object) bool { return n["running"] == true }) // retried on error
 		return len(running) >= count
 	})
 	if err != nil {
@@ -112,10 +112,10 @@ func awaitNodes(c *call) (output, error) {
 	return output{}, nil
 }
 
-// objectType is of what kind the name is that policies are asked for.
+// objectType returns the kind of object whose matching policies are listed.
 func (c *call) objectType() string { return cmp.Or(c.more["object-type"], "queue") }
 
-// matchingPolicies lists the policies that fit a queue or an exchange that is there, the one in force first.
+// matchingPolicies lists the policies that match an existing queue or exchange, the effective one first.
 func matchingPolicies(c *call) (output, error) {
 	kind := c.objectType()
 	if kind != "queue" && kind != "exchange" {
@@ -137,11 +137,11 @@ func matchingPolicies(c *call) (output, error) {
 
 func priorityOf(policy object) int64 {
 	n, _ := policy["priority"].(json.Number)
-	priority, _ := n.Int64() // it is one
+	priority, _ := n.Int64() // priorities are integers
 	return priority
 }
 
-// tailBytes is how much of the end of a log is looked at.
+// tailBytes is how much of the end of a log is read.
 const tailBytes = 1 << 20
 
 // logTail shows the end of the first log file.
@@ -175,7 +175,7 @@ func logTail(c *call) (output, error) {
 	return message("%s", strings.Join(all[max(0, len(all)-lines):], "\n")), nil
 }
 
-// forgetLogins tells every node that runs to ask anew who somebody is, and what they may do.
+// forgetLogins makes every running node clear its cache of authentication and authorisation results.
 func forgetLogins(c *call) (output, error) {
 	c.client.relayTo, c.client.nodeName, c.options.node = "", "", ""
 	own, err := c.node()
@@ -200,7 +200,7 @@ func forgetLogins(c *call) (output, error) {
 	return output{}, nil
 }
 
-// trustedCertificates are those that are trusted for their own sake.
+// trustedCertificates lists the trust store: certificates that are trusted regardless of their issuer.
 func trustedCertificates(c *call) (output, error) {
 	var list []object
 	err := c.client.get("/control/trust-store", &list)

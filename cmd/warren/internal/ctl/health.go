@@ -72,7 +72,7 @@ var healthCommands = []*command{
 		}},
 }
 
-// verdict is the answer to a question, which is no failure either way.
+// verdict is the output for a yes-or-no question. Neither answer is a failure.
 func verdict(yes bool, format, node string) output {
 	text := fmt.Sprintf(format, node)
 	return result(text, object{"result": yes, "message": text}).on(node)
@@ -95,7 +95,7 @@ func checkRunning(c *call) (output, error) {
 	return message(format, name).on(name), nil
 }
 
-// checkAPI is one of the API's health checks.
+// checkAPI returns a command that runs one of the API's health checks.
 func checkAPI(path, fine string) func(c *call) (output, error) {
 	return func(c *call) (output, error) {
 		name, err := c.node()
@@ -161,7 +161,7 @@ func checkPort(c *call) (output, error) {
 	return output{}, failedCheck(text, object{"missing": port, "listeners": each(list, listener.object)})
 }
 
-// aliases are other names of protocols.
+// aliases maps alternative names to protocol names.
 var aliases = map[string]string{
 	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/tls": "https",
 }
@@ -200,12 +200,12 @@ func memoryBreakdown(c *call) (output, error) {
 	return breakdown(answer.Memory, unit), nil
 }
 
-// breakdown shows what memory is used for, the largest part first.
+// breakdown shows the memory breakdown, the largest part first.
 func breakdown(memory object, unit string) output {
 	parts, all := map[string]int64{}, int64(0)
 	for key, value := range memory {
 		if n, ok := value.(json.Number); ok {
-			parts[key], _ = n.Int64() // what is no whole number is not shown in bytes either
+			parts[key], _ = n.Int64() // a non-integer is not a byte count, and counts as 0
 			all += parts[key]
 		}
 	}

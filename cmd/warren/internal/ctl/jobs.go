@@ -39,7 +39,7 @@ var jobCommands = []*command{
 	jobCommand("cancel_job", "Ends a job: what has not begun to move stays", http.MethodDelete, nil),
 }
 
-// jobCommand changes the state of a job.
+// jobCommand returns a command that changes the state of a job.
 func jobCommand(name, help, method string, body any) *command {
 	return &command{name: name, group: messagesGroup, args: "<job>", least: 1, most: 1, tools: "!", help: help,
 		run: func(c *call) (output, error) {
@@ -61,7 +61,7 @@ type jobOf struct {
 	Moved  int64           `json:"moved"`
 	Stayed int64           `json:"stayed"`
 	Rate   float64         `json:"rate"`
-	// Problem is what its messages wait for, Because how many stayed for which reason.
+	// Problem is what blocks the job's messages. Because counts the messages that were not moved, by reason.
 	Problem string         `json:"problem"`
 	Because map[string]int `json:"stayed_because"`
 }
@@ -75,7 +75,7 @@ func jobTable(list ...jobOf) output {
 	return out
 }
 
-// moveElsewhere reads where messages are to go: a queue, or an exchange.
+// moveElsewhere moves messages to the queue or the exchange given on the command line.
 func (c *call) moveElsewhere() (output, error) {
 	to := map[string]string{}
 	exchange, byExchange := c.more["exchange"]
@@ -96,7 +96,7 @@ func (c *call) moveElsewhere() (output, error) {
 	return c.move(c.more["match"], to)
 }
 
-// move begins a job, and shows how far it is until it ends.
+// move starts a job, and shows its progress until it ends.
 func (c *call) move(match string, to any) (output, error) {
 	var j jobOf
 	body := map[string]any{"match": match, "to": to}
@@ -117,13 +117,13 @@ func (c *call) move(match string, to any) (output, error) {
 	return jobTable(j), nil
 }
 
-// pollPause is how often it is asked how far a job is.
+// pollPause is the interval at which a job's progress is polled.
 const pollPause = 100 * time.Millisecond
 
-// barWidth is that of a progress bar, in characters.
+// barWidth is the width of a progress bar, in characters.
 const barWidth = 30
 
-// bar shows how far a job is.
+// bar returns a job's progress bar.
 func (j *jobOf) bar() string {
 	full := int(min(barWidth, barWidth*j.Looked/max(j.Total, 1)))
 	line := fmt.Sprintf("[%s%s] %d of %d looked at, %d moved, %.0f/s; job %s %s", strings.Repeat("#", full), strings.Repeat(".", barWidth-full),
@@ -134,7 +134,7 @@ func (j *jobOf) bar() string {
 	return line
 }
 
-// why says what messages wait for, or why they stayed.
+// why returns what blocks the job's messages, or why some were not moved.
 func (j *jobOf) why() string {
 	if j.Problem != "" {
 		return j.Problem

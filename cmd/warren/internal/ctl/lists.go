@@ -12,20 +12,20 @@ import (
 	httpapi "github.com/warrenmq/warren/broker/management/api"
 )
 
-// listing is a list command: where its rows come from, and what they have.
+// listing describes a list command: the source of its rows, and its columns.
 type listing struct {
 	name, args, help, group string
 	banner                  func(c *call) string
-	// path is where the rows are, as call.path takes it.
+	// path is the API path of the rows, in the form that call.path takes.
 	path string
-	// base are the columns if none are asked for; more are others that there are. "column=field.field" takes a field of
-	// another name, "column={}" the table of arguments of that name.
+	// base are the default columns; more are the other available ones. "column=field.field" reads a field with another name, "column={}"
+	// the argument table with the column's name.
 	base, more string
-	// rows makes rows of what is there, where that is not a list of objects.
+	// rows, if set, produces the rows instead of a plain request to path.
 	rows func(c *call) ([]object, error)
 	// fixed: the command takes no columns.
 	fixed bool
-	// absent is what is said where nothing is found.
+	// absent returns the error to report for a 404 response.
 	absent func(c *call) error
 }
 
@@ -122,7 +122,7 @@ var listings = []listing{
 		more: "provided_by desc doc_url"},
 }
 
-// queuesListed returns the queues of the vhost: those that are served, with --online, or those that are not, with --offline.
+// queuesListed returns the queues of the vhost: with --online only the available ones, with --offline only the unavailable ones.
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
 	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
@@ -132,7 +132,7 @@ func queuesListed(c *call) ([]object, error) {
 	return rows, err
 }
 
-// addSoleConsumers adds the exclusive or single active consumer to queues: the API's list of queues does not have them.
+// addSoleConsumers adds the exclusive or single active consumer to each queue, because the API's queue list omits them.
 func addSoleConsumers(c *call, rows []object) error {
 	sole, err := only(c, api("consumers", c.host()), func(o object) bool { return o["exclusive"] == true || o["activity_status"] == "single_active" })
 	byQueue := map[any]object{}
@@ -151,7 +151,7 @@ func addSoleConsumers(c *call, rows []object) error {
 
 func queuesAway(c *call) ([]object, error) { return queuesThat(c, away) }
 
-// queuesThat returns some queues of the vhost; with --local, of those that the node leads.
+// queuesThat returns the wanted queues of the vhost; with --local, only those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	if !c.has("local") {
 		return only(c, api("queues", c.host()), wanted)
@@ -163,23 +163,23 @@ func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	return only(c, api("queues", c.host()), func(q object) bool { return q["node"] == node && wanted(q) })
 }
 
-// away tells that a queue answers nobody, as the broker sees it.
+// isOffline reports whether the broker considers a queue unavailable.
 func away(q object) bool {
 	return q["state"] == "down" || q["state"] == "minority" || q["state"] == "stopped"
 }
 
-// nothing: in a vhost that does not exist there is none, which is no error to RabbitMQ's tools.
+// noError treats a missing vhost as an empty list, as RabbitMQ's tools do.
 func nothing(*call) error { return nil }
 
 func noVHost(c *call) error { return unknownVHost(c.host()) }
 func noUser(c *call) error  { return fail(exitUnavailable, "User %q does not exist", c.args[0]) } // RabbitMQ: 69 here, 67 elsewhere
 
-// seconds is the timeout.
+// seconds returns the command's timeout in seconds.
 func (c *call) seconds() float64 { return cmp.Or(c.timeout, defaultTimeout.Seconds()) }
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
-// listCommands are the commands of the listings.
+// listCommands returns a command for each listing.
 func listCommands() (list []*command) {
 	for i := range listings {
 		l := &listings[i]
@@ -195,7 +195,7 @@ func listCommands() (list []*command) {
 	return list
 }
 
-// column is where a column's value comes from.
+// column is a column's name and the source of its value.
 type column struct{ name, field string }
 
 func (col column) title() string { return col.name }
@@ -211,14 +211,14 @@ func columnsOf(text string) (list []column) {
 	return list
 }
 
-// all returns every column there is. Of two with one name the first counts.
+// all returns all available columns. Of two with the same name, the first wins.
 func (l *listing) all() []column { return columnsOf(l.base + " " + l.more) }
 
 func (l *listing) names() []string {
 	return slices.Compact(slices.Sorted(slices.Values(each(l.all(), column.title))))
 }
 
-// wanted returns the names of columns in arguments, between blanks or commas.
+// wanted returns the column names in the arguments, which are separated by spaces or commas.
 func wanted(args []string) []string {
 	return strings.FieldsFunc(strings.Join(args, " "), func(r rune) bool { return r == ' ' || r == ',' })
 }
@@ -245,7 +245,7 @@ func (l *listing) run(c *call) (output, error) {
 	return show(rows, columns), err
 }
 
-// show is an output of objects under columns.
+// show returns an output with one row per object.
 func show(objects []object, columns []column) output {
 	row := func(o object) []any { return each(columns, func(col column) any { return col.of(o) }) }
 	return output{columns: each(columns, column.title), rows: each(objects, row)}
@@ -263,7 +263,7 @@ func (l *listing) objects(c *call) (rows []object, err error) {
 	return rows, err
 }
 
-// only returns the objects of a path that one wants.
+// fetchMatching returns the objects at an API path that wanted selects.
 func only(c *call, path string, wanted func(object) bool) (rows []object, err error) {
 	if err := c.client.get(path, &rows); err != nil {
 		return nil, err
@@ -271,7 +271,7 @@ func only(c *call, path string, wanted func(object) bool) (rows []object, err er
 	return slices.DeleteFunc(rows, func(o object) bool { return !wanted(o) }), nil
 }
 
-// of takes the column's value out of a row: a field, a field of a field, a constant ~x, a table x{}, or JSON as text x$.
+// of returns the column's value in a row: a field, a nested field, a constant ~x, a table x{}, or JSON as text x$.
 func (col column) of(row object) any {
 	if word, ok := strings.CutPrefix(col.field, "~"); ok {
 		return word
@@ -281,7 +281,7 @@ func (col column) of(row object) any {
 		return table(arguments)
 	}
 	if name, ok := strings.CutSuffix(col.field, "$"); ok {
-		text, _ := marshal(row[name]) // it was JSON
+		text, _ := marshal(row[name]) // it was decoded from JSON
 		return json.RawMessage(text)
 	}
 	return httpapi.Dig(row, strings.Split(col.field, "."))

@@ -34,7 +34,7 @@ var messageFileCommands = []*command{
 		run:    importMessages},
 }
 
-// exportMessages writes a file that is there when it is whole and on the disk: whoever deletes the messages then loses none.
+// exportMessages writes messages to a file, which appears only when it is complete and synced, so that the messages can then be deleted safely.
 func exportMessages(c *call) (output, error) {
 	from, err := c.client.stream(http.MethodGet, api("queues", c.host(), c.args[0], "messages", "export")+"?"+url.Values{"match": {c.more["match"]}}.Encode(), nil)
 	if err != nil {
@@ -52,7 +52,7 @@ func exportMessages(c *call) (output, error) {
 	}
 	defer onSignal(func() {
 		fmt.Fprintln(c.Stderr, "Interrupted.")
-		_ = from.Close() // which ends the copy, and what was written is removed
+		_ = from.Close() // this aborts the copy, and the partial file is removed
 	})()
 	err = writeFile(c.args[1], 0o600, fill)
 	if _, said := errors.AsType[*failure](err); err != nil && !said {
@@ -68,7 +68,7 @@ func cutOff(err error) error {
 	return fail(exitUnavailable, "not all messages came: %v", err)
 }
 
-// counted counts the lines that pass, and shows how many they are.
+// counted counts the lines written to it, and shows the count as progress.
 type counted struct {
 	*progress
 	lines int
@@ -81,7 +81,7 @@ func (n *counted) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// importMessages sends a file. Lines that are refused are named, and the others are in their queues.
+// importMessages sends a file of messages. Rejected lines are reported, and the others are imported.
 func importMessages(c *call) (output, error) {
 	path := api("messages", "import")
 	switch home := c.has("home"); {
@@ -144,18 +144,18 @@ func importMessages(c *call) (output, error) {
 	return message("%s.", imported), nil
 }
 
-// wholeLines passes a text on, and can end it between two lines: the broker then answers for all that it was sent.
+// wholeLines is a reader that can be stopped at a line boundary, so that the broker reports a result for everything it was sent.
 //
-// owner: the request that reads it; any goroutine may use what is atomic
+// owner: the request that reads it; any goroutine may use the atomic fields
 type wholeLines struct {
 	from   io.Reader
-	within bool // a line
+	within bool // in the middle of a line
 	passed atomic.Int64
-	ending atomic.Bool // it is to end
-	cut    atomic.Bool // it has ended because of that
+	ending atomic.Bool // a stop was requested
+	cut    atomic.Bool // it has stopped because of that request
 }
 
-// onSignal has Ctrl-C do something, until what it gives is called. The second time ends the process.
+// onSignal calls do on Ctrl-C or SIGTERM, until stop is called. A second signal ends the process.
 func onSignal(do func()) (stop func()) {
 	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	forget := context.AfterFunc(ctx, func() {
@@ -173,7 +173,7 @@ func (l *wholeLines) Read(b []byte) (n int, err error) {
 	if l.within || !l.ending.Load() {
 		n, err = l.from.Read(b)
 	}
-	if l.ending.Load() { // perhaps only since the read began
+	if l.ending.Load() { // possibly set during the read
 		if !l.within {
 			l.cut.Store(true)
 			return 0, io.EOF

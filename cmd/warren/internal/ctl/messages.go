@@ -31,7 +31,7 @@ var messageCommands = []*command{
 		run:    func(c *call) (output, error) { return c.browse(c.args[1], "1000") }},
 }
 
-// deathsOf is dead letters that have died alike.
+// deathsOf summarises the dead letters with the same original queue and reason.
 type deathsOf struct {
 	Queue  string `json:"died_in"`
 	Reason string `json:"reason"`
@@ -40,7 +40,7 @@ type deathsOf struct {
 	Last   int64  `json:"last"`
 }
 
-// listDeaths adds up what the broker finds some at a time.
+// listDeaths adds up the broker's results page by page.
 func (c *call) listDeaths() (output, error) {
 	type kind struct{ queue, reason string }
 	all, looked := map[kind]deathsOf{}, 0
@@ -79,7 +79,7 @@ func (c *call) listDeaths() (output, error) {
 	return out, nil
 }
 
-// second is a time in milliseconds for people.
+// formatMs formats a time given in milliseconds as RFC 3339.
 func second(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // messageOf is a message as the API shows it.
@@ -93,10 +93,10 @@ type messageOf struct {
 	Encoding   string      `json:"payload_encoding"`
 }
 
-// payloadWidth is how many characters of a body a line of a table has room for.
+// payloadWidth is how many characters of a body a table row shows.
 const payloadWidth = 80
 
-// browse shows messages that match, as many as --count says. The broker looks through some at a time.
+// browse shows up to --count matching messages. The broker searches page by page.
 func (c *call) browse(match, count string) (output, error) {
 	count = cmp.Or(c.more["count"], count)
 	most, err := strconv.Atoi(count)
@@ -150,7 +150,7 @@ func (c *call) browse(match, count string) (output, error) {
 	return out, nil
 }
 
-// moment reads a time, or how long ago it was.
+// parseSince parses a time, or a duration before the present.
 func moment(text string) (time.Time, error) {
 	if at, err := time.Parse(time.RFC3339, text); err == nil {
 		return at, nil
@@ -162,7 +162,7 @@ func moment(text string) (time.Time, error) {
 	return time.Now().Add(-ago), nil
 }
 
-// line is the body for a line of a table: whole for programs, else its beginning.
+// line returns the body for a table row: complete for machine-readable output, otherwise only its start.
 func (m *messageOf) line(whole bool) string {
 	if whole {
 		return m.Payload

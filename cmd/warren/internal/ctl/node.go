@@ -35,7 +35,7 @@ var nodeCommands = []*command{
 			}
 			err := c.control("log-level", wish)
 			if f, is := errors.AsType[*failure](err); is && f.code == exitData {
-				if f.code = exitUsage; len(c.args) == 1 { // as RabbitMQ has it
+				if f.code = exitUsage; len(c.args) == 1 { // as in RabbitMQ
 					f.code = exitUnavailable
 				}
 			}
@@ -86,10 +86,10 @@ var nodeCommands = []*command{
 		banner: says("Reporting server status of node {node} ...")},
 }
 
-// diskLimit is the setting of how much of the disk has to be free.
+// diskLimit is the setting for the minimum free disk space.
 const diskLimit = "disk_free_limit.absolute"
 
-// overviewOf is what a node says of the whole.
+// overviewOf is the API's overview.
 type overviewOf struct {
 	Node      string                                       `json:"node"`
 	Cluster   string                                       `json:"cluster_name"`
@@ -106,7 +106,7 @@ type listener struct {
 	Port     int    `json:"port"`
 }
 
-// purposes are what protocols are for, in RabbitMQ's words.
+// purposes are RabbitMQ's descriptions of the protocols.
 var purposes = map[string]string{
 	"amqp": "AMQP 0-9-1", "amqp/ssl": "AMQP 0-9-1 over TLS", "http": "HTTP API", "https": "HTTP API over TLS (HTTPS)",
 	"http/prometheus": "Prometheus exporter API over HTTP", "clustering": "inter-node and CLI tool communication",
@@ -136,18 +136,18 @@ func (c *call) overview() (o overviewOf, err error) {
 	return o, err
 }
 
-// own are the listeners of the node that was asked.
+// own returns the listeners of the node that answered.
 func (o overviewOf) own() []listener {
 	return slices.DeleteFunc(slices.Clone(o.Listeners), func(l listener) bool { return l.Node != o.Node })
 }
 
-// listeners are those of the node.
+// listeners returns the target node's name and its listeners.
 func (c *call) listeners() (string, []listener, error) {
 	o, err := c.overview()
 	return o.Node, o.own(), err
 }
 
-// nodeOf is what a node says of itself.
+// nodeOf is a node as the API shows it.
 type nodeOf struct {
 	Name         string      `json:"name"`
 	Version      string      `json:"rabbitmq_version"`
@@ -182,12 +182,12 @@ func (c *call) self() (o overviewOf, n nodeOf, err error) {
 // sizeUnits are what --unit takes.
 var sizeUnits = map[string]float64{"bytes": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12}
 
-// inUnit shows bytes as RabbitMQ's tools do.
+// inUnit formats bytes as RabbitMQ's tools do.
 func inUnit(bytes int64, unit string) string {
 	return strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(float64(bytes)/sizeUnits[unit], 'f', 4, 64), "0"), ".") + " " + unit
 }
 
-// unit is what sizes are shown in.
+// unit returns the unit in which sizes are shown.
 func (c *call) unit() (string, error) {
 	unit := strings.ToLower(cmp.Or(c.more["unit"], "gb"))
 	if sizeUnits[unit] == 0 {
@@ -196,7 +196,7 @@ func (c *call) unit() (string, error) {
 	return unit, nil
 }
 
-// section writes a title and what is under it.
+// section writes a title and its lines.
 func section(b *strings.Builder, title string, lines ...string) {
 	if len(lines) == 0 {
 		lines = []string{"(none)"}
@@ -248,7 +248,7 @@ func nodeStatus(c *call) (output, error) {
 	}}, nil
 }
 
-// environment shows the settings, as the broker gives them: secrets are masked.
+// environment shows the settings as the broker reports them, with secrets masked.
 func environment(c *call) (output, error) {
 	var settings object
 	if err := c.client.get("/control/settings", &settings); err != nil {
@@ -263,7 +263,7 @@ func environment(c *call) (output, error) {
 	return output{text: b.String(), value: settings}, nil
 }
 
-// control asks for what only the local operator may.
+// control sends a command that only the local operator may use.
 func (c *call) control(what string, wish any) error {
 	if _, err := c.node(); err != nil {
 		return err
@@ -271,7 +271,7 @@ func (c *call) control(what string, wish any) error {
 	return asData(localOnly(c.client.do(http.MethodPost, "/control/"+what, wish, nil)))
 }
 
-// localOnly explains that the HTTP API does not have what the socket has.
+// localOnly explains that a control command is available only over the socket, and not over the HTTP API.
 func localOnly(err error) error {
 	if code := status(err); code == http.StatusNotFound || code == http.StatusMethodNotAllowed {
 		return fail(exitUnavailable, "that can be done over the local socket only")
@@ -279,7 +279,7 @@ func localOnly(err error) error {
 	return err
 }
 
-// stop ends the process and waits until nobody answers any more.
+// stop ends the process and waits until it stops answering.
 func stop(c *call) (output, error) {
 	if _, _, err := c.process(); err != nil {
 		return output{}, err
@@ -297,10 +297,10 @@ func stop(c *call) (output, error) {
 	return output{}, err
 }
 
-// pollEvery is how often a waiting command looks.
+// pollEvery is the poll interval of waiting commands.
 const pollEvery = 50 * time.Millisecond
 
-// until waits until something holds, no longer than the command's timeout.
+// until polls until holds returns true, or the command's timeout expires.
 func (c *call) until(holds func() bool) error {
 	again, over := time.Tick(pollEvery), time.After(duration(c.seconds()))
 	for !holds() {
@@ -313,10 +313,10 @@ func (c *call) until(holds func() bool) error {
 	return nil
 }
 
-// awaitTime is how many seconds are waited for what takes long, if nobody says.
+// awaitTime is the default timeout for slow operations, in seconds.
 const awaitTime = 300
 
-// await is until for such things.
+// await is like until, with awaitTime as the default timeout.
 func (c *call) await(holds func() bool) error {
 	c.timeout = cmp.Or(c.timeout, awaitTime)
 	return c.until(holds)
@@ -324,14 +324,14 @@ func (c *call) await(holds func() bool) error {
 
 func awaitStartup(c *call) (output, error) {
 	return output{}, c.await(func() bool {
-		if c.client.lost != nil { // its process may not have begun yet
-			c.client, _ = connect(c) // it has not failed before
+		if c.client.lost != nil { // its process may not have started yet
+			c.client, _ = connect(c) // cannot fail: it succeeded before
 		}
 		return c.client.get(api("overview"), nil) == nil
 	})
 }
 
-// report is all that somebody who is to help will ask for.
+// report collects everything that support would ask for.
 func report(c *call) (output, error) {
 	var b strings.Builder
 	for _, name := range []string{"status", "cluster_status", "environment", "list_vhosts", "list_connections", "list_queues", "list_exchanges", "list_bindings", "list_policies"} {
@@ -349,7 +349,7 @@ func report(c *call) (output, error) {
 	return output{text: b.String()}, nil
 }
 
-// reach reports whether a port answers, as seen from here.
+// reach checks that a listener accepts connections from this machine.
 func reach(l listener, timeout time.Duration) error {
 	host := l.IP
 	if l.iface() == "[::]" {
@@ -362,7 +362,7 @@ func reach(l listener, timeout time.Duration) error {
 	return err
 }
 
-// limit sets one of two settings: the second if the word that stands for it comes before the value.
+// limit overrides one of two settings: second if word precedes the value, otherwise first.
 func limit(c *call, word, first, second string) (output, error) {
 	key, value := first, c.args[0]
 	if len(c.args) == 2 {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// options are what stands before, behind and between a command's arguments.
+// options are a command's options, which may come before, between or after its arguments.
 type options struct {
 	node, vhost, formatter string
 	timeout                float64 // seconds; 0: none was given
@@ -16,7 +16,7 @@ type options struct {
 	more                   map[string]string // all that were given, by their long names
 }
 
-// switches are options without a value, values those with one, by all their names.
+// switches are the options without a value, values those with one. Both map every name of an option to its long name.
 var (
 	switches = map[string]string{
 		"q": "quiet", "quiet": "quiet", "s": "silent", "silent": "silent", "l": "longnames", "longnames": "longnames", "help": "help", "h": "help",
@@ -41,7 +41,7 @@ var (
 	}
 )
 
-// parse takes options out of arguments, wherever they stand. Behind "--" there are none.
+// parse separates the options, at any position, from the arguments. Everything after "--" is an argument.
 func parse(args []string) (o options, rest []string, err error) {
 	o = options{more: map[string]string{}}
 	var invalid []string
@@ -68,7 +68,7 @@ func parse(args []string) (o options, rest []string, err error) {
 			if !assigned {
 				value, args = args[0], args[1:]
 			}
-			if value == "" && values[name] == "vhost" { // a variable of a script that is not set: / is not meant
+			if value == "" && values[name] == "vhost" { // probably an unset variable in a script: do not default to /
 				return o, rest, fmt.Errorf("option %s must not be empty", text)
 			}
 			o.more[values[name]] = value
@@ -89,19 +89,19 @@ func isNumber(text string) bool {
 // formatters are the names that --formatter takes.
 var formatters = []string{"table", "json", "csv", "pretty_table", "json_stream", "string", "report"}
 
-// timeoutMax is the longest time that a command may be given: thirty years, in seconds.
+// timeoutMax is the longest timeout of a command: thirty years, in seconds.
 const timeoutMax = 1e9
 
 // readTimeout reads a number of seconds.
 func readTimeout(text string) (float64, error) {
 	seconds, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(seconds >= 0 && seconds <= timeoutMax) { // which NaN is not
+	if err != nil || !(seconds >= 0 && seconds <= timeoutMax) { // also rejects NaN
 		return 0, fmt.Errorf("the timeout %q is no number of seconds", text)
 	}
 	return seconds, nil
 }
 
-// interpret fills the fields from what was given, and refuses values that cannot be.
+// interpret fills the fields from the given options, and rejects invalid values.
 func (o *options) interpret() (err error) {
 	o.node, o.vhost, o.formatter = o.more["node"], o.more["vhost"], o.more["formatter"]
 	o.quiet = o.has("silent") || o.has("quiet")
@@ -121,7 +121,7 @@ func (o *options) interpret() (err error) {
 	return nil
 }
 
-// machine tells that a program reads the output.
+// machine reports whether the output format is meant for programs.
 func (o *options) machine() bool {
 	return o.formatter == "json" || o.formatter == "csv" || o.formatter == "json_stream"
 }
@@ -129,7 +129,7 @@ func (o *options) machine() bool {
 // has reports whether a switch was given.
 func (o *options) has(name string) bool { return o.more[name] == "true" }
 
-// number returns an option that counts something, 0 if it was not given.
+// number returns the value of a numeric option, or 0 if it was not given.
 func (o *options) number(name string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(o.more[name], "0"), 10, 31)
 	if err != nil {
@@ -138,5 +138,5 @@ func (o *options) number(name string) (int, error) {
 	return int(n), nil
 }
 
-// host is the vhost in question.
+// host returns the selected vhost.
 func (o *options) host() string { return cmp.Or(o.vhost, "/") }

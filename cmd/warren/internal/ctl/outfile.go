@@ -10,11 +10,11 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// writeFile has fill write a file, and calls it only if the file can be written. The file is there when it is whole and on the disk, with its name. A link,
-// a pipe or a device is written to as it is: a new file would take its place.
+// writeFile calls fill to write a file, but only if the file can be written. The file appears under its name only when it is complete and
+// synced. A symlink, a pipe or a device is written in place, because a new file would replace it.
 func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error {
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
-		_, absent := os.Stat(name) // what a link leads to
+		_, absent := os.Stat(name) // follows a symlink
 		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 		if err != nil {
 			return err
@@ -39,7 +39,7 @@ func writeFile(name string, mode os.FileMode, fill func(io.Writer) error) error 
 	return syncName(name)
 }
 
-// syncName returns when the entry of a file in its directory is on the disk.
+// syncName fsyncs the directory that contains a file.
 func syncName(name string) error {
 	target, err := filepath.EvalSymlinks(name)
 	if err == nil {
@@ -51,7 +51,7 @@ func syncName(name string) error {
 	return nil
 }
 
-// content fills a file with a text.
+// content returns a fill function that writes text.
 func content(text []byte) func(io.Writer) error {
 	return func(to io.Writer) error {
 		_, err := to.Write(text)

@@ -13,16 +13,16 @@ import (
 	httpapi "github.com/warrenmq/warren/broker/management/api"
 )
 
-// object is a thing of the API.
+// object is a JSON object of the API.
 type object = map[string]any
 
-// nameOf is the name of an object as it is. What text gives is for people.
+// nameOf returns the raw name of an object, unlike text, which escapes it for display.
 func nameOf(o object) string {
 	name, _ := o["name"].(string)
 	return name
 }
 
-// output is what a command has to show: rows under columns, or a value with a text for people.
+// output is a command's result: either a table, or a value together with its human-readable text.
 type output struct {
 	columns []string
 	rows    [][]any
@@ -30,15 +30,15 @@ type output struct {
 	value   any
 }
 
-// say is an output of one text.
+// say returns an output of plain text.
 func say(format string, args ...any) output { return output{text: fmt.Sprintf(format, args...)} }
 
-// tabulate is an output of objects, with a column for each of some fields.
+// tabulate returns a table of objects, with one column per field.
 func tabulate(objects []object, fields ...string) output {
 	return show(objects, each(fields, func(name string) column { return column{name, name} }))
 }
 
-// each returns what f makes of every element of a list; nil if there is none.
+// each maps f over a slice. An empty slice yields nil.
 func each[T, U any](list []T, f func(T) U) (made []U) {
 	for _, one := range list {
 		made = append(made, f(one))
@@ -69,7 +69,7 @@ func writeJSON(w io.Writer, value any) error {
 	return err
 }
 
-// marshal is JSON as it is, without the care for HTML.
+// marshal encodes JSON without HTML escaping.
 func marshal(value any) (string, error) {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
@@ -103,7 +103,7 @@ func (o output) writeRows(c *call) error {
 	return err
 }
 
-// writeObjects writes an object a line: in an array as RabbitMQ's tools lay it out, or each on its own.
+// writeObjects writes one object per line: as an array laid out like that of RabbitMQ's tools, or as separate values.
 func (o output) writeObjects(w io.Writer, array bool) error {
 	var lines []string
 	for _, row := range o.rows {
@@ -125,20 +125,20 @@ func (o output) writeObjects(w io.Writer, array bool) error {
 	return err
 }
 
-// csvField puts a field in quotes: all stand in them.
+// csvField quotes a field. All fields are quoted.
 func csvField(field string) string {
 	return `"` + strings.ReplaceAll(httpapi.Inert(field), `"`, `""`) + `"`
 }
 
-// texts returns the rows as people read them.
+// texts returns the rows in human-readable form.
 func (o output) texts() [][]string {
 	return each(o.rows, func(row []any) []string { return each(row, text) })
 }
 
-// table is a table of arguments, which has its own form.
+// table is an argument table, which is formatted specially.
 type table object
 
-// text shows a value as RabbitMQ's tools do: [a, b] is a list, [{"key",1}] a table.
+// text formats a value as RabbitMQ's tools do: [a, b] is a list, [{"key",1}] a table.
 func text(value any) string {
 	switch v := value.(type) {
 	case nil:
@@ -154,13 +154,13 @@ func text(value any) string {
 	case json.RawMessage:
 		return string(v)
 	case object:
-		out, _ := marshal(v) // it was JSON
+		out, _ := marshal(v) // it was decoded from JSON
 		return out
 	}
 	return fmt.Sprint(value)
 }
 
-// escapes keep a text on its line, and keep a terminal from obeying it.
+// escapes replaces control characters, so that a text stays on one line and cannot control the terminal.
 var escapes = func() *strings.Replacer {
 	pairs := []string{`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`, "\x7f", `\177`}
 	for control := range ' ' {
@@ -169,7 +169,7 @@ var escapes = func() *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }()
 
-// term shows a value within a table of arguments.
+// term formats a value within an argument table.
 func term(value any) string {
 	switch v := value.(type) {
 	case nil:
@@ -185,13 +185,13 @@ func term(value any) string {
 	return fmt.Sprint(value)
 }
 
-// asJSON returns tables of arguments the form [["key","longstr","value"]].
+// asJSON prepares a value for JSON output. Argument tables take the form [["key","longstr","value"]].
 func asJSON(value any) any {
 	switch v := value.(type) {
 	case nil:
 		return ""
 	case json.RawMessage:
-		return string(v) // RabbitMQ's tools give it as a text
+		return string(v) // RabbitMQ's tools print it as a string
 	case table:
 		list := []any{}
 		for _, key := range sorted(v) {

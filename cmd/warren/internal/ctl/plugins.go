@@ -14,7 +14,7 @@ import (
 
 const pluginsGroup = "Plugin Management"
 
-// builtIn are RabbitMQ's plugins whose work Warren does without being asked, and what others there are in RabbitMQ 4.3.
+// builtIn are the RabbitMQ plugins whose features are built into Warren. notThere are the other plugins of RabbitMQ 4.3.
 var (
 	builtIn = strings.Fields("rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback rabbitmq_auth_backend_ldap " +
 		"rabbitmq_auth_backend_oauth2 rabbitmq_auth_mechanism_ssl rabbitmq_consistent_hash_exchange rabbitmq_delayed_message_exchange " +
@@ -28,10 +28,10 @@ var (
 		"rabbitmq_web_mqtt_examples rabbitmq_web_stomp rabbitmq_web_stomp_examples")
 )
 
-// MissingPlugins returns the plugins that a file of enabled plugins names and whose work Warren does not do.
+// MissingPlugins returns the plugins in an enabled-plugins file whose features Warren lacks.
 func MissingPlugins(file string) []string { return missing(readPlugins(file)) }
 
-// PluginEnabled reports whether a file of enabled plugins names one.
+// PluginEnabled reports whether an enabled-plugins file lists a plugin.
 func PluginEnabled(file, name string) bool { return slices.Contains(readPlugins(file), name) }
 
 func missing(names []string) []string {
@@ -63,7 +63,7 @@ func listPlugins(c *call) (output, error) {
 	}
 	all := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere)))
 	all = slices.DeleteFunc(all, func(name string) bool { return !matches.MatchString(name) })
-	if c.has("enabled") || c.has("implicitly-enabled") || c.has("if-empty") { // -e is a switch of other commands too
+	if c.has("enabled") || c.has("implicitly-enabled") || c.has("if-empty") { // -e is parsed as if-empty, for other commands
 		all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(builtIn, name) })
 	}
 	if c.formatter == "json" {
@@ -94,8 +94,8 @@ func listPlugins(c *call) (output, error) {
 	return output{text: b.String()}, nil
 }
 
-// changePlugins refuses what is not there, and says so of what is always there. The file that RabbitMQ keeps is written
-// where it can be, for tools that read it.
+// changePlugins refuses to enable unsupported plugins, and explains that the others are always on. If possible, it updates RabbitMQ's
+// enabled-plugins file, for tools that read it.
 func changePlugins(c *call, doing string, enable bool) (output, error) {
 	lacking := missing(c.args)
 	if enable && len(lacking) > 0 {
@@ -132,7 +132,7 @@ func readPlugins(file string) []string {
 
 var errNoChange = errors.New("nothing to write")
 
-// addPlugins notes names in a file of plugins that has not got them yet, and leaves the rest of it as it is.
+// addPlugins adds the missing names to an enabled-plugins file, and preserves the rest of it.
 func addPlugins(file string, names []string) error {
 	have := readPlugins(file)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(have, name) })
@@ -152,7 +152,7 @@ func addPlugins(file string, names []string) error {
 		text = text[:end] + more + text[end:]
 	default:
 		last := len(strings.TrimRight(code[:end], " \t\r\n"))
-		if strings.TrimSpace(text[last:end]) != "" { // a comment, which stays
+		if strings.TrimSpace(text[last:end]) != "" { // keep the comment
 			end = last
 		}
 		text = text[:last] + "," + more + text[end:]

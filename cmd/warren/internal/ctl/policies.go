@@ -61,7 +61,7 @@ func (c *call) setPolicy(kind string) error {
 	return c.inVHost(invalid(c.client.put(api(kind, c.host(), c.args[0]), policy)))
 }
 
-// inVHost gives the reason of an error, if that is that there is no such vhost.
+// inVHost replaces an error with a missing-vhost error if the vhost does not exist.
 func (c *call) inVHost(err error) error {
 	if err == nil {
 		return nil
@@ -69,7 +69,7 @@ func (c *call) inVHost(err error) error {
 	return cmp.Or(c.noSuchVHost(), err)
 }
 
-// invalid gives a refusal as RabbitMQ's tools give what does not pass its checks.
+// invalid formats a refusal as RabbitMQ's tools format a validation failure.
 func invalid(err error) error {
 	if status(err) == 0 {
 		return err
@@ -90,7 +90,7 @@ func (c *call) setParameter(value, path string, parameter object) error {
 	return invalid(c.client.put(path, parameter))
 }
 
-// clearParameter removes the policy or parameter at a path.
+// clearParameter returns a command that removes the policy or parameter at a path.
 func clearParameter(path string) func(*call) (output, error) {
 	return func(c *call) (output, error) {
 		return output{}, invalid(ifMissing(c.client.remove(c.path(path)), errNoParameter))

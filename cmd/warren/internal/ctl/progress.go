@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// progress is a line on a terminal that is written again and again; elsewhere nothing is written.
+// progress is a status line that is rewritten in place on a terminal. Without a terminal, nothing is written.
 type progress struct {
 	to    io.Writer // nil: no terminal
 	width int
@@ -39,10 +39,10 @@ func (p *progress) end() {
 	}
 }
 
-// duringEvery is how often during looks.
+// duringEvery is how often during updates the status line.
 const duringEvery = time.Second
 
-// during does something that may take long, and says meanwhile how far it is.
+// during runs work, and meanwhile shows the progress that far returns.
 func (p *progress) during(work func() error, far func() string) error {
 	if p.to == nil {
 		return work()

@@ -86,7 +86,7 @@ func closeAll(c *call) (output, error) {
 	return message("Closed %d connections", n), err
 }
 
-// closeConnections closes those whose field has a value, as many and as fast as the options say, and gives their number.
+// closeConnections closes the connections whose field has the value, subject to --limit and --per-connection-delay, and returns how many it closed.
 func (c *call) closeConnections(reason, field, value string) (n int, err error) {
 	limit, wrong := c.number("limit")
 	delayMs, wrong2 := c.number("per-connection-delay")
@@ -105,7 +105,7 @@ func (c *call) closeConnections(reason, field, value string) (n int, err error) 
 		switch {
 		case closed == nil:
 			n++
-		case status(closed) != http.StatusNotFound: // it may have ended by itself
+		case status(closed) != http.StatusNotFound: // it may have closed by itself
 			err = errors.Join(err, closed)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/warrenmq/warren/broker/pattern"
 )
 
-// queueKinds are the types of queues, as rebalance calls them.
+// queueKinds are the names that rebalance prints for the queue types.
 var queueKinds = map[string]string{"classic": "classic queues", "quorum": "quorum queues", "stream": "streams"}
 
-// rebalance moves leaders, and shows how many of the queues in question each node leads.
+// rebalance moves leaders, and shows how many of the selected queues each node leads.
 func rebalance(c *call) (output, error) {
 	kind, kinds, query := c.args[0], []string{"quorum", "stream"}, url.Values{}
 	if kind != "all" {
@@ -46,10 +46,10 @@ func rebalance(c *call) (output, error) {
 	})))
 }
 
-// led is a queue with who leads it; a classic queue shows that as its node.
+// led is a queue and its leader. For a classic queue, the leader is in Node.
 type led struct{ VHost, Name, Type, Leader, Node string }
 
-// countLeaders has a row for each node that leads any of the queues, and a column for each type among them.
+// countLeaders returns a table with a row for each node that leads any of the queues, and a column for each of their types.
 func countLeaders(list []led) output {
 	counts, kinds := map[string]map[string]int{}, map[string]bool{}
 	for _, q := range list {
@@ -60,7 +60,7 @@ func countLeaders(list []led) output {
 		counts[node][q.Type]++
 		kinds[q.Type] = true
 	}
-	delete(counts, "") // nobody leads these now
+	delete(counts, "") // queues that currently have no leader
 	out := output{columns: []string{"Node name"}}
 	for _, kind := range sorted(kinds) {
 		out.columns = append(out.columns, "Number of "+queueKinds[kind])
@@ -75,7 +75,7 @@ func countLeaders(list []led) output {
 	return out
 }
 
-// summary shows a table in a box unless something else is asked for, and as JSON within a result.
+// summary shows a table in a box by default. With the JSON formatter, it wraps the rows in a result object.
 func (c *call) summary(table output) (output, error) {
 	if c.formatter != "json" {
 		c.formatter = cmp.Or(c.formatter, "pretty_table")

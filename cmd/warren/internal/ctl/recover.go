@@ -25,7 +25,7 @@ var recoverCommands = []*command{
 		}},
 }
 
-// ofGroups names the groups of a command.
+// ofGroups describes the groups that the command's argument selects.
 func (c *call) ofGroups() string {
 	if c.args[0] == "all" {
 		return "all groups that have no leader"
@@ -33,7 +33,7 @@ func (c *call) ofGroups() string {
 	return "group " + c.args[0]
 }
 
-// recovered is what became of a group.
+// recovered is the result of recovering a group.
 type recovered struct {
 	Group   uint64   `json:"group"`
 	Kept    string   `json:"kept"`
@@ -42,7 +42,7 @@ type recovered struct {
 	Already bool     `json:"already"`
 }
 
-// line says it.
+// line describes the result.
 func (r *recovered) line() string {
 	if r.Already {
 		return fmt.Sprintf("group %d goes on with what %s has already", r.Group, r.Kept)
@@ -50,7 +50,7 @@ func (r *recovered) line() string {
 	return fmt.Sprintf("group %d goes on with what %s has, up to entry %d, without %s", r.Group, r.Kept, r.Last, strings.Join(r.Lost, ", "))
 }
 
-// renew asks for one group to begin anew.
+// renew asks the broker to recover or give up one group.
 func (c *call) renew(group, how string, said *recovered) error {
 	path := api("warren", "groups", group, how)
 	if c.has("force") {
@@ -59,7 +59,7 @@ func (c *call) renew(group, how string, said *recovered) error {
 	return asData(c.client.do(http.MethodPost, path, nil, said))
 }
 
-// recoverGroups recovers one group, or all that have no leader; of these it says which cannot be.
+// recoverGroups recovers one group, or all that have no leader, and reports those that cannot be recovered.
 func recoverGroups(c *call) (output, error) {
 	list := []string{c.args[0]}
 	if c.args[0] == "all" {

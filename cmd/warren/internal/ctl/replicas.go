@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/broker/english"
 )
 
-// Commands of runbooks that move replicas. Queues share groups: what is done for one is done for all of its group.
+// Commands that runbooks use to move replicas. Queues share groups, so a change to one queue applies to its whole group.
 var replicaCommands = []*command{
 	{name: "grow", group: clusterGroup, args: "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--errors-only]", least: 2, most: 2, tools: "!" + queues + " " + streams,
 		help: "Gives quorum queues a replica on a node, with all queues of their groups", run: grow,
@@ -25,7 +25,7 @@ var replicaCommands = []*command{
 		}},
 }
 
-// replicated is a queue with the nodes that hold it; a classic queue shows none.
+// replicated is a queue and its members. The API shows none for a classic queue.
 type replicated struct {
 	VHost, Name string
 	Members     []string
@@ -69,7 +69,7 @@ func shrink(c *call) (output, error) {
 
 const replicaStays = "error: the replica stays until another node can take it"
 
-// awaitMoves waits until no replica is on its way.
+// awaitMoves waits until no replica is being moved.
 func (c *call) awaitMoves() error {
 	err := c.await(func() bool {
 		groups, err := c.groups()
@@ -81,7 +81,7 @@ func (c *call) awaitMoves() error {
 	return nil
 }
 
-// afterMoves waits for the replicas, and lists the queues with what became of them.
+// afterMoves waits for the moves, and lists the queues with their results.
 func (c *call) afterMoves(result func(*replicated) string) (output, error) {
 	if err := c.awaitMoves(); err != nil {
 		return output{}, err
@@ -97,7 +97,7 @@ func (c *call) afterMoves(result func(*replicated) string) (output, error) {
 	return out, err
 }
 
-// memberCommand asks for a queue to have a replica on a node, or to have none there.
+// memberCommand returns a command that adds or removes a queue's replica on a node.
 func memberCommand(name, tool string, wanted bool) *command {
 	return &command{
 		name: name, group: clusterGroup, args: "[--vhost <vhost>] <queue> <node>", least: 2, most: 2, tools: "!" + tool,
@@ -106,7 +106,7 @@ func memberCommand(name, tool string, wanted bool) *command {
 	}
 }
 
-// setMember succeeds also where there is nothing to do: a script that goes through all queues meets each group many times.
+// setMember also succeeds if there is nothing to do, because a script that loops over all queues visits each group many times.
 func setMember(c *call, wanted bool) (output, error) {
 	var q struct{ Type string }
 	if err := c.client.get(api("queues", c.host(), c.args[0]), &q); err != nil {

@@ -7,15 +7,15 @@ import (
 	"slices"
 )
 
-// What commands other than lists print with --formatter json: one object, with the keys that RabbitMQ's tools have.
+// With --formatter json, commands other than lists print one object, with the same keys as RabbitMQ's tools.
 
-// message is an output of one text, which JSON has as its message.
+// message returns an output of one text, which JSON shows as "message".
 func message(format string, args ...any) output {
 	text := fmt.Sprintf(format, args...)
 	return result(text, object{"message": text})
 }
 
-// result is an output of a text, for which JSON has some fields.
+// result returns an output of a text, for which JSON shows the given fields instead.
 func result(text string, fields object) output {
 	value := object{"result": "ok"}
 	maps.Copy(value, fields)
@@ -30,7 +30,7 @@ func (o output) on(node string) output {
 	return o
 }
 
-// watchedWriter knows whether anything was written.
+// watchedWriter records whether anything was written.
 type watchedWriter struct {
 	io.Writer
 	used bool
@@ -41,8 +41,8 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// performForJSON is perform for a script that parses the output: a command that has nothing to show says that it has succeeded.
-// With - for a file the output is data, and stays as it is.
+// performForJSON is perform for scripts that parse the output: a command without output prints a success object. If a file argument is "-",
+// the output is data and is left unchanged.
 func (cmd *command) performForJSON(c *call) error {
 	stdout := &watchedWriter{Writer: c.Stdout}
 	c.Stdout = stdout
@@ -51,12 +51,12 @@ func (cmd *command) performForJSON(c *call) error {
 	}
 	node := ""
 	if !cmd.offline {
-		node, _, _ = c.process() // it may have been told to stop
+		node, _, _ = c.process() // the command may have stopped it
 	}
 	return result("", nil).on(node).write(c)
 }
 
-// failedCheck is the failure of a health check, with more fields for JSON.
+// failedCheck returns the failure of a health check, with additional fields for JSON.
 func failedCheck(text string, fields object) error {
 	value := object{"result": "error", "message": text}
 	maps.Copy(value, fields)

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// Commands about what is around a node, for whoever looks for a fault.
+// Commands that inspect a node's environment, for troubleshooting.
 var surroundingCommands = []*command{
 	{name: "resolve_hostname", group: healthGroup, args: "<hostname> [--address-family <ipv4 | ipv6>]", least: 1, most: 1, help: "Resolves a hostname to a set of addresses",
 		tools: "!" + diagnostics, offline: true, run: resolveHostname},
@@ -109,7 +109,7 @@ func cipherSuites(c *call) (output, error) {
 	return output{text: strings.Join(names, "\n"), value: names}, nil
 }
 
-// OpenSSLName is how OpenSSL, and so most files, call a cipher suite. Those of TLS 1.3 have one name everywhere.
+// OpenSSLName returns OpenSSL's name for a cipher suite, which most configuration files use. TLS 1.3 suites have the same name everywhere.
 func OpenSSLName(name string) string {
 	if !strings.Contains(name, "_WITH_") {
 		return name
@@ -117,7 +117,7 @@ func OpenSSLName(name string) string {
 	return strings.NewReplacer("TLS_", "", "_WITH_", "-", "AES_128", "AES128", "AES_256", "AES256", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-").Replace(name)
 }
 
-// ownCertificates reads the files that the settings name: they are on this machine.
+// ownCertificates reads the certificate files named in the settings. It assumes that they are on this machine.
 func ownCertificates(c *call) (output, error) {
 	var settings map[string]string
 	if err := c.client.get("/control/settings", &settings); err != nil {
@@ -146,10 +146,10 @@ func ownCertificates(c *call) (output, error) {
 	return o, nil
 }
 
-// secretWords are in the names of variables that hold secrets.
+// secretWords mark the names of variables that hold secrets.
 var secretWords = []string{"PASS", "SECRET", "COOKIE", "KEY"}
 
-// brokerEnvironment reads the environment of the broker's process, which is on this machine.
+// brokerEnvironment reads the environment of the broker's process. It assumes that the process is on this machine.
 func brokerEnvironment(c *call) (output, error) {
 	_, n, err := c.self()
 	if err != nil {
@@ -175,7 +175,7 @@ func brokerEnvironment(c *call) (output, error) {
 	return result(strings.Join(lines, "\n"), object{"variables": value}).on(n.Name), nil
 }
 
-// metadataStore says where the metadata is: on the node itself, or in etcd, which the settings name.
+// metadataStore shows where the metadata is stored: on the node itself, or in the configured etcd.
 func metadataStore(c *call) (output, error) {
 	var nodes []nodeOf
 	if err := c.client.get(api("nodes"), &nodes); err != nil {

@@ -9,7 +9,7 @@ var usageCommands = []*command{
 		help: "Shows what users have used of vhosts: messages, bytes, connections, requests", banner: says("Listing usage ..."), run: listUsage},
 }
 
-// usageColumns are the columns of a bill.
+// usageColumns are the columns of the usage report.
 var usageColumns = []string{
 	"vhost", "user", "from", "to", "published", "published_bytes", "delivered", "delivered_bytes", "stored_byte_hours", "connection_hours", "requests",
 }

@@ -23,7 +23,7 @@ var userCommands = []*command{
 	{name: "delete_user", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Removes a user",
 		banner: says("Deleting user {1:q} ..."),
 		run: func(c *call) (output, error) {
-			return output{}, ignoreMissing(c.client.remove(api("users", c.args[0]))) // as RabbitMQ's tool: whoever is not there is deleted
+			return output{}, ignoreMissing(c.client.remove(api("users", c.args[0]))) // as in RabbitMQ's tool, deleting a missing user succeeds
 		}},
 	{name: "change_password", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2, help: "Changes the user password",
 		banner: says("Changing password for user {1:q} ..."),
@@ -121,7 +121,7 @@ var userCommands = []*command{
 			return fmt.Sprintf("Clearing topic permissions %sfor user %q in vhost %q ...", on, c.args[0], c.host())
 		},
 		run: func(c *call) (output, error) {
-			if len(c.args) == 2 && c.args[1] == "" { // the path would be that of all exchanges
+			if len(c.args) == 2 && c.args[1] == "" { // the path would select all exchanges
 				return output{}, fail(exitUsage, "<exchange> must not be empty.")
 			}
 			words := append([]string{"topic-permissions", c.host()}, c.args...)
@@ -133,7 +133,7 @@ var userCommands = []*command{
 
 func ignoreMissing(err error) error { return ifMissing(err, nil) }
 
-// password is the argument behind the first, or a line of standard input.
+// password returns the second argument, or else a line of standard input.
 func (c *call) password() (string, error) {
 	if len(c.args) > 1 {
 		return c.args[1], nil
@@ -143,7 +143,7 @@ func (c *call) password() (string, error) {
 	return c.typedPassword()
 }
 
-// typedPassword is a line of standard input.
+// typedPassword reads a password from a line of standard input.
 func (c *call) typedPassword() (string, error) {
 	line, err := bufio.NewReader(c.Stdin).ReadString('\n')
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
@@ -187,7 +187,7 @@ func (c *call) changeUser(change func(u object)) error {
 	return c.client.put(path, u)
 }
 
-// authenticate asks as somebody else. A user without a tag for the API is refused there too, but otherwise.
+// authenticate sends a request with the user's credentials. A valid user without a management tag is rejected too, but with a different reason.
 func authenticate(c *call) (output, error) {
 	password, err := c.password()
 	if err != nil {
@@ -222,7 +222,7 @@ func (c *call) permit(path string, wish object) error {
 	return fail(exitUnavailable, "%s", r.reason)
 }
 
-// userExists is an error if it does not.
+// userExists returns an error if the user does not exist.
 func (c *call) userExists(name string) error {
 	return ifMissing(c.client.get(api("users", name), nil), fail(exitUnavailable, "User %q does not exist", name))
 }
@@ -243,7 +243,7 @@ func (c *call) setLimits(kind, name, definition string) error {
 	return nil
 }
 
-// listLimits shows the limits of one, or of all that have some.
+// listLimits shows the limits of one user or vhost, or of all that have limits.
 func (c *call) listLimits(kind, of, name string) (output, error) {
 	var rows []object
 	if err := c.client.get(api(kind), &rows); err != nil {
@@ -251,7 +251,7 @@ func (c *call) listLimits(kind, of, name string) (output, error) {
 	}
 	all := output{columns: []string{of, "limits"}}
 	for _, row := range rows {
-		text, _ := marshal(row["value"]) // it was JSON
+		text, _ := marshal(row["value"]) // it was decoded from JSON
 		if name == "" {
 			all.rows = append(all.rows, []any{row[of], json.RawMessage(text)})
 		} else if row[of] == name {
@@ -267,7 +267,7 @@ func (c *call) listLimits(kind, of, name string) (output, error) {
 	return all, nil
 }
 
-// clearLimits removes one limit of a user, or all that there can be.
+// clearLimits removes one limit of a user, or all of them.
 func (c *call) clearLimits(name, which string) error {
 	all := append(topology.OwnLimits(), "max-connections", "max-channels")
 	if which != "all" {
@@ -281,10 +281,10 @@ func (c *call) clearLimits(name, which string) error {
 	return nil
 }
 
-// asData gives a refusal the exit code for what is wrong with what was asked.
+// asData assigns the exit code exitData to a refusal.
 func asData(err error) error { return as(exitData, err) }
 
-// as gives a refusal the exit code that RabbitMQ's tools have for it, unless the broker is only unavailable.
+// withExitCode assigns to a refusal the exit code that RabbitMQ's tools use for it, unless the broker is merely unavailable.
 func as(code int, err error) error {
 	if r, is := errors.AsType[*refusal](err); is && r.status != http.StatusServiceUnavailable {
 		return fail(code, "%s", r.Error())
@@ -292,7 +292,7 @@ func as(code int, err error) error {
 	return err
 }
 
-// parseObject reads a JSON object of the command line.
+// parseObject parses a JSON object from the command line.
 func parseObject(text string) (object, error) {
 	var o object
 	if decode([]byte(text), &o) != nil || o == nil {
@@ -305,7 +305,7 @@ func notJSON(text string) error {
 	return fail(exitUnavailable, "Could not parse JSON document: {error,{failed_to_decode_json,<<%q>>}}", text)
 }
 
-// hashPassword makes a record that definitions and --pre-hashed-password take, of RabbitMQ and of Warren.
+// hashPassword prints a hash that definitions and --pre-hashed-password accept, in both RabbitMQ and Warren.
 func hashPassword(c *call) (out output, err error) {
 	password := c.first("")
 	if len(c.args) == 0 {

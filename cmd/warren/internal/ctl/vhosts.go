@@ -75,7 +75,7 @@ var vhostCommands = []*command{
 		run:    func(c *call) (output, error) { return c.trace(false, "Trace disabled for vhost %s") }},
 }
 
-// vhostExists is an error if it does not.
+// vhostExists returns an error if the vhost does not exist.
 func (c *call) vhostExists(name string) error {
 	return ifMissing(c.client.get(api("vhosts", name), nil), unknownVHost(name))
 }
@@ -86,7 +86,7 @@ func unknownVHost(name string) error {
 	return failPlain(exitData, "Virtual host '%s' does not exist", name)
 }
 
-// noSuchVHost is an error if the vhost that is meant does not exist. Only administrators are told: for others it does.
+// noSuchVHost returns an error if the selected vhost does not exist. Only administrators can find that out: for other users it returns nil.
 func (c *call) noSuchVHost() error {
 	if status(c.client.get(api("vhosts", c.host()), nil)) == http.StatusNotFound {
 		return noVHost(c)
@@ -94,7 +94,7 @@ func (c *call) noSuchVHost() error {
 	return nil
 }
 
-// changeVHost makes or changes a vhost, and keeps what the wish does not mention: the API would make that as it is in a new one.
+// changeVHost creates or updates a vhost. It preserves the settings that wish omits, which the API would reset to their defaults.
 func (c *call) changeVHost(name string, wish object) error {
 	var old struct{ Metadata object }
 	if err := ignoreMissing(c.client.get(api("vhosts", name), &old)); err != nil {
@@ -133,7 +133,7 @@ func vhostKeyStatus(c *call) (output, error) {
 func (c *call) trace(on bool, done string) (output, error) {
 	if err := c.vhostExists(c.host()); err != nil {
 		if !on && c.client.get(api("overview"), nil) == nil {
-			return message(done, c.host()), nil // nothing is traced there
+			return message(done, c.host()), nil // a missing vhost is not traced
 		}
 		return output{}, err
 	}
