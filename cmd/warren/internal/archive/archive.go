@@ -1,11 +1,11 @@
-// Package archive owns what `warren store` does with a data directory that no broker has open: verify it, and write out the
-// messages that can be read. It changes nothing.
+// Package archive owns what `warren store` does with a data directory that no broker has open: verify it, and write out the messages that
+// can be read. It changes nothing.
 //
-//  1. Read opens a directory for looking, damaged or not.
-//  2. The machine of each group is made again: from its snapshot, and the entries behind it.
-//     Where the snapshot cannot be read, what is in the log is shown instead. So is what stands behind an entry that cannot be read.
-//  3. Every message that a queue of the machine holds is read from the log, and handed to whoever asked. So is what is still on its way
-//     out of a deleted queue.
+//  1. Read opens a directory read-only, damaged or not.
+//  2. The machine of each group is rebuilt from its snapshot and the entries after it. If the snapshot cannot be read, the messages in the
+//     log are shown instead. So are those after an entry that cannot be read.
+//  3. Every message that a queue of the machine holds is read from the log, and passed to the caller. So are those that are still on their
+//     way out of a deleted queue.
 package archive
 
 import (
@@ -28,21 +28,21 @@ import (
 	"github.com/warrenmq/warren/store/oplog"
 )
 
-// Result is what was seen.
+// Result is what Read found.
 type Result struct {
 	Logs, Tables            int // files
 	Groups, Queues          int
 	Messages, Bytes, Missed int
 	Damage                  []error
-	// Sealed are the messages that were counted and not shown, because there is no key for them. Closed has their vhosts, and says why.
+	// Sealed counts the messages that were not shown because there is no key for them. Closed maps their vhosts to the reason.
 	Sealed int
 	Closed map[string]error
 
 	opener *opener
 }
 
-// Read visits all messages of a directory that can be read, until visit fails; their slices are borrowed. What cannot be read is in the result. master has the master
-// key of encrypted vhosts; nil: nobody has it.
+// Read visits all readable messages of a directory, until visit fails; their slices are borrowed. What cannot be read is reported in the
+// result. master has the master key of encrypted vhosts; nil: it is not available.
 func Read(dir string, master sealing.Service, visit func(*jsonline.Message) error) (r Result, err error) {
 	found, err := store.Verify(vfs.Default, dir)
 	if err != nil {
@@ -51,7 +51,7 @@ func Read(dir string, master sealing.Service, visit func(*jsonline.Message) erro
 	r.Logs, r.Tables, r.Damage = found.Logs, found.Tables, found.Damage
 	s, err := store.Open(dir, store.Options{ReadOnly: true, Salvage: true})
 	if err != nil {
-		if len(r.Damage) == 0 { // else it has been said
+		if len(r.Damage) == 0 { // otherwise it is already reported
 			r.Damage = append(r.Damage, err)
 		}
 		return r, nil
@@ -74,7 +74,7 @@ func Read(dir string, master sealing.Service, visit func(*jsonline.Message) erro
 	return r, errors.Join(err, s.Close())
 }
 
-// readGroup makes the machine of a group again and visits what its queues hold. Only what visit says is returned.
+// readGroup rebuilds the machine of a group and visits what its queues hold. It returns only errors of visit.
 func (r *Result) readGroup(log *entries.Store, id uint64, names *topology.Catalog, visit func(*jsonline.Message) error) error {
 	set := queue.NewSet(func(uint64, int64) {})
 	next, damage := replay(log, set)
@@ -140,7 +140,7 @@ func (r *Result) readQueues(log *entries.Store, id uint64, set *queue.Set, names
 	return nil
 }
 
-// placed returns a message that only says which queue it is in, if the machine or the metadata know that.
+// placed returns a message with only its vhost and queue set, if the machine or the metadata know them.
 func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Message {
 	origin, ok := set.Origin(id)
 	known := names.QueueByID(uint64(id))
@@ -150,7 +150,7 @@ func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Messa
 	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
 }
 
-// arrived returns the places of a queue's messages in the order in which they came, whoever had them in his hands.
+// arrived returns the spans of a queue's messages in order of arrival, including those that consumers held.
 func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
 	set.Messages(id, func(span oplog.Span) { list = append(list, span) })
 	slices.SortFunc(list, func(a, b oplog.Span) int {
@@ -159,10 +159,10 @@ func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
 	return list
 }
 
-// errSnapshot: the state of a group is lost.
+// errSnapshot means that the state of a group is lost.
 var errSnapshot = errors.New("its snapshot cannot be read: messages that were settled may be among those that are shown")
 
-// replay restores a machine as far as it can be, and gives the first entry that is not applied.
+// replay restores a machine as far as possible, and returns the first entry that is not applied.
 func replay(log *entries.Store, set *queue.Set) (next uint64, err error) {
 	head, ok, err := log.SnapshotHead()
 	if ok {
@@ -194,7 +194,7 @@ func replay(log *entries.Store, set *queue.Set) (next uint64, err error) {
 	return next, errors.Join(err, failed)
 }
 
-// Export writes every message that can be read as a line of JSON, in the clear. master is as in Read.
+// Export writes every readable message as a line of JSON, decrypted. master is as in Read.
 func Export(dir string, master sealing.Service, to io.Writer) (Result, error) {
 	w := bufio.NewWriterSize(to, 1<<20)
 	r, err := Read(dir, master, jsonline.NewWriter(w).Write)

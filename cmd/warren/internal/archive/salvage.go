@@ -30,8 +30,8 @@ func catalog(s *store.Store) (*topology.Catalog, error) {
 	return editor.Catalog(), metadata.Close()
 }
 
-// salvage visits all messages that are in a log from an entry on. Which of them were settled nobody knows any more. set is the machine before
-// that entry, whose queues are counted.
+// salvage visits all messages in a log from an entry on. It is unknown which of them were settled. set is the machine before that entry,
+// whose queues are already counted.
 func (r *Result) salvage(log *entries.Store, from uint64, set *queue.Set, names *topology.Catalog, visit func(*jsonline.Message) error) error {
 	queues := map[string]bool{}
 	for _, q := range slices.Concat(set.IDs(), set.Ended()) {
@@ -82,7 +82,7 @@ func (r *Result) salvage(log *entries.Store, from uint64, set *queue.Set, names 
 	return failed
 }
 
-// records cuts what is left of a packed entry into messages, each behind its length.
+// records splits the remains of a packed entry into messages, each prefixed with its length.
 func (r *Result) records(rest []byte, show func([]byte)) {
 	for len(rest) >= runs.RecordGap {
 		end := runs.RecordGap + uint64(binary.LittleEndian.Uint32(rest))
@@ -95,8 +95,8 @@ func (r *Result) records(rest []byte, show func([]byte)) {
 	}
 }
 
-// published shows the messages of an entry that is whole, once for each queue. One that nobody knows need not be deleted: the metadata may
-// be damaged too, or in etcd.
+// published shows the messages of an intact entry, once for each queue. An unknown queue was not necessarily deleted: the metadata may be
+// damaged too, or in etcd.
 func published(e entries.Remains, show func(to queue.ID, record []byte)) error {
 	parsed, err := oplog.ParseEntry(e.Index, e.Data, nil)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // errNoKeys is returned, wrapped, for a vhost of which the directory has messages and no metadata.
 var errNoKeys = errors.New("its keys are not in this directory: it was deleted, or a cluster keeps them, and a restored backup has them")
 
-// opener reads records, also of encrypted vhosts, as far as there are keys.
+// opener reads records, including those of encrypted vhosts whose keys are available.
 type opener struct {
 	names *topology.Catalog
 	pairs *sealing.Pairs
@@ -23,7 +23,8 @@ func newOpener(names *topology.Catalog, master sealing.Service) *opener {
 	return &opener{names: names, pairs: keys.Pairs()}
 }
 
-// parse reads a record. If its vhost is closed, the error is that, and m has what can be read without keys. An unknown vhost is "", an unknown queue 0.
+// parse reads a record. If its vhost's keys are unavailable, it returns a closedError, and m has what can be read without them. An unknown
+// vhost is "", an unknown queue 0.
 func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Message) error {
 	err := message.Parse(record, m)
 	if !errors.Is(err, message.ErrSealed) {
@@ -42,7 +43,7 @@ func (o *opener) parse(record []byte, vhost string, queue uint64, m *message.Mes
 	return p.Parse(record, queue, m)
 }
 
-// parseAny reads a record of whatever vhost.
+// parseAny reads a record of an unknown vhost, by trying each encrypted one.
 func (o *opener) parseAny(record []byte, m *message.Message) error {
 	err := message.ErrSealed
 	o.names.VHosts(func(v *topology.VHost) bool {
@@ -54,7 +55,7 @@ func (o *opener) parseAny(record []byte, m *message.Message) error {
 	return err
 }
 
-// closedError: the messages of a vhost are whole, and cannot be read without its keys.
+// closedError means that the messages of a vhost are intact, but cannot be read without its keys.
 type closedError struct {
 	vhost string
 	why   error
@@ -63,7 +64,7 @@ type closedError struct {
 // Error implements error.
 func (c *closedError) Error() string { return c.why.Error() }
 
-// closed notes a message that only somebody with the keys can read. It gives false for all others.
+// closed counts a message that cannot be read without its keys, and reports whether this is one.
 func (r *Result) closed(err error, m *message.Message) bool {
 	var c *closedError
 	if !errors.As(err, &c) {

@@ -10,13 +10,13 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// directory is the data directory of a broker that does not run, as a Node.
+// directory is the data directory of a stopped broker, as a Node.
 type directory struct {
 	Source
 	name string
 }
 
-// OpenDirectory opens the data directory of a broker that is alone and does not run. Nothing in it is changed.
+// OpenDirectory opens the data directory of a stopped single broker. Nothing in it is changed.
 func OpenDirectory(dir, name string) (n Node, end func() error, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, nil, err
@@ -38,7 +38,7 @@ func OpenDirectory(dir, name string) (n Node, end func() error, err error) {
 	return d, func() error { return errors.Join(d.Close(), s.Close()) }, nil
 }
 
-// only is the name of the one backup that is taken of a directory at a time.
+// only is the backup name for a directory, of which one backup is taken at a time.
 const only = ""
 
 // Name implements Node.

@@ -1,23 +1,24 @@
-// Package backup owns backups of running brokers: how they are taken, the file, and how a data directory is made of it.
+// Package backup owns backups of running brokers: how they are taken, the file, and how a data directory is restored from it.
 //
-//  1. Gather has all nodes show what they have stored at one moment (Source), and writes the metadata, and what the node with the newest log
-//     has of each group, to a file.
-//  2. Verify reads a file, and says what is damaged.
-//  3. Restore makes the data directory of a broker that is alone.
+//  1. Gather has all nodes take a snapshot of their stores at one moment (Source). It writes the metadata to a file, and each group from
+//     the node with the newest log.
+//  2. Verify reads a file, and reports what is damaged.
+//  3. Restore makes the data directory of a single broker.
 //
-// docs/design/016-backups.md says why.
+// docs/design/016-backups.md gives the reasons.
 //
-// A file is blocks behind each other. All integers are little endian:
+// A file is a sequence of blocks. All integers are little endian:
 //
 //	0  kind    1 byte
-//	1  group   8 bytes, 0 if it is of none
+//	1  group   8 bytes, 0 if it belongs to none
 //	9  length  4 bytes, of the data
 //	13 sum     4 bytes, CRC-32C of the data
-//	17 sum     4 bytes, CRC-32C of the 17 bytes in front
+//	17 sum     4 bytes, CRC-32C of the preceding 17 bytes
 //	21 data
 //
-// The first is a Head, as JSON, the last says how many there were before it, 8 bytes. In between are pairs of keys and values: each is the length of the
-// key and that of the value, 4 bytes each, then both. They are keys of a data directory (store/keys), with what stands there.
+// The first block is a Head, as JSON; the last holds the number of blocks before it, 8 bytes. Those in between hold pairs of keys and
+// values: each is the length of the key and that of the value, 4 bytes each, then both. They are the keys and values of a data directory
+// (store/keys).
 package backup
 
 import (
@@ -42,9 +43,9 @@ const (
 
 const blockHead = 21
 
-// Head says what a backup is of.
+// Head describes a backup.
 type Head struct {
-	Version int            `json:"warren_backup"` // of the file's form
+	Version int            `json:"warren_backup"` // of the file's layout
 	Made    time.Time      `json:"made"`
 	Format  format.Version `json:"format"` // of what is stored
 	Mark    uint64         `json:"mark"`   // above the numbers of all sessions
@@ -57,12 +58,12 @@ const version = 1
 // ErrCutOff is returned for a file that ends too soon.
 var ErrCutOff = errors.New("the backup is incomplete: it ends too soon")
 
-// ErrDamaged is returned, wrapped, for what is not as it was written.
+// ErrDamaged is returned, wrapped, for corrupt data.
 var ErrDamaged = errors.New("damaged")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// block is one opened up.
+// block is a decoded block.
 type block struct {
 	kind  byte
 	group uint64
@@ -106,16 +107,15 @@ func (b *block) pairs(visit func(key, value []byte) error) error {
 // reader reads blocks one after another.
 type reader struct {
 	r      io.Reader
-	at     int64 // how far it is
+	at     int64 // offset in the file
 	blocks uint64
-	group  uint64 // of the last block that was whole
-	place  int    // how often that has changed
+	group  uint64 // of the last intact block
+	place  int    // how often group has changed
 	ended  bool
 	data   []byte
 }
 
-// next returns a block, which is borrowed until the next call. The error is io.EOF behind the last one. If it is ErrDamaged, and the group is
-// given, the next block can be read.
+// next returns a block, which is borrowed until the next call. The error is io.EOF after the last one. After a *damagedBlock, the next block can be read.
 func (r *reader) next() (b block, err error) {
 	var head [blockHead]byte
 	from := r.at
@@ -156,7 +156,7 @@ func (r *reader) next() (b block, err error) {
 	return b, nil
 }
 
-// readStep is how much memory a block gets at once: its length may be a lie.
+// readStep is how much memory is allocated for a block at a time: its length may be wrong.
 const readStep = 16 << 20
 
 func (r *reader) read(length int) error {
@@ -181,7 +181,7 @@ func (r *reader) read(length int) error {
 	return nil
 }
 
-// spot is a block whose data are damaged. Those behind it can be read.
+// damagedBlock is a block whose data are damaged. The blocks after it can be read.
 type spot struct {
 	at    int64
 	kind  byte

@@ -15,7 +15,7 @@ import (
 	"github.com/warrenmq/warren/broker/english"
 )
 
-// Node is the way to the Source of a node.
+// Node gives access to the Source of a node.
 type Node interface {
 	Name() string
 	Hold(most time.Duration) error
@@ -25,23 +25,23 @@ type Node interface {
 	End()
 }
 
-// Progress is told how far a backup is: so many bytes, and which group of how many comes now.
+// Progress receives the progress of a backup: the bytes so far, and the position of the current group among all groups.
 type Progress func(bytes int64, group, groups int)
 
-// Result is what a backup has.
+// Result describes the contents of a backup.
 type Result struct {
 	Head
 	Bytes   int64
 	Missing []string // what could not be read on the node
 }
 
-// holds are how long nodes are held at most, one try after another: a node that is busy needs more time to say that it is.
+// holds are the longest times for which nodes are held, in successive attempts: a busy node needs more time to confirm that it is held.
 var holds = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second}
 
-// errLetGo is returned when a node went on before all had shown what they have.
+// errLetGo is returned when a node resumed writing before all had taken their snapshots.
 var errLetGo = errors.New("the nodes do not answer fast enough to be held at the same moment; try again when there is less to do")
 
-// Gather writes a backup of what the nodes have: all that live, and hold groups. The metadata are the first one's.
+// Gather writes a backup of the nodes, which are all live nodes that hold groups. The metadata come from the first.
 func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	defer end(nodes)
 	nodes, shown, absent, err := together(nodes)
@@ -75,11 +75,11 @@ func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	return r, w.put(appendBlock(nil, &block{kind: kindEnd, data: binary.LittleEndian.AppendUint64(nil, w.blocks)}))
 }
 
-// together has the nodes show what they have at one moment. Those that do not answer are left out, and absent says why; the first one has to.
+// snapshotAll has the nodes take snapshots at one moment. Those that do not answer are left out, with the reasons in absent; the first node must answer.
 func together(nodes []Node) (there []Node, shown []Shown, absent, err error) {
 	tries := holds
 	if len(nodes) == 1 {
-		tries = []time.Duration{0} // what it shows is of one moment anyhow
+		tries = []time.Duration{0} // a single snapshot is consistent without a hold
 	}
 	for _, most := range tries {
 		shown, failed, held := moment(nodes, most)
@@ -105,7 +105,7 @@ func end(nodes []Node) {
 	each(nodes, func(_ int, n Node) error { n.End(); return nil })
 }
 
-// each does something with all nodes at the same time, and gives what each says.
+// each calls do for all nodes concurrently, and returns their errors.
 func each(nodes []Node, do func(i int, n Node) error) (failed []error) {
 	failed = make([]error, len(nodes))
 	var all sync.WaitGroup
@@ -120,7 +120,7 @@ func each(nodes []Node, do func(i int, n Node) error) (failed []error) {
 	return failed
 }
 
-// moment has all nodes show what they have while none of them writes to the logs of its groups. held tells whether that was so.
+// trySnapshot has all nodes take snapshots while none of them writes to the logs of its groups. held reports whether none did.
 func moment(nodes []Node, most time.Duration) (shown []Shown, failed []error, held bool) {
 	shown, held = make([]Shown, len(nodes)), true
 	failed = hold(nodes, most)
@@ -141,8 +141,7 @@ func moment(nodes []Node, most time.Duration) (shown []Shown, failed []error, he
 	return shown, failed, held
 }
 
-// hold holds nodes one after another, in the order of their names: of two backups that are taken at the same time one waits, and not each
-// for the other.
+// hold holds nodes one after another, in the order of their names, so that two concurrent backups cannot deadlock.
 func hold(nodes []Node, most time.Duration) (failed []error) {
 	failed = make([]error, len(nodes))
 	order := slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name(), b.Name()) })
@@ -154,7 +153,7 @@ func hold(nodes []Node, most time.Duration) (failed []error) {
 	return failed
 }
 
-// known returns all groups that a node knows of. One may have heard of a new group before another.
+// known returns all groups that any node knows of. One node may learn of a new group before another.
 func known(shown []Shown) (groups []uint64) {
 	for i := range shown {
 		groups = append(groups, shown[i].Known...)
@@ -163,8 +162,8 @@ func known(shown []Shown) (groups []uint64) {
 	return slices.Compact(groups)
 }
 
-// choose returns the node from which each group is copied: the one with the newest log. Most of its members have to be there: then it has all that was
-// committed, as the winner of an election has.
+// choose returns the node from which each group is copied: the one with the newest log. A majority of the members must have answered: then
+// that node has all committed entries, like the winner of an election.
 func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 	from = map[uint64]int{}
 	best, numbers := map[uint64]Member{}, map[uint64][]uint64{}
@@ -205,16 +204,16 @@ func describe(nodes []Node, shown []Shown) Head {
 	return h
 }
 
-// writer writes what nodes give, and looks whether it is whole.
+// writer writes the blocks that nodes send, and checks that they are intact.
 type writer struct {
 	to     io.Writer
 	tell   Progress
 	result *Result
-	group  int // that is copied, by its place
+	group  int // position of the group that is being copied
 	blocks uint64
 }
 
-// copy writes what a node has of a group. The next blocks are read while some are written.
+// copy writes a node's data of a group. It reads the next blocks while it writes the previous ones.
 func (w *writer) copy(from Node, group uint64) error {
 	blocks, err := from.Read(group)
 	for err == nil && len(blocks) > 0 {
@@ -232,7 +231,7 @@ func (w *writer) copy(from Node, group uint64) error {
 	return nil
 }
 
-// write writes blocks of a node, if they are whole.
+// write writes blocks of a node, if they are intact.
 func (w *writer) write(blocks []byte) error {
 	r := reader{r: bytes.NewReader(blocks)}
 	for int(r.at) < len(blocks) {

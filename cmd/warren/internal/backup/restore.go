@@ -18,13 +18,13 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// unfinished is the file that a directory has until all of a backup is in it.
+// unfinished is the marker file that a directory has until the restore is complete.
 const unfinished = "restore-unfinished"
 
-// ErrUnfinished is returned for a directory in which a restore has not ended.
+// ErrUnfinished is returned for a directory with an incomplete restore.
 var ErrUnfinished = errors.New("a backup was to be restored here, and that did not end: remove what is in the directory, and restore it again")
 
-// Check refuses a directory with half a backup.
+// Check refuses a directory with an incomplete restore.
 func Check(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, unfinished)); err == nil {
 		return fmt.Errorf("%s: %w", dir, ErrUnfinished)
@@ -33,14 +33,14 @@ func Check(dir string) error {
 }
 
 const (
-	// memTableBytes is small, for the write-ahead log takes the room of several memtables beside what is restored.
+	// memTableBytes is small, because the write-ahead log takes the space of several memtables in addition to the restored data.
 	memTableBytes = 4 << 20
-	// RestoreBytes is how much of the disk a restore takes for a while, beside the size of the backup.
+	// RestoreBytes is how much disk space a restore temporarily needs in addition to the size of the backup.
 	RestoreBytes = 8 * memTableBytes
 )
 
-// Restore makes a data directory of a backup: that of a broker that is alone, and that nobody has met. The directory must be empty, or not there. If partly is
-// set, what is damaged is left out, and told in the result; otherwise nothing is left if anything is.
+// Restore makes a data directory from a backup, for a single broker with a new identity. The directory must be empty or missing. If partly
+// is set, damaged parts are left out and reported in the result; otherwise any damage fails the restore, which leaves nothing behind.
 func Restore(from io.Reader, dir string, partly bool, tell Progress) (r Result, err error) {
 	in := &reader{r: from}
 	if r.Head, err = readHead(in); err != nil {
@@ -89,13 +89,13 @@ func readHead(in *reader) (h Head, err error) {
 // lostAndFound is in the top directory of a file system, also of a new one. It is left alone.
 const lostAndFound = "lost+found"
 
-// contents returns what is in a directory, but for lostAndFound.
+// contents lists a directory, without lostAndFound.
 func contents(dir string) ([]os.DirEntry, error) {
 	names, err := os.ReadDir(dir)
 	return slices.DeleteFunc(names, func(n os.DirEntry) bool { return n.Name() == lostAndFound && n.IsDir() }), err
 }
 
-// prepare makes the directory, and notes in it that it is not whole. made tells that it was not there.
+// prepare creates the directory, and marks it as unfinished. made reports that it did not exist.
 func prepare(dir string) (made bool, err error) {
 	names, err := contents(dir)
 	switch {
@@ -112,7 +112,7 @@ func prepare(dir string) (made bool, err error) {
 	return made, os.WriteFile(filepath.Join(dir, unfinished), nil, 0o600)
 }
 
-// finish says that the directory is whole. One that was there keeps its owner, also if root fills it.
+// finish marks the directory as complete. A directory that already existed keeps its owner, even if root fills it.
 func finish(dir string, made bool) error {
 	if !made && os.Geteuid() == 0 {
 		if err := giveToOwner(dir); err != nil {
@@ -125,7 +125,7 @@ func finish(dir string, made bool) error {
 	return store.SyncDir(dir)
 }
 
-// giveToOwner gives what is in a directory to the owner of that.
+// giveToOwner makes a directory's owner the owner of everything in it.
 func giveToOwner(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -146,9 +146,9 @@ func giveToOwner(dir string) error {
 	})
 }
 
-// giveUp removes what was made. The note that it is not whole goes last, and stays if anything else does.
+// giveUp removes what was restored. The marker file goes last, and stays if anything else does.
 func giveUp(dir string, made bool) {
-	names, _ := contents(dir) // what stays says itself that it is not whole
+	names, _ := contents(dir) // on failure the marker file stays
 	for _, n := range names {
 		if n.Name() != unfinished {
 			_ = os.RemoveAll(filepath.Join(dir, n.Name()))
@@ -237,7 +237,7 @@ func (f *filler) take(b *block) error {
 	return nil
 }
 
-// become makes it another broker than the one that was copied, whose sessions all are of before.
+// resetIdentity gives the broker a new cluster ID, and a life after all sessions of the broker that was copied.
 func (f *filler) become() error {
 	b := f.store.DB.NewBatch()
 	err := errors.Join(b.Set(keys.Life, binary.LittleEndian.AppendUint64(nil, f.result.Mark), nil),

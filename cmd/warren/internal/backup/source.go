@@ -17,12 +17,13 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Source shows others what this node has stored. A backup calls, by a name of its own, Hold, Take, LetGo, then Read as long as there is something, and End.
+// Source gives backups access to this node's stored data. A backup calls, with a name of its own, Hold, Take, LetGo, then Read until
+// nothing is left, and End.
 type Source struct {
 	Node   uint64
 	Store  *store.Store
 	Status func() []raftlog.Status
-	// Cluster returns the groups that the cluster has, and its metadata: at least what was answered before the call. Nil: the node is alone.
+	// Cluster returns the cluster's groups and its metadata, including at least every change that was answered before the call. Nil: the node is alone.
 	Cluster func() (groups []uint64, metadata []meta.KV, err error)
 
 	mu     sync.Mutex // guards what follows
@@ -30,7 +31,7 @@ type Source struct {
 	closed bool
 }
 
-// taking is a backup that is being taken.
+// activeBackup is a backup in progress.
 type taking struct {
 	mu      sync.Mutex // guards what follows
 	letGo   func() bool
@@ -41,7 +42,7 @@ type taking struct {
 	over    bool
 }
 
-// Shown is what a node has.
+// Shown describes a node's snapshot.
 type Shown struct {
 	Node   uint64
 	Format format.Version
@@ -50,14 +51,14 @@ type Shown struct {
 	Groups []Member
 }
 
-// Member is what a node has of a group.
+// Member describes a node's copy of a group.
 type Member struct {
 	Group, Era, Term, Index uint64
 	Voters                  []uint64
 }
 
 const (
-	// idleTime is how long a backup may want nothing until it is given up: until then nothing that is deleted leaves the disk.
+	// idleTime is how long a backup may be idle before it is given up. Until then its snapshot keeps deleted data on the disk.
 	idleTime = 10 * time.Minute
 	// takingMax is how many backups there may be at a time.
 	takingMax = 4
@@ -66,10 +67,10 @@ const (
 // errOver is returned for a backup that has ended, or was given up.
 var errOver = errors.New("the backup was given up: nothing was read for too long, or the broker was stopped")
 
-// Hold begins a backup: until it is let go, or for so long at most, nothing is written to the logs of the node's groups. With 0 they go on.
+// Hold begins a backup, and suspends writes to the logs of the node's groups until LetGo, or for most. With 0, writes continue.
 func (s *Source) Hold(name string, most time.Duration) error {
 	t := &taking{letGo: func() bool { return true }}
-	t.mu.Lock() // who asks for it waits until it is held; others do not
+	t.mu.Lock() // calls for this backup wait until the node is held; others do not
 	defer t.mu.Unlock()
 	if err := s.begin(name, t); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (s *Source) begin(name string, t *taking) error {
 	return nil
 }
 
-// use does something with a backup.
+// use calls do with a backup locked, and resets its idle timer.
 func (s *Source) use(name string, do func(*taking) error) error {
 	s.mu.Lock()
 	t := s.taking[name]
@@ -117,7 +118,7 @@ func (s *Source) use(name string, do func(*taking) error) error {
 	return do(t)
 }
 
-// Take looks at the store as it is now, and tells what is there.
+// Take takes a snapshot of the store, and describes it.
 func (s *Source) Take(name string) (shown Shown, err error) {
 	err = s.use(name, func(t *taking) error {
 		if t.at != nil {
@@ -139,7 +140,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 		for _, of := range s.Status() {
 			x, err := entries.New(s.Store, of.Group).Extent(t.at)
 			if err != nil || len(of.Voters) == 0 {
-				continue // it is damaged, or nothing has come to it yet: another node may have it
+				continue // damaged, or still empty: another node may have it
 			}
 			shown.Groups = append(shown.Groups, Member{of.Group, of.Era, x.Term, x.Index, of.Voters})
 		}
@@ -148,7 +149,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 	return shown, err
 }
 
-// showAll tells what is in the directory of a broker that is alone, whether it could be opened or not.
+// showAll describes all groups in the directory of a single broker, including those that could not be opened.
 func (s *Source) showAll(t *taking, shown *Shown) (err error) {
 	if shown.Known, err = entries.Groups(t.at); err != nil {
 		return err
@@ -163,7 +164,7 @@ func (s *Source) showAll(t *taking, shown *Shown) (err error) {
 	return nil
 }
 
-// LetGo has everything go on. It gives false if the node has gone on before.
+// LetGo resumes writes. It returns false if the hold had already ended.
 func (s *Source) LetGo(name string) (held bool, err error) {
 	err = s.use(name, func(t *taking) error {
 		held = t.letGo()
@@ -191,7 +192,7 @@ func (t *taking) end() {
 	t.letGo()
 	t.reading.close()
 	if t.at != nil {
-		_ = t.at.Close() // it was read
+		_ = t.at.Close() // read only
 	}
 }
 
@@ -213,7 +214,7 @@ const (
 	pieceBytes = 4 << 20
 )
 
-// Read returns the next blocks of a group, or of the metadata if group is 0; none: that was all.
+// Read returns the next blocks of a group, or of the metadata if group is 0; none at the end.
 func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
 	err = s.use(name, func(t *taking) error {
 		if t.at == nil {
@@ -231,13 +232,13 @@ func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
 	return blocks, err
 }
 
-// reading is a stretch of keys after another.
+// reading iterates over a sequence of key ranges.
 type reading struct {
 	group  uint64
 	at     *pebble.Snapshot
 	bounds [][2][]byte
 	scan   *store.Scan
-	pairs  []meta.KV // in place of keys
+	pairs  []meta.KV // used instead of key ranges
 }
 
 func (s *Source) read(t *taking, group uint64) (*reading, error) {
@@ -255,7 +256,7 @@ func (s *Source) read(t *taking, group uint64) (*reading, error) {
 	return r, nil
 }
 
-// close lets go of the scan, if there is a reading that has one.
+// close closes the scan, if there is one. r may be nil.
 func (r *reading) close() {
 	if r != nil && r.scan != nil {
 		r.scan.Close()
@@ -294,7 +295,7 @@ func (r *reading) next() (blocks []byte, err error) {
 	return blocks, nil
 }
 
-// pair returns the next pair, borrowed until the next call; no key: there is none. If it is damaged, one can go on behind it.
+// pair returns the next pair, borrowed until the next call; a nil key at the end. After a damaged pair, reading can continue.
 func (r *reading) pair() (key, value []byte, err error) {
 	if len(r.pairs) > 0 {
 		kv := r.pairs[0]

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// Verify reads a backup. What is damaged or missing is in the result; the error says that it is not whole to its end.
+// Verify reads a backup. Damaged or missing parts are reported in the result; an error means that the file cannot be read to its end.
 func Verify(from io.Reader, tell Progress) (r Result, err error) {
 	in := &reader{r: from}
 	if r.Head, err = readHead(in); err != nil {
@@ -43,7 +43,7 @@ func Verify(from io.Reader, tell Progress) (r Result, err error) {
 // queuesOf are the names of the queues of each group.
 type queuesOf map[uint64][]string
 
-// queuesNamed is how many are named where something is damaged.
+// queuesNamed is how many queues of a damaged group are named.
 const queuesNamed = 10
 
 func (q queuesOf) note(key, value []byte) error {

@@ -1,14 +1,14 @@
-// Package balance writes configurations of load balancers in front of a cluster: HAProxy, and keepalived for addresses that move between two of
-// them.
+// Package balance writes configurations of load balancers in front of a cluster: HAProxy, and keepalived for virtual addresses that move
+// between two of them.
 package balance
 
 import "regexp"
 
-// unusual is what the name of a server must not have.
+// unusual matches the characters that a server's name must not have.
 var unusual = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
-// word makes a name that balancers take of one that users gave.
+// safeName turns a name that a user gave into one that balancers accept.
 func word(name string) string { return unusual.ReplaceAllString(name, "-") }
 
-// HealthPort is where a balancer tells the machine that it is on whether it can serve.
+// HealthPort is where a balancer reports, on its own machine, whether it can serve.
 const HealthPort = 15670

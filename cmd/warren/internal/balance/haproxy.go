@@ -18,7 +18,7 @@ type Node struct {
 	AMQP, AMQPS, HTTP, HTTPS int
 }
 
-// HAProxy is what a configuration of HAProxy is made of.
+// HAProxy holds the parameters of a configuration of HAProxy.
 type HAProxy struct {
 	Cluster     string
 	Nodes       []Node
@@ -27,7 +27,7 @@ type HAProxy struct {
 	Certificate string // a file: TLS ends at the balancer; empty: it ends at the nodes
 }
 
-// proxyHead begins a configuration: the cluster's name, HealthPort, and the service without which nothing can be served.
+// proxyHead begins a configuration. Its arguments are the cluster's name, HealthPort, and the service on which the health check depends.
 const proxyHead = `# HAProxy in front of the cluster %s, made by warren lb config haproxy.
 
 defaults
@@ -54,7 +54,7 @@ frontend health
     monitor fail if alone
 `
 
-// greeting has HAProxy greet a node as clients do.
+// greeting is a health check that sends the AMQP protocol header, as clients do.
 const greeting = `    # A node that hangs accepts connections, and says nothing: so it is greeted as clients do.
     option tcp-check
     tcp-check connect
@@ -62,8 +62,8 @@ const greeting = `    # A node that hangs accepts connections, and says nothing:
     tcp-check expect binary 010000
 `
 
-// balancing gives a connection to the node that has the fewest, of a few that are drawn. With leastconn, HAProxy waits for a second before it tries another
-// node in place of one that refuses.
+// balancing gives a connection to the node that has the fewest, of a few random ones. With leastconn, HAProxy waits for a second before it
+// tries another node in place of one that refuses.
 const balancing = `
     balance random(4)
 `
@@ -76,7 +76,7 @@ type service struct {
 	tls     string          // a certificate for it
 	greeted bool
 	proxy   bool
-	follows bool // whether a node serves is what the service amqp finds, where the node has that
+	follows bool // it uses the health check of the service amqp, where the node has that
 }
 
 // Config returns the configuration.
@@ -110,10 +110,10 @@ func (h *HAProxy) Config() (string, error) {
 	return out.String(), nil
 }
 
-// line is what a user has named, in a comment.
+// quoted quotes a name that a user gave, for use in a comment.
 func line(name string) string { return fmt.Sprintf("%.200q", name) }
 
-// listen writes a service: nodes outside the preferred zone are its reserve.
+// listen writes a service. Nodes outside the preferred zone are its backup servers.
 func (h *HAProxy) listen(out *strings.Builder, s *service) {
 	var servers strings.Builder
 	reserve := false

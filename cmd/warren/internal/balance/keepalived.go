@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// moverHead begins a configuration: HealthPort.
+// keepalivedHead begins a configuration. Its argument is HealthPort.
 const moverHead = `# keepalived beside HAProxy, made by warren lb config keepalived: the addresses below are where a balancer is that can serve.
 
 global_defs {
@@ -26,11 +26,11 @@ vrrp_script serves {
 }
 `
 
-// Keepalived is what a configuration of keepalived is made of.
+// Keepalived holds the parameters of a configuration of keepalived.
 type Keepalived struct {
 	Interface string
 	Number    int      // of this balancer: 1 or 2
-	Addresses []string // that move; the first is the first balancer's, the second the second's, and so on
+	Addresses []string // virtual addresses, assigned to the two balancers in turn
 	Peers     []string // the other balancers; empty: they find each other by multicast
 }
 
@@ -67,7 +67,7 @@ func (k *Keepalived) Config() (string, error) {
 	return out.String(), nil
 }
 
-// instance writes an address that moves.
+// instance writes the VRRP instance of a virtual address.
 func (k *Keepalived) instance(out *strings.Builder, number, router, priority int, address string) {
 	peers := ""
 	if len(k.Peers) > 0 {
@@ -90,10 +90,11 @@ vrrp_instance clients%d {
 `, number, word(k.Interface), router, priority, peers, address)
 }
 
-// mostRouters is the highest number by which balancers on a network tell addresses apart that move. The lowest is 1.
+// mostRouters is the highest VRRP router ID. The lowest is 1.
 const mostRouters = 255
 
-// router is such a number: the last octet of the address, so that each pair of balancers has numbers of its own, or the next one that the pair has not taken.
+// router chooses a router ID: the last octet of the address, so that each pair of balancers has IDs of its own, or the next one that the
+// pair has not used.
 func router(ip net.IP, taken map[int]bool) int {
 	n := int(ip[len(ip)-1])
 	for n == 0 || taken[n] {

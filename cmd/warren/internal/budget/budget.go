@@ -1,8 +1,8 @@
-// Package budget owns how the process divides its memory, disk and files. It holds nobody back: alarms are package limits'.
+// Package budget owns how the process divides its memory, disk and files. It applies no backpressure: alarms belong to package limits.
 //
-//  1. Memory reads from the settings how many bytes the process means to hold.
+//  1. Memory reads from the settings how many bytes the process aims to use.
 //  2. LimitHeap and a Pacer keep Go's collector within them.
-//  3. SizeStore and SizeLog give caches their parts; FitDisk and FitFiles make the store fit a small machine.
+//  3. SizeStore and SizeLog give caches their shares; FitDisk and FitFiles make the store fit a small machine.
 package budget
 
 import (
@@ -18,20 +18,20 @@ import (
 	"github.com/warrenmq/warren/store"
 )
 
-// The budget is how many bytes of memory the process means to hold. It is the limit of the alarm, if the settings name one,
-// and budgetShare of the memory there is if they do not: then the alarm comes later. What the process keeps for speed alone
-// is sized by it, and the collector works harder as the heap comes near it.
+// The budget is how many bytes of memory the process aims to use. It is the limit of the alarm if the settings name one. Otherwise it is
+// budgetShare of the total memory, and the alarm's limit is higher. Caches and buffers that serve only speed are sized by it, and the
+// collector works harder as the heap approaches it.
 const (
 	budgetShare = 0.4
-	// programBytes is what the program itself takes, and others in the process that are not on the heap.
+	// programBytes is the program itself, and other memory of the process outside the heap.
 	programBytes = 24 << 20
-	// heapShare of the rest is where the collector begins to work harder: it may come late.
+	// heapShare of the rest is where the collector begins to work harder. It leaves a margin, since the collector may lag.
 	heapShare = 0.75
-	// heapLeast is what the heap gets in any case.
+	// heapLeast is the minimum heap limit.
 	heapLeast = 64 << 20
-	// tightBelow is the budget that has no room for memtables which C's allocator keeps for later.
+	// tightBelow is the budget below which C's allocator must not keep freed memtables.
 	tightBelow = 2 << 30
-	// memTablesMost is how many memtables there may be: four, and one that is given back late.
+	// memTablesMost is how many memtables there may be: four, and one that is freed late.
 	memTablesMost = 5
 )
 
@@ -44,12 +44,12 @@ func Memory(v *settings.Values) (uint64, error) {
 	}
 	total, err := configure.TotalMemory(v)
 	if err != nil {
-		return 0, nil // nobody asked for a limit
+		return 0, nil // no limit was configured
 	}
 	return uint64(budgetShare * float64(total)), nil
 }
 
-// heapLimit is how large a budget lets the heap become. One in which no broker could live is meant for publishers alone.
+// heapLimit returns the heap limit for a budget. A budget too small for any broker is meant only to block publishers, and sets no limit.
 func heapLimit(budget uint64) int64 {
 	if budget < heapLeast || budget > math.MaxInt64/2 {
 		return math.MaxInt64
@@ -67,7 +67,7 @@ func offHeap(budget uint64) int64 {
 	return memTablesMost*int64(o.MemTableBytes) + o.CacheBytes
 }
 
-// LimitHeap keeps the heap within a budget, unless the variable GOMEMLIMIT says what to do.
+// LimitHeap keeps the heap within a budget, unless the variable GOMEMLIMIT is set.
 func LimitHeap(budget uint64) {
 	if budget > 0 && budget < tightBelow {
 		returnMemTables()
@@ -77,7 +77,7 @@ func LimitHeap(budget uint64) {
 	}
 }
 
-// share returns a part of the budget, least and most at the ends.
+// share returns budget/part, clamped to least and most.
 func share(budget uint64, part, least, most int64) int64 {
 	if budget == 0 || budget > math.MaxInt64 {
 		return most
@@ -91,10 +91,10 @@ func SizeStore(budget uint64, o *store.Options) {
 	o.CacheBytes = share(budget, 32, 2<<20, 16<<20)
 }
 
-// otherFiles is how many files the broker opens beside those with data: logs, directories, its own connections.
+// otherFiles is how many files the broker opens in addition to data files: logs, directories, its own connections.
 const otherFiles = 200
 
-// FitFiles has the store keep no more files open than are kept for it.
+// FitFiles limits the store's open files to those that are reserved for it.
 func FitFiles(kept int, o *store.Options) {
 	if kept > 0 {
 		o.Files = max(kept-otherFiles, kept/2)
@@ -107,16 +107,16 @@ func SizeLog(budget uint64, o *raftlog.Options) {
 	o.FlightBytes = share(budget, 64, 1<<20, 16<<20)
 }
 
-// A disk holds four logs and what memtables become beside the messages. diskPart is how many memtables it has to have room for: on a small
-// one they are smaller. reserved is how many there must still be room for when publishers are held back: what they have sent is still to be
-// written.
+// In addition to the messages, a disk holds four write-ahead logs and flushed memtables. diskPart is how many memtables it must have space
+// for: on a small disk they are smaller. reservedPart is how many must still fit when publishers are blocked: what they have sent is still
+// to be written.
 const (
 	diskPart     = 64
 	memTableMin  = 1 << 20
 	reservedPart = 5
 )
 
-// FitDisk makes memtables fit the disk, and gives how many bytes of it must stay free for what publishers have sent.
+// FitDisk makes memtables fit the disk, and returns how many bytes of it must stay free for what publishers have sent.
 func FitDisk(total uint64, o *store.Options) (reserve uint64) {
 	if total > 0 {
 		o.MemTableBytes = min(o.MemTableBytes, max(total/diskPart, memTableMin))
@@ -124,7 +124,7 @@ func FitDisk(total uint64, o *store.Options) (reserve uint64) {
 	return reservedPart * o.MemTableBytes
 }
 
-// DiskSize is the size of the disk that a directory is on, or will be; 0 if nobody knows.
+// DiskSize returns the size of the disk that a directory is on, or will be on; 0 if unknown.
 func DiskSize(dir string) uint64 {
 	for {
 		if _, total, err := limits.DiskSpace(dir); err == nil {

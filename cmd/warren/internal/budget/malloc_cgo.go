@@ -19,8 +19,8 @@ import "C"
 // storeOffHeap says that Pebble takes its memtables and its cache from C's allocator, as it does in a build with cgo.
 const storeOffHeap = true
 
-// mappedFrom is the size from which that allocator is to give memory back to the system. The smallest memtable has it.
+// mappedFrom is the size from which that allocator uses mmap, and so returns freed memory to the system. It is the size of the smallest memtable.
 const mappedFrom = 1 << 20
 
-// returnMemTables has freed memtables leave the process. By itself glibc keeps some for each thread that has had one.
+// returnMemTables makes glibc return freed memtables to the system. By default it keeps some for each thread that has had one.
 func returnMemTables() { C.mapFrom(mappedFrom) }

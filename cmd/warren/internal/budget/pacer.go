@@ -8,40 +8,40 @@ import (
 	"time"
 )
 
-// Go's collector runs when as much was allocated as lives. In a broker little lives, and for whatever passes through it memory is
-// allocated: under load it would collect fifty times a second (docs/performance.md). So it gets more room the more is allocated,
-// within a part of the budget, and at rest less than Go would give it.
+// Go's collector runs when as much has been allocated as is live. A broker has little live data, and allocates for everything that passes
+// through it: under load it would collect fifty times a second (docs/performance.md). So the collector's headroom grows with the allocation
+// rate, within a share of the budget, and when idle it is less than Go's default.
 const (
-	// collections is how often in a second the collector is to run, as long as there is room.
+	// collections is the target number of collections per second, as far as the headroom allows.
 	collections = 4
-	// collectorShare of the budget, and collectorMost, bound that room.
+	// collectorShare of the budget, and collectorMost, bound that headroom.
 	collectorShare = 8
 	collectorMost  = 64 << 20
-	// liveLeast is what Go takes for alive in any case.
+	// liveLeast is the minimum live heap that Go assumes.
 	liveLeast = 4 << 20
 )
 
-// heap is what the collector's room depends on, in bytes.
+// heap holds what the collector's headroom depends on, in bytes.
 type heap struct {
 	live      uint64
-	scanned   uint64 // what has pointers: a collection costs by that, not by bodies and memtables
+	scanned   uint64 // memory with pointers: it sets a collection's cost, unlike bodies and memtables
 	perSecond uint64 // allocated
 }
 
-// gcPercent is how much may be allocated until the collector runs, in percent of what lives.
+// gcPercent returns how much may be allocated until the collector runs, in percent of the live heap.
 func (h heap) gcPercent(most uint64) int {
 	room := max(min(h.perSecond/collections, most), min(h.scanned, h.live)/2, h.live/4, liveLeast)
 	return int(100 * room / max(h.live, liveLeast))
 }
 
-// Pacer gives Go's collector its room, once a second.
+// Pacer adjusts the headroom of Go's collector, once a second.
 type Pacer struct {
 	most    atomic.Uint64
 	stop    chan struct{}
 	stopped chan struct{}
 }
 
-// OpenPacer begins, unless the variable GOGC says what to do.
+// OpenPacer starts a Pacer, which does nothing if the variable GOGC is set.
 func OpenPacer(budget uint64) *Pacer {
 	c := &Pacer{stop: make(chan struct{}), stopped: make(chan struct{})}
 	c.Limit(budget)
@@ -53,7 +53,7 @@ func OpenPacer(budget uint64) *Pacer {
 	return c
 }
 
-// Limit bounds the room by another budget.
+// Limit bounds the headroom by a new budget.
 func (c *Pacer) Limit(budget uint64) {
 	c.most.Store(uint64(share(budget, collectorShare, 0, collectorMost)))
 }
@@ -76,14 +76,14 @@ func (c *Pacer) run() {
 		live, all := samples[0].Value.Uint64(), samples[1].Value.Uint64()
 		want := heap{live: live, scanned: samples[2].Value.Uint64(), perSecond: all - before}.gcPercent(c.most.Load())
 		before = all
-		if want > set+set/8 || want < set-set/8 { // to set it stops everybody for a moment
+		if want > set+set/8 || want < set-set/8 { // setting it briefly stops the world
 			set = want
 			debug.SetGCPercent(set)
 		}
 	}
 }
 
-// Close gives Go's collector its usual room.
+// Close restores the collector's previous setting.
 func (c *Pacer) Close() error {
 	close(c.stop)
 	<-c.stopped

@@ -15,10 +15,10 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// A broker that was alone has its metadata on its own disk, and groups of one member that know it as node 1. It can become
-// the first node of a cluster: its metadata is copied, and its groups gain members like any others.
+// A single broker has its metadata on its own disk, and groups of one member that know it as node 1. It can become the first node of a
+// cluster: its metadata is copied, and its groups gain members like any others.
 
-// register is enter. A broker that was alone until this start stays so if another node has begun the cluster, be it at the last moment.
+// register calls enter. A broker that was single until this start stays so if another node has founded the cluster, even at the last moment.
 func (n *Node) register(ctx context.Context, uuid string) error {
 	alone := !Known(n.Dir)
 	err := n.enter(ctx, uuid)
@@ -28,8 +28,8 @@ func (n *Node) register(ctx context.Context, uuid string) error {
 	return errors.Join(fmt.Errorf("%s %w", n.Dir, errNotFirst), os.RemoveAll(filepath.Join(n.Dir, IdentityFile)))
 }
 
-// adopt copies the metadata of a broker that was alone, if the cluster is new. It says what is wrong if it is not. It gives the
-// format that a new cluster begins with: that of such a broker, else the newest. brings tells whether it is one.
+// adopt copies the metadata of a former single broker if the cluster is new, and fails if it is not. It returns the initial format of a new
+// cluster: that of such a broker, else the newest. brings reports whether this is such a broker.
 func (n *Node) adopt(ctx context.Context, uuid string) (begins format.Version, brings bool, err error) {
 	pairs, _, err := n.Local.Load(ctx, nil)
 	if err != nil || len(pairs) == 0 {
@@ -41,7 +41,7 @@ func (n *Node) adopt(ctx context.Context, uuid string) (begins format.Version, b
 	return n.Directory.Format(), true, n.placeOwn(ctx)
 }
 
-// placeOwn tells a new cluster which groups the broker has: more than two, if it was restored from the backup of a cluster.
+// placeOwn registers the broker's groups with a new cluster. There are more than two if it was restored from the backup of a cluster.
 func (n *Node) placeOwn(ctx context.Context) error {
 	v := n.registry.View()
 	if len(v.Groups) > 0 || len(v.Nodes) > 0 {
@@ -64,14 +64,14 @@ func (n *Node) placeOwn(ctx context.Context) error {
 	return nil
 }
 
-// aloneNode is the number of a broker that is alone.
+// aloneNode is the node number of a single broker.
 const aloneNode = 1
 
-// errNotFirst is said of a data directory.
+// errNotFirst is wrapped with the path of a data directory before it.
 var errNotFirst = errors.New("holds the messages of a broker that was alone: it can begin a cluster, and not join one that has nodes already; " +
 	"start it alone as before, or join with an empty data directory")
 
-// bring copies the metadata to a cluster that has none. From then on the broker does not start alone.
+// bring copies the metadata to a cluster that has none. From then on the broker cannot start alone.
 func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	v := n.registry.View()
 	if v.Number(uuid) != 0 {
@@ -100,10 +100,10 @@ func (n *Node) bring(ctx context.Context, uuid string, pairs []meta.KV) error {
 	return nil
 }
 
-// copyPairs is how many pairs are copied at once. etcd gives up a request after some seconds, also one that it is busy with.
+// copyPairs is how many pairs are copied at a time. etcd times a request out after some seconds, even while it is working on it.
 const copyPairs = 2000
 
-// copy writes pairs that must not be there.
+// copy writes pairs that must not exist yet.
 func (n *Node) copy(ctx context.Context, pairs []meta.KV) error {
 	t := meta.Txn{}
 	for _, kv := range pairs {
@@ -120,8 +120,7 @@ func (n *Node) copy(ctx context.Context, pairs []meta.KV) error {
 	return nil
 }
 
-// lacking returns the pairs that are not there yet. ours is false if something else is there: what is, a copy that ended too
-// soon must have brought.
+// lacking returns the pairs that are missing from there. ours is false if there has anything else: its pairs must come from an interrupted copy.
 func lacking(there, pairs []meta.KV) (missing []meta.KV, ours bool) {
 	values := map[string][]byte{}
 	for _, kv := range there {

@@ -11,6 +11,6 @@ import (
 // sinceBoot is a clock that runs while the machine is suspended.
 func sinceBoot() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(bootClock, &t) // it fails for clocks that there are not
+	_ = unix.ClockGettime(bootClock, &t) // it fails only for unknown clocks
 	return time.Duration(t.Nano())
 }

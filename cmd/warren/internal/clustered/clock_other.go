@@ -4,7 +4,7 @@ package clustered
 
 import "time"
 
-// booted is well before the process began: a moment that was never noted is long ago.
+// booted is well before the start of the process, so that a zero timestamp is long ago.
 var booted = time.Now().Add(-time.Hour)
 
 // sinceBoot is Go's own clock, which may stand still while the machine is suspended.

@@ -1,8 +1,8 @@
-// Package clustered owns what makes a broker a node of a cluster: it puts together what the packages under cluster do.
+// Package clustered owns what makes a broker a node of a cluster: it wires together the packages under cluster.
 //
-//  1. Open finds out who this node is, joins the cluster in etcd, listens for other nodes, and opens the logs of groups.
-//  2. Configure tells a broker's Config of all that; Serve connects the running broker, and keeps the node in its place.
-//  3. Rest ends what changes the node's place; then the broker is closed, then Close leaves, then the store is closed.
+//  1. Open determines the node's identity, joins the cluster in etcd, listens for other nodes, and opens the logs of groups.
+//  2. Configure fills a broker's Config with all that; Serve connects the running broker, and keeps its groups as they are placed.
+//  3. Rest stops changes of placement; then the broker is closed, then Close leaves, then the store is closed.
 package clustered
 
 import (
@@ -32,12 +32,12 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Options say how the node takes part.
+// Options configure a Node.
 type Options struct {
 	Dir       string   // data directory
 	Name      string   // of the node
-	Zone      string   // what may fail together
-	Leads     bool     // groups are led in its zone as long as they can be
+	Zone      string   // its failure domain
+	Leads     bool     // groups are led in its zone whenever possible
 	Frontend  bool     // it holds no groups
 	Listen    string   // for other nodes
 	Advertise string   // where other nodes reach it. Default: where it listens
@@ -45,36 +45,36 @@ type Options struct {
 	Prefix    string   // of all keys in etcd
 	// Embed is a member of etcd in this process; nil: there is none.
 	Embed *etcdmeta.EmbedOptions
-	// Grow are URLs of an etcd that the member becomes one of, if it has no data yet.
+	// Grow are the URLs of an etcd that the member joins, if it has no data yet.
 	Grow []string
-	TLS  *tls.Config // nil: in the clear
-	// EtcdTLS is how an etcd outside is spoken to, EtcdUser and EtcdPassword as whom.
+	TLS  *tls.Config // nil: unencrypted
+	// EtcdTLS, EtcdUser and EtcdPassword are used to connect to an external etcd.
 	EtcdTLS                *tls.Config
 	EtcdUser, EtcdPassword string
-	// Vacate is called just before the node listens there, if it is not nil.
+	// Vacate, if not nil, is called just before the node listens on Listen.
 	Vacate func()
-	// Doors take connections to Listen that are not for messages.
+	// Doors serve connections to Listen that are not for messages.
 	Doors func(*Node) map[string]transport.Door
-	// Size is how many members groups have for queues that do not say. Default placement.DefaultSize.
+	// Size is how many members groups have for queues that specify none. Default placement.DefaultSize.
 	Size int
-	// Reconciles lets groups grow to what the policies of their quorum queues say later, and to Target members at least.
+	// Reconciles lets groups grow to the size that later policies of their quorum queues specify, and to at least Target members.
 	Reconciles bool
 	Target     int
-	// Backlog is how many bytes may wait on this node for one group. Those of several may be sent to one leader at once.
+	// Backlog is how many bytes may wait on this node for one group. Those of several groups may be sent to one leader at the same time.
 	Backlog int
-	// Lease is how long the node counts as alive when nothing is heard of it. Default 10 s.
+	// Lease is how long a silent node counts as alive. Default etcdmeta.DefaultTTL.
 	Lease time.Duration
-	Logs  raftlog.Options // but for what Node itself knows
+	Logs  raftlog.Options // except for the fields that Node sets
 	Life  uint64          // number of the first session of this life of the node: it rises from life to life
-	// Stuck tells why damage cannot be removed from the disk. Anew is told when the node has given up its groups because of that, and
-	// when it has to be started again because etcd was set back: etcdmeta.ErrSetBack.
+	// Stuck returns why damage cannot be removed from the disk. Anew is called when the node has given up its groups because of that, and
+	// when it must be restarted because etcd was set back: etcdmeta.ErrSetBack.
 	Stuck func() error
 	Anew  func(why error)
 	// Directory is the node's data directory.
 	Directory Directory
 	// AtOnce finalises an upgrade as soon as all nodes know the newest format.
 	AtOnce bool
-	// Local is the metadata of a broker that was alone, empty if there was none.
+	// Local is the metadata of a former single broker, empty if there was none.
 	Local  meta.Store
 	Logger zerolog.Logger
 }
@@ -84,7 +84,7 @@ type Node struct {
 	Options
 	Self      membership.Node
 	etcd      *etcdmeta.Embedded
-	learner   bool // etcd had no vote when it started
+	learner   bool // its member of etcd started as a learner
 	client    *clientv3.Client
 	metadata  *spread
 	registry  *membership.Registry
@@ -96,7 +96,7 @@ type Node struct {
 	upgrade   upgrade
 	current   *current
 	ways      *detour.Ways
-	again     chan struct{} // one place: the controller is to look at once
+	again     chan struct{} // capacity 1: wakes the controller
 
 	witness  atomic.Pointer[meta.KV] // nil: it has not joined
 	unbroken context.Context         // ends when etcd is found to be set back
@@ -104,7 +104,7 @@ type Node struct {
 
 	stop      context.CancelFunc
 	rested    bool
-	givingWay atomic.Bool // it is being noted that the node is drained
+	givingWay atomic.Bool // the drained state is being recorded
 	runs      sync.WaitGroup
 	undo      []func() error
 }
@@ -172,7 +172,7 @@ func (n *Node) open(ctx context.Context) error {
 	return n.control(ctx)
 }
 
-// enter makes the node one of the cluster, unless its directory is refused.
+// enter makes the node a member of the cluster, unless its directory is refused.
 func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := n.checkEtcd(ctx, uuid); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	if err := errors.Join(n.keepWitness(), n.readdress(ctx)); err != nil {
 		return err
 	}
-	if n.registry.View().Drained[n.Self.ID] { // that was before its restart
+	if n.registry.View().Drained[n.Self.ID] { // it was drained before its restart
 		if err := n.patiently(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
 			return fmt.Errorf("ending maintenance mode: %w", err)
 		}
@@ -208,13 +208,13 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 	return nil
 }
 
-// finaliseTime is how long going over to the newest format may take.
+// finaliseTime bounds switching to the newest format.
 const finaliseTime = 30 * time.Second
 
-// joinLeases is how many leases a node waits for another with its name to be gone: a dead one is after one.
+// joinLeases is how many lease periods a node waits for another with its name to disappear: a dead one does after one.
 const joinLeases = 3
 
-// join makes the node one of the cluster.
+// join registers the node in the cluster.
 func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinLeases*cmp.Or(n.Lease, etcdmeta.DefaultTTL))
 	defer cancel()
@@ -241,13 +241,13 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 	return s, err
 }
 
-// An etcd that is slow gets more time with each try.
+// Bounds of the timeout for opening, which grows with each attempt in case etcd is slow.
 const (
 	openLeast = 4 * time.Second
 	openMost  = 16 * time.Second
 )
 
-// patiently does what needs etcd, and does it again while that does not answer, until ctx ends.
+// retryEtcd calls do, and retries while etcd does not answer, until ctx ends.
 func (n *Node) patiently(ctx context.Context, do func() error) error {
 	for {
 		err := do()
@@ -271,10 +271,10 @@ func (n *Node) patiently(ctx context.Context, do func() error) error {
 	}
 }
 
-// waitPause is how long it rests in between: an etcd that is being started may refuse at once.
+// waitPause is the pause between retries: an etcd that is starting may refuse immediately.
 const waitPause = 200 * time.Millisecond
 
-// control starts what keeps the node in its place, and waits until there are groups.
+// control starts the placement controller and the node's other background tasks, and waits until there are groups.
 func (n *Node) control(ctx context.Context) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	n.stop = stop
@@ -301,7 +301,7 @@ func (n *Node) control(ctx context.Context) error {
 	}
 }
 
-// meet connects to the nodes there are, and tells who lives.
+// applyView connects to the nodes of a view, and passes the view on to those that track liveness, rights and the format.
 func (n *Node) meet(v *membership.View) {
 	for id, node := range v.Nodes {
 		if id != n.Self.ID {
@@ -336,10 +336,10 @@ func layout(v *membership.View) map[uint64]broker.Placement {
 	return groups
 }
 
-// Configure tells a Config of the cluster.
+// Configure fills in the cluster's part of a Config.
 func (n *Node) Configure(c *broker.Config) {
 	c.Node, c.Meta, c.Log, c.Upgrade = n.Self.ID, n.metadata, n.host, &n.upgrade
-	if c.ClusterName == c.NodeName { // nobody has named it
+	if c.ClusterName == c.NodeName { // no name is configured
 		c.ClusterName = first(n.registry.View())
 	}
 	c.Cluster = &broker.Cluster{
@@ -349,17 +349,17 @@ func (n *Node) Configure(c *broker.Config) {
 	}
 }
 
-// first is the name of the node that has been there longest: the cluster is called so as long as nobody names it.
+// first returns the name of the oldest node, which is the cluster's default name.
 func first(v *membership.View) string {
 	return v.Nodes[slices.Min(slices.Collect(maps.Keys(v.Nodes)))].Name
 }
 
-// size returns the size of the groups for queues that are to lie on so many nodes; 0: as many as the settings say.
+// size returns the group size for queues that are to have this many copies; 0: as many as the settings say.
 func (n *Node) size(copies int64) int {
 	return placement.Round(int(min(cmp.Or(copies, int64(n.Size), placement.DefaultSize), placement.MaxSize)))
 }
 
-// want has groups of a size made, and waits for the first.
+// want requests groups of a size, and waits for the first.
 func (n *Node) want(ctx context.Context, size int) (map[uint64]broker.Placement, error) {
 	if err := n.registry.Want(ctx, size); err != nil {
 		return nil, fmt.Errorf("requesting groups of size %d: %w", size, err)
@@ -378,7 +378,7 @@ func (n *Node) want(ctx context.Context, size int) (map[uint64]broker.Placement,
 	return layout(v), nil
 }
 
-// Host is the logs of the node's groups.
+// Host returns the host of the logs of the node's groups.
 func (n *Node) Host() *raftlog.Host { return n.host }
 
 // Serve connects the broker, which must be running.
@@ -392,7 +392,7 @@ func (n *Node) Serve(b *broker.Broker) {
 	}
 }
 
-// Rest ends what opens and closes groups, and hands over what is led here: the broker is about to be closed.
+// Rest stops opening and closing groups, and hands over this node's leaderships: the broker is about to be closed.
 func (n *Node) Rest() error {
 	if n.stop != nil {
 		n.stop()

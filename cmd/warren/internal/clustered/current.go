@@ -14,37 +14,37 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// current asks whether this node's picture of the metadata is the newest, again and again: see package rights.
+// current keeps checking that this node's view of the metadata is the newest: see package rights.
 type current struct {
 	node       *Node
 	rights     *rights.Rights
-	again      chan struct{} // one place: ask at once
-	asking     sync.Mutex    // of etcd: one question at a time
-	probing    sync.Mutex    // the same
+	again      chan struct{} // capacity 1: ask immediately
+	asking     sync.Mutex    // one request to etcd at a time
+	probing    sync.Mutex    // one probe at a time
 	allowed    time.Duration // how long etcd has for the next probe; guarded by probing
 	unanswered atomic.Bool   // etcd has not answered the last probe
-	told       atomic.Bool   // the log says that messages are refused
+	told       atomic.Bool   // the refusal of messages was logged
 
 	mu     sync.Mutex               // guards what follows
-	askers map[uint64]bool          // in the last view
-	seen   map[uint64]time.Duration // when each node was last known to be one
+	askers map[uint64]bool          // nodes that ask etcd for the right, in the last view
+	seen   map[uint64]time.Duration // when each node was last known to ask
 
-	behind  chan struct{} // one place: somebody waits
-	waiting []func()      // for all metadata there are; guarded by mu
+	behind  chan struct{} // capacity 1: waiting is not empty
+	waiting []func()      // callbacks of caughtUp; guarded by mu
 }
 
 const (
 	// askEvery is how often the voters are asked.
 	askEvery = rights.Lasts / 4
-	// askingTime is how long a node says that it asks etcd for the right, after it has done so.
+	// askingTime is how long a node stays registered as asking etcd for the right, after it last did so.
 	askingTime = 3 * rights.Lasts
-	// answerTime is how long etcd has to answer what takes it no time, until another way to it is looked for.
+	// answerTime is how long etcd has to answer a trivial request before another route to it is tried.
 	answerTime = rights.Lasts / 2
-	// answerTimeMost is how long one has that is always slow.
+	// answerTimeMost is that time for an etcd that is always slow.
 	answerTimeMost = 4 * answerTime
-	// catchUpTime is how long etcd has to tell everything to a node that asks, before it is asked again.
+	// catchUpTime bounds one attempt to catch up with etcd.
 	catchUpTime = time.Second
-	// probeEvery is how often it is asked that.
+	// probeEvery is how often etcd is probed.
 	probeEvery = rights.Lasts
 )
 
@@ -53,7 +53,7 @@ func newCurrent(n *Node) *current {
 	c.rights = rights.New(rights.Env{
 		Node: n.Self.ID, Now: sinceBoot, Nodes: c.others, Voters: c.voters, Asks: c.asked, Look: c.look,
 		Revision: n.metadata.Revision, Changed: n.metadata.Changed, Reached: n.metadata.Reached, CaughtUp: c.caughtUp, Again: c.soon,
-		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // it is asked again
+		Send: func(node uint64, data []byte) { _ = n.network.Send(node, transport.Notes, data) }, // a lost request is repeated
 	})
 	return c
 }
@@ -78,17 +78,17 @@ func (c *current) voters() (list []uint64) {
 	return list
 }
 
-// view notes who may take the right from etcd.
+// view records which nodes may get the right from etcd.
 func (c *current) view(v *membership.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id := range c.askers { // who is none any more was one until now
+	for id := range c.askers { // a node that has stopped asking was asking until now
 		c.seen[id] = sinceBoot()
 	}
 	c.askers = v.Asking
 }
 
-// look calls do once the views have come as far as a revision. They have a watch of their own, which tells that only if it is asked.
+// look calls do once the views have reached a revision. They have a watch of their own, which reports progress only on request.
 func (c *current) look(revision int64, do func()) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), rights.Lasts)
@@ -99,7 +99,7 @@ func (c *current) look(revision int64, do func()) {
 	}()
 }
 
-// asked reports whether a node may have taken the right from etcd within the time that a right lasts.
+// asked reports whether a node may have got the right from etcd within the time that a right lasts.
 func (c *current) asked(node uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,11 +110,11 @@ func (c *current) asked(node uint64) bool {
 func (c *current) soon() {
 	select {
 	case c.again <- struct{}{}:
-	default: // it is about to
+	default: // already requested
 	}
 }
 
-// run asks until ctx ends.
+// run keeps renewing the right until ctx ends.
 func (c *current) run(ctx context.Context) {
 	every := time.NewTicker(askEvery)
 	defer every.Stop()
@@ -149,7 +149,7 @@ func (c *current) run(ctx context.Context) {
 	}
 }
 
-// askEtcd gets the right from etcd's leader, if the voters do not give it. The node says so in etcd first: then changes wait for it.
+// askEtcd gets the right from etcd's leader, if the voters do not grant it. The node first registers that in etcd, so that changes wait for it.
 func (c *current) askEtcd(ctx context.Context) {
 	if !c.on() || !c.asking.TryLock() {
 		return
@@ -167,7 +167,7 @@ func (c *current) askEtcd(ctx context.Context) {
 	}
 }
 
-// stopAsking says that the voters are enough for this node again: should it die, changes need not wait for its lease.
+// stopAsking records that the voters are enough for this node again, so that changes need not wait for its lease if it dies.
 func (c *current) stopAsking(ctx context.Context) {
 	if !c.asking.TryLock() {
 		return
@@ -178,18 +178,18 @@ func (c *current) stopAsking(ctx context.Context) {
 	_ = c.node.registry.SetAsking(ctx, c.node.Self.ID, false) // it is tried again
 }
 
-// caughtUp calls done as soon as this node has all metadata there are now.
+// caughtUp calls done as soon as this node has all current metadata.
 func (c *current) caughtUp(done func()) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
 	c.mu.Unlock()
 	select {
 	case c.behind <- struct{}{}:
-	default: // they are about to be looked at
+	default: // already signalled
 	}
 }
 
-// catchUp asks etcd for those who wait, all together, and again until it answers.
+// catchUp catches up with etcd once for all waiting callbacks, and retries until etcd answers.
 func (c *current) catchUp(ctx context.Context) {
 	for {
 		select {
@@ -220,7 +220,7 @@ func (c *current) hasCaughtUp(ctx context.Context) bool {
 	return c.node.metadata.CatchUp(ctx) == nil
 }
 
-// probeEtcd looks whether the way to etcd is alive. Connections on which nothing comes back are closed, and others lead elsewhere.
+// probeEtcd checks that the route to etcd works. Connections that stay silent are closed, and new ones take another route.
 func (c *current) probeEtcd(ctx context.Context) {
 	if !c.probing.TryLock() {
 		return
@@ -238,18 +238,19 @@ func (c *current) probeEtcd(ctx context.Context) {
 	}
 }
 
-// nextAllowed returns a probe twice the time that the last has taken, and takes time back slowly: no other way helps with an etcd that is overloaded.
+// nextAllowed returns the next probe's timeout: twice the duration of the last probe, and it shrinks only slowly. Another route does not
+// help if etcd is overloaded.
 func nextAllowed(allowed, took time.Duration) time.Duration {
 	return min(max(2*took, allowed*7/8, answerTime), answerTimeMost)
 }
 
-// on reports whether all nodes can answer.
+// on reports whether all nodes support rights, which takes format.V3.
 func (c *current) on() bool { return c.node.upgrade.Format() >= format.V3 }
 
-// Holds reports whether this node may route by its picture of the metadata.
+// Holds reports whether this node may route by its view of the metadata.
 func (c *current) Holds() bool { return !c.on() || c.rights.Holds() }
 
-// Wait waits until it may. It gives false once that took as long as patience, or when stop is closed.
+// Wait waits until the node may route. It returns false after patience, or when stop is closed.
 func (c *current) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	if c.Holds() || c.rights.Wait(stop, patience) {
 		return true
@@ -261,7 +262,7 @@ func (c *current) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	return false
 }
 
-// silent returns the names of the nodes that hold groups and cannot be reached.
+// silent returns the names of the other nodes that cannot be reached.
 func (c *current) silent() (names []string) {
 	v := c.node.registry.View()
 	for id, n := range v.Nodes {

@@ -11,13 +11,13 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// A lease is long, so that a node outlasts a pause. But the clients of one whose process has died connect elsewhere at once, and need what
-// it held: their exclusive queues' names, their messages. So others end its lease early if two things agree: its machine says that nobody
-// listens at its address, and it has ceased to renew the lease.
+// A lease is long, so that a node survives a pause. But the clients of a node whose process has died reconnect elsewhere immediately, and
+// need what it held: the names of their exclusive queues, and their messages. So other nodes revoke its lease early if two signs agree: its
+// machine refuses connections to its address, and it has stopped renewing the lease.
 const (
-	// renewEvery is how often a node renews its lease, and looks for nodes that have died. Nodes of format.V2 renew theirs less often.
+	// renewEvery is how often a node renews its lease, and checks for dead nodes. Nodes of format.V2 renew theirs less often.
 	renewEvery = 500 * time.Millisecond
-	// deadAfter is for how long a node must not have renewed it.
+	// deadAfter is how long a node must have failed to renew its lease.
 	deadAfter = 2 * time.Second
 )
 
@@ -47,7 +47,7 @@ func (n *Node) watchLeases(ctx context.Context) {
 func (n *Node) endIfDead(ctx context.Context, other membership.Node) {
 	conn, err := (&net.Dialer{Timeout: renewEvery / 2}).DialContext(ctx, "tcp", other.Address)
 	if err == nil {
-		_ = conn.Close() // nothing was said
+		_ = conn.Close() // nothing was sent
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) && n.nodesPart.EndLease(ctx, membership.AliveKey(other.ID), deadAfter) {
 		n.Logger.Warn().Str("node", other.Name).Msg("a node has died: nobody listens at its address, and it does not renew its lease, which is ended now")

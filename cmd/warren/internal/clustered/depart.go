@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// Last is what a node knew of its cluster when it stopped. One that has not run knows nothing.
+// Last is what a node knew of its cluster when it stopped. It is empty for a node that has not run.
 type Last struct {
 	Others []string            // names of the other nodes
 	etcd   []string            // URLs of etcd
@@ -37,17 +37,17 @@ func (n *Node) Last() Last {
 	return last
 }
 
-// OwnsEtcd reports whether the node's member of etcd has begun the cluster or joined it, and so goes when the node does. Otherwise the
-// settings say which cluster the node is of.
+// OwnsEtcd reports whether the node's member of etcd has founded or joined the cluster, and so leaves with the node. Otherwise the settings
+// name the node's cluster.
 func (o *Options) OwnsEtcd() bool { return o.Embed != nil && o.Embed.Members == "" }
 
-// Depart takes a node that does not run out of its cluster, unless the others need it. Its data directory stays as it is.
-// mayGo is asked last, with the addresses of the others, if there are any.
+// Depart takes a stopped node out of its cluster, unless the others need it. Its data directory stays as it is. mayGo is the last check; it
+// gets the addresses of the other nodes.
 func Depart(ctx context.Context, o Options, last Last, mayGo func(others []string) error) (err error) {
-	if o.OwnsEtcd() && o.Embed.Fresh() || Removed(ctx, o, last) { // it never got in, or is out
+	if o.OwnsEtcd() && o.Embed.Fresh() || Removed(ctx, o, last) { // it never joined, or is already out
 		return nil
 	}
-	o.Anew = func(error) {} // nothing runs that would have to begin anew
+	o.Anew = func(error) {} // nothing runs that would have to restart
 	n := newNode(o)
 	uuid, err := identity(n.Dir)
 	if err != nil {
@@ -76,25 +76,25 @@ func Depart(ctx context.Context, o Options, last Last, mayGo func(others []strin
 	return n.removeOwnMember(ctx)
 }
 
-// Removed reports whether the others have taken the member of etcd of a node that does not run out of their cluster.
+// Removed reports whether the others have removed a stopped node's member of etcd from their cluster.
 func Removed(ctx context.Context, o Options, last Last) bool {
 	return o.OwnsEtcd() && newNode(o).removed(ctx, slices.Concat(last.etcd, o.Grow))
 }
 
-// settleTime is how long the others have to note what they could not while etcd lacked this node's member.
+// settleTime is how long the others get to record what they could not while etcd lacked this node's member.
 const settleTime = 3 * time.Second
 
 func (n *Node) awaitDispensable(ctx context.Context, node uint64, voters map[uint64][]uint64) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
-	_, _ = n.registry.Await(ctx, func(v *membership.View) bool { // err says what was waited for in vain
+	_, _ = n.registry.Await(ctx, func(v *membership.View) bool { // on timeout, err has the reason
 		err = dispensable(v, node, voters)
 		return err == nil
 	})
 	return err
 }
 
-// dispensable reports whether every group goes on without a node: as it is to be, and as the node has last seen it.
+// dispensable fails unless every group can continue without a node, both with its planned members and with the voters that the node last saw.
 func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) error {
 	for _, id := range slices.Sorted(maps.Keys(v.Groups)) {
 		if g := v.Groups[id]; g.From == node || needs(v, g.Members, node) || needs(v, voters[id], node) {
@@ -105,16 +105,16 @@ func dispensable(v *membership.View, node uint64, voters map[uint64][]uint64) er
 	return nil
 }
 
-// needs reports whether a node is one of some members, of which no majority lives without it.
+// needs reports whether a node is one of the members, and they have no live majority without it.
 func needs(v *membership.View, members []uint64, node uint64) bool {
 	others := slices.DeleteFunc(slices.Clone(members), func(id uint64) bool { return id == node })
 	return len(others) < len(members) && 2*v.Living(others) <= len(members)
 }
 
-// askTime is how long the other members of etcd have to say who belongs to it.
+// askTime is how long the other members of etcd have to list the members.
 const askTime = 2 * time.Second
 
-// removed reports whether the others say that this node's member is none of theirs any more: then it would not start.
+// removed reports whether the other members have removed this node's member, which then would not start.
 func (n *Node) removed(ctx context.Context, urls []string) bool {
 	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return slices.Contains(n.Endpoints, url) })
 	if len(urls) == 0 {
@@ -142,7 +142,7 @@ func (n *Node) removeOwnMember(ctx context.Context) error {
 		once, cancel := context.WithTimeout(ctx, askTime)
 		_, err := n.client.MemberRemove(once, member)
 		cancel()
-		if err == nil || n.removed(ctx, urls) { // a member that is removed may end before it answers
+		if err == nil || n.removed(ctx, urls) { // a removed member may stop before it answers
 			return nil
 		}
 		select {

@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// membersPart is what the keys begin with, behind the cluster's prefix, that say who belongs to it.
+// membersPart is the prefix of the membership keys, after the cluster's prefix.
 const membersPart = "cluster/"
 
 // openEtcd connects to the metadata, in this process or elsewhere.
@@ -25,7 +25,7 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	endpoints := n.Endpoints
 	if n.etcd != nil {
 		if n.learner, _ = n.etcd.Learner(); n.learner {
-			endpoints = n.Grow // a member without a vote does not answer clients
+			endpoints = n.Grow // a learner does not serve clients
 		}
 	}
 	if n.client, err = n.dialEtcd(ctx, endpoints); err != nil {
@@ -46,7 +46,7 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 	return err
 }
 
-// vote gives a new member of etcd its vote. That comes after all that may refuse the node: the others would miss it in their majority.
+// vote promotes a new member of etcd to voter. That comes after every check that may refuse the node: it would be missing from the quorum.
 func (n *Node) vote(ctx context.Context) error {
 	if !n.learner {
 		return nil
@@ -58,7 +58,7 @@ func (n *Node) vote(ctx context.Context) error {
 	return nil
 }
 
-// readdress lets the node's member of etcd move with it. A list of members in the settings says itself where they are.
+// readdress updates the address of the node's member of etcd. With a list of members in the settings, that list determines the addresses.
 func (n *Node) readdress(ctx context.Context) error {
 	if !n.OwnsEtcd() {
 		return nil
@@ -84,7 +84,7 @@ func (n *Node) etcdConfig(endpoints []string) clientv3.Config {
 	}
 }
 
-// etcdMembers is etcdmeta.Options.Members. Of an etcd outside only those are asked that the settings name.
+// etcdMembers implements etcdmeta.Options.Members. For an external etcd, only the endpoints in the settings are used.
 func (n *Node) etcdMembers(ctx context.Context) clientv3.Config {
 	if n.Embed == nil {
 		return n.etcdConfig(n.Endpoints)
@@ -98,7 +98,7 @@ func (n *Node) embed(ctx context.Context) error {
 	if n.Embed == nil {
 		return nil
 	}
-	if len(n.Grow) > 0 && n.Embed.Fresh() { // later, who was there may be of another cluster
+	if len(n.Grow) > 0 && n.Embed.Fresh() { // at later starts, those addresses may belong to another cluster
 		late := time.AfterFunc(openLeast, func() {
 			n.Logger.Warn().Msgf("the node waits to become a member of etcd at %s: most members have to run, and nodes get in one at a time. "+
 				"If that cluster is lost, recover it with warren cluster recover, or empty this node's data directory", strings.Join(n.Grow, ", "))
@@ -124,7 +124,7 @@ func (n *Node) embed(ctx context.Context) error {
 	return nil
 }
 
-// sparing keeps a crowd at a port for other nodes from taking the files that are kept for data.
+// sparing keeps a flood of connections to a cluster port from using up the file descriptors that are reserved for data.
 func sparing(l *net.TCPListener) net.Listener { return &limits.Sparing{TCPListener: l} }
 
 // EtcdURLs are where a node that joins finds etcd.

@@ -17,13 +17,13 @@ import (
 	"github.com/warrenmq/warren/store/keys"
 )
 
-// IdentityFile says which node a data directory is of.
+// IdentityFile identifies the node to which a data directory belongs.
 const IdentityFile = "node-id"
 
-// OwnFiles lie beside the store, and say that it is a cluster's. They go where it goes.
+// OwnFiles returns the files alongside the store that mark it as a cluster's. They are moved and copied with it.
 func OwnFiles() []string { return []string{witnessFile, IdentityFile} }
 
-// Known reports whether the data directory has been a node's of a cluster.
+// Known reports whether the data directory has belonged to a node of a cluster.
 func Known(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, IdentityFile))
 	return err == nil
@@ -32,7 +32,7 @@ func Known(dir string) bool {
 // ErrAlone is returned by CheckAlone.
 var ErrAlone = errors.New("the data directory is that of a node of a cluster, whose queues are named in etcd alone")
 
-// CheckAlone refuses a directory that was a node's to a broker that is to be alone: it would take all queues for deleted.
+// CheckAlone refuses a cluster node's directory to a single broker, which would consider all queues deleted.
 func CheckAlone(dir string) error {
 	if !Known(dir) {
 		return checkNeverJoined(dir)
@@ -41,8 +41,8 @@ func CheckAlone(dir string) error {
 		"If it has joined by join_cluster, put its directory cluster back, with the file by-cookie", dir, ErrAlone)
 }
 
-// checkNeverJoined refuses a directory without an identity that has been in a cluster. The first node would pass for a broker that is
-// alone: it still has the metadata of that time.
+// checkNeverJoined refuses a directory that has been in a cluster but has no identity. The first node's would pass for that of a single
+// broker: it still has the metadata of that time.
 func checkNeverJoined(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, witnessFile)); err == nil {
 		return lostIdentity(dir)
@@ -50,7 +50,7 @@ func checkNeverJoined(dir string) error {
 	return nil
 }
 
-// identify finds out who the node is. A broker that was alone stays one until adopt has found that it can begin the cluster.
+// identify returns the node's UUID. A single broker stays one until adopt has found that it can found the cluster.
 func (n *Node) identify(ctx context.Context) (id string, err error) {
 	if Known(n.Dir) {
 		return identity(n.Dir)
@@ -59,7 +59,7 @@ func (n *Node) identify(ctx context.Context) (id string, err error) {
 	switch id = uuid.NewString(); {
 	case err != nil:
 		return "", err
-	case len(pairs) > 0 && len(n.Grow) > 0: // before its member of etcd is made
+	case len(pairs) > 0 && len(n.Grow) > 0: // before its member of etcd is added
 		return "", cmp.Or(checkNeverJoined(n.Dir), fmt.Errorf("%s %w", n.Dir, errNotFirst))
 	case len(pairs) > 0:
 		return id, checkNeverJoined(n.Dir)
@@ -70,7 +70,7 @@ func (n *Node) identify(ctx context.Context) (id string, err error) {
 	return id, keepIdentity(n.Dir, id)
 }
 
-// checkEmpty refuses a directory that has lost who it is: what it holds was promised under another number than it would get.
+// checkEmpty refuses a directory that has groups but no identity: its votes and entries were acknowledged under another node number than it would get.
 func (n *Node) checkEmpty(ctx context.Context) error {
 	from, to := keys.Groups()
 	it, err := n.Logs.Store.DB.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: from, UpperBound: to})
@@ -89,7 +89,7 @@ func lostIdentity(dir string) error {
 		"or move everything out of the directory, and the node begins anew: the others send it what they have", dir, IdentityFile)
 }
 
-// identity is what the data directory was born with.
+// identity reads the UUID of the data directory.
 func identity(dir string) (string, error) {
 	file := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(file)
@@ -103,9 +103,9 @@ func identity(dir string) (string, error) {
 	return id.String(), nil
 }
 
-// keepIdentity has it on the disk before anybody hears of it: a node that forgot who it is would be another one.
+// keepIdentity stores the UUID durably, before other nodes learn of it: a node that lost it would be a different node.
 func keepIdentity(dir, id string) error {
-	if err := os.RemoveAll(filepath.Join(dir, witnessFile)); err != nil { // of who it was before
+	if err := os.RemoveAll(filepath.Join(dir, witnessFile)); err != nil { // of the previous identity
 		return err
 	}
 	return authority.WriteFile(filepath.Join(dir, IdentityFile), []byte(id+"\n"))

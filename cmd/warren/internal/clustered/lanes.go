@@ -6,7 +6,7 @@ import (
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
-// handler gives what other nodes send to whom it is for.
+// handler dispatches what other nodes send.
 type handler struct{ *Node }
 
 // Receive implements transport.Handler.
@@ -65,7 +65,7 @@ func (r raft) Send(to uint64, data []byte, urgent bool) {
 	}
 }
 
-// lane is the transport as the broker sees it: one for what must come in order, one for questions.
+// lane is the transport as the broker sees it. There is one for messages that must arrive in order, and one for requests.
 type lane struct {
 	*transport.Transport
 	number transport.Lane

@@ -8,13 +8,13 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// living is which nodes this one takes for living: those that show themselves in etcd, and those that have done so and still
-// answer. A lease that is lost while etcd is away, or slow, says nothing about the node; what is sent to it arrives.
+// liveness tracks which nodes this one considers alive: those that are registered as alive in etcd, and those that were and are still
+// connected. A lease that expires while etcd is unavailable or slow says nothing about the node, which still receives what is sent to it.
 type living struct {
 	mu       sync.Mutex
-	broker   *broker.Broker // nil: nobody is to be told
+	broker   *broker.Broker // nil: no broker to notify
 	view     *membership.View
-	answers  map[uint64]int    // how many lanes there are to a node: one to an old address may end after one to the new has begun
+	answers  map[uint64]int    // open lanes by node: one to an old address may close after one to the new has opened
 	lives    map[uint64]uint64 // the life of each, as the broker knows it
 	self     uint64
 	announce func(*broker.Broker, map[uint64]uint64)
@@ -24,17 +24,17 @@ func newLiving(self uint64) *living {
 	return &living{self: self, answers: map[uint64]int{}, announce: (*broker.Broker).Alive}
 }
 
-// serve begins to tell a broker, or ends it.
+// serve sets the broker to notify; nil: none.
 func (l *living) serve(b *broker.Broker) {
 	l.change(true, func() { l.broker = b })
 }
 
-// seen is told what etcd knows.
+// seen receives a view from etcd.
 func (l *living) seen(v *membership.View) {
 	l.change(true, func() { l.view = v })
 }
 
-// reached is told that a lane to a node has opened, or has closed.
+// reached records that a lane to a node has opened or closed.
 func (l *living) reached(node uint64, answers bool) {
 	l.change(false, func() {
 		if answers {
@@ -45,14 +45,14 @@ func (l *living) reached(node uint64, answers bool) {
 	})
 }
 
-// reachable reports whether there is a way to a node.
+// reachable reports whether there is a connection to a node.
 func (l *living) reachable(node uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.answers[node] > 0
 }
 
-// change tells the broker, in the order in which things happen, who lives: always, or if that is something else than before.
+// change applies what, and tells the broker which nodes are alive, in the order of events: if always is set, or if they have changed.
 func (l *living) change(always bool, what func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,17 +11,17 @@ import (
 	"github.com/warrenmq/warren/cluster/membership"
 )
 
-// A node votes, acknowledges entries, and leads: what it has promised so is in its data directory. An old copy of that has forgotten
-// some of it. So the cluster remembers a number of each node that rises: see membership/marks.go and docs/design/013-old-copies.md.
+// A node votes, acknowledges entries, and leads, and records these promises in its data directory. An old copy of the directory lacks some
+// of them. So the cluster stores a rising number, the mark, for each node: see membership/marks.go and docs/design/013-old-copies.md.
 
-// markEvery is how often a node raises its number while it writes.
+// markEvery is how often a node raises its mark while it writes.
 const markEvery = 10 * time.Second
 
-// markTime bounds noting it: etcd may be away.
+// markTime bounds recording the mark: etcd may be unavailable.
 const markTime = 5 * time.Second
 
-// checkCopy refuses a data directory that is an old copy, before anything is written in it. The error is membership.ErrOldCopy if the
-// node can begin anew instead.
+// checkCopy refuses a data directory that is an old copy, before anything is written to it. The error is membership.ErrOldCopy if the node
+// can start from scratch instead.
 func (n *Node) checkCopy(uuid string) error {
 	v := n.registry.View()
 	id := v.Number(uuid)
@@ -35,14 +35,14 @@ func (n *Node) checkCopy(uuid string) error {
 	if err == nil {
 		return nil
 	}
-	if held, alone := v.Held(id); len(alone) > 0 && len(alone) == len(held) { // nobody else has heard a promise
+	if held, alone := v.Held(id); len(alone) > 0 && len(alone) == len(held) { // no other node relies on its promises
 		n.Logger.Warn().Err(err).Uints64("groups", alone).Msg("the node goes on with what the copy has: nobody else holds its groups. What came later is lost")
 		return nil
 	}
 	return cmp.Or(n.needed(v, id, err), err)
 }
 
-// needed tells what an operator has to do if the node cannot begin anew because of an old copy: it would lose what nobody else has.
+// needed returns instructions for the operator if a node with an old copy cannot start from scratch, because it has the only copy of some groups.
 func (n *Node) needed(v *membership.View, id uint64, old error) error {
 	alone := v.Alone(id)
 	if len(alone) == 0 {
@@ -52,7 +52,7 @@ func (n *Node) needed(v *membership.View, id uint64, old error) error {
 		"if it is lost for good, give up what is in each of them with warren ctl give_up_group %d --force on another node", n.Dir, old.Error(), alone, alone[0])
 }
 
-// forgot is told that the leader of a group has met an old copy, which was made since the newest mark. Nothing here is used any more.
+// forgot is called when the leader of a group has detected an old copy that was made after the newest mark. None of this node's data is used any more.
 func (n *Node) forgot(old error) {
 	if err := n.needed(n.registry.View(), n.Self.ID, old); err != nil {
 		n.Logs.Fatal(err)
@@ -61,7 +61,7 @@ func (n *Node) forgot(old error) {
 	n.Anew(old)
 }
 
-// answers reports whether somebody listens at an address.
+// listens reports whether an address accepts TCP connections.
 func answers(address string) bool {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
@@ -71,7 +71,7 @@ func answers(address string) bool {
 	return true
 }
 
-// keepMarks raises the node's number until ctx ends.
+// keepMarks raises the node's mark until ctx ends.
 func (n *Node) keepMarks(ctx context.Context) {
 	ticker := time.NewTicker(markEvery)
 	defer ticker.Stop()
@@ -85,7 +85,7 @@ func (n *Node) keepMarks(ctx context.Context) {
 	}
 }
 
-// mark raises the number in the data directory, then in etcd. That writes the witness, which is also due when the metadata have changed.
+// mark raises the mark in the data directory, then in etcd. That writes the witness, which is also due when the metadata have changed.
 func (n *Node) mark(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, markTime)
 	defer cancel()

@@ -5,7 +5,7 @@ import (
 	"github.com/warrenmq/warren/cluster/raftlog"
 )
 
-// member is the node as the owner of its copies of groups sees it: what is stored of them, and what can be asked for.
+// member is the node as package copies sees it: what is stored of its groups, and the requests that it takes.
 type member struct {
 	*raftlog.Host
 	node *Node
@@ -25,10 +25,10 @@ func (m member) Look() { m.node.look() }
 // Spare implements copies.Member.
 func (m member) Spare() { m.node.giveWay() }
 
-// look has the controller look at once.
+// wakeController has the placement controller run immediately.
 func (n *Node) look() {
 	select {
 	case n.again <- struct{}{}:
-	default: // it is about to
+	default: // already requested
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// wishes are what groups are placed by now. Older versions would take away members beyond a group's size.
+// wishes returns the current parameters of placement. Targets need format.V3: older versions would remove members beyond a group's size.
 func (n *Node) wishes() placement.Wishes {
 	w := placement.Wishes{Size: n.Size}
 	if b := n.broker.Load(); n.Reconciles && b != nil && n.registry.View().Format >= format.V3 {
@@ -20,7 +20,7 @@ func (n *Node) wishes() placement.Wishes {
 	return w
 }
 
-// setMember gives a group a member on a node, or takes it away. It returns when that is decided, and known here; the data follow.
+// setMember adds or removes a group's member on a node. It returns when that is committed, and known here; the data follow later.
 func (n *Node) setMember(ctx context.Context, group, node uint64, on bool) error {
 	ctx, cancel := context.WithTimeout(ctx, giveAwayTime)
 	defer cancel()

@@ -22,7 +22,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// shown is the cluster as the broker's API is told of it.
+// clusterAPI returns the cluster's interface for the broker's HTTP API.
 func (n *Node) shown() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Unreadable: n.registry.Unreadable, Expiry: n.expiry,
@@ -35,7 +35,7 @@ func (n *Node) shown() cluster.Cluster {
 	}
 }
 
-// reach reports whether the cluster's metadata can be reached.
+// reach checks that the cluster's metadata can be reached.
 func (n *Node) reach(ctx context.Context) error {
 	_, err := n.client.Get(ctx, n.Prefix+"reach")
 	return err
@@ -43,11 +43,11 @@ func (n *Node) reach(ctx context.Context) error {
 
 // Bounds of etcd's database.
 const (
-	usualQuota = 2 << 30 // of an etcd that does not say how large it may become
-	crowdedAt  = 0.8     // the part of it from which on something should be done
+	usualQuota = 2 << 30 // assumed for an etcd that does not report its quota
+	crowdedAt  = 0.8     // the fraction of the quota from which to warn
 )
 
-// crowded reports whether a member of etcd has no room for changes, or soon will have none.
+// crowded returns a warning if a member of etcd is full or nearly full; otherwise "".
 func (n *Node) crowded(ctx context.Context) string {
 	for _, endpoint := range n.client.Endpoints() {
 		status, err := n.client.Status(ctx, endpoint)
@@ -64,7 +64,7 @@ func (n *Node) crowded(ctx context.Context) string {
 	return ""
 }
 
-// expiry is when the certificate for other nodes ends, and when its authority does.
+// expiry returns when the node's cluster certificate expires, and when that of its authority does.
 func (n *Node) expiry() (own, authority time.Time) {
 	if n.TLS == nil || n.TLS.GetCertificate == nil {
 		return own, authority
@@ -81,17 +81,17 @@ func (n *Node) expiry() (own, authority time.Time) {
 	return c.Leaf.NotAfter, authority
 }
 
-// forgetTries is how often forget asks etcd: the way there may have led through the node that was just stopped.
+// forgetTries is how often forget asks etcd: the route there may have led through the node that was just stopped.
 const forgetTries = 3
 
-// forget takes a node that does not live out of the cluster, and its member out of etcd if that runs in the nodes.
+// forget removes a dead node from the cluster, and its member from etcd if that is embedded.
 func (n *Node) forget(ctx context.Context, id uint64) error {
 	name := n.registry.View().Nodes[id].Name
 	err := n.registry.Forget(ctx, id)
 	for tries := 1; errors.Is(err, meta.ErrUnavailable) && tries < forgetTries; tries++ {
 		err = n.registry.Forget(ctx, id)
 	}
-	if _, known := n.registry.View().Nodes[id]; err != nil && (known || name == "") { // a try without an answer may have done it
+	if _, known := n.registry.View().Nodes[id]; err != nil && (known || name == "") { // an unanswered attempt may have succeeded
 		return err
 	}
 	n.Logger.Warn().Uint64("forgotten", id).Str("name", name).Msg("a node was forgotten")
@@ -104,7 +104,7 @@ func (n *Node) forget(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// forgetRest removes the member of etcd of a node that is not of the cluster: one that never got in, or was forgotten by half.
+// forgetRest removes the member of etcd of a node that is not in the cluster: one that never joined, or was only partly forgotten.
 func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err error) {
 	if n.Embed == nil {
 		return false, nil
@@ -115,7 +115,7 @@ func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err err
 	return found, err
 }
 
-// giveWay has this node drained, but for its clients.
+// markDrained marks this node as drained, but leaves its clients connected.
 func (n *Node) giveWay() {
 	if n.registry.View().Drained[n.Self.ID] || !n.givingWay.CompareAndSwap(false, true) {
 		return
@@ -130,17 +130,17 @@ func (n *Node) giveWay() {
 	})
 }
 
-// errNotServing is returned for what needs a broker that runs.
+// errNotServing is returned for operations that need a running broker.
 var errNotServing = errors.New("the node is about to start or to end")
 
-// drain lets this node lead nothing, have no clients, and be the only one for no group, or ends that.
+// drain makes this node give up its leaderships, its clients and the groups of which it has the only copy, or ends that state.
 func (n *Node) drain(ctx context.Context, on bool) error {
 	if err := n.registry.Drain(ctx, n.Self.ID, on); err != nil {
 		return err
 	}
 	if on {
 		err := errors.Join(n.spare(ctx), n.giveAway(ctx))
-		n.handOver(ctx) // what was given away just now, too, and what another node gave that did not know yet
+		n.handOver(ctx) // including groups just given away, and those from a node that did not know yet
 		return err
 	}
 	b := n.broker.Load()
@@ -150,7 +150,7 @@ func (n *Node) drain(ctx context.Context, on bool) error {
 	return b.ResumeListeners(ctx)
 }
 
-// vacate notes whether a node is to give its members away, and waits until the controller has placed the groups accordingly.
+// vacate records whether a node is to give up its members, and waits until the controller has placed the groups accordingly.
 func (n *Node) vacate(ctx context.Context, id uint64, on bool) error {
 	ctx, cancel := context.WithTimeout(ctx, giveAwayTime)
 	defer cancel()
@@ -169,11 +169,11 @@ func (n *Node) vacate(ctx context.Context, id uint64, on bool) error {
 	}
 }
 
-// giveAwayTime bounds giveAway, which looks as often as handOver.
+// giveAwayTime bounds giveAway, which polls as often as handOver.
 const giveAwayTime = 20 * time.Second
 
-// giveAway waits until others have what this node alone had: the controller sees to it that they get it. An error says what is
-// still here. If there is nobody who could have it, nobody is waited for.
+// giveAway waits until the controller has given other nodes the groups that only this node had. An error lists those that remain. If no
+// node can take them, it does not wait.
 func (n *Node) giveAway(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, giveAwayTime)
 	defer cancel()
@@ -197,7 +197,7 @@ func (n *Node) giveAway(ctx context.Context) error {
 	}
 }
 
-// helped reports whether another node can take what is here.
+// hasTaker reports whether another node can take this node's groups.
 func (n *Node) helped(v *membership.View) bool {
 	for id, other := range v.Nodes {
 		if id != n.Self.ID && other.Backend && v.Alive[id] && !v.Spared(id) {
@@ -207,8 +207,8 @@ func (n *Node) helped(v *membership.View) bool {
 	return false
 }
 
-// spare hands over what this node leads, and ends what clients do on it. New ones are let in until the last moment: balancers cut all connections to a node
-// that refuses them, and nobody would hear why.
+// evacuate hands over this node's leaderships, and closes its client connections. New clients are accepted until the last moment: balancers
+// cut all connections to a node that refuses new ones, and clients would not learn the reason.
 func (n *Node) spare(ctx context.Context) error {
 	b := n.broker.Load()
 	if b == nil {
@@ -221,7 +221,7 @@ func (n *Node) spare(ctx context.Context) error {
 	return err
 }
 
-// transfer makes another member the leader of a group, for good.
+// transfer makes another member the preferred leader of a group.
 func (n *Node) transfer(ctx context.Context, group, to uint64) error {
 	if err := n.registry.Prefer(ctx, group, to); err != nil {
 		return err
@@ -229,10 +229,10 @@ func (n *Node) transfer(ctx context.Context, group, to uint64) error {
 	if _, _, leader := n.host.Members(group); leader == n.Self.ID && to != n.Self.ID {
 		return n.host.Transfer(group, to)
 	}
-	return nil // who leads it sees it, and hands over
+	return nil // the current leader sees the preference, and hands over
 }
 
-// rebalance hands over those of the wanted groups that others should lead, waits a moment for these to do so, and tells how many.
+// rebalance hands over those of the wanted groups that other nodes should lead, waits briefly for that, and returns how many.
 func (n *Node) rebalance(wanted func(group uint64) bool) int {
 	v := n.registry.View()
 	leaders := placement.Leaders(v)
@@ -254,15 +254,15 @@ func (n *Node) rebalance(wanted func(group uint64) bool) int {
 	return len(moved)
 }
 
-// handOverTime bounds handOver, handOverEvery is how often it looks.
+// handOverTime bounds handOver, and handOverEvery is how often it polls.
 const (
 	handOverTime  = 5 * time.Second
 	handOverEvery = 20 * time.Millisecond
-	handOverLook  = 1500 * time.Millisecond // for how long members are waited for of which nothing is known: who just leads looks once a second
-	handOverAgain = time.Second             // when a group that is still led is handed over once more
+	handOverLook  = 1500 * time.Millisecond // how long to wait for members of unknown state: a new leader checks once a second
+	handOverAgain = time.Second             // when the transfer of a group that is still led here is retried
 )
 
-// handOver gives all groups that this node leads to other members, and waits until these lead. What nobody can take stays.
+// handOver transfers all of this node's leaderships to other members, and waits until these lead. A group that no member can take stays.
 func (n *Node) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -282,8 +282,8 @@ func (n *Node) handOver(ctx context.Context) {
 	}
 }
 
-// handOverOnce begins what is to be begun, and tells how many groups are led here that others can take; where it waits, also
-// those that others may be able to take in a moment.
+// handOverOnce starts the transfers that are due, and returns how many groups are led here that others can take. If waits is set, it also
+// counts those that others may be able to take in a moment.
 func (n *Node) handOverOnce(asked map[uint64]time.Time, waits bool) (left int) {
 	v := n.registry.View()
 	for _, s := range n.host.Status() {
@@ -310,17 +310,17 @@ func (n *Node) handOverOnce(asked map[uint64]time.Time, waits bool) (left int) {
 	return left
 }
 
-// leaveTime is how long telling the others may take: etcd may be away.
+// leaveTime bounds notifying the other nodes: etcd may be unavailable.
 const leaveTime = time.Second
 
-// leave hands over what is led here before the node ends.
+// leave hands over this node's leaderships before it stops.
 func (n *Node) leave() {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
 	if err := n.registry.Leave(ctx, n.Self.ID); err != nil {
 		n.Logger.Debug().Err(err).Msg("the others are not told that this node ends")
 	}
-	if n.upgrade.Format() < format.V3 { // it may come back as the first release
+	if n.upgrade.Format() < format.V3 { // it may be rolled back to the first release
 		if err := n.registry.DrainUntilGone(ctx, n.Self.ID); err != nil {
 			n.Logger.Warn().Err(err).Msg("the node stays drained if it is rolled back: run rabbitmq-upgrade revive then")
 		}
@@ -328,17 +328,17 @@ func (n *Node) leave() {
 	n.handOver(context.Background())
 	ctx, cancel = context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
-	n.mark(ctx) // a copy that was made before is older than what was stopped
+	n.mark(ctx) // so that any earlier copy of the directory is recognised as old
 }
 
-// follows reports whether a member votes, gets what the leader writes, and has started.
+// follows reports whether a member is a voter, is being replicated to, and has started.
 func follows(s *raftlog.Status, node uint64) bool {
 	return slices.Contains(s.Voters, node) && slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
 		return p.Node == node && p.State == "StateReplicate" && !p.Starting
 	})
 }
 
-// nodes returns the nodes there are, by name.
+// nodes returns all nodes, sorted by name.
 func (n *Node) nodes() []cluster.Node {
 	v := n.registry.View()
 	list := make([]cluster.Node, 0, len(v.Nodes))
@@ -353,7 +353,7 @@ func (n *Node) nodes() []cluster.Node {
 	return list
 }
 
-// members returns how the groups stand that have a member here.
+// members returns the status of the groups that have a member here.
 func (n *Node) members() (list []cluster.GroupMember) {
 	progress := map[uint64]raftlog.Progress{}
 	for _, p := range n.host.Progress() {
@@ -374,7 +374,7 @@ func (n *Node) members() (list []cluster.GroupMember) {
 	return list
 }
 
-// wanted returns what each group is to be.
+// wanted returns the desired state of each group.
 func (n *Node) wanted() map[uint64]cluster.GroupWish {
 	v, holders := n.registry.View(), 0
 	for _, of := range v.Nodes {

@@ -2,9 +2,9 @@ package clustered
 
 import "github.com/warrenmq/warren/cluster/transport"
 
-// A node that lacks a change of the metadata, and that etcd does not answer, gets the change from another node.
+// A node that lacks a change of the metadata, and gets no answer from etcd, fetches the change from another node.
 
-// The first byte of these notes. Those of spread and of package rights share the lane.
+// The first byte of these messages. They share the lane with those of spread and of package rights.
 const (
 	askChanges  = 3 // etcdmeta.Store.Position
 	someChanges = 4 // etcdmeta.Store.Since
@@ -18,7 +18,7 @@ func (c *current) askNodes() {
 	}
 	question := append([]byte{askChanges}, c.node.metadata.Position()...)
 	for _, node := range nodes {
-		_ = c.node.network.Send(node, transport.Notes, question) // it is asked again
+		_ = c.node.network.Send(node, transport.Notes, question) // a lost request is repeated
 	}
 }
 
@@ -26,7 +26,7 @@ func (c *current) askNodes() {
 func (s *spread) passOn(to uint64, position []byte) error {
 	changes, err := s.Since(position)
 	if changes != nil {
-		_ = s.node.network.Send(to, transport.Notes, []byte{someChanges}, changes) // it asks again
+		_ = s.node.network.Send(to, transport.Notes, []byte{someChanges}, changes) // if it is lost, the node asks again
 	}
 	return err
 }

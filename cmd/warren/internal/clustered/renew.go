@@ -7,8 +7,8 @@ import (
 	"github.com/warrenmq/warren/cluster/placement"
 )
 
-// renew lets a group begin anew that has lost most of its members: with what one node has, or, if survivor is 0, with nothing, on
-// nodes that live. Nobody may be lost who lives, or answers.
+// renew starts a new era of a group that has lost its majority: with the data of one node, or, if survivor is 0, empty on live nodes. No
+// node in lost may be alive or reachable.
 func (n *Node) renew(ctx context.Context, group, survivor uint64, lost []uint64) error {
 	v := n.registry.View()
 	for _, id := range lost {

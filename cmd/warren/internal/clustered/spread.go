@@ -12,25 +12,25 @@ import (
 	"github.com/warrenmq/warren/cluster/transport"
 )
 
-// spread is the metadata with one promise more: when Spread returns, nobody routes by a picture without a change. So whoever
-// declared a queue here may use it there. See current.go.
+// spread is the metadata with one more guarantee: when Spread returns, no node routes by a view that lacks the change. So a client that
+// declared a queue on one node may use it on another. See current.go.
 //
-// Until the upgrade to format.V3 is finalised older nodes cannot answer. Then what is committed is known on every node that can be
-// reached: one that is asked for a revision answers when it has reached it, and one that does not in time is not waited for again until
-// it does.
+// Until the upgrade to format.V3 is finalised, older nodes cannot take part in that. Then a committed change is known on every reachable
+// node: a node that is asked for a revision answers when it has reached it, and one that does not answer in time is not waited for again
+// until it does.
 //
-// Messages between nodes: what it is, 1 byte, and the revision, 8 bytes.
+// A message between nodes is its kind, 1 byte, and the revision, 8 bytes.
 type spread struct {
 	*etcdmeta.Store
 	node     *Node
-	read     int64      // the newest change that was there at the start
+	read     int64      // revision of the newest change at the start
 	settling sync.Mutex // held by settleAll
 
 	mu      sync.Mutex // guards what follows
-	settled int64      // nobody routes by an older picture than this revision
+	settled int64      // no node routes by a view older than this revision
 	reached map[uint64]int64
 	slow    map[uint64]bool
-	rises   chan struct{} // closed when somebody has reached more
+	rises   chan struct{} // closed when a node reports a revision
 }
 
 // spreadTime is how long a change waits for a node.
@@ -45,12 +45,12 @@ func newSpread(store *etcdmeta.Store, n *Node) *spread {
 	return &spread{Store: store, node: n, read: store.Changed(), reached: map[uint64]int64{}, slow: map[uint64]bool{}, rises: make(chan struct{})}
 }
 
-// newestTime is how long a node may not have known whether its metadata are the newest, until nothing is answered by them.
+// newestTime is how long Newest waits for the node to know that its metadata are the newest, before it fails.
 const newestTime = 5 * time.Second
 
 var errOutdated = errors.New("this node cannot know whether its metadata are the newest")
 
-// Newest implements topology.Others. Until the broker runs it has what it has just read.
+// Newest implements topology.Others. Until the broker runs, the metadata that were just read count as the newest.
 func (s *spread) Newest(ctx context.Context) error {
 	c := s.node.current
 	if s.node.broker.Load() == nil || c.Holds() || c.rights.Wait(ctx.Done(), newestTime) {
@@ -64,10 +64,10 @@ func (s *spread) Spread(ctx context.Context, revision int64, certain bool) error
 	switch {
 	case revision <= s.settle(0):
 	case !s.node.current.on():
-		revision = max(revision, s.Changed()) // what is known by now is not waited for again
+		revision = max(revision, s.Changed()) // changes known by now are not waited for again
 		s.everywhere(ctx, revision)
 		s.settle(revision)
-	case !certain: // not for longer than a silent node may route by an older picture
+	case !certain: // only as long as a silent node may route by an older view
 		_ = s.within(ctx, revision, rights.Lasts)
 	case revision <= s.read:
 		return s.tryToSettle(ctx, s.read)
@@ -81,7 +81,7 @@ func (s *spread) Spread(ctx context.Context, revision int64, certain bool) error
 	return nil
 }
 
-// certainly waits until nobody routes by a picture without a revision.
+// certainly waits until no node routes by a view older than a revision.
 func (s *spread) certainly(ctx context.Context, revision int64) error {
 	err := s.node.current.rights.Spread(ctx, revision)
 	if err == nil {
@@ -90,7 +90,7 @@ func (s *spread) certainly(ctx context.Context, revision int64) error {
 	return err
 }
 
-// within is certainly for a while.
+// within is certainly with a timeout.
 func (s *spread) within(ctx context.Context, revision int64, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -100,7 +100,7 @@ func (s *spread) within(ctx context.Context, revision int64, d time.Duration) er
 // settleAllTime is more than a change takes to spread while most voters answer.
 const settleAllTime = 2 * rights.Lasts
 
-// settleAll finds out that all nodes have what others have changed. So that is still said to be there when most of them cannot be asked any more.
+// settleAll confirms that all nodes have the changes made through other nodes, so that these can still be answered for when the majority is unreachable.
 func (s *spread) settleAll(ctx context.Context) {
 	if revision := s.Changed(); revision > s.settle(0) && s.node.current.on() && s.settling.TryLock() {
 		defer s.settling.Unlock()
@@ -108,8 +108,8 @@ func (s *spread) settleAll(ctx context.Context) {
 	}
 }
 
-// tryToSettle spreads a revision that is not before read. If too many nodes do not answer, it is taken for granted that they have what was read:
-// else the first node of a stopped cluster could not load its definitions. The error is for a ctx that has ended before that.
+// tryToSettle spreads a revision that is not older than read. If too many nodes do not answer, they are assumed to have read: otherwise the
+// first node of a stopped cluster could not load its definitions. It fails only if ctx ends first.
 func (s *spread) tryToSettle(ctx context.Context, revision int64) error {
 	if err := s.within(ctx, revision, settleAllTime); err != nil && ctx.Err() != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *spread) tryToSettle(ctx context.Context, revision int64) error {
 	return nil
 }
 
-// settle notes that all nodes have a revision, and gives the newest of which that is known.
+// settle records that all nodes have a revision, and returns the newest of which that is known.
 func (s *spread) settle(revision int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +162,7 @@ func (s *spread) everywhere(ctx context.Context, revision int64) {
 	}
 }
 
-// missing returns those that are waited for.
+// missing returns the nodes that are still waited for.
 func (s *spread) missing(asked []uint64, revision int64) (missing []uint64, rises chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +174,7 @@ func (s *spread) missing(asked []uint64, revision int64) (missing []uint64, rise
 	return missing, s.rises
 }
 
-// receive takes what another node asks or says.
+// receive handles a message on the lane Notes.
 func (s *spread) receive(from uint64, data []byte) {
 	if len(data) == 0 {
 		return
@@ -196,7 +196,7 @@ func (s *spread) receive(from uint64, data []byte) {
 	}
 }
 
-// receiveRevision takes a question of everywhere, or its answer.
+// receiveRevision handles a request of everywhere, or its answer.
 func (s *spread) receiveRevision(from uint64, data []byte) {
 	if len(data) != 9 {
 		return

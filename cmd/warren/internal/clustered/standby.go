@@ -8,19 +8,19 @@ import (
 	"github.com/warrenmq/warren/cluster/etcdmeta"
 )
 
-// A node uses the member of etcd in its own process. That may be of no use while others are: it is cut off from etcd's leader, or its disk
-// hangs. Then the node uses another member, and so keeps its lease and can declare.
+// A node uses the member of etcd in its own process. That member may be unusable while others work: it is cut off from etcd's leader, or
+// its disk hangs. Then the node uses another member, and so keeps its lease and can still declare.
 
 const (
-	// memberTime is how often the own member is asked, and how long a member has to answer.
+	// memberTime is how often the node's own member is checked, and how long a member has to answer.
 	memberTime = time.Second
-	// recoveredAfter is how often in a row the own member has to answer before it is used again.
+	// recoveredAfter is how often in a row the node's own member has to answer before it is used again.
 	recoveredAfter = 5
 )
 
-// chooseMember keeps the node at a member of etcd that answers, until ctx ends.
+// chooseMember keeps the node connected to a member of etcd that answers, until ctx ends.
 func (n *Node) chooseMember(ctx context.Context) {
-	if n.Embed == nil || !slices.Equal(n.Endpoints, []string{n.Embed.Endpoint()}) { // the settings choose
+	if n.Embed == nil || !slices.Equal(n.Endpoints, []string{n.Embed.Endpoint()}) { // the settings name the endpoints
 		return
 	}
 	every := time.NewTicker(memberTime)
@@ -51,7 +51,8 @@ func inTime(ctx context.Context, ask func(context.Context) error) bool {
 	return ask(ctx) == nil
 }
 
-// findMember returns the URL of a member that answers while the own does not, or "". After an election all answer again.
+// findMember returns the URL of a member that answers while the node's own does not, or "". The latter is checked again, since after an
+// election all members answer.
 func (n *Node) findMember(ctx context.Context) string {
 	for _, url := range n.etcd.Others() {
 		if inTime(ctx, func(ctx context.Context) error { return n.reachAt(ctx, url) }) {
@@ -64,7 +65,7 @@ func (n *Node) findMember(ctx context.Context) string {
 	return ""
 }
 
-// reachAt is reach by one member.
+// reachAt is like reach, through one given member.
 func (n *Node) reachAt(ctx context.Context, url string) error {
 	config := n.etcdConfig([]string{url})
 	config.Context = ctx
@@ -77,7 +78,7 @@ func (n *Node) reachAt(ctx context.Context, url string) error {
 	return err
 }
 
-// standby returns the URL of the member that is used in place of the own, or "".
+// standby returns the URL of the member that is used in place of the node's own, or "".
 func (n *Node) standby() string {
 	if now := n.client.Endpoints(); len(now) == 1 && !slices.Equal(now, n.Endpoints) {
 		return now[0]
@@ -85,7 +86,7 @@ func (n *Node) standby() string {
 	return ""
 }
 
-// useMember turns to the member at a URL; "" is the own.
+// useMember switches to the member at a URL; "" is the node's own.
 func (n *Node) useMember(url string) {
 	if url == n.standby() {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Holders are the names of the other nodes that hold groups and live.
+// Holders returns the names of the other live nodes that hold groups.
 func (n *Node) Holders() (names []string) {
 	v := n.registry.View()
 	for _, id := range slices.Sorted(maps.Keys(v.Nodes)) {
@@ -21,11 +21,12 @@ func (n *Node) Holders() (names []string) {
 	return names
 }
 
-// Stored returns the groups that the cluster has, and its metadata but for what goes with a node: all that somebody was told is done, and perhaps more.
+// Stored returns the cluster's groups, and its metadata without ephemeral pairs. They include every change that was acknowledged to a
+// client, and possibly more.
 func (n *Node) Stored() (groups []uint64, metadata []meta.KV, err error) {
 	if !n.current.Holds() && !n.current.rights.Wait(nil, rights.Lasts) {
 		return nil, nil, errors.New("it cannot know whether its metadata are the newest: warren doctor says which nodes do not answer")
 	}
-	pairs, _, err := n.metadata.Load(context.Background(), nil) // it is a look into the memory
+	pairs, _, err := n.metadata.Load(context.Background(), nil) // it only reads the mirror
 	return slices.Sorted(maps.Keys(n.registry.View().Groups)), slices.DeleteFunc(pairs, func(kv meta.KV) bool { return kv.Life != 0 }), err
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/warrenmq/warren/store/format"
 )
 
-// Directory is the node's own data directory, as far as its format goes, and how new it is: see store.Store.
+// Directory is the format, life and mark of the node's own data directory: see store.Store.
 type Directory interface {
 	Format() format.Version
 	Raise(to format.Version) error
@@ -18,15 +18,15 @@ type Directory interface {
 	RaiseMark() (raised bool, err error)
 }
 
-// upgrade is the cluster's way to a newer format, as a format.Upgrade.
+// upgrade is the cluster's format.Upgrade.
 //
-//  1. A node says what it knows when it joins (membership.Node.Knows).
+//  1. A node reports the newest format that it knows when it joins (membership.Node.Knows).
 //  2. Finalise puts the newest format in force once all nodes know it (membership.Registry.Finalise).
-//  3. Each node that sees it brings its directory there, refuses nodes that do not know the format, and has the groups that it
-//     leads go over. A node that is cut off from etcd learns it from a group's log.
+//  3. Each node that sees it raises its directory's format, rejects nodes that do not know the format, and raises the groups that it leads.
+//     A node that is cut off from etcd learns it from a group's log.
 type upgrade struct {
 	node *Node
-	mu   sync.Mutex // one goes over at a time
+	mu   sync.Mutex // one switch at a time
 }
 
 // Format implements format.Upgrade.
@@ -56,7 +56,7 @@ func (u *upgrade) Finalise(ctx context.Context) error {
 	return nil
 }
 
-// seen takes a View of the cluster.
+// seen handles a new View of the cluster.
 func (u *upgrade) seen(v *membership.View) {
 	u.Raised(v.Format)
 	if u.node.AtOnce && v.Format < format.Newest && len(v.Behind(format.Newest)) == 0 {
@@ -70,7 +70,7 @@ func (u *upgrade) seen(v *membership.View) {
 	}
 }
 
-// goOver brings the node to a format that is in force.
+// switchTo switches the node to a format that is in force.
 func (u *upgrade) goOver(to format.Version) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

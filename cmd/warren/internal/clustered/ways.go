@@ -10,13 +10,13 @@ import (
 	"github.com/warrenmq/warren/cluster/hosts"
 )
 
-// A node that does not reach etcd, while others do, reaches it through one of them: so it goes on taking messages and declarations.
+// newWays makes the routes to etcd. A node that cannot reach etcd connects through one that can, and so keeps accepting messages and declarations.
 
 func newWays(n *Node) *detour.Ways {
 	return &detour.Ways{Direct: dialDirectly, Now: sinceBoot, Logger: n.Logger}
 }
 
-// dialDirectly connects to an address as etcd's client writes it.
+// dialDirectly connects to an address in the notation of etcd's client.
 func dialDirectly(ctx context.Context, address string) (net.Conn, error) {
 	if path, local := strings.CutPrefix(address, "unix:"); local {
 		return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
@@ -42,8 +42,8 @@ func (h helpers) Through(ctx context.Context, node uint64, address string) (net.
 	return h.network.Through(ctx, node, address)
 }
 
-// connect connects another node to etcd: to the address that it asks for if this node uses it too, otherwise to this node's own. So
-// nobody is connected to anything else.
+// connect connects another node to etcd: to the address that it asks for if this node uses it too, otherwise to this node's first endpoint.
+// So it never relays to anything but etcd.
 func (n *Node) connect(ctx context.Context, address string) (net.Conn, error) {
 	own := ""
 	for _, endpoint := range n.Endpoints {

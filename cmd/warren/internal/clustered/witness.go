@@ -14,17 +14,17 @@ import (
 	"github.com/warrenmq/warren/store/meta"
 )
 
-// Groups delete the queues that the metadata do not name. So a node has to be sure that etcd is the one it had, with all that it had: not
-// another, an empty one, or one that was restored from a snapshot. Its witness is a key in etcd that it writes now and then, and whose
-// revision it notes in its directory. See docs/design/013-old-copies.md.
+// Groups delete the queues that the metadata do not name. So a node must be sure that etcd is the one it knew, with all its data: not
+// another, an empty one, or one that was restored from a snapshot. Its witness is a key in etcd that it writes periodically, and whose
+// revision it records in its directory. See docs/design/013-old-copies.md.
 
 // witnessFile has that revision. A node that has not joined a cluster yet has no such file, nor has one of the first release.
 const witnessFile = "etcd-revision"
 
-// anewHint ends a refusal: it is for an operator who has lost etcd for good.
+// exportHint ends an error message, for an operator who has lost etcd for good.
 const anewHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
 
-// clusterGroups returns the groups that are stored here, unless they are those of a broker that was alone, and has yet to begin a cluster.
+// clusterGroups returns the groups that are stored here, unless they are those of a single broker that has yet to found a cluster.
 func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	if !Known(n.Dir) {
 		return nil, nil
@@ -37,7 +37,7 @@ func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
 	return entries.Groups(n.Logs.Store.DB)
 }
 
-// checkMember refuses to begin an etcd for a node that holds groups. With a list of members it would pass for the one that is missing.
+// checkMember refuses to start an empty member of etcd for a node that holds groups. With a list of members it would pass for the missing one.
 func (n *Node) checkMember(ctx context.Context) error {
 	if n.Embed == nil || len(n.Grow) > 0 || !n.Embed.Fresh() {
 		return nil
@@ -49,7 +49,7 @@ func (n *Node) checkMember(ctx context.Context) error {
 		"without etcd_embed. If they are lost, %s", n.Dir, n.Embed.Dir, anewHint)
 }
 
-// checkEtcd refuses an etcd that has never heard of this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
+// checkEtcd refuses an etcd that does not know this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
 func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
 	key, revision := n.registry.View().Witness(uuid)
 	if key != "" && revision >= notedWitness(n.Dir) { // without reading the groups: a node with a damaged table has to start, to replace it
@@ -67,8 +67,8 @@ func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
 	return n.keepStored(stored)
 }
 
-// keepStored keeps a copy of what the node has before its groups follow metadata that were set back. Groups that etcd does not know are
-// removed: their numbers will be given again.
+// keepStored keeps a copy of the node's store before its groups follow metadata that were set back. Groups that etcd does not know are
+// removed: their numbers will be reused.
 func (n *Node) keepStored(groups []uint64) error {
 	to, err := n.Logs.Store.KeepCopy("before-etcd-restore")
 	if err != nil {
@@ -84,14 +84,14 @@ func (n *Node) keepStored(groups []uint64) error {
 	return noteWitness(n.Dir, 0) // one copy is enough, should this start fail
 }
 
-// keepWitness notes the revision of the key, which was just written.
+// keepWitness records the revision of the witness key, which was just written.
 func (n *Node) keepWitness() error {
 	key, revision := n.registry.View().Witness(n.Self.UUID)
 	n.witness.Store(&meta.KV{Key: n.Prefix + membersPart + key, Value: []byte(n.Self.UUID), Revision: revision})
 	return noteWitness(n.Dir, revision)
 }
 
-// setBack is told that etcd was set back while the node runs, or starts.
+// setBack is called when etcd is found to be set back while the node runs or starts.
 func (n *Node) setBack(why error) {
 	n.breakOff(why)
 	if n.Anew != nil {
@@ -99,7 +99,7 @@ func (n *Node) setBack(why error) {
 	}
 }
 
-// noteSetBack tells the next start of it, which might not see it: the snapshot may be newer than the witness.
+// noteSetBack records a set-back for the next start, which might not detect it: the snapshot may be newer than the witness.
 func (n *Node) noteSetBack() error {
 	if n.unbroken.Err() == nil || n.witness.Load() == nil {
 		return nil
@@ -111,7 +111,7 @@ func noteWitness(dir string, revision int64) error {
 	return authority.WriteFile(filepath.Join(dir, witnessFile), fmt.Appendln(nil, revision))
 }
 
-// notedWitness reads the file. One that is missing or damaged says nothing.
+// notedWitness reads the witness file; 0 if it is missing or damaged.
 func notedWitness(dir string) int64 {
 	text, _ := os.ReadFile(filepath.Join(dir, witnessFile))
 	revision, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)

@@ -12,8 +12,8 @@ import (
 	"github.com/warrenmq/warren/broker/truststore"
 )
 
-// certificates are those of ssl_options, of management.ssl, or of prometheus.ssl. A listener without a certificate of its own takes from ssl_options
-// whatever is not said for it.
+// certificates loads those of ssl_options, of management.ssl, or of prometheus.ssl. A listener without a certificate of its own inherits
+// from ssl_options whatever is not set for it.
 func certificates(v *settings.Values, own string, trusted *truststore.Store, failed func(error)) (*listen.Certificates, error) {
 	base := "ssl_options"
 	if v.Said(own + ".certfile") {
@@ -61,7 +61,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	return loaded, nil
 }
 
-// revocations returns who says whether a client's certificate was revoked, nil if nobody is to. The sources are those of the first prefix that has any.
+// revocations returns the revocation check for clients' certificates, nil if it is off. The sources are those of the first prefix that has any.
 func revocations(v *settings.Values, check string, failed func(error), prefixes ...string) (func([]*x509.Certificate) error, error) {
 	if check == "false" {
 		return nil, nil

@@ -1,7 +1,7 @@
-// Package configure owns what settings mean: it makes of their values what a broker is started with. It starts no broker.
+// Package configure owns what settings mean: it turns their values into a broker's configuration. It starts no broker.
 //
-//  1. OwnSources or ContainerSources say where settings.Load looks.
-//  2. Broker makes a broker.Config of the values: listeners, logins, limits, what new vhosts begin with. It runs again at each reload.
+//  1. OwnSources or ContainerSources specify where settings.Load looks.
+//  2. Broker makes a broker.Config from the values: listeners, logins, limits, the defaults of new vhosts. It runs again at each reload.
 //  3. What is fetched from elsewhere has a call of its own, at the start: LoadDefinitions, OpenMaster, OpenTrustStore.
 package configure
 
@@ -25,7 +25,7 @@ import (
 	"github.com/warrenmq/warren/broker/truststore"
 )
 
-// Broker makes a broker's Config of the settings. What it opens it leaves to the Config.
+// Broker makes a broker's Config from the settings. What it opens belongs to the Config.
 func Broker(v *settings.Values, failed func(error)) (broker.Config, error) {
 	trusted, err := OpenTrustStore(v, failed)
 	if err != nil {
@@ -34,7 +34,7 @@ func Broker(v *settings.Values, failed func(error)) (broker.Config, error) {
 	return BrokerTrusting(v, trusted, failed)
 }
 
-// BrokerTrusting is configure with certificates that are trusted for their own sake, nil for none.
+// BrokerTrusting is like Broker, with a given trust store; nil for none.
 func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(error)) (broker.Config, error) {
 	c := broker.Config{
 		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), DefaultQueueType: v.Text("default_queue_type"),
@@ -98,7 +98,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	return c, err
 }
 
-// texts are the values of a setting with an open name, in the order of the words that stand for it.
+// texts returns the values of a setting with a placeholder in its name, ordered by the words that replace the placeholder.
 func texts(v *settings.Values, name string) (list []string) {
 	words, values := v.Each(name)
 	for _, word := range words {
@@ -107,7 +107,7 @@ func texts(v *settings.Values, name string) (list []string) {
 	return list
 }
 
-// anonymous is whom ANONYMOUS logs in: nobody without a password.
+// anonymous returns the user that ANONYMOUS logs in as; "none" if no password is set.
 func anonymous(v *settings.Values) string {
 	if v.Text("anonymous_login_pass") == "" {
 		return "none"
@@ -115,7 +115,7 @@ func anonymous(v *settings.Values) string {
 	return v.Text("anonymous_login_user")
 }
 
-// hashes are the algorithms for passwords by their names in a file.
+// hashes are the password algorithms, by their names in a configuration file.
 var hashes = map[string]string{"argon2id": auth.Argon2, "sha256": auth.SHA256, "sha512": auth.SHA512}
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
@@ -128,7 +128,7 @@ func channelMax(v *settings.Values) uint16 {
 	return uint16(v.Number(key))
 }
 
-// defaults are the first user and vhost.
+// defaults sets the first user and vhost.
 func defaults(v *settings.Values, c *broker.Config) {
 	c.Defaults = topology.Defaults{
 		VHost: v.Text("default_vhost"), User: v.Text("default_user"), Configure: v.Text("default_permissions.configure"),
@@ -146,7 +146,7 @@ func defaults(v *settings.Values, c *broker.Config) {
 	}
 }
 
-// loopbackOnly are the users that may come from this machine only: guest, and whom the settings name.
+// loopbackOnly returns the users that may connect only from this machine: guest, and those that the settings name.
 func loopbackOnly(v *settings.Values) []string {
 	only := []string{}
 	names, values := v.Each("loopback_users.$user")
@@ -170,7 +170,7 @@ func permitted(v *settings.Values) map[string]bool {
 	return permit
 }
 
-// TotalMemory is how many bytes of memory there are.
+// TotalMemory returns the total memory in bytes.
 func TotalMemory(v *settings.Values) (uint64, error) {
 	if total := v.Size("total_memory_available_override_value"); total > 0 {
 		return total, nil
@@ -186,14 +186,14 @@ func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 			return 0, nil
 		}
 		total, err := TotalMemory(v)
-		if err != nil && v.Said(key) { // by default there is no alarm then
+		if err != nil && v.Said(key) { // the default just sets no alarm
 			return 0, fmt.Errorf("%s: the memory there is cannot be measured: %w", key, err)
 		}
 		return uint64(math.Round(ratio * float64(total))), nil
 	}
 	memory = v.Size("vm_memory_high_watermark.absolute")
 	if total, err := TotalMemory(v); err == nil {
-		memory = min(memory, total) // an alarm that cannot come is none
+		memory = min(memory, total) // a higher limit could never be reached
 	}
 	if !v.Said("vm_memory_high_watermark.absolute") {
 		if memory, err = share("vm_memory_high_watermark.relative"); err != nil {
@@ -212,7 +212,7 @@ func Alarms(v *settings.Values) (memory, disk uint64, err error) {
 	return memory, disk, nil
 }
 
-// listeners are the addresses for AMQP. What the command line or the environment says wins over the file's listeners.
+// listeners returns the listeners for AMQP. The command line and the environment override those of the file.
 func listeners(v *settings.Values, trusted *truststore.Store, failed func(error)) (list []listen.Spec, err error) {
 	proxy, proxies := v.Boolean("proxy_protocol"), v.Networks("proxy_protocol_trusted")
 	timeout := milliseconds(v.Number("ssl_handshake_timeout"))
@@ -235,7 +235,7 @@ func listeners(v *settings.Values, trusted *truststore.Store, failed func(error)
 	return list, nil
 }
 
-// Interface is the host that the broker listens at for AMQP, "" for all. Of several it is the one that most can reach.
+// Interface returns the host that the broker listens on for AMQP, "" for all. Of several, it returns the most widely reachable.
 func Interface(v *settings.Values) string {
 	widest := "127.0.0.1"
 	for _, address := range slices.Backward(slices.Concat(addresses(v, "listen", "listeners.tcp", true), addresses(v, "listen_tls", "listeners.ssl", false))) {
@@ -251,7 +251,7 @@ func Interface(v *settings.Values) string {
 	return widest
 }
 
-// webKeys are the settings of a listener for HTTP: ours, RabbitMQ's KIND.tcp and KIND.ssl, and RabbitMQ's ports.
+// webKeys are the settings of a listener for HTTP: Warren's, RabbitMQ's KIND.tcp and KIND.ssl, and RabbitMQ's ports.
 type webKeys struct{ ours, kind, port, secure string }
 
 var (
@@ -276,8 +276,8 @@ func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list [
 	return list, err
 }
 
-// webAddresses returns those of a setting of ours, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for
-// AMQP takes one for the rest too, if nobody says otherwise: several of them run side by side.
+// webAddresses returns the addresses of Warren's setting, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for AMQP
+// does so by default for the other listeners too, so that several can run side by side.
 func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	switch {
 	case v.Said(ours):
@@ -303,11 +303,11 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 	return list
 }
 
-// saidAny reports whether somebody says where a listener of RabbitMQ's is.
+// saidAny reports whether the port or IP address of one of RabbitMQ's listeners is set.
 func saidAny(v *settings.Values, kind string) bool { return v.Said(kind+".port") || v.Said(kind+".ip") }
 
-// addresses returns those of a setting of ours, or of RabbitMQ's listeners.KIND.$name. A node_port is what RABBITMQ_NODE_PORT
-// makes of the port of listeners.tcp.
+// addresses returns those of Warren's setting, or of RabbitMQ's listeners.KIND.$name. node_port, which RABBITMQ_NODE_PORT sets, replaces
+// the default port of listeners.tcp.
 func addresses(v *settings.Values, ours, theirs string, plain bool) (list []string) {
 	names, values := v.Each(theirs + ".$name")
 	for _, name := range names {

@@ -40,7 +40,7 @@ func fromWeb(v *settings.Values) bool {
 	return strings.HasPrefix(v.Text("definitions.import_backend"), "http") && v.Text(definitionURL) != ""
 }
 
-// LoadDefinitions reads what a start imports, and what tells it from others if it is to be imported once.
+// LoadDefinitions reads the definitions that a start imports. mark is their hash, if unchanged definitions are to be skipped.
 func LoadDefinitions(ctx context.Context, v *settings.Values) (list []broker.Definitions, mark string, err error) {
 	seen := map[string]bool{}
 	for _, key := range definitionPaths {
@@ -108,7 +108,7 @@ func markOf(list []broker.Definitions, algorithm string) string {
 	return algorithm + ":" + hex.EncodeToString(h.Sum(nil))
 }
 
-// fetchDefinitions gets them from a server, whose certificate is checked unless the settings say otherwise.
+// fetchDefinitions downloads the definitions. The server's certificate is verified unless the settings say otherwise.
 func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: v.Text("definitions.tls.verify") == "verify_none"} //nolint:gosec // the operator says so
 	if _, err := loadFiles(v, "definitions.tls", config); err != nil {

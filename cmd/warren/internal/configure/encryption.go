@@ -19,10 +19,10 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// commandTime is how long a command has to say the master key.
+// commandTime is how long a command has to print the master key.
 const commandTime = 30 * time.Second
 
-// OpenMaster returns what keeps the master key of encrypted vhosts, nil if nobody has said where it is.
+// OpenMaster returns the service that keeps the master key of encrypted vhosts, nil if none is configured.
 func OpenMaster(ctx context.Context, v *settings.Values) (sealing.Service, error) {
 	file, command, transit := v.Text("encryption.key_file"), v.Text("encryption.key_command"), v.Text("encryption.transit.url")
 	said := slices.DeleteFunc([]string{file, command, transit}, func(where string) bool { return where == "" })
@@ -80,7 +80,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 	return sealing.NewTransit(c), nil
 }
 
-// say runs a command with the shell, and gives what it says.
+// commandOutput runs a command with the shell, and returns its output.
 func say(ctx context.Context, command string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()

@@ -31,7 +31,7 @@ type logins struct {
 	made   map[string]auth.Backend
 }
 
-// Logins says who else than the broker itself knows users.
+// Logins configures authentication, including the back ends outside the broker.
 func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error) {
 	l := logins{v, failed, map[string]auth.Backend{}}
 	if c.Chain, err = l.chain("auth_backends"); err != nil {
@@ -108,11 +108,11 @@ func (l *logins) chain(prefix string) (steps []auth.Step, err error) {
 }
 
 func number(text string) int {
-	n, _ := strconv.Atoi(text) // what is none comes first
+	n, _ := strconv.Atoi(text) // non-numbers sort first
 	return n
 }
 
-// backend makes a back end when it is first asked for. half is which half of the cache's own settings counts.
+// backend makes a back end on first use. half is ".authn" or ".authz", and selects which of the cache's own settings applies.
 func (l *logins) backend(name, half string) (b auth.Backend, err error) {
 	if name == "cache" {
 		v := l.values
@@ -149,7 +149,8 @@ func (l *logins) backend(name, half string) (b auth.Backend, err error) {
 	return b, err
 }
 
-// lacking is a back end that the settings do not say enough about. RabbitMQ starts with it, and there may be others: it knows nobody.
+// unconfigured is a back end whose settings are incomplete. It knows no users. It is not an error: RabbitMQ starts with it, and there may
+// be other back ends.
 type lacking struct{ name, why string }
 
 func (l *logins) lacking(name, why string) auth.Backend {
@@ -182,10 +183,10 @@ func (l *logins) httpService() (auth.Backend, error) {
 	}), nil
 }
 
-// connectionsMax bounds how many connections to a server are open at a time; whoever comes then waits.
+// connectionsMax bounds how many connections to a server are open at a time; further requests wait.
 const connectionsMax = 128
 
-// overHTTP makes connections to a server. connect bounds how long that takes; 0 is no bound of its own.
+// overHTTP makes a transport for a server. connect is the timeout for connecting; 0: none.
 func overHTTP(config *tls.Config, connect time.Duration) *http.Transport {
 	return &http.Transport{
 		TLSClientConfig: config, DialContext: (&net.Dialer{Timeout: connect}).DialContext, ForceAttemptHTTP2: true,
@@ -243,7 +244,7 @@ func (l *logins) bind(key string) directory.Bind {
 	return directory.Bind{DN: v.Text(key + ".user_dn"), Password: auth.Secret(v.Text(key + ".password"))}
 }
 
-// clientTLS is how a server is spoken to. Its certificate is checked unless the settings say otherwise.
+// clientTLS returns the TLS configuration for connecting to a server. Its certificate is verified unless the settings say otherwise.
 func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: orNone(v.Text(prefix + ".sni"))}
 	config.InsecureSkipVerify = v.Text(prefix+".verify") == "verify_none"
@@ -269,7 +270,7 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	return config, nil
 }
 
-// loadFiles gives a client the authorities that it trusts and the certificate that it shows. If that fails, key is the setting that names the file.
+// loadFiles loads a client's trusted authorities and its own certificate. If that fails, key is the setting that names the file.
 func loadFiles(v *settings.Values, prefix string, config *tls.Config) (key string, err error) {
 	if file := v.Text(prefix + ".cacertfile"); file != "" {
 		if config.RootCAs, err = pemfile.Authorities(file); err != nil {

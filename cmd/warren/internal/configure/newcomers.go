@@ -28,10 +28,10 @@ func newcomers(v *settings.Values) (list []topology.Newcomer, err error) {
 	return list, nil
 }
 
-// everything is a pattern that every name has.
+// everything is a pattern that matches every name.
 const everything = ".*"
 
-// newcomer makes the record of a user. Without a password it has none, and cannot log in by one.
+// newcomer makes the record of a user. If no password is set, the user cannot log in by password.
 func newcomer(of map[string]settings.Value, algorithm string) (r topology.UserRecord, err error) {
 	r.Algorithm = algorithm
 	for tag := range strings.SplitSeq(of["tags"].Text, ",") {

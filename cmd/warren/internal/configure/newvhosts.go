@@ -14,7 +14,7 @@ import (
 	"github.com/warrenmq/warren/broker/topology"
 )
 
-// byID returns the settings below a key that ends in a word for each of several things, by that word and then by what follows it.
+// byID returns the settings under a key that ends in a placeholder, by the ID that replaces the placeholder and then by the rest of the name.
 func byID(v *settings.Values, key string) (ids []string, said map[string]map[string]settings.Value) {
 	said = map[string]map[string]settings.Value{}
 	for i := range settings.List {
@@ -57,7 +57,7 @@ func vhostLimits(v *settings.Values) (list []topology.VHostLimits, err error) {
 
 // connectionRates are the limits that each connection has.
 func connectionRates(v *settings.Values) (limits [topology.Rates]int64) {
-	for rate := range topology.ConnectionRate { // what comes later is not about one connection
+	for rate := range topology.ConnectionRate { // the later rates are not per connection
 		limits[rate] = v.Number("default_limits.connection." + strings.ReplaceAll(rate.String(), "-", "_"))
 	}
 	return limits
@@ -96,5 +96,5 @@ func vhostPolicies(v *settings.Values) (list []topology.VHostPolicy, err error) 
 
 func integer(n int64) json.Number { return json.Number(strconv.FormatInt(n, 10)) }
 
-// dashed is a key's word as the API calls it.
+// dashed converts a word of a key to the API's spelling.
 func dashed(word string) string { return strings.ReplaceAll(word, "_", "-") }

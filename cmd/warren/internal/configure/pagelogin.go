@@ -12,16 +12,17 @@ import (
 // pageSettings is the prefix of the settings for pages that use the HTTP API.
 const pageSettings = "management."
 
-// What a page adds to its requests to the issuer, by the words of the settings.
+// pageParameters are the settings with parameters that a page adds to its requests to the issuer.
 var pageParameters = []string{"oauth_authorization_endpoint_params", "oauth_token_endpoint_params"}
 
-// What a page is told of a resource server, by the words of the settings. Anybody can read it: a secret under a name that there is not stays here.
+// pageParts are the settings of a resource server that are sent to a page. They are public, so this is an allowlist: a secret under a
+// misspelt name is not sent.
 var pageParts = []string{
 	"id", "label", "disabled", "oauth_client_id", "oauth_initiated_logon_type", "oauth_metadata_url", "oauth_provider_url", "oauth_response_type", "oauth_scopes",
 }
 
-// pageLogin is what a page has to know so that its users get tokens, in RabbitMQ's words, and who adds the secrets that it must not
-// know. Nil without OAuth 2.
+// pageLogin returns what a page needs to get tokens for its users, under RabbitMQ's names, and the proxy that adds the secrets that the
+// page must not know. Nil without OAuth 2.
 func pageLogin(v *settings.Values, failed func(error)) (map[string]any, *tokenProxy, error) {
 	if !v.Boolean(pageSettings + "oauth_enabled") {
 		return nil, nil, nil
@@ -76,8 +77,8 @@ func resourceServers(v *settings.Values) map[string]string {
 	return servers
 }
 
-// pageServer is what a page is told of a resource server, and the secret by which the issuer knows the page, if it wants one. Nil: users
-// cannot log in for it on a page.
+// pageServer returns the page's description of a resource server, and the page's client secret, if the issuer requires one. Nil: users
+// cannot log in for this server on a page.
 func pageServer(v *settings.Values, id, provider string) (server map[string]any, secret string) {
 	server = map[string]any{"id": id}
 	if issuer := issuerConfig(v, provider); issuer.URL != "" {
@@ -113,7 +114,7 @@ func pageServer(v *settings.Values, id, provider string) (server map[string]any,
 	return server, secret
 }
 
-// sendTo has users log in elsewhere: at an issuer that tells its addresses where issuers do, or where about says.
+// sendTo overrides where users log in: at issuer, whose metadata are at the standard path, or at the URL about.
 func sendTo(server map[string]any, issuer, about string) {
 	if issuer != "" {
 		server["oauth_provider_url"], server["oauth_metadata_url"] = issuer, tokens.IssuerConfig{URL: issuer}.About()
@@ -123,7 +124,7 @@ func sendTo(server map[string]any, issuer, about string) {
 	}
 }
 
-// addParameters notes what a page adds to its requests, if anything is said below the prefix.
+// addParameters adds the parameters for a page's requests, if any are set under the prefix.
 func addParameters(v *settings.Values, prefix string, into map[string]any) {
 	for _, key := range pageParameters {
 		if added := below(v, prefix+key); len(added) > 0 {

@@ -8,15 +8,15 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Containers often inherit HTTP_PROXY and HTTPS_PROXY. RabbitMQ ignores them, so nobody has listed its nodes and its services for logins
-// in NO_PROXY. A broker connects to these directly too.
+// Containers often inherit HTTP_PROXY and HTTPS_PROXY. RabbitMQ ignores them, so operators have not listed its nodes and its authentication
+// services in NO_PROXY. Warren connects to these directly too.
 
-// IgnoreProxies has all of the process connect directly from now on, unless it asks ByProxy. It is called before any request is made: net/http
-// reads the variables once, and the embedded etcd has no other switch. Child processes keep them.
+// IgnoreProxies makes the whole process connect directly, except where it uses ByProxy. It must be called before any request is made:
+// net/http reads the variables once, and the embedded etcd has no other switch. Child processes still inherit the variables.
 func IgnoreProxies() {
 	const name = "NO_PROXY"
 	before, set := os.LookupEnv(name)
-	_ = os.Setenv(name, "*") // it fails only for names that are none
+	_ = os.Setenv(name, "*") // it fails only for invalid names
 	_, _ = http.ProxyFromEnvironment(&http.Request{URL: &url.URL{}})
 	if set {
 		_ = os.Setenv(name, before)
@@ -25,7 +25,7 @@ func IgnoreProxies() {
 	}
 }
 
-// ByProxy returns the proxy that the variables name for a request. It is for services whose own clients follow them.
+// ByProxy returns the proxy that the variables name for a request. It is for services whose own clients honour them.
 func ByProxy(r *http.Request) (*url.URL, error) {
 	return httpproxy.FromEnvironment().ProxyFunc()(r.URL)
 }

@@ -13,11 +13,11 @@ func OwnSources() settings.Sources {
 	return settings.Sources{Environ: os.Environ(), Files: []string{"/etc/warren/warren.conf"}}
 }
 
-// ContainerSources are where RabbitMQ's server and its image find theirs, and what they do if nobody says anything: listen
-// on all interfaces, and keep the data in /var/lib/rabbitmq.
+// ContainerSources are where RabbitMQ's server and its image find their settings, with their defaults: listen on all interfaces, and keep
+// the data in /var/lib/rabbitmq.
 func ContainerSources() settings.Sources {
 	s := settings.Sources{Environ: os.Environ(), Files: []string{"/etc/rabbitmq/rabbitmq.conf"}, EnvFile: "/etc/rabbitmq/rabbitmq-env.conf"}
-	host, _ := os.Hostname() // without one, there is localhost
+	host, _ := os.Hostname() // on failure, localhost is used
 	s.Defaults = map[string]string{
 		"config_dir": "/etc/rabbitmq/conf.d", "listen": ":5672", "management_listen": ":15672", "metrics_listen": ":15692",
 		"data_dir": "/var/lib/rabbitmq/mnesia", "node_name": "rabbit@" + cmp.Or(host, "localhost"),
@@ -31,10 +31,10 @@ func ContainerSources() settings.Sources {
 	return s
 }
 
-// SocketName is that of the control socket in a data directory.
+// SocketName is the name of the control socket in a data directory.
 const SocketName = "control.sock"
 
-// ControlSocket is where the local operator reaches the broker; "" is nowhere.
+// ControlSocket returns the path of the control socket; "" if there is none.
 func ControlSocket(v *settings.Values) string {
 	switch path := v.Text("control_socket"); {
 	case path == "none":

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/ctl"
 )
 
-// spoken is what somebody speaks of TLS. The highest version 0 is any; no ciphers are all that are safe.
+// tlsParams are the allowed TLS versions and ciphers. most 0: no upper limit; no ciphers: all safe ones.
 type spoken struct {
 	least, most uint16
 	ciphers     []uint16
@@ -20,7 +20,7 @@ type spoken struct {
 // versions of TLS by their names in a file.
 var versions = map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}
 
-// spokenTLS reads versions and ciphers, each from the first prefix that has any.
+// readTLSParams reads versions and ciphers, each from the first prefix that has any.
 func spokenTLS(v *settings.Values, prefixes ...string) (s spoken, err error) {
 	first := func(key string) (prefix string, said []string) {
 		for _, prefix := range prefixes {
@@ -49,7 +49,7 @@ func spokenTLS(v *settings.Values, prefixes ...string) (s spoken, err error) {
 	return s, nil
 }
 
-// narrow leaves the ciphers that are wanted. Those of TLS 1.3 cannot be chosen: it is spoken with all of them, or not at all.
+// narrow keeps only the wanted ciphers. Those of TLS 1.3 cannot be selected individually: it is enabled with all of them, or not at all.
 func (s *spoken) narrow(wanted []string) error {
 	var newest, absent []string
 	for _, suite := range tls.CipherSuites() {

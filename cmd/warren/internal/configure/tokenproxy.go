@@ -15,24 +15,24 @@ import (
 	"github.com/warrenmq/warren/broker/management"
 )
 
-// tokenProxy asks issuers for tokens on behalf of a page, with the secret that the page is not told. The page finds it as it
-// finds RabbitMQ's: in the issuer's description of itself, which it reads here.
+// tokenProxy requests tokens from issuers on behalf of a page, adding the client secret that the page is not given. As with RabbitMQ's
+// proxy, the page finds it in the issuer's metadata, which it reads through this handler.
 type tokenProxy struct {
 	sources map[string]tokenSource // by the id of the resource server
 	failed  func(error)
 }
 
-// tokenSource is an issuer that wants a secret.
+// tokenSource is an issuer that requires a client secret.
 type tokenSource struct {
-	metadata string // URL where it says what its addresses are
+	metadata string // URL of its discovery document
 	secret   string
 	client   *http.Client
 }
 
 const (
 	issuerTime  = 15 * time.Second // for both requests to an issuer
-	questionMax = 64 << 10         // bytes of a question
-	answerMax   = 1 << 20          // and of an answer
+	questionMax = 64 << 10         // bytes of a request
+	answerMax   = 1 << 20          // bytes of a response
 )
 
 // ServeHTTP implements http.Handler.
@@ -76,10 +76,10 @@ func writeAnswer(w http.ResponseWriter, status int, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(value) // whoever asked may be gone
+	_ = json.NewEncoder(w).Encode(value) // the client may be gone
 }
 
-// describe returns what the issuer says of itself.
+// describe returns the issuer's discovery document.
 func (s tokenSource) describe(ctx context.Context) (about map[string]any, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.metadata, nil)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s tokenSource) describe(ctx context.Context) (about map[string]any, err er
 	return about, err
 }
 
-// ask hands the page's question on, with the secret, and the answer back.
+// ask forwards the page's request with the secret, and relays the response.
 func (s tokenSource) ask(ctx context.Context, w http.ResponseWriter, r *http.Request, about map[string]any) error {
 	r.Body = http.MaxBytesReader(w, r.Body, questionMax)
 	if err := r.ParseForm(); err != nil {
@@ -116,7 +116,7 @@ func (s tokenSource) ask(ctx context.Context, w http.ResponseWriter, r *http.Req
 	return err
 }
 
-// do reads an answer in JSON.
+// do sends a request, and decodes its JSON response.
 func (s tokenSource) do(request *http.Request, into any) (status int, err error) {
 	answer, err := s.client.Do(request)
 	if err != nil {
@@ -130,7 +130,7 @@ func (s tokenSource) do(request *http.Request, into any) (status int, err error)
 	return answer.StatusCode, err
 }
 
-// origin is where the page has come from: the proxy in front says so, if there is one. Of several the last was written by the nearest.
+// origin returns the page's origin, from the headers of a reverse proxy if there is one. Of several values, the last is from the nearest proxy.
 func origin(r *http.Request) string {
 	said := func(name string) string {
 		list := strings.Split(r.Header.Get(name), ",")

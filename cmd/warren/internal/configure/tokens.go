@@ -67,7 +67,7 @@ func (l *logins) tokens() (auth.Backend, error) {
 	return t, nil
 }
 
-// namesBelow returns the words that stand behind a prefix in the keys that were said.
+// namesBelow returns the words that follow a prefix in the keys that are set.
 func namesBelow(v *settings.Values, prefix string) (names []string) {
 	for rest := range below(v, prefix) {
 		name, _, _ := strings.Cut(rest, ".")
@@ -77,7 +77,7 @@ func namesBelow(v *settings.Values, prefix string) (names []string) {
 	return slices.Compact(names)
 }
 
-// below returns what was said below a prefix, by the rest of the key.
+// below returns the values that are set under a prefix, by the rest of the key.
 func below(v *settings.Values, prefix string) map[string]string {
 	found := map[string]string{}
 	for _, value := range v.All() {
@@ -99,7 +99,7 @@ func ordered(v *settings.Values, prefix string) (list []string) {
 	return list
 }
 
-// readServer takes what is said for a resource server. What is not said stays.
+// readServer applies the settings of a resource server. Fields whose settings are not set keep their values.
 func readServer(v *settings.Values, key string, s *tokens.Server) {
 	if v.Said(key + ".scope_prefix") {
 		s.Prefix = v.Text(key + ".scope_prefix")
@@ -137,7 +137,7 @@ func readServer(v *settings.Values, key string, s *tokens.Server) {
 	}
 }
 
-// issuer makes the issuer that the settings below a prefix tell of.
+// issuer makes the issuer that the settings under a prefix describe.
 func (l *logins) issuer(key string) (*tokens.Issuer, error) {
 	v := l.values
 	config, err := clientTLS(v, key+".https")
@@ -153,7 +153,7 @@ func (l *logins) issuer(key string) (*tokens.Issuer, error) {
 	return i, nil
 }
 
-// issuerConfig says where the issuer is.
+// issuerConfig reads the issuer's addresses and parameters.
 func issuerConfig(v *settings.Values, key string) tokens.IssuerConfig {
 	c := tokens.IssuerConfig{
 		URL: v.Text(key + ".issuer"), Keys: v.Text(key + ".jwks_uri"), Discovery: v.Text(key + ".discovery_endpoint_path"), Parameters: url.Values{},

@@ -11,7 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/truststore"
 )
 
-// OpenTrustStore returns the certificates that are trusted for their own sake, nil if nobody speaks of any.
+// OpenTrustStore returns the store of individually trusted certificates, nil if none is configured.
 func OpenTrustStore(v *settings.Values, failed func(error)) (*truststore.Store, error) {
 	const prefix = "trust_store"
 	directory, server := v.Text(prefix+".directory"), v.Text(prefix+".url")

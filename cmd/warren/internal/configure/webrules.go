@@ -5,7 +5,7 @@ import (
 	"github.com/warrenmq/warren/broker/settings"
 )
 
-// webHeaders are the headers of the HTTP API's answers that have settings.
+// webHeaders maps settings to the headers that they set in the HTTP API's responses.
 var webHeaders = map[string]string{
 	"management.hsts.policy": "Strict-Transport-Security", "management.csp.policy": "Content-Security-Policy",
 	"management.headers.content_type_options": "X-Content-Type-Options", "management.headers.frame_options": "X-Frame-Options",

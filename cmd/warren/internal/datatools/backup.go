@@ -25,7 +25,7 @@ var (
 	errRestoreUsage = errors.New("usage: warren restore [--partly] FILE DIR; FILE may be - for a pipe")
 )
 
-// Backup writes a backup of a broker, or reads one.
+// Backup writes a backup of a broker, or verifies one.
 func Backup(args []string) error {
 	if wantsHelp(args) {
 		return settings.ErrHelp
@@ -53,7 +53,7 @@ func wantsHelp(args []string) bool {
 	return slices.Contains(args, "--help") || slices.Contains(args, "-h")
 }
 
-// mayWrite refuses the name of a file that is there. It is not needed for a pipe.
+// mayWrite refuses the name of an existing file. A pipe ("-") is always accepted.
 func mayWrite(file string) error {
 	if file == "-" {
 		return nil
@@ -68,11 +68,11 @@ func mayWrite(file string) error {
 	return nil
 }
 
-// writeBackup writes a file under another name, until all is in it. So many bytes stay free on its disk.
+// writeBackup writes to a temporary file, and renames it when it is complete. leave bytes stay free on its disk.
 func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave uint64) error {
 	began, shown := time.Now(), newProgress(0)
 	if file == "-" {
-		signal.Ignore(syscall.SIGPIPE) // whoever reads may go, and the nodes are to hear of it
+		signal.Ignore(syscall.SIGPIPE) // the reader may exit, and the nodes must still be told
 		r, err := backup.Gather(nodes, &careful{ctx: ctx, w: os.Stdout}, shown.tell)
 		shown.end()
 		return errors.Join(err, incomplete(&r))
@@ -90,7 +90,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 		err = giveName(to.Name(), file)
 	}
 	if err != nil {
-		_ = os.Remove(to.Name()) // it says itself that it is not whole
+		_ = os.Remove(to.Name()) // if it stays, its name marks it as partial
 		return fmt.Errorf("there is no backup: %w", err)
 	}
 	if err := store.SyncDir(filepath.Dir(file)); err != nil {
@@ -100,16 +100,16 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	return incomplete(&r)
 }
 
-// giveName renames a file, unless there is one of that name by now.
+// giveName renames a file, unless the target exists by now.
 func giveName(from, to string) error {
 	if os.Link(from, to) == nil {
-		_ = os.Remove(from) // the backup is there all the same
+		_ = os.Remove(from) // the backup is there either way
 		return nil
 	}
 	if err := mayWrite(to); err != nil {
 		return err
 	}
-	return os.Rename(from, to) // the file system has no links
+	return os.Rename(from, to) // the file system has no hard links
 }
 
 func describeBackup(r *backup.Result) string {
@@ -118,7 +118,7 @@ func describeBackup(r *backup.Result) string {
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// incomplete names what is not in a backup, and is an error if there is any.
+// incomplete prints what is missing from a backup, and returns an error if anything is.
 func incomplete(r *backup.Result) error {
 	for _, text := range r.Missing {
 		fmt.Fprintln(os.Stderr, strings.ReplaceAll(text, "\n", "; "))
@@ -129,7 +129,7 @@ func incomplete(r *backup.Result) error {
 	return fmt.Errorf("%s could not be read, and all else is there", english.Count(len(r.Missing), "part"))
 }
 
-// input opens a file, or standard input for "-", which is left alone once ctx ends. size is 0 if it is not known.
+// input opens a file, or standard input for "-", whose reads fail once ctx ends. size is 0 if it is not known.
 func input(ctx context.Context, file string) (from io.ReadCloser, size int64, err error) {
 	if file == "-" {
 		r, w := io.Pipe()
@@ -178,7 +178,7 @@ func verifyBackup(file string) error {
 	return nil
 }
 
-// Restore makes a data directory of a backup.
+// Restore makes a data directory from a backup.
 func Restore(args []string) error {
 	if wantsHelp(args) {
 		return settings.ErrHelp

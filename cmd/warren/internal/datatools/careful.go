@@ -17,17 +17,17 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
-// careful passes the bytes of a backup on until the command is interrupted, or the disk they come to would have too little left.
+// guardedIO passes the bytes of a backup through until the command is interrupted, or the target disk would have too little space left.
 type careful struct {
 	ctx   context.Context //nolint:containedctx // of the command: readers and writers have none
 	r     io.Reader
 	w     io.Writer
 	dir   string // on the disk that is watched
 	leave uint64 // bytes that stay free there; 0: it is not watched
-	since int    // bytes since it was looked at
+	since int    // bytes until the next check
 }
 
-// lookEvery is after how many bytes the disk is looked at.
+// lookEvery is how many bytes pass between checks of the disk.
 const lookEvery = 16 << 20
 
 // errNoRoom is returned, wrapped, before a disk is full.
@@ -64,7 +64,7 @@ func (c *careful) goOn(bytes int) error {
 	return nil
 }
 
-// existing returns the directory, or the nearest above it that is there.
+// existing returns the directory, or its nearest ancestor that exists.
 func existing(dir string) string {
 	for {
 		if _, err := os.Stat(dir); err == nil || filepath.Dir(dir) == dir {
@@ -74,8 +74,8 @@ func existing(dir string) string {
 	}
 }
 
-// leaveFree tells how much a backup has to leave free where it is written: on the disk of the broker's own data, as much as keeps publishers from
-// being blocked, and half as much again.
+// leaveFree returns how much space a backup must leave free where it is written: on the disk of the broker's own data, one and a half times
+// the limit at which publishers are blocked.
 func leaveFree(values *settings.Values, file string) uint64 {
 	data, err := os.Stat(values.Text("data_dir"))
 	if err != nil || file == "-" {
@@ -92,10 +92,10 @@ func leaveFree(values *settings.Values, file string) uint64 {
 	return disk + disk/2
 }
 
-// restoreLeaves is what a restore leaves free: with less, a broker takes no messages unless it is told otherwise.
+// restoreLeaves is the space that a restore leaves free: with less, a broker by default accepts no messages.
 const restoreLeaves = 50e6
 
-// roomToRestore refuses to begin what cannot end. Size is that of the backup, 0 if it is not known.
+// roomToRestore refuses a restore for which there is not enough space. size is that of the backup, 0 if it is not known.
 func roomToRestore(size int64, dir string) error {
 	free, _, err := limits.DiskSpace(existing(dir))
 	if needs := uint64(size) + backup.RestoreBytes + restoreLeaves + lookEvery; size > 0 && err == nil && free < needs {
@@ -104,15 +104,15 @@ func roomToRestore(size int64, dir string) error {
 	return nil
 }
 
-// untilInterrupted returns a context that ends with Ctrl-C, or when the process is told to end. The second time ends the process at once.
+// untilInterrupted returns a context that ends with Ctrl-C or a termination signal. A second signal ends the process immediately.
 func untilInterrupted() (ctx context.Context, stop context.CancelFunc) {
-	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored) // as with nohup
+	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGHUP}, signal.Ignored) // ignored signals stay ignored, as with nohup
 	ctx, stop = signal.NotifyContext(context.Background(), append(signals, syscall.SIGTERM)...)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// plainly says of a command that was interrupted just that, and what came of it.
+// orInterrupted replaces the error of an interrupted command with one that says just that, and the outcome.
 func plainly(ctx context.Context, err error, outcome string) error {
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("interrupted: %s", outcome)

@@ -13,13 +13,13 @@ import (
 	"github.com/warrenmq/warren/broker/jsonline"
 )
 
-// Messages that were exported are handed to the broker so many bytes and messages at a time; one that is larger alone.
+// Limits of one batch of imported messages. A larger message still goes into one batch.
 const (
 	importBytes    = 4 << 20
 	importMessages = 1000
 )
 
-// importStore puts messages that were exported into the queues of a running broker.
+// importStore puts exported messages into the queues of a running broker.
 func importStore(args []string) error {
 	values, file, err := ofRunning(args, errStoreUsage)
 	if err != nil {
@@ -36,7 +36,7 @@ func importStore(args []string) error {
 	in, shown := newExportReader(from), newProgress(0)
 	for done := 0; ; {
 		lines, count, err := in.next()
-		if ctx.Err() != nil { // what was handed in has been waited for, so the count is right
+		if ctx.Err() != nil { // every submitted batch was waited for, so the count is right
 			err = errors.New("interrupted")
 		}
 		if err == nil && count > 0 {
@@ -56,7 +56,7 @@ func importStore(args []string) error {
 	}
 }
 
-// exportReader reads messages as warren store export writes them, or as they are behind jq: over several lines each, or in a list.
+// exportReader reads messages as warren store export writes them, or as jq outputs them: over several lines each, or in an array.
 type exportReader struct {
 	from  *bufio.Reader
 	json  *json.Decoder
@@ -70,7 +70,7 @@ func newExportReader(from io.Reader) *exportReader {
 	return &exportReader{from: r, json: json.NewDecoder(r)}
 }
 
-// next returns as many messages as are handed in together, a line each; none: that was all.
+// next returns the next batch of messages, one per line; none at the end.
 func (x *exportReader) next() (lines []byte, count int, err error) {
 	if err := x.begin(); err != nil {
 		return nil, 0, err
@@ -97,14 +97,14 @@ func (x *exportReader) next() (lines []byte, count int, err error) {
 	return to.Bytes(), count, nil
 }
 
-// begin steps over a mark of UTF-8 and the bracket of a list.
+// begin skips a UTF-8 byte order mark and the opening bracket of an array.
 func (x *exportReader) begin() error {
 	if x.begun {
 		return nil
 	}
 	x.begun = true
 	if mark, _ := x.from.Peek(3); string(mark) == "\xef\xbb\xbf" {
-		_, _ = x.from.Discard(3) // it was seen
+		_, _ = x.from.Discard(3) // it was peeked, so this cannot fail
 	}
 	for {
 		c, err := x.from.ReadByte()
@@ -125,7 +125,7 @@ func (x *exportReader) begin() error {
 	}
 }
 
-// end reports whether there is nothing behind the last message.
+// end checks that nothing follows the last message.
 func (x *exportReader) end() error {
 	if x.list {
 		if _, err := x.json.Token(); err != nil {

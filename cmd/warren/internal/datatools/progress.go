@@ -9,15 +9,15 @@ import (
 	"github.com/mattn/go-isatty"
 )
 
-// progress is a line on a terminal that says how far something is. Elsewhere it says nothing.
+// progress is a progress line on a terminal. Elsewhere it prints nothing.
 type progress struct {
 	terminal bool
-	size     int64 // of the whole, 0 if it is not known
+	size     int64 // the total, 0 if it is not known
 	last     time.Time
 	shown    bool
 }
 
-// progressEvery is how often the line is written anew.
+// progressEvery is how often the line is redrawn.
 const progressEvery = 200 * time.Millisecond
 
 func newProgress(size int64) *progress {
@@ -32,7 +32,7 @@ func (p *progress) say(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "\r\x1b[K"+format, args...)
 }
 
-// tell says how far a backup is.
+// tell shows the progress of a backup.
 func (p *progress) tell(bytes int64, group, groups int) {
 	of := ""
 	if p.size > 0 {
@@ -47,7 +47,7 @@ func (p *progress) end() {
 	}
 }
 
-// told passes on what is written, and says how much it was.
+// progressWriter passes writes through, and shows how many bytes were written.
 type told struct {
 	io.Writer
 	shown *progress

@@ -1,9 +1,9 @@
-// Package datatools owns the commands that work on stored data: warren store (Store), warren backup (Backup) and warren restore
-// (Restore). It knows no format: those are in the packages archive and backup.
+// Package datatools owns the commands that work on stored data: warren store (Store), warren backup (Backup) and warren restore (Restore).
+// It knows no format: those are in the packages archive and backup.
 //
-//  1. A command reads its arguments, and the settings of the broker that is meant.
-//  2. It reaches a running broker over the control socket, and opens the data directory of one that does not run.
-//  3. It shows on a terminal how far it is, and prints what came of it.
+//  1. A command reads its arguments, and the settings of the target broker.
+//  2. It reaches a running broker over the control socket, and opens the data directory of a stopped one.
+//  3. It shows its progress on a terminal, and prints the result.
 package datatools
 
 import (
@@ -34,7 +34,7 @@ import (
 
 var errStoreUsage = errors.New("usage: warren store verify DIR | export [--encryption-key-file FILE] DIR | import [--data-dir DIR] FILE | backup [--data-dir DIR] TO")
 
-// Store looks at a data directory, or copies the one of a running broker.
+// Store runs warren store: it verifies or exports a data directory, or imports into or copies that of a running broker.
 func Store(args []string) error {
 	if len(args) == 0 {
 		return errStoreUsage
@@ -52,7 +52,7 @@ func Store(args []string) error {
 	return errStoreUsage
 }
 
-// verifyStore reads everything, and says what is damaged.
+// verifyStore reads everything, and reports what is damaged.
 func verifyStore(dir string, out io.Writer) error {
 	shown, read := newProgress(0), 0
 	r, err := archive.Read(dir, nil, func(*jsonline.Message) error {
@@ -73,7 +73,7 @@ func verifyStore(dir string, out io.Writer) error {
 }
 
 func verdict(dir string, r *archive.Result) error {
-	if err := backup.Check(dir); err != nil { // what is missing has left no gap
+	if err := backup.Check(dir); err != nil { // an unfinished restore shows no damage
 		return err
 	}
 	if len(r.Damage) == 0 {
@@ -82,7 +82,7 @@ func verdict(dir string, r *archive.Result) error {
 	return fmt.Errorf("%s: %w in %s, %s cannot be read", dir, store.ErrDamaged, english.Count(len(r.Damage), "place"), english.Count(r.Missed, "message"))
 }
 
-// exportStore writes what is readable, and says what is not.
+// exportStore writes what is readable, and reports what is not.
 func exportStore(args []string, out io.Writer) error {
 	values, dir, err := ofRunning(args, errStoreUsage)
 	if err != nil {
@@ -93,7 +93,7 @@ func exportStore(args []string, out io.Writer) error {
 		return err
 	}
 	shown := newProgress(0)
-	shown.terminal = shown.terminal && !isatty.IsTerminal(os.Stdout.Fd()) // else the line would stand among the messages
+	shown.terminal = shown.terminal && !isatty.IsTerminal(os.Stdout.Fd()) // otherwise the line would be mixed with the messages
 	r, err := archive.Export(dir, master, &told{Writer: out, shown: shown})
 	shown.end()
 	if err != nil {
@@ -127,7 +127,7 @@ func backupStore(args []string) error {
 	return post(client, socket, "backup", "application/x-www-form-urlencoded", []byte(url.Values{"to": {to}}.Encode()))
 }
 
-// ofRunning reads the settings of a running broker from flags and files, and gives the one other argument; usage if there is not just one.
+// settingsAndPath reads a broker's settings from flags and files, and returns the one other argument; usage unless there is exactly one.
 func ofRunning(args []string, usage error) (values *settings.Values, path string, err error) {
 	from := configure.OwnSources()
 	from.Partial = true
@@ -140,7 +140,7 @@ func ofRunning(args []string, usage error) (values *settings.Values, path string
 	return values, args[0], nil
 }
 
-// operatorClient speaks to the running broker that the settings are of, over its socket.
+// operatorClient returns a client for the control socket that the settings name.
 func operatorClient(values *settings.Values) (client *http.Client, socket string) {
 	socket = configure.ControlSocket(values)
 	return &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -149,7 +149,7 @@ func operatorClient(values *settings.Values) (client *http.Client, socket string
 	}}}, socket
 }
 
-// post asks the running broker to do something, and gives its reason if it refuses.
+// post sends a request to the running broker. If that refuses, the error is its reason.
 func post(client *http.Client, socket, what, contentType string, body []byte) error {
 	said, err := client.Post("http://local/control/"+what, contentType, bytes.NewReader(body))
 	if err != nil {

@@ -24,8 +24,8 @@ const HoldMost = 10 * time.Second
 // HeaderNode names the node that a request is for, if it is another one.
 const HeaderNode = "X-Warren-Node"
 
-// stores finds what a backup is taken of: the broker that runs with these settings, and the other nodes of its cluster. If it does not run, that is its data
-// directory. end is called when all was read.
+// stores finds what a backup is taken of: the broker that runs with these settings, and the other nodes of its cluster. If it is not
+// running, its data directory is used. The caller calls end when everything has been read.
 func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, end func() error, err error) {
 	client, socket := operatorClient(values)
 	first := way{ctx: ctx, client: client, backup: uuid.NewString()}
@@ -49,7 +49,7 @@ func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, 
 	return nodes, func() error { return nil }, nil
 }
 
-// way is the way to what a node has stored, over the operator's socket of this one, as a backup.Node.
+// nodeClient is a backup.Node that reaches a node's stored data through this node's control socket.
 type way struct {
 	ctx          context.Context //nolint:containedctx // of the command: a backup.Node has none
 	client       *http.Client
@@ -57,10 +57,10 @@ type way struct {
 	elsewhere    bool // it is not the node of the socket
 }
 
-// errNoAnswer is returned, wrapped, when nobody answers on the socket.
+// errNoAnswer is returned, wrapped, when the socket does not answer.
 var errNoAnswer = errors.New("nobody answers")
 
-// ask asks the node; it gives JSON, or the bytes if answer is a slice of them.
+// ask sends a request to the node. It decodes the JSON response into answer, or stores the raw bytes if answer is a *[]byte.
 func (w *way) ask(ctx context.Context, method, step string, with url.Values, answer any) error {
 	query := url.Values{"name": {w.backup}}
 	maps.Copy(query, with)
@@ -127,10 +127,10 @@ func (w *way) Read(group uint64) (blocks []byte, err error) {
 
 // End implements backup.Node.
 func (w *way) End() {
-	_ = w.soon(context.WithoutCancel(w.ctx), "end", nil, nil) // it ends by itself, later
+	_ = w.soon(context.WithoutCancel(w.ctx), "end", nil, nil) // on failure, the backup times out later
 }
 
-// soon is ask of what takes no time: a node that hangs is not waited for while others are held.
+// askQuickly is ask with a timeout, for quick steps: a node that hangs must not be waited for while others are held.
 func (w *way) soon(ctx context.Context, step string, with url.Values, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, HoldMost)
 	defer cancel()

@@ -1,8 +1,8 @@
 // Package discovery owns how a new node finds its cluster by RabbitMQ's peer discovery. It never touches the data directory.
 //
-//  1. Read makes a Plan of the settings: the node's peers, and the addresses that nobody has to say.
-//  2. Open listens on the cluster port, and tells peers that this node waits.
-//  3. Search.Ask asks all peers once. The node joins one that is in a cluster; the seed begins one when all are known to wait.
+//  1. Read makes a Plan from the settings: the node's peers, and its default addresses.
+//  2. Open listens on the cluster port, and tells peers that this node is waiting.
+//  3. Search.Ask asks all peers once. The node joins one that is in a cluster; the seed founds a cluster when all are known to be waiting.
 package discovery
 
 import (
@@ -20,17 +20,17 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// Plan is what the settings say of a node's peers.
+// Plan describes a node's peers, according to the settings.
 type Plan struct {
 	Where    string   // the setting that asks for peer discovery
 	Self     string   // this node as NAME@HOST
 	Peers    []string // the other nodes, as far as the settings name them
-	Hostname string   // whose addresses in the DNS are the nodes'
-	Seed     string   // the node that may begin the cluster; "": the one with the least name
-	Size     int      // how many nodes, the seed among them, have to wait before it does
+	Hostname string   // resolves to the addresses of the nodes
+	Seed     string   // the node that may found the cluster; "": the one whose name sorts first
+	Size     int      // how many nodes, including the seed, must be waiting before it does
 	Listed   bool     // the settings list this node among others
 	Unlisted bool     // they list nodes, and this one is not among them
-	// Defaults are what the node has for settings that nobody has said.
+	// Defaults are the node's values for settings that are not set.
 	Defaults map[string]string
 	// Obstacle says why the plan cannot be carried out.
 	Obstacle error
@@ -41,7 +41,7 @@ const (
 	sizeKey    = "cluster_formation.target_cluster_size_hint"
 )
 
-// usualSize is how many nodes are expected where nothing lists them.
+// usualSize is how many nodes are expected if they are not listed.
 const usualSize = 3
 
 // sizeMax bounds the pods that are asked.
@@ -78,7 +78,7 @@ func Read(v *settings.Values) *Plan {
 	return p
 }
 
-// ByHand is the plan of a node that joins, or is joined, by command. It listens at the IP address that its clients come to, "" for all.
+// ByHand returns the plan of a node that joins, or is joined, by command. It listens on the same IP address as for its clients, "" for all.
 func ByHand(v *settings.Values, ip string) *Plan {
 	p := &Plan{Self: settings.WithHost(v.Text("node_name")), Defaults: map[string]string{}}
 	ip = cmp.Or(v.Text("distribution.listener.interface"), ip)
@@ -101,7 +101,7 @@ func ownName(v *settings.Values) string {
 
 var nodeName = regexp.MustCompile(`^[^@,\s]+@[^@,\s]+$`)
 
-// readList takes the nodes of classic_config. This one belongs to them, whether it is listed or not.
+// readList reads the nodes of classic_config. This node counts as one of them, whether it is listed or not.
 func (p *Plan) readList(v *settings.Values) {
 	words, lines := v.Each("cluster_formation.classic_config.nodes.$node")
 	var listed []string
@@ -132,7 +132,7 @@ func (p *Plan) readList(v *settings.Values) {
 	}
 }
 
-// pod matches the name of a node in a StatefulSet: what stands before its ordinal, and behind it.
+// pod matches the name of a node in a StatefulSet, and captures what comes before and after its ordinal.
 var pod = regexp.MustCompile(`^([^@]+@[^.]+-)\d+(\..+)?$`)
 
 // readPods derives the names of the first pods from this one's.
@@ -152,15 +152,14 @@ func (p *Plan) readPods(v *settings.Values) {
 	p.Peers = slices.DeleteFunc(p.Peers, func(name string) bool { return name == p.Self })
 }
 
-// How far ports lie above others: the cluster's above that of AMQP, as in RabbitMQ, and etcd's above the cluster's, so that
-// nodes on one machine can have ports in a row.
+// Port offsets: the cluster's from that of AMQP, as in RabbitMQ, and etcd's from the cluster's, so that nodes on one machine can have consecutive ports.
 const (
 	aboveAMQP     = 20000
 	etcdAbove     = 100
 	etcdPeerAbove = 200
 )
 
-// named is the interface that the node's name means: all, unless its host is one of them.
+// named returns the interface that the node's name implies: all, unless its host is an IP address or localhost.
 func (p *Plan) named() string {
 	host := nodes.Host(p.Self)
 	if _, err := netip.ParseAddr(host); err == nil {
@@ -171,7 +170,7 @@ func (p *Plan) named() string {
 	return "0.0.0.0"
 }
 
-// chooseAddresses has the node listen on an interface, and reached at a host.
+// chooseAddresses sets the default addresses: the node listens on an interface, and is reached at a host.
 func (p *Plan) chooseAddresses(v *settings.Values, listen, host string) {
 	listen = cmp.Or(v.Text("distribution.listener.interface"), listen)
 	port := cmp.Or(v.Number("distribution.listener.port_range.min"), cmp.Or(v.Number("node_port"), 5672)+aboveAMQP)
@@ -188,7 +187,7 @@ func (p *Plan) chooseAddresses(v *settings.Values, listen, host string) {
 	}
 }
 
-// contradiction finds a setting by which the node does not join by a cookie.
+// contradiction returns an error for a setting that rules out joining by a cookie.
 func contradiction(v *settings.Values) error {
 	for _, key := range []string{"etcd_endpoints", "etcd_members", "cluster_tls.certfile"} {
 		if v.Text(key) != "" {

@@ -21,7 +21,7 @@ import (
 	"github.com/warrenmq/warren/cmd/warren/internal/nodes"
 )
 
-// Options are what a Search needs beside its Plan.
+// Options are what a Search needs in addition to its Plan.
 type Options struct {
 	Cookie  authority.Cookie
 	Listen  string     // the node's cluster port; its peers have the same, unless Nearby or their names say otherwise
@@ -36,7 +36,7 @@ type Options struct {
 type Search struct {
 	Options
 	plan     *Plan
-	self     atomic.Pointer[authority.Waiting] // what they are told
+	self     atomic.Pointer[authority.Waiting] // the reply to peers
 	listener net.Listener
 	stop     context.CancelFunc
 	runs     sync.WaitGroup
@@ -45,8 +45,8 @@ type Search struct {
 // Verdict is what a node does after it has asked its peers: one of three things.
 type Verdict struct {
 	Join  []string // addresses of nodes that are in a cluster
-	Begin bool     // it is to begin the cluster
-	Wait  string   // for what
+	Begin bool     // it is to found the cluster
+	Wait  string   // why it has to wait
 }
 
 // Open listens for peers.
@@ -70,10 +70,10 @@ func Open(plan *Plan, o Options) (*Search, error) {
 
 const (
 	askTime     = 5 * time.Second  // for asking the peers
-	resolveTime = 20 * time.Second // for asking the DNS: a name server that is silent takes five seconds before the next is asked
+	resolveTime = 20 * time.Second // for DNS lookups: a silent name server takes five seconds before the next is asked
 )
 
-// Ask asks all peers at once. One goroutine calls it.
+// Ask asks all peers concurrently. Only one goroutine may call it.
 func (s *Search) Ask(ctx context.Context) Verdict {
 	addresses, err := s.addresses(ctx)
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *Search) answer(ctx context.Context, newcomer *authority.Newcomer) {
 	for ctx.Err() == nil {
 		conn, err := s.listener.Accept()
 		if err != nil {
-			select { // closed, or out of files for now
+			select { // closed, or temporarily out of file descriptors
 			case <-ctx.Done():
 			case <-time.After(time.Second):
 			}
@@ -123,11 +123,11 @@ func (s *Search) answer(ctx context.Context, newcomer *authority.Newcomer) {
 	}
 }
 
-// addresses are where the peers listen now. This node's own may be among them.
+// addresses returns where the peers listen now. This node's own address may be among them.
 func (s *Search) addresses(ctx context.Context) (list []string, err error) {
 	for _, peer := range s.plan.Peers {
 		_, address := nodes.Address(peer, s.Address)
-		if near, _ := s.Nearby.Find(peer, ""); near != nil && near.Address != "" { // of several, none is taken
+		if near, _ := s.Nearby.Find(peer, ""); near != nil && near.Address != "" { // nil if several match
 			address = near.Address
 		}
 		list = append(list, address)
@@ -138,7 +138,7 @@ func (s *Search) addresses(ctx context.Context) (list []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
 	ips, err := s.Resolve(ctx, "ip", s.plan.Hostname)
-	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }) { // the others are the same nodes
+	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }) { // the IPv6 addresses are the same nodes
 		ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool { return !ip.Unmap().Is4() })
 	}
 	for _, ip := range ips {
@@ -149,23 +149,23 @@ func (s *Search) addresses(ctx context.Context) (list []string, err error) {
 	return list, err
 }
 
-// answer is what a peer says: that it waits, that it is in a cluster if waiting and err are nil, or nothing.
+// answer is a peer's answer: it is waiting, or it is in a cluster (waiting and err are nil), or it gave none.
 type answer struct {
 	address string
 	waiting *authority.Waiting
 	err     error
 }
 
-// failure says why there is no answer.
+// failure explains why there is no answer.
 func (a *answer) failure() string {
-	if strings.HasSuffix(a.err.Error(), "tls: no application protocol") { // crypto/tls has no value for an alert that it receives
+	if strings.HasSuffix(a.err.Error(), "tls: no application protocol") { // crypto/tls has no error value for a received alert
 		return a.address + " admits no node: it is stopped, alone, or waits for its own cluster, as its log says. If that cluster is lost, " +
 			"recover it with warren cluster recover, or empty that node's data directory"
 	}
 	return a.err.Error()
 }
 
-// seed returns the node that is to begin the cluster.
+// seed returns the node that is to found the cluster.
 func (p *Plan) seed(answers []answer) string {
 	least := p.Self
 	for _, a := range answers {
@@ -176,7 +176,7 @@ func (p *Plan) seed(answers []answer) string {
 	return cmp.Or(p.Seed, least)
 }
 
-// judge lets the seed begin a cluster only if nothing says that there is one, or that another node might begin one.
+// decide lets the seed found a cluster only if there is no sign that one exists, or that another node might found one.
 func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	var reasons []string
 	waiting, doubt := map[string]string{self.Node: self.Process}, false
@@ -207,7 +207,7 @@ func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
 	return Verdict{Wait: strings.Join(append([]string{state}, reasons...), "; ")}
 }
 
-// absent reports whether nobody was there. Whoever is there and gives no answer may be in a cluster.
+// absent reports whether connecting failed. A peer that accepts the connection but gives no answer may be in a cluster.
 func absent(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"

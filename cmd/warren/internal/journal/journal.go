@@ -1,5 +1,5 @@
-// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reopen
-// opens the files anew, after they were rotated; Journal.Reload takes new levels. An output that blocks or fails loses lines, and holds nobody up.
+// Package journal owns the files behind the log and the audit log of the process. Open opens what the settings name; Journal.Reopen reopens
+// the files after rotation; Journal.Reload applies new levels. An output that blocks or fails loses lines, and does not block the broker.
 package journal
 
 import (
@@ -28,7 +28,7 @@ type Journal struct {
 	outputs []string // the settings with the level of each output
 }
 
-// Open opens what the settings say.
+// Open opens the outputs that the settings name.
 func Open(v *settings.Values) (*Journal, error) {
 	j := &Journal{}
 	var outputs []logs.Output
@@ -63,7 +63,7 @@ func Open(v *settings.Values) (*Journal, error) {
 	return j, j.Reload(v)
 }
 
-// outlet returns the way to an output. That it fails is said on standard error, and what it has missed in the log.
+// outlet wraps an output. Its failure is reported on standard error, and the lines that it missed in the log.
 func (j *Journal) outlet(to io.Writer, name string) *outlet {
 	o := &outlet{to: to}
 	o.failed = func(err error) { fmt.Fprintln(os.Stderr, "warren: lines of the log are lost:", err) }
@@ -87,8 +87,8 @@ func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
 	return file, nil
 }
 
-// Reload sets all levels as the settings say. The areas decide, and the outputs may let pass less; an output's level that
-// is said is that of the areas too, where nothing else is said.
+// Reload sets all levels from the settings. The areas' levels decide, and an output may filter further. A level that is set for an output
+// also applies to the areas that have none of their own.
 func (j *Journal) Reload(v *settings.Values) error {
 	levels := logs.Levels{}
 	for i, key := range j.outputs {
@@ -104,7 +104,7 @@ func (j *Journal) Reload(v *settings.Values) error {
 		}
 		j.SetOutput(i, level)
 	}
-	if _, said := levels["default"]; said { // for one output: the others stay as they are
+	if _, said := levels["default"]; said { // set for one output: the others keep the default
 		for i, key := range j.outputs {
 			if v.Text(key) == "" {
 				j.SetOutput(i, zerolog.InfoLevel)
@@ -128,7 +128,7 @@ func (j *Journal) Reload(v *settings.Values) error {
 	return nil
 }
 
-// Reopen opens the files anew, in case they were moved away.
+// Reopen reopens the files, in case they were moved away.
 func (j *Journal) Reopen() (err error) {
 	for _, f := range j.files {
 		err = errors.Join(err, f.reopen())
@@ -147,13 +147,13 @@ func (j *Journal) Close() (err error) {
 	return err
 }
 
-// logFile is a file that lines are added to. It may be a pipe that nobody reads: reopen waits neither for a write nor for a reader.
+// logFile is a file that lines are appended to. It may be a pipe without a reader: reopen waits neither for a write nor for a reader.
 type logFile struct {
 	name string
 	file atomic.Pointer[os.File]
 }
 
-// reopen opens the file by its name, again if it was open. The file before stays if that fails.
+// reopen opens or reopens the file by its name. If that fails, the previous file stays in use.
 func (f *logFile) reopen() error {
 	var file *os.File
 	flags := os.O_APPEND | os.O_CREATE | os.O_WRONLY
@@ -173,7 +173,7 @@ func (f *logFile) reopen() error {
 	return nil
 }
 
-// Write implements io.Writer. What a file has not taken when it is replaced goes to the next.
+// Write implements io.Writer. If the file is replaced during a write, the rest goes to the new one.
 func (f *logFile) Write(line []byte) (written int, err error) {
 	for {
 		file := f.file.Load()

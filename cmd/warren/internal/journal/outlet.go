@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// linePatience is how long whoever logs waits for an output, before that counts as stalled.
+	// linePatience is how long a logging goroutine waits for an output, before that counts as stalled.
 	linePatience = 100 * time.Millisecond
 	// closePatience is how long the end of the process waits for a stalled output.
 	closePatience = time.Second
-	// waitingMax is how many bytes wait for a stalled output. Further lines are lost, and counted.
+	// waitingMax is how many bytes are queued for a stalled output. Further lines are lost, and counted.
 	waitingMax = 1 << 20
 )
 
-// outlet keeps an output that blocks or fails from holding up the broker. While the output works, a line is written when Write returns.
+// outlet keeps an output that blocks or fails from holding up the broker. While the output works, a line has been written when Write returns.
 type outlet struct {
 	to     io.Writer
-	failed func(error)     // is told the first of failures in a row
-	lost   func(lines int) // is told when the output works again; it may write here
+	failed func(error)     // called with the first of consecutive failures
+	lost   func(lines int) // called when the output works again; it may write here
 
 	mu      sync.Mutex // guards what follows
 	waiting [][]byte
-	bytes   int           // that wait
-	drained chan struct{} // closed when drain ends; nil: it does not run
-	stalled bool          // nobody waits for this drain any more
-	missing int           // lines that lost has not been told of
+	bytes   int           // in waiting
+	drained chan struct{} // closed when drain ends; nil: it is not running
+	stalled bool          // writers do not wait for this drain
+	missing int           // lost lines not yet reported to lost
 
 	failing bool // owner: drain
 }
@@ -42,7 +42,7 @@ func (o *outlet) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// add has a line written, and gives what to wait for, if anything.
+// add queues a line, and returns a channel to wait on, or nil.
 func (o *outlet) add(line []byte) chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -61,7 +61,7 @@ func (o *outlet) add(line []byte) chan struct{} {
 	return o.drained
 }
 
-// drain writes until nothing waits. Nobody can wait for it without a bound: a write cannot be broken off.
+// drain writes until the queue is empty. Waiting for it needs a timeout: a write cannot be interrupted.
 func (o *outlet) drain() {
 	o.mu.Lock()
 	for len(o.waiting) > 0 {
@@ -89,7 +89,7 @@ func (o *outlet) drain() {
 	}
 }
 
-// flush gives what still waits some time to be written.
+// flush gives the queued lines some time to be written.
 func (o *outlet) flush() {
 	o.mu.Lock()
 	drained := o.drained

@@ -1,8 +1,8 @@
-// Package nodes owns finding a node by its name. It never speaks to one.
+// Package nodes owns finding a node by its name. It never sends requests to one.
 //
-//  1. A process that serves writes itself into its user's list of the nodes on this machine (List.Enter).
+//  1. A serving process registers in its user's list of the nodes on this machine (List.Enter).
 //  2. Tools, and nodes that join, look a name up there (List.Find).
-//  3. Of a node that is not there, the name says where it listens (Address).
+//  3. For a node that is not listed, the address is derived from the name (Address).
 package nodes
 
 import (
@@ -25,7 +25,7 @@ type Node struct {
 // List is the directory of the nodes that one user runs on this machine; "" is none.
 type List string
 
-// OwnList is that of this user, who needs a home for it.
+// OwnList returns this user's list, which needs a home directory.
 func OwnList() List {
 	state := os.Getenv("XDG_STATE_HOME")
 	if home := os.Getenv("HOME"); state == "" && home != "" {
@@ -37,7 +37,7 @@ func OwnList() List {
 	return List(filepath.Join(state, "warren", "nodes"))
 }
 
-// Enter notes a node in place of whoever had its socket before, and drops those whose sockets are gone. leave takes it out again.
+// Enter registers a node, replacing any with the same socket, and drops those whose sockets are gone. leave removes it again.
 func (l List) Enter(n Node) (leave func(), err error) {
 	if l == "" {
 		return nil, errors.New("there is no home directory")
@@ -57,7 +57,7 @@ func (l List) Enter(n Node) (leave func(), err error) {
 	return func() { l.drop(n) }, os.WriteFile(l.file(n), text, 0o600)
 }
 
-// Find returns the node that is meant by a name and runs; nil if there is none. If address is not "", the node has to have that.
+// Find returns the running node that a name refers to; nil if there is none. If address is not "", the node must have that address.
 func (l List) Find(wanted, address string) (found *Node, err error) {
 	for _, n := range l.all() {
 		if !Called(n.Name, wanted) || address != "" && n.Address != address || !listens(n.Socket) {
@@ -77,10 +77,10 @@ func (l List) file(n Node) string {
 }
 
 func (l List) drop(n Node) {
-	_ = os.Remove(l.file(n)) // what stays is not found, as nobody listens
+	_ = os.Remove(l.file(n)) // a leftover is ignored, since its socket does not answer
 }
 
-// all returns what can be read: nodes come and go meanwhile.
+// all returns the readable entries: nodes come and go concurrently.
 func (l List) all() (list []Node) {
 	files, _ := os.ReadDir(string(l))
 	for _, f := range files {

@@ -24,15 +24,15 @@ type file struct {
 	tag           string
 }
 
-// kinds are the types of files by how their names end.
+// kinds are the content types of files, by extension.
 var kinds = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml",
 }
 
-// version is in the addresses by which the index names the files: a browser keeps them, and asks for others after an upgrade.
+// version is part of the URLs by which the index refers to the files: a browser caches them, and fetches new ones after an upgrade.
 var version string
 
-// files gives the files by their names. They are packed when they are first asked for.
+// files returns the files by their names. They are compressed on first use.
 var files = sync.OnceValue(func() map[string]*file {
 	list := map[string]*file{}
 	sum := sha256.New()
@@ -43,7 +43,7 @@ var files = sync.OnceValue(func() map[string]*file {
 		data, err := embedded.ReadFile(at)
 		name := strings.TrimPrefix(at, "files/")
 		list[name] = &file{kind: kinds[path.Ext(name)], plain: data}
-		_, _ = sum.Write(data) // it takes everything
+		_, _ = sum.Write(data) // writing to a hash cannot fail
 		return err
 	})
 	if err != nil {
@@ -61,19 +61,19 @@ var files = sync.OnceValue(func() map[string]*file {
 
 func (f *file) pack() {
 	var packed bytes.Buffer
-	z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is one
-	_, _ = z.Write(f.plain)                                    // a buffer takes everything
+	z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is valid
+	_, _ = z.Write(f.plain)                                    // writing to a buffer cannot fail
 	_ = z.Close()
 	f.packed = packed.Bytes()
 	sum := sha256.Sum256(f.plain)
 	f.tag = hex.EncodeToString(sum[:8])
 }
 
-// answer sends the file, unless the browser has it. What is asked for by its version stays as it is.
+// answer sends the file, unless the browser has it cached. A file that is requested by its version is immutable.
 func (f *file) answer(w http.ResponseWriter, r *http.Request, versioned bool) {
 	h := w.Header()
 	h.Set("Content-Type", f.kind)
-	h.Set("Cache-Control", "no-cache") // asked for each time, and sent when it has changed
+	h.Set("Cache-Control", "no-cache") // revalidated each time, and sent if it has changed
 	if versioned {
 		h.Set("Cache-Control", "max-age=31536000, immutable")
 	}

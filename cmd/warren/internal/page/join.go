@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// The page's modules are sent as one: a browser would ask for them one by one. Each stays a function of its own, which runs when somebody first
-// imports it.
+// The page's modules are bundled into one, since a browser would request them one by one. Each stays a function of its own, which runs when
+// it is first imported.
 
-// entry is the module that begins, and whose file holds the others. early begins before it, and stays apart.
+// entry is the entry module, whose file holds the others. early runs before it, and stays a separate file.
 const entry, early = "main", "first"
 
-// joined is what stands before and behind the modules.
+// joined is the code before and after the modules.
 const joined = `import * as ` + early + ` from './` + early + `.js';
 const made = { ` + early + ` };
 const importOf = (name) => (made[name] ??= modules[name]());
@@ -24,7 +24,7 @@ const modules = {
 importOf('` + entry + `');
 `
 
-// How modules import and export, as they are written here. What they import from types is in comments.
+// The forms of import and export that the modules use. Imports of types are in comments.
 var (
 	importsNames = regexp.MustCompile(`(?m)^import (\{.*\}) from '\./(\w+)\.js';`)
 	importsAll   = regexp.MustCompile(`(?m)^import '\./(\w+)\.js';`)
@@ -33,7 +33,7 @@ var (
 	otherwise    = regexp.MustCompile(`(?m)^(?:import|export) `)
 )
 
-// join writes all modules into one, and leaves that alone in the list.
+// join bundles the modules into one, and removes the bundled ones from the list.
 func join(list map[string]*file) {
 	var all strings.Builder
 	for _, path := range slices.Sorted(maps.Keys(list)) {

@@ -1,10 +1,10 @@
-// Package page owns the web page at the address of the HTTP API: its files, and the sessions of those who have logged in on it. It knows
-// nothing of the broker: the page asks the API, as any program could.
+// Package page owns the web page at the address of the HTTP API: its files, and the sessions of its users. It knows nothing of the broker:
+// the page calls the API, as any program could.
 //
-//  1. New makes, of the handler of the API, one that answers browsers as well.
-//  2. The page's files are answered from the binary (files).
-//  3. Whoever logs in is judged by the API (Page.logIn). Their credentials go into a cookie, sealed with a key that the cluster shares.
-//  4. A request of the page for the API gets the credentials out of the cookie (Page.lend), and is from there on like any other.
+//  1. New wraps the handler of the API in one that serves browsers as well.
+//  2. The page's files are served from the binary (files).
+//  3. The API checks each login (Page.logIn). The credentials go into a cookie, sealed with a key that the cluster shares.
+//  4. The page's requests to the API get their credentials from the cookie (Page.addCredentials), and are then like any other.
 package page
 
 import (
@@ -23,41 +23,41 @@ import (
 type Options struct {
 	// Key returns the key that sessions are sealed with.
 	Key func() [KeySize]byte
-	// Agree has the nodes of a cluster agree on the key, if they can, before somebody logs in.
+	// Agree has the nodes of a cluster agree on the key, if they can, before a session is created.
 	Agree func(context.Context)
-	// Life is how long somebody stays logged in.
+	// Life is how long a user stays logged in.
 	Life time.Duration
-	// Headers are set in every answer, in place of the page's own.
+	// Headers are set in the responses with the page's files, and override the page's own.
 	Headers map[string]string
-	// Issuers are the origins of those who give the page tokens: https://idp.example.org
+	// Issuers are the origins from which the page gets tokens, such as https://idp.example.org
 	Issuers []string
-	// Prefix stands before all paths, as the browser sees them.
+	// Prefix precedes all paths, as the browser sees them.
 	Prefix string
 	// Clock returns the time. Nil: the machine's.
 	Clock func() time.Time
 }
 
-// KeySize is how long the key of sessions is.
+// KeySize is the length of the session key.
 const KeySize = 32
 
-// Page answers browsers.
+// Page serves browsers.
 type Page struct {
 	Options
 	api    http.Handler
 	policy string
 }
 
-// Paths of the page's own. All others are the API's.
+// The page's own paths. All others are the API's.
 const (
 	below       = "/page/"
 	sessionPath = below + "session"
-	returned    = "/js/oidc-oauth/login-callback.html" // where issuers send users back to: what is registered with them for RabbitMQ's page
+	returned    = "/js/oidc-oauth/login-callback.html" // the redirect URI that is registered with issuers for RabbitMQ's page
 )
 
 // Asked is the header with which the page marks its requests. A browser lets no other site send it.
 const Asked = "X-Warren-Page"
 
-// New returns what makes a handler that answers browsers of one that answers the API.
+// New returns a middleware that adds the page to the handler of the API.
 func New(o Options) func(next http.Handler) http.Handler {
 	if o.Clock == nil {
 		o.Clock = time.Now
@@ -91,8 +91,8 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// unmark restores the names . and .. in a path. A browser takes them for steps, however they are encoded, so the page writes $. and $..;
-// a dollar sign that belongs to a name it encodes.
+// unmark restores the names . and .. in a path. A browser treats them as dot segments, however they are encoded, so the page writes $. and
+// $.. instead. It encodes a dollar sign that belongs to a name.
 func unmark(u *url.URL) {
 	parts := strings.Split(u.EscapedPath(), "/")
 	for i, part := range parts {
@@ -104,11 +104,11 @@ func unmark(u *url.URL) {
 	u.Path, _ = url.PathUnescape(u.RawPath) // it was escaped properly
 }
 
-// file answers with a file of the page.
+// file serves a file of the page.
 func (p *Page) file(w http.ResponseWriter, r *http.Request, name string) {
 	all := files()
 	from, rest, versioned := strings.Cut(name, "/")
-	if versioned { // another version's page may be open, or another node's
+	if versioned { // any version is accepted: an open page may be from another version or node
 		name = rest
 	}
 	f, known := all[name]
@@ -125,7 +125,7 @@ func (p *Page) file(w http.ResponseWriter, r *http.Request, name string) {
 	h.Set("Content-Security-Policy", p.policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
-	if overTLS(r) { // browsers complain of it elsewhere
+	if overTLS(r) { // browsers warn about it without TLS
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	}
 	for name, value := range p.Headers {
@@ -134,7 +134,7 @@ func (p *Page) file(w http.ResponseWriter, r *http.Request, name string) {
 	f.answer(w, r, versioned && from == version)
 }
 
-// session lets somebody log in, or out.
+// session handles logging in and out.
 func (p *Page) session(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	switch {
@@ -154,7 +154,7 @@ func (p *Page) session(w http.ResponseWriter, r *http.Request) {
 // logInMax is how many bytes a request to log in has at most: tokens are long.
 const logInMax = 32 << 10
 
-// logIn has the API judge credentials, and begins a session with them. The answer is the API's: who that is, or why not.
+// logIn has the API check credentials, and starts a session with them. The response is the API's: the user, or the reason for the refusal.
 func (p *Page) logIn(w http.ResponseWriter, r *http.Request) {
 	var c credentials
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, logInMax)).Decode(&c); err != nil {
@@ -174,19 +174,19 @@ func (p *Page) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(said.Status)
-	_, _ = w.Write(said.Body.Bytes()) // whoever asked may be gone
+	_, _ = w.Write(said.Body.Bytes()) // the client may be gone
 }
 
-// refuse answers as the API does.
+// refuse responds with an error in the API's format.
 func refuse(w http.ResponseWriter, status int, kind, reason string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": kind, "reason": reason}) // whoever asked may be gone
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": kind, "reason": reason}) // the client may be gone
 }
 
 func bug(format string, values ...any) { panic("page: " + fmt.Sprintf(format, values...)) }
 
-// quiet asks for no password: the browser would, over the page.
+// noChallenge removes the WWW-Authenticate header, for which the browser would show its password dialogue over the page.
 type quiet struct{ http.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.

@@ -19,7 +19,7 @@ type credentials struct {
 	Until    int64  `json:"until,omitempty"` // seconds since the epoch
 }
 
-// show puts them into a request for the API.
+// setOn puts the credentials into a request for the API.
 func (c *credentials) show(r *http.Request) {
 	if c.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.Token)
@@ -28,7 +28,7 @@ func (c *credentials) show(r *http.Request) {
 	r.SetBasicAuth(c.User, c.Password)
 }
 
-// sealer makes what encrypts sessions.
+// sealer returns the cipher for sessions.
 func (p *Page) sealer() cipher.AEAD {
 	key := p.Key()
 	block, err := aes.NewCipher(key[:])
@@ -42,7 +42,7 @@ func (p *Page) sealer() cipher.AEAD {
 	return sealer
 }
 
-// paddedTo is what lengths of sessions are a multiple of: they tell nothing about the password.
+// paddedTo is the multiple to which sessions are padded, so that their length reveals nothing about the password.
 const paddedTo = 128
 
 func (p *Page) seal(c *credentials) string {
@@ -54,7 +54,7 @@ func (p *Page) seal(c *credentials) string {
 	return base64.RawURLEncoding.EncodeToString(p.sealer().Seal(nil, nil, text, nil)) //nolint:gosec // it makes a nonce
 }
 
-// open returns what a session holds; ok is false if it is none of this cluster, or has ended.
+// open returns a session's credentials; ok is false if it is not from this cluster, or has expired.
 func (p *Page) open(sealed string) (c credentials, ok bool) {
 	data, err := base64.RawURLEncoding.DecodeString(sealed)
 	if err != nil {
@@ -73,21 +73,21 @@ const (
 	cookiesMax = 12
 )
 
-// cookie is the name of a part of the session. Browsers do not tell ports apart, so the name does.
+// cookie returns the name of a part of the session. Browsers share cookies between ports, so the name includes the port.
 func cookie(r *http.Request, part int) string {
 	_, port, err := net.SplitHostPort(r.Host)
 	if err != nil {
-		port = "0" // the scheme's own
+		port = "0" // the scheme's default port
 	}
 	return "warren-" + port + "-" + strconv.Itoa(part)
 }
 
-// overTLS reports whether the browser has asked over TLS, which a proxy may have ended.
+// overTLS reports whether the browser used TLS, which a proxy may have terminated.
 func overTLS(r *http.Request) bool {
 	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
-// keep has the browser keep a session, "" for none, in place of what it has.
+// keep sets the cookies of a session, replacing those that the browser has; "" removes them.
 func (p *Page) keep(w http.ResponseWriter, r *http.Request, sealed string) {
 	for part := range cookiesMax {
 		length := min(len(sealed), cookieMax)
@@ -105,7 +105,7 @@ func (p *Page) keep(w http.ResponseWriter, r *http.Request, sealed string) {
 	}
 }
 
-// lend puts the credentials of the session, if there is one, into a request for the API.
+// addCredentials puts the credentials of the session, if there is one, into a request for the API.
 func (p *Page) lend(r *http.Request) {
 	var sealed strings.Builder
 	for part := range cookiesMax {
@@ -118,7 +118,7 @@ func (p *Page) lend(r *http.Request) {
 	if sealed.Len() == 0 || r.Header.Get("Authorization") != "" {
 		return
 	}
-	if c, ok := p.open(sealed.String()); ok { // else the API says that nobody is logged in
+	if c, ok := p.open(sealed.String()); ok { // otherwise the API rejects the request as unauthenticated
 		c.show(r)
 	}
 }

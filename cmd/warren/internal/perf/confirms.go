@@ -7,7 +7,7 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// listen takes what the broker says to a producer.
+// listen reads what the broker sends to a producer.
 func (p *producer) listen() {
 	var err error
 	for err == nil {
@@ -22,7 +22,7 @@ func (p *producer) listen() {
 }
 
 func (p *producer) hear(f protocol.Frame) error {
-	if f.Type != protocol.FrameMethod { // of a message that came back
+	if f.Type != protocol.FrameMethod { // content of a returned message
 		return nil
 	}
 	id, args := protocol.SplitMethod(f.Payload)
@@ -41,7 +41,7 @@ func (p *producer) hear(f protocol.Frame) error {
 	return nil
 }
 
-// answered notes that the broker has taken a message, or refused it; with multiple also all before it.
+// answered records an ack or nack for a message; with multiple, also for all before it.
 func (p *producer) answered(number uint64, multiple, taken bool) {
 	now, n := time.Now().UnixNano(), uint64(0)
 	p.mu.Lock()
@@ -81,7 +81,7 @@ func (p *producer) settle() {
 	over := time.AfterFunc(settleTime, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lowest = p.next // nobody waits any more
+		p.lowest = p.next // gives up on the remaining confirms
 		p.room.Broadcast()
 	})
 	defer over.Stop()

@@ -17,22 +17,22 @@ import (
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
-// conn is a connection with one channel. It reads and writes frames itself: a client library would be what is measured.
+// conn is a connection with one channel. It reads and writes frames itself, since a client library would dominate the measurement.
 type conn struct {
 	net.Conn
 	in     []byte // what was read and not used yet
 	max    uint32 // of a frame's payload
-	came   int64  // when something was read the last time, in nanoseconds since 1970
-	filled bool   // that read left no room
+	came   int64  // time of the last read, in nanoseconds since 1970
+	filled bool   // that read filled the buffer
 }
 
 // channel is the number of the channel.
 const channel = client.Channel
 
-// dialTime is how long it may take until a broker is reached.
+// dialTime is the timeout for connecting to a broker.
 const dialTime = 10 * time.Second
 
-// where is a URI without its password.
+// redacted returns a URI without its password.
 func where(uri string) string {
 	u, err := url.Parse(uri)
 	if err != nil {
@@ -41,7 +41,7 @@ func where(uri string) string {
 	return u.Redacted()
 }
 
-// dial opens the connection number i of those to all brokers, and has begin say what comes before the load.
+// dial opens connection number i, using the brokers in turn, and calls begin to set it up before the load.
 func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	uri := o.uris[i%len(o.uris)]
 	u, err := amqp.ParseURI(uri)
@@ -82,7 +82,7 @@ func reach(u *amqp.URI) (net.Conn, error) {
 	return (&tls.Dialer{NetDialer: dialer, Config: config}).Dial("tcp", address)
 }
 
-// secured is TLS as the query of a URI has it: cacertfile, certfile, keyfile and server_name_indication.
+// secured returns the TLS configuration from the query of a URI: cacertfile, certfile, keyfile and server_name_indication.
 func secured(u *amqp.URI) (*tls.Config, error) {
 	config := &tls.Config{ServerName: u.ServerName}
 	if u.CACertFile != "" {
@@ -104,7 +104,7 @@ func secured(u *amqp.URI) (*tls.Config, error) {
 // A connection's buffer begins with readLeast bytes, and doubles up to readMost whenever a read fills it. That holds several of the largest frames.
 const readLeast, readMost = 4 << 10, 1 << 20
 
-// receive waits for more to come, and notes when it did.
+// receive waits for more data, and records when it arrived.
 func (c *conn) receive() error {
 	if len(c.in) == cap(c.in) || c.filled && cap(c.in) < readMost {
 		c.in = append(make([]byte, 0, max(readLeast, 2*cap(c.in))), c.in...)
@@ -115,7 +115,7 @@ func (c *conn) receive() error {
 	return err
 }
 
-// frames gives each frame that is there to take, which borrows it. An error ends that; what stands behind that frame stays.
+// frames passes each buffered frame to take, which borrows it. An error stops that; the frames after that one stay buffered.
 func (c *conn) frames(take func(f protocol.Frame) error) error {
 	rest := c.in
 	defer func() { c.in = c.in[:copy(c.in, rest)] }()
@@ -131,7 +131,7 @@ func (c *conn) frames(take func(f protocol.Frame) error) error {
 	}
 }
 
-// flush writes what waits to be written.
+// flush writes the buffered output.
 func (c *conn) flush(out *[]byte) error {
 	if len(*out) == 0 {
 		return nil
@@ -141,19 +141,19 @@ func (c *conn) flush(out *[]byte) error {
 	return err
 }
 
-// hangUp ends the connection. What it holds goes back to its queue.
+// hangUp closes the connection. Its unacknowledged messages are requeued.
 func (c *conn) hangUp() {
 	c.sayClose()
 	_ = c.Close()
 }
 
-// sayClose asks the broker to end the connection, and gives it a second.
+// sendClose asks the broker to close the connection, and gives it a second.
 func (c *conn) sayClose() {
 	_ = c.SetDeadline(time.Now().Add(time.Second))
-	_, _ = c.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionClose{ReplyCode: protocol.CodeReplySuccess})) // the end says the same
+	_, _ = c.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionClose{ReplyCode: protocol.CodeReplySuccess})) // closing the socket has the same effect
 }
 
-// ended says why the broker has closed the channel or the connection, if a method does that.
+// ended returns the reason, if a method closes the channel or the connection.
 func ended(payload []byte) error {
 	m, err := protocol.DecodeMethod(payload)
 	return cmp.Or(err, client.Refusal(m))

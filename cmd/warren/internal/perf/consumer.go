@@ -17,18 +17,18 @@ type consumer struct {
 	*conn
 	meter *meter
 	out   []byte // acknowledgements
-	tag   uint64 // of the message that comes
+	tag   uint64 // of the message being received
 	left  uint64 // bytes of its body to come
-	sent  int64  // when it was due, in nanoseconds since 1970; 0: nobody says
+	sent  int64  // when it was due, in nanoseconds since 1970; 0: unknown
 	first bool   // nothing of its body has come yet
 	count uint64 // messages
 	free  int64  // when its work on the last one is done, in nanoseconds since 1970
 }
 
-// newConsumer returns when the broker has the consumer: what is published from now on, it gets.
+// newConsumer returns once the broker has registered the consumer, so that it gets whatever is published afterwards.
 func (t *test) newConsumer(i int) (*consumer, error) {
 	qos := t.qos
-	if t.stream && qos == 0 { // without one it may not be read
+	if t.stream && qos == 0 { // reading a stream requires a prefetch count
 		qos = streamQoS
 	}
 	arguments := protocol.Table{}
@@ -50,10 +50,10 @@ func (t *test) newConsumer(i int) (*consumer, error) {
 	return &consumer{test: t, conn: c, meter: t.meterOf(i)}, err
 }
 
-// streamQoS is the prefetch count of readers of streams, if nobody says.
+// streamQoS is the default prefetch count of readers of streams.
 const streamQoS = 200
 
-// run receives until it has what it is to receive, or ctx ends.
+// run receives until it has its number of messages, or ctx ends.
 func (c *consumer) run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Now()) })
 	defer stop()
@@ -88,7 +88,7 @@ func (c *consumer) run(ctx context.Context) error {
 	}
 }
 
-// work takes the time that a consumer needs for a message, and then acknowledges. The meter's lock is held, but not meanwhile.
+// work simulates the processing time of a message, and then acknowledges. The caller holds the meter's lock, which is released meanwhile.
 func (c *consumer) work(ctx context.Context) error {
 	c.meter.mu.Unlock()
 	defer c.meter.mu.Lock()
@@ -137,14 +137,14 @@ func (c *consumer) hear(f protocol.Frame) error {
 	return nil
 }
 
-// dayOld is how old a message may be whose body is taken to begin with a time.
+// dayOld is the greatest age at which the start of a body is accepted as a timestamp.
 const dayOld = int64(24 * time.Hour)
 
 // received counts a message, and acknowledges if it is time to. The meter's lock is held.
 func (c *consumer) received() {
 	c.count++
 	c.meter.received.Add(1)
-	if took := max(c.came, c.free) - c.sent; took > -time.Second.Nanoseconds() && took < dayOld { // else it is not of a load
+	if took := max(c.came, c.free) - c.sent; took > -time.Second.Nanoseconds() && took < dayOld { // otherwise it is not from a load
 		record(c.meter.delivery, took)
 	}
 	if c.autoAck && !c.stream || c.count%uint64(c.ackEvery) != 0 && c.count != c.cmessages {

@@ -15,13 +15,13 @@ import (
 //go:embed report.html
 var reportHead string
 
-// line of a chart.
+// series is a line of a chart.
 type series struct {
 	Name   string
 	Values []float64
 }
 
-// page is written piece by piece. What users name is text in it.
+// page is written piece by piece. String arguments are escaped.
 type page struct{ out bytes.Buffer }
 
 func (p *page) write(format string, args ...any) {
@@ -36,7 +36,7 @@ func (p *page) write(format string, args ...any) {
 // The drawing's size.
 const width, height = 720.0, 200.0
 
-// writeHTML writes a page that needs nothing else.
+// writeHTML writes a self-contained page.
 func (r *result) writeHTML(w io.Writer) error {
 	rates := []series{{Name: "sent"}, {Name: "confirmed"}, {Name: "received"}}
 	delivery, confirm := []series{{Name: "median"}, {Name: "99th percentile"}}, []series{{Name: "median"}, {Name: "99th percentile"}}
@@ -101,7 +101,7 @@ func (r *result) tables(p *page) {
 	p.write("</table>\n")
 }
 
-// draw draws lines over the time of the load. Where a value is missing its line has a gap that is drawn over.
+// draw draws lines over the time of the load. A missing value is skipped, and its neighbours are connected.
 func (r *result) draw(p *page, title, unit string, list []series) {
 	top, end := 0.0, r.Intervals[len(r.Intervals)-1].Seconds // with the warm-up
 	for _, s := range list {
@@ -132,7 +132,7 @@ func (r *result) draw(p *page, title, unit string, list []series) {
 	p.write("</svg>\n</figure>\n")
 }
 
-// round writes a number so that people can read it.
+// round formats a number for people to read.
 func round(v float64) string {
 	switch {
 	case v >= 1e6:

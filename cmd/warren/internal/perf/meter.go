@@ -22,7 +22,7 @@ func latencies() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, time.Hour.Microseconds(), 2)
 }
 
-// metersMost is how many meters there are; more connections share them. Thousands would take longer to sum up than the load takes to make.
+// metersMost is the most meters there are; further connections share them. Summing up thousands would cost more than generating the load.
 const metersMost = 64
 
 func newMeters(connections int) (list []*meter) {
@@ -32,7 +32,7 @@ func newMeters(connections int) (list []*meter) {
 	return list
 }
 
-// meterOf returns that of connection number i. Consumers come first.
+// meterOf returns the meter of connection number i. Consumers come first.
 func (t *test) meterOf(i int) *meter { return t.meters[i%len(t.meters)] }
 
 // record adds how long something took, in nanoseconds, to a histogram. The lock is held.
@@ -65,7 +65,7 @@ func (c counts) since(before counts) counts {
 	return counts{c.Sent - before.Sent, c.Returned - before.Returned, c.Confirmed - before.Confirmed, c.Nacked - before.Nacked, c.Received - before.Received}
 }
 
-// take gives what was recorded since the last time, and begins anew.
+// take merges what was recorded since the last call into the given histograms, and resets the meter's.
 func (m *meter) take(delivery, confirm *hdrhistogram.Histogram) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

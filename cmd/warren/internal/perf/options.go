@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// options are what the flags say.
+// options are the parsed flags.
 type options struct {
 	flags                          *pflag.FlagSet
 	id                             string
@@ -42,7 +42,7 @@ type options struct {
 	json, html, csv                string
 }
 
-// longer are the short forms of PerfTest that have more than one letter.
+// longForms maps PerfTest's short flags of more than one letter to long flags.
 var longer = map[string]string{
 	"-ad": "--auto-delete", "-ca": "--consumer-args", "-mp": "--message-properties", "-qa": "--queue-args", "-qp": "--queue-pattern",
 	"-qpf": "--queue-pattern-from", "-qpt": "--queue-pattern-to", "-qq": "--quorum-queue", "-sq": "--stream-queue", "-vr": "--variable-rate",
@@ -112,7 +112,7 @@ func parse(args []string) (*options, error) {
 	if len(o.uris) == 0 {
 		o.uris = []string{uri}
 	}
-	if !f.Changed("exchange") && !o.predeclared && (f.Changed("type") || o.key != "" || o.randomKey) { // these say nothing without one
+	if !f.Changed("exchange") && !o.predeclared && (f.Changed("type") || o.key != "" || o.randomKey) { // these flags mean nothing without an exchange
 		o.exchange = o.kind // as PerfTest names it
 	}
 	o.lasts, o.interval, o.latency = duration(seconds), time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond
@@ -126,8 +126,8 @@ func parse(args []string) (*options, error) {
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
-// spelled returns the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes a long flag that nobody knows: it
-// is not -p and -i.
+// expandFlags returns the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes an unknown
+// long flag rather than -p and -i.
 func spelled(args []string) []string {
 	list := make([]string, 0, len(args))
 	for _, a := range args {
@@ -153,7 +153,7 @@ func (o *options) check() (err error) {
 		return fmt.Errorf("unexpected argument %q; see warren perf --help", o.flags.Arg(0))
 	}
 	for _, uri := range o.uris {
-		if _, err := url.Parse(uri); err != nil { // which quotes the password
+		if _, err := url.Parse(uri); err != nil { // the error would quote the password
 			return errors.New("--uri: this is no URI; characters such as %, / and # in a password have to be percent-encoded")
 		}
 	}
@@ -192,10 +192,10 @@ func (o *options) check() (err error) {
 	return err
 }
 
-// sizeMost is the largest body: what brokers take by default.
+// sizeMost is the largest body: the default limit of brokers.
 const sizeMost = 16 << 20
 
-// cycle is values that hold for a while each, in turn.
+// cycle is a repeating sequence of values, each with a duration.
 type cycle struct {
 	steps []step
 	total time.Duration
@@ -221,7 +221,7 @@ func newCycle(flag string, list []string) (c cycle, err error) {
 	return c, nil
 }
 
-// at returns the value at a moment of the run, or what holds without a cycle.
+// at returns the value at a moment of the run; or, if there is no cycle, the argument or.
 func (c *cycle) at(moment time.Duration, or float64) float64 {
 	if len(c.steps) == 0 {
 		return or

@@ -1,9 +1,9 @@
-// Package perf is warren perf: a load on any broker that speaks AMQP 0-9-1, and how it copes. Its flags and its lines are those that users of
-// RabbitMQ's PerfTest know.
+// Package perf is warren perf: it puts a load on any broker that speaks AMQP 0-9-1, and reports how it copes. Its flags and its output
+// follow RabbitMQ's PerfTest.
 //
-//  1. options.go reads the flags; plan.go makes of them who publishes where and who consumes from where.
-//  2. A producer sends on a schedule, whatever the broker does: what is late counts as late. A consumer receives and acknowledges.
-//  3. Both count into meters, of which Run prints a line each interval; report.go writes the whole run as JSON, CSV and HTML.
+//  1. options.go reads the flags; plan.go derives from them who publishes where and who consumes from where.
+//  2. A producer sends on a schedule, whatever the broker does: a late message counts as late. A consumer receives and acknowledges.
+//  3. Both count into meters, from which Run prints a line each interval; report.go writes the whole run as JSON, CSV and HTML.
 package perf
 
 import (
@@ -29,7 +29,7 @@ func Run(args []string) error {
 	return o.run(ctx, os.Stdout)
 }
 
-// test is a load that runs.
+// test is a running load.
 type test struct {
 	*options
 	plan      plan
@@ -37,7 +37,7 @@ type test struct {
 	consumers []*consumer
 	meters    []*meter
 	began     time.Time
-	quiet     time.Duration // for so long nothing came before the load was ended
+	quiet     time.Duration // how long nothing arrived before the load was ended
 	result    result
 }
 
@@ -93,7 +93,7 @@ func connectAll[T any](role string, count int, connect func(i int) (T, error)) (
 	return list, err
 }
 
-// load runs until the time is over, everything is sent and received, somebody fails, or ctx ends.
+// load runs until the time is over, everything is sent and received, a client fails, or ctx ends.
 func (t *test) load(ctx context.Context, out io.Writer) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -135,16 +135,16 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// errOver ends a run that went as it should.
+// errOver ends a run normally.
 var errOver = errors.New("the time is over")
 
-// enough reports whether consumers have nothing to wait for once the producers are done.
+// endsWithProducers reports whether consumers have nothing to wait for once the producers are done.
 func (t *test) enough() bool { return len(t.producers) > 0 && t.cmessages == 0 }
 
-// drainPause is how long consumers go on that are given nothing any more.
+// drainPause is how long consumers keep waiting when no more messages arrive.
 const drainPause = time.Second
 
-// drain waits until consumers have received everything, or nothing more comes. If a message may reach several of them, only the second tells.
+// drain waits until consumers have received everything, or nothing more arrives. If a message may reach several of them, only the latter applies.
 func (t *test) drain(ctx context.Context) {
 	copies := t.stream && len(t.consumers) > 1 || t.exchange != "" && len(t.plan.queues) > 1
 	pause := drainPause + t.latency

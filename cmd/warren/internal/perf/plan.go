@@ -14,10 +14,10 @@ import (
 // plan says which queues the load has.
 type plan struct {
 	queues []string
-	mine   bool // they go when the load is over
+	mine   bool // they are deleted when the load is over
 }
 
-// queueOf returns that of producer or consumer number i.
+// queueOf returns the queue of producer or consumer number i.
 func (p *plan) queueOf(i int) string { return p.queues[i%len(p.queues)] }
 
 func (o *options) plan() (plan, error) {
@@ -32,7 +32,7 @@ func (o *options) plan() (plan, error) {
 			}
 			p.queues = append(p.queues, name)
 		}
-	case o.predeclared && o.exchange != "" && o.consumers == 0: // nobody needs a queue
+	case o.predeclared && o.exchange != "" && o.consumers == 0: // no queue is needed
 	case o.queue == "":
 		if o.predeclared {
 			return p, errors.New("--predeclared: which queue is it? See --queue")
@@ -74,7 +74,7 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 	if t.stream {
 		arguments["x-queue-type"] = "stream"
 	}
-	// A queue whose consumers come later must not go before they do; one that nobody consumes from goes with the load.
+	// A queue whose consumers come later must not be deleted before they do; one without consumers is deleted when the load is over.
 	autoDelete := t.autoDelete && !lasts && t.options.consumers > 0
 	if _, err := ch.QueueDeclare(q, t.persistent() || lasts, autoDelete, false, false, arguments); err != nil {
 		return err
@@ -87,21 +87,21 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 
 func (t *test) keyOf(queue string) string { return cmp.Or(t.key, queue) }
 
-// clean removes what was made for the load alone.
+// clean deletes the queue that was made only for the load.
 func (t *test) clean() error {
 	if !t.plan.mine {
 		return nil
 	}
 	return t.administer(func(ch *amqp.Channel) error {
 		_, err := ch.QueueDelete(t.plan.queues[0], false, false, false)
-		if refusal, is := errors.AsType[*amqp.Error](err); is && refusal.Code == amqp.NotFound { // it went with its consumers
+		if refusal, is := errors.AsType[*amqp.Error](err); is && refusal.Code == amqp.NotFound { // it was auto-deleted
 			return nil
 		}
 		return err
 	})
 }
 
-// administer does something on a connection of its own.
+// administer calls do with a channel on a connection of its own.
 func (t *test) administer(do func(ch *amqp.Channel) error) error {
 	conn, err := amqp.Dial(t.uris[0])
 	if err != nil {
@@ -114,7 +114,7 @@ func (t *test) administer(do func(ch *amqp.Channel) error) error {
 	return errors.Join(err, conn.Close())
 }
 
-// table returns arguments as brokers expect them: what is a number is one.
+// table converts arguments as brokers expect them: numbers and booleans get their types.
 func table(list map[string]string) amqp.Table {
 	t := amqp.Table{}
 	for key, text := range list {

@@ -30,18 +30,18 @@ type producer struct {
 	method  int      // which is next
 	size    int      // of the body that content is made for
 	content []byte   // its header and body frames
-	stamp   int      // where in them the time stands
+	stamp   int      // offset of the timestamp in content
 
 	turn time.Duration // when the next message is due
 	free bool          // it is due as soon as it can be sent
-	same int           // so many more are due at the same moment
+	same int           // this many more are due at the same moment
 
 	mu     sync.Mutex // guards what follows
 	room   sync.Cond
-	times  []int64 // when messages were sent that are not confirmed, by their number; 0: they are
-	lowest uint64  // number of the first that is not
-	next   uint64  // and of the next that is sent
-	ended  error   // why nothing more is read
+	times  []int64 // send times of unconfirmed messages, by number; 0: confirmed
+	lowest uint64  // number of the first unconfirmed message
+	next   uint64  // number of the next message to send
+	ended  error   // why reading has ended
 }
 
 func (t *test) newProducer(i int) (*producer, error) {
@@ -73,20 +73,20 @@ func (t *test) newProducer(i int) (*producer, error) {
 	return p, nil
 }
 
-// burst is how many bytes are written at once.
+// burst is how many bytes are written at a time.
 const burst = 64 << 10
 
-// run publishes until it has sent what it is to send, or ctx ends, and then waits for what is not confirmed.
+// run publishes until it has sent its number of messages, or ctx ends, and then waits for the outstanding confirms.
 func (p *producer) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	listening := make(chan struct{})
 	go func() {
 		defer close(listening)
-		defer cancel() // a broker drops what comes on a channel that it has closed
+		defer cancel() // a broker drops what arrives on a channel that it has closed
 		p.listen()
 	}()
 	stop := context.AfterFunc(ctx, func() {
-		_ = p.SetWriteDeadline(time.Now().Add(settleTime)) // a broker that reads no more must not keep the run from ending
+		_ = p.SetWriteDeadline(time.Now().Add(settleTime)) // a broker that stops reading must not keep the run from ending
 		p.wake()
 	})
 	defer stop()
@@ -94,11 +94,11 @@ func (p *producer) run(ctx context.Context) error {
 	if err == nil {
 		p.settle()
 	}
-	p.sayClose() // messages that come back do so before the answer
+	p.sayClose() // returned messages arrive before close-ok
 	<-listening
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if why := p.ended; !errors.Is(why, errOver) && !isTimeout(why) { // what the broker says comes first
+	if why := p.ended; !errors.Is(why, errOver) && !isTimeout(why) { // the broker's reason takes precedence
 		return why
 	}
 	if isTimeout(err) {
@@ -137,13 +137,13 @@ func (p *producer) publish(ctx context.Context) error {
 	return p.flush(&out)
 }
 
-// sameTime is how many messages more are due at the same moment, of a producer that sends as many as it can.
+// sameTime is how many further messages share one timestamp, for a producer without a rate limit.
 const sameTime = 15
 
-// idlePause is how often a producer looks that has nothing to send for now.
+// idlePause is how often a producer whose rate is 0 checks it again.
 const idlePause = 10 * time.Millisecond
 
-// due waits until the next message is to be sent, and gives when that should have been. What waits to be written goes first.
+// due waits until the next message is due, and returns its scheduled time. It flushes the buffered output before it waits.
 func (p *producer) due(ctx context.Context, out *[]byte) (at time.Time, goesOn bool) {
 	if p.rates.steps == nil && p.rate < 0 && p.same > 0 { // reading the clock for each would be a third of the work
 		p.same--
@@ -180,8 +180,8 @@ func rest(ctx context.Context, wait time.Duration) bool {
 	}
 }
 
-// reserve waits until one message more may be unconfirmed. One that has no schedule is due when the wait is over. It gives false if the connection or the
-// run has ended.
+// reserve waits until one more message may be unconfirmed. A message without a schedule is due when the wait is over. It returns false if
+// the connection or the run has ended.
 func (p *producer) reserve(ctx context.Context, due *time.Time, out *[]byte) bool {
 	if p.times == nil {
 		return true
@@ -192,7 +192,7 @@ func (p *producer) reserve(ctx context.Context, due *time.Time, out *[]byte) boo
 		if p.ended != nil || ctx.Err() != nil {
 			return false
 		}
-		if len(*out) > 0 { // nothing would be confirmed that is not sent
+		if len(*out) > 0 { // unsent messages would never be confirmed
 			p.mu.Unlock()
 			err := p.flush(out)
 			p.mu.Lock()
@@ -210,7 +210,7 @@ func (p *producer) reserve(ctx context.Context, due *time.Time, out *[]byte) boo
 	return true
 }
 
-// send adds message number n to what waits to be written, and writes that if it is enough. A large body is written from where it is.
+// send adds message number n to the buffered output, and flushes that if it is large enough. A large body is written without copying.
 func (p *producer) send(out *[]byte, n uint64, due time.Time) error {
 	size := p.test.size
 	if p.sizes.steps != nil {
@@ -236,7 +236,7 @@ func (p *producer) send(out *[]byte, n uint64, due time.Time) error {
 	}
 	body := len(*out) + p.stamp
 	*out = append(*out, p.content...)
-	if size >= variedLeast { // a broker that compresses must not find the last body in this one
+	if size >= variedLeast { // varies the body, so that a broker cannot compress repeats
 		copy((*out)[body:body+min(size, int(p.max)-protocol.FrameOverhead)], noise()[n*uint64(size)%(noiseSize-burst):])
 	}
 	binary.BigEndian.PutUint64((*out)[body:], uint64(due.UnixNano()))
@@ -250,7 +250,7 @@ func (p *producer) appendPublish(out []byte, key string) []byte {
 	return protocol.AppendMethodFrame(out, channel, &protocol.BasicPublish{Exchange: []byte(p.exchange), RoutingKey: []byte(key), Mandatory: p.mandatory()})
 }
 
-// make makes the header and the body of messages with so many bytes.
+// make builds the header and body frames for messages of this size.
 func (p *producer) make(size int) {
 	p.size = size
 	p.stamp = len(protocol.AppendContentHeaderFrame(nil, channel, uint64(size), p.props)) + protocol.FrameOverhead - 1
@@ -268,13 +268,13 @@ func random(size int) []byte {
 	return b
 }
 
-// A body begins with the time at which it was due, of stampSize bytes, and has sizeLeast at least, as that of PerfTest.
+// A body begins with the time at which it was due, in stampSize bytes, and has at least sizeLeast bytes, as in PerfTest.
 const (
 	stampSize = 8
 	sizeLeast = 12
 )
 
-// properties encodes what messages carry.
+// properties encodes the properties of the messages.
 func (o *options) properties() ([]byte, error) {
 	var l protocol.PropertyList
 	if o.persistent() {
@@ -322,5 +322,5 @@ func setProperty(l *protocol.PropertyList, name, value string) (known bool, err 
 	return true, nil
 }
 
-// camel makes PerfTest's names of those that properties have elsewhere.
+// camel converts the names that properties have elsewhere to PerfTest's.
 var camel = strings.NewReplacer("_e", "E", "_i", "I", "_m", "M", "_t", "T")

@@ -14,7 +14,7 @@ import (
 
 // interval is what happened between two lines.
 type interval struct {
-	Seconds  float64  `json:"seconds"` // since the load began, at its end
+	Seconds  float64  `json:"seconds"` // from the start of the load to the interval's end
 	Lasted   float64  `json:"lasted"`
 	Counts   counts   `json:"counts"`
 	Delivery *latency `json:"delivery_latency_us,omitempty"`
@@ -93,7 +93,7 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 	r.Delivery, r.Confirm = latencyOf(delivery), latencyOf(confirm)
 }
 
-// command is how the load was started, without passwords.
+// command returns the command line, without passwords.
 func (t *test) command() (words []string) {
 	for _, word := range os.Args {
 		for _, uri := range t.uris {
@@ -104,7 +104,7 @@ func (t *test) command() (words []string) {
 	return words
 }
 
-// line is what is printed of an interval.
+// line formats an interval for printing.
 func (t *test) line(i *interval) string {
 	parts := []string{fmt.Sprintf("id: %s, time %.3f s", t.id, i.Seconds)}
 	rate := func(name string, n uint64, show bool) {
@@ -126,7 +126,7 @@ func (t *test) line(i *interval) string {
 	return strings.Join(parts, ", ")
 }
 
-// String returns what lines show.
+// String formats the latencies as the lines show them.
 func (l *latency) String() string {
 	return fmt.Sprintf("%d/%d/%d/%d/%d µs", l.Min, l.P50, l.P75, l.P95, l.P99)
 }

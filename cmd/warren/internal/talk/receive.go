@@ -47,7 +47,7 @@ func Receive(args []string) error {
 	return s.lost(s.take(rest[0], *count, out))
 }
 
-// take prints what there is.
+// take prints up to count messages that are ready.
 func (s *session) take(queue string, count int, out *printer) error {
 	for n := range count {
 		m, there, err := s.channel.Get(queue, false)
@@ -70,7 +70,7 @@ func (s *session) take(queue string, count int, out *printer) error {
 // patience is how long a message may take to be printed after an interruption.
 const patience = time.Second
 
-// untilInterrupted runs something that ends with its context, unless it hangs in a write.
+// untilInterrupted calls run with a context that ends on interruption. It does not wait longer than patience for a run that hangs in a write.
 func untilInterrupted(run func(context.Context) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -91,8 +91,8 @@ func untilInterrupted(run func(context.Context) error) error {
 // consumerTag names the one consumer.
 const consumerTag = "warren receive"
 
-// follow prints what comes, up to count messages if that is not 0. It is sent one at a time, and none behind the last: what it gave back would
-// count as delivered, and be dropped by a queue that limits deliveries.
+// follow prints messages as they arrive, up to count if that is not 0. It receives one at a time, and none after the last: a requeued
+// message would count as delivered, and be dropped by a queue that limits deliveries.
 func (s *session) follow(ctx context.Context, queue string, count int, out *printer) error {
 	if err := s.channel.Qos(1, 0, false); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (s *session) follow(ctx context.Context, queue string, count int, out *prin
 	}
 }
 
-// printer writes bodies: to people without what their terminal would obey.
+// printer writes bodies. On a terminal it replaces control characters.
 type printer struct {
 	to     *os.File
 	people bool
@@ -140,7 +140,7 @@ func (p *printer) print(m *amqp.Delivery) error {
 	return m.Ack(false)
 }
 
-// visible replaces a character that a terminal would obey.
+// visible replaces a character that a terminal would interpret.
 func visible(r rune) rune {
 	if r != '\n' && r != '\t' && !unicode.IsPrint(r) {
 		return unicode.ReplacementChar

@@ -16,7 +16,7 @@ import (
 	"github.com/warrenmq/warren/broker/plaintext"
 )
 
-// window is how many messages are on their way at once.
+// window is how many messages may be unconfirmed at a time.
 const window = 1000
 
 // Send puts messages into a queue, and returns when the broker has confirmed them.
@@ -57,7 +57,7 @@ type publisher struct {
 	returned  chan amqp.Return
 	open      []*amqp.DeferredConfirmation // in the order in which they were sent
 	answered  int
-	confirmed int   // and not given back
+	confirmed int   // and not returned
 	failure   error // the first
 }
 
@@ -97,7 +97,8 @@ func (p *publisher) send(body []byte) error {
 	return nil
 }
 
-// wait counts the answers that are there, and returns when no more than so many messages are on their way. The first failure is its error from then on.
+// wait counts the confirms that have arrived, and returns when no more than most messages are unconfirmed. After a failure it always
+// returns the first one.
 func (p *publisher) wait(most int) error {
 	for ; len(p.open) > most || len(p.open) > 0 && isAnswered(p.open[0]); p.open = p.open[1:] {
 		if p.answered++; p.open[0].Wait() {
@@ -106,7 +107,7 @@ func (p *publisher) wait(most int) error {
 			p.failure = fmt.Errorf("message %d: %w", p.answered, p.lost(errors.New("the broker refused it: the queue is full, or its nodes do not answer")))
 		}
 	}
-	for len(p.returned) > 0 { // each comes before its confirm
+	for len(p.returned) > 0 { // a return arrives before its confirm
 		r := <-p.returned
 		p.confirmed--
 		p.failure = cmp.Or(p.failure, fmt.Errorf("the broker gave a message back: %d %s", r.ReplyCode, r.ReplyText))

@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// defaultURL is a broker on this machine, as it is when it is new.
+// defaultURL is a broker on this machine, with the default user.
 const defaultURL = "amqp://guest:guest@127.0.0.1:5672/"
 
-// options are the flags and what is behind them.
+// options are the flags and the other arguments.
 type options struct {
 	*pflag.FlagSet
 	url   string
@@ -33,7 +33,7 @@ func newOptions(name, usage string) *options {
 	return o
 }
 
-// parse reads the arguments, and gives those that are no flags: the queue first, and no more than most.
+// parse reads the arguments, and returns those that are not flags: the queue first, and no more than most.
 func (o *options) parse(args []string, most int) ([]string, error) {
 	if err := o.Parse(args); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (o *options) parse(args []string, most int) ([]string, error) {
 	if n := o.NArg(); n == 0 || n > most {
 		return nil, fmt.Errorf("usage: %s", o.usage)
 	}
-	if o.Arg(0) == "" { // the broker would make one with a name of its own
+	if o.Arg(0) == "" { // the broker would generate a name
 		return nil, errors.New("the name of the queue is empty")
 	}
 	return o.Args(), nil
@@ -51,12 +51,12 @@ func (o *options) parse(args []string, most int) ([]string, error) {
 type session struct {
 	*amqp.Connection
 	channel *amqp.Channel
-	reason  func() *amqp.Error // why the channel has ended; it waits for that
+	reason  func() *amqp.Error // why the channel was closed; it waits until it is
 }
 
 func (o *options) dial() (*session, error) {
 	at, err := url.Parse(o.url)
-	if err != nil { // which quotes the password
+	if err != nil { // the error would quote the password
 		return nil, errors.New("--url: this is no URL; characters such as %, / and # in a password have to be percent-encoded")
 	}
 	conn, err := amqp.DialConfig(o.url, amqp.Config{Properties: amqp.Table{"connection_name": "warren " + o.Name()}})
@@ -78,16 +78,16 @@ func (s *session) openChannel() (err error) {
 	return err
 }
 
-// open makes sure that there is the queue. make tells to declare one that lasts if there is none.
+// open checks that the queue exists. If make is set, it declares a missing queue as durable.
 func (s *session) open(queue string, make bool) error {
 	_, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
-	if refusal, is := errors.AsType[*amqp.Error](err); !is || refusal.Code != amqp.NotFound || strings.Contains(refusal.Reason, "timeout") { // then it is there, and does not answer
+	if refusal, is := errors.AsType[*amqp.Error](err); !is || refusal.Code != amqp.NotFound || strings.Contains(refusal.Reason, "timeout") { // with a timeout, it exists but does not answer
 		return err
 	}
 	if !make {
 		return fmt.Errorf("there is no queue %q", queue)
 	}
-	if err := s.openChannel(); err != nil { // the refusal has closed the other
+	if err := s.openChannel(); err != nil { // the refusal has closed the previous channel
 		return err
 	}
 	if _, err = s.channel.QueueDeclare(queue, true, false, false, false, nil); err == nil {
@@ -96,7 +96,7 @@ func (s *session) open(queue string, make bool) error {
 	return err
 }
 
-// lost says why something has failed: err, unless the broker has ended the channel with a reason.
+// lost returns the cause of a failure: err, unless the broker has closed the channel with a reason.
 func (s *session) lost(err error) error {
 	if err != nil && s.channel.IsClosed() && s.reason() != nil {
 		return s.reason()
@@ -104,5 +104,5 @@ func (s *session) lost(err error) error {
 	return err
 }
 
-// isTerminal reports whether there are people at a file.
+// isTerminal reports whether a file is a terminal.
 func isTerminal(f *os.File) bool { return isatty.IsTerminal(f.Fd()) }
