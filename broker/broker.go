@@ -42,29 +42,29 @@ import (
 
 // Broker is a running broker.
 type Broker struct {
-	config     Config
-	editor     *topology.Editor
-	groups     groups
-	peers      *peers.Brokers              // nil: not in a cluster
-	env        atomic.Pointer[session.Env] // for new connections
-	registry   *session.Registry
-	alarms     limits.Alarms
-	budgets    limits.Budgets
-	bounds     atomic.Pointer[[2]uint64] // the memory and disk limits
-	running    context.Context           // cancelled when the broker stops
-	stop       context.CancelFunc
-	listeners  []*listen.Listener
-	webs       []*listen.Listener // for the HTTP API
-	meters     []*listen.Listener // for Prometheus
-	management *management.Server
-	metrics    *metrics.Server
-	sessions   sync.WaitGroup
-	closing    atomic.Bool
-	started    atomic.Bool                  // it has started listening
-	drained    atomic.Bool                  // it is standalone and in maintenance mode
-	targets    atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
-	operators  atomic.Pointer[http.Handler] // handles requests relayed from other nodes
-	lateQueues atomic.Int64                 // queues that have ended but are still in the metadata
+	config           Config
+	editor           *topology.Editor
+	groups           groups
+	peers            *peers.Brokers              // nil: not in a cluster
+	env              atomic.Pointer[session.Env] // for new connections
+	registry         *session.Registry
+	alarms           limits.Alarms
+	budgets          limits.Budgets
+	bounds           atomic.Pointer[[2]uint64] // the memory and disk limits
+	running          context.Context           // cancelled when the broker stops
+	stop             context.CancelFunc
+	listeners        []*listen.Listener
+	httpListeners    []*listen.Listener // for the HTTP API
+	metricsListeners []*listen.Listener // for Prometheus
+	management       *management.Server
+	metrics          *metrics.Server
+	sessions         sync.WaitGroup
+	closing          atomic.Bool
+	started          atomic.Bool                  // it has started listening
+	drained          atomic.Bool                  // it is standalone and in maintenance mode
+	targets          atomic.Pointer[targets]      // cache for TargetSizes; nil until first used
+	operators        atomic.Pointer[http.Handler] // handles requests relayed from other nodes
+	lateQueues       atomic.Int64                 // queues that have ended but are still in the metadata
 
 	mu        sync.Mutex // guards what follows
 	stopWatch context.CancelFunc
@@ -119,7 +119,7 @@ func (b *Broker) start(ctx context.Context) error {
 		return err
 	}
 	b.editor = editor
-	b.forgetFormer(ctx)
+	b.dropPreviousLife(ctx)
 	b.openKeys()
 	if err := b.account(ctx); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.bootstrap(ctx); err != nil {
 		return fmt.Errorf("making the first vhost and user: %w", err)
 	}
-	if err := editor.Announcing(ctx, c.Defaults.VHost, events.Exchanges...); err != nil {
+	if err := editor.EnsureInternalExchanges(ctx, c.Defaults.VHost, events.Exchanges...); err != nil {
 		return fmt.Errorf("making the exchanges for events: %w", err)
 	}
 	b.watch(c.MemoryLimit, c.DiskFreeLimit)
@@ -283,7 +283,7 @@ func (b *Broker) startGroups() error {
 		b.sessions.Go(func() { b.tellTallies(stirred) })
 		b.sessions.Go(b.exchangeShares)
 	}
-	return b.groups.begin(opening{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
+	return b.groups.begin(openParams{durable: durable, direct: direct, inboxes: inboxes, logger: c.area("queue"), hooks: group.Hooks{
 		Catalog: b.editor.Catalog, CaughtUp: caughtUp, Fatal: c.Fatal, QueueGone: b.queueGone, FirstSession: first,
 		DeadLetters: b.groups.deadLetters, Work: b.groups.workers.Wake, Delivered: delivered, Upgrade: c.Upgrade, Metered: c.Usage.On,
 		Serving: func() bool { return b.started.Load() && !b.closing.Load() }, Deaths: &b.registry.Board.Flow.Deaths,
@@ -378,17 +378,19 @@ func (b *Broker) Listeners() (list []Listener) {
 		}
 	}
 	add(b.listeners, "amqp", "amqp/ssl")
-	add(b.webs, "http", "https")
-	add(b.meters, "http/prometheus", "https/prometheus")
+	add(b.httpListeners, "http", "https")
+	add(b.metricsListeners, "http/prometheus", "https/prometheus")
 	return list
 }
 
 // sockets returns all of the broker's listeners.
-func (b *Broker) sockets() []*listen.Listener { return slices.Concat(b.listeners, b.webs, b.meters) }
+func (b *Broker) sockets() []*listen.Listener {
+	return slices.Concat(b.listeners, b.httpListeners, b.metricsListeners)
+}
 
 // Raise switches the groups that this node leads to the current format. Call it after the format has been raised.
 func (b *Broker) Raise() {
-	for _, g := range b.groups.list() {
+	for _, g := range b.groups.listLed() {
 		g.Raise()
 	}
 }

@@ -200,7 +200,7 @@ func (b *Broker) connect(inboxes *group.Inboxes, first uint64) {
 	env := link.Env{
 		Node: b.config.Node, First: first, Inboxes: inboxes, Local: b.groups.at, Damage: b.groups.copies.Refuses, Members: b.groups.membersOf, Leader: ownerOf,
 		Revision: b.groups.followed.Load, Newest: func() int64 { return b.editor.Catalog().Newest },
-		Upgrade: b.config.Upgrade, Describe: b.describe, Owner: ownerOf, Leads: b.groups.led, Logger: b.config.area("queue"),
+		Upgrade: b.config.Upgrade, Describe: b.describe, Owner: ownerOf, Leads: b.groups.leadershipChanged, Logger: b.config.area("queue"),
 	}
 	if c := b.config.Cluster; c != nil {
 		b.peers = peers.New(peers.Env{
@@ -281,8 +281,8 @@ func (b *Broker) Alive(nodes map[uint64]uint64) {
 	b.groups.links.Lives(nodes)
 	b.registry.Alive(nodes)
 	b.alarms.Keep(func(node uint64) bool { _, lives := nodes[node]; return lives })
-	for _, g := range b.groups.list() {
-		b.groups.bury(g)
+	for _, g := range b.groups.listLed() {
+		b.groups.endDeadSessions(g)
 	}
 }
 
@@ -292,7 +292,7 @@ func (b *Broker) belongs(node uint64) bool {
 }
 
 // endDeadSessions ends the sessions of dead nodes and of earlier lives, as soon as the group can be queried.
-func (g *groups) bury(of *group.Group) {
+func (g *groups) endDeadSessions(of *group.Group) {
 	_ = of.Ask(func(s *queue.Set) { // a closed log has no sessions
 		alive := g.alive.Load()
 		if alive == nil {
@@ -342,9 +342,9 @@ func (g *groups) others() (list []uint64) {
 }
 
 // leadershipChanged starts or stops the work that only a group's leader does.
-func (g *groups) led(of *group.Group, leading bool) {
+func (g *groups) leadershipChanged(of *group.Group, leading bool) {
 	if leading {
-		g.bury(of)
+		g.endDeadSessions(of)
 		return
 	}
 	g.mu.Lock()

@@ -38,7 +38,7 @@ func (b *Broker) openKeys() {
 		Waits: func(v *topology.VHost, again time.Duration) { // no client can use its queues, so keep them from expiring. Any node with encryption knows Extend
 			for q := range v.Queues {
 				if q.Config.ExpiresMs != queue.None {
-					b.groups.sayUsed(q, &queue.Extend{Queue: queue.ID(q.ID), Ms: uint32(again.Milliseconds())})
+					b.groups.markUsed(q, &queue.Extend{Queue: queue.ID(q.ID), Ms: uint32(again.Milliseconds())})
 				}
 			}
 		},

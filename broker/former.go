@@ -10,7 +10,7 @@ import (
 // dropPreviousLife deletes the queues that ended with an earlier life of this node, and the exchanges that were backed by such a queue. A
 // killed node leaves them in the metadata until its lease expires. If it restarts before that, a client that declares one again would be
 // told that it exists, and then lose it when the lease expires.
-func (b *Broker) forgetFormer(ctx context.Context) {
+func (b *Broker) dropPreviousLife(ctx context.Context) {
 	queues := map[string][]uint64{} // by vhost
 	var behind []*topology.Queue
 	for q := range b.editor.Catalog().Machines {

@@ -32,7 +32,7 @@ type groups struct {
 	alive     atomic.Pointer[map[uint64]uint64]
 	losses    sync.Map // the last connection loss of each node, by node id
 	replayed  sync.Map // this node's recent replays, by replayKey
-	start     opening
+	start     openParams
 	closing   atomic.Bool  // the broker is stopping
 	followed  atomic.Int64 // revision of the last change passed to the groups. The Catalog shows it before its commands are proposed
 
@@ -45,7 +45,7 @@ type groups struct {
 }
 
 // openParams holds what is needed to open a group.
-type opening struct {
+type openParams struct {
 	durable, direct oplog.Host
 	inboxes         *group.Inboxes
 	hooks           group.Hooks
@@ -71,7 +71,7 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 	if len(ids) == 0 {
 		return 0
 	}
-	sound := func(id uint64) bool { return g.copies.Refuses(id) == nil && g.most(id) }
+	sound := func(id uint64) bool { return g.copies.Refuses(id) == nil && g.hasQuorum(id) }
 	if node := q.WantedLeader(); node != 0 && g.cluster != nil {
 		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && g.links.LeaderOf(id) == node }); ok {
 			return id
@@ -98,7 +98,7 @@ func choose(ids []uint64, number uint64, fits func(uint64) bool) (id uint64, ok 
 }
 
 // begin opens all groups that have a member on this node.
-func (g *groups) begin(o opening) error {
+func (g *groups) begin(o openParams) error {
 	g.start = o
 	g.copies.Groups, g.copies.Logger = g, o.logger
 	g.complete = make(chan struct{})
@@ -147,7 +147,7 @@ func (g *groups) Counts(id uint64, q queue.ID, done func(queue.Counts, bool)) {
 }
 
 // markUsed proposes the command that marks a queue as used. It does not wait.
-func (g *groups) sayUsed(q *topology.Queue, c queue.Command) {
+func (g *groups) markUsed(q *topology.Queue, c queue.Command) {
 	to, err := g.links.Handle(q.Group)
 	if err == nil {
 		err = to.Propose(oplog.Batch{Data: queue.Encode(c)})

@@ -23,8 +23,8 @@ func (b *Broker) makeHTTP() {
 		Rules: c.ManagementRules, PathPrefix: c.ManagementPrefix, Budgets: &b.budgets, Abandoned: c.abandoned,
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
-			Nodes: b.nodes(), Groups: b.groups.list, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
-			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.revisit, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.Listeners, Limits: b.limits,
+			Nodes: b.nodes(), Groups: b.groups.listLed, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
+			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.Listeners, Limits: b.limits,
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
@@ -37,13 +37,13 @@ func (b *Broker) makeHTTP() {
 
 // startHTTP opens the listeners of the HTTP API and serves them.
 func (b *Broker) startHTTP(ctx context.Context) (err error) {
-	if b.webs, err = b.open(ctx, "HTTP", "HTTPS", b.config.Management...); err != nil {
+	if b.httpListeners, err = b.open(ctx, "HTTP", "HTTPS", b.config.Management...); err != nil {
 		return err
 	}
-	if len(b.webs) > 0 || b.peers != nil { // other nodes query the samples too
+	if len(b.httpListeners) > 0 || b.peers != nil { // other nodes query the samples too
 		b.sessions.Go(func() { b.management.Sample(b.running) })
 	}
-	b.serveHTTP(b.webs, "the management API", b.management.Serve)
+	b.serveHTTP(b.httpListeners, "the management API", b.management.Serve)
 	return nil
 }
 
@@ -65,24 +65,24 @@ func (b *Broker) startMetrics(ctx context.Context) error {
 	c := &b.config
 	for _, spec := range c.Metrics {
 		opened, err := b.open(ctx, "metrics", "metrics", spec)
-		if b.meters = append(b.meters, opened...); err != nil && c.MetricsIfFree {
+		if b.metricsListeners = append(b.metricsListeners, opened...); err != nil && c.MetricsIfFree {
 			c.Logger.Warn().Err(err).Msg("there are no metrics for Prometheus: their address is taken")
 		} else if err != nil {
 			return err
 		}
 	}
-	if len(b.meters) == 0 {
+	if len(b.metricsListeners) == 0 {
 		return nil
 	}
 	b.metrics = metrics.New(metrics.Options{
-		Catalog: b.editor.Catalog, Registry: b.registry, Alarms: &b.alarms, Groups: b.groups.list, Authority: b.env.Load().Authority,
+		Catalog: b.editor.Catalog, Registry: b.registry, Alarms: &b.alarms, Groups: b.groups.listLed, Authority: b.env.Load().Authority,
 		Storage: c.Storage, Settings: c.MetricsSettings, Logger: c.area("default"),
-		Limits: b.limits, Ways: b.ways(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable,
+		Limits: b.limits, Ways: b.routeStatuses(), Keys: b.keys, Usage: b.totals(), Unreachable: b.unreachable,
 		Identity: metrics.Identity{
 			Node: c.NodeName, Cluster: c.ClusterName, Version: c.Session.Version, Own: c.OwnVersion, DataDir: c.DataDir, Started: time.Now(),
 		},
 	})
-	b.serveHTTP(b.meters, "the server for Prometheus", b.metrics.Serve)
+	b.serveHTTP(b.metricsListeners, "the server for Prometheus", b.metrics.Serve)
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (b *Broker) unreachable() (count int) {
 }
 
 // routeStatuses returns the source of the statuses of the routes to groups, for Prometheus. It returns nil outside a cluster.
-func (b *Broker) ways() func() []link.RouteStatus {
+func (b *Broker) routeStatuses() func() []link.RouteStatus {
 	if b.peers == nil {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (b *Broker) countQueues(created, deleted uint64) {
 }
 
 // listLed returns the open groups that this node leads.
-func (g *groups) list() []*group.Group {
+func (g *groups) listLed() []*group.Group {
 	open := *g.open.Load()
 	list := make([]*group.Group, 0, len(open))
 	for id, opened := range open {
@@ -166,17 +166,17 @@ func (b *Broker) stuck() error {
 }
 
 // localConn is the broker's end of a connection to itself, on behalf of a peer.
-type from struct {
+type localConn struct {
 	net.Conn
 	peer net.Addr
 }
 
 // RemoteAddr implements net.Conn.
-func (f from) RemoteAddr() net.Addr { return f.peer }
+func (f localConn) RemoteAddr() net.Addr { return f.peer }
 
 // dialLocal opens an AMQP connection to the broker itself.
 func (b *Broker) dialLocal(peer net.Addr) net.Conn {
 	client, server := net.Pipe()
-	b.sessions.Go(session.NewLocal(b.env.Load(), from{server, peer}).Serve)
+	b.sessions.Go(session.NewLocal(b.env.Load(), localConn{server, peer}).Serve)
 	return client
 }

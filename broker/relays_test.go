@@ -250,7 +250,7 @@ func TestARequestThatIsGivenUpRemovesNoBindingThatMessagesWaitFor(t *testing.T) 
 	jammed(t, b, 3).quiet(1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if e := b.Editor(); e.LetPass(ctx, e.Catalog().PassingExchange("/", "once", false)) == nil {
+	if e := b.Editor(); e.WaitUntilRouted(ctx, e.Catalog().PassingExchange("/", "once", false)) == nil {
 		t.Error("the exchange may be deleted")
 	}
 }

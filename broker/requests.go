@@ -15,8 +15,8 @@ import (
 func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 	return map[peers.Kind]peers.Answerer{
 		peers.Waits:   {Answer: b.answerWaits},
-		peers.Relay:   {Answer: b.slowly(b.relayed), Slow: true},
-		peers.API:     {Answer: b.slowly(func(ctx context.Context, asked []byte) ([]byte, bool) { return b.management.Answer(ctx, asked) }), Slow: true},
+		peers.Relay:   {Answer: b.withTimeout(b.relayed), Slow: true},
+		peers.API:     {Answer: b.withTimeout(func(ctx context.Context, asked []byte) ([]byte, bool) { return b.management.Answer(ctx, asked) }), Slow: true},
 		peers.Counts:  {Answer: b.leading(b.answerCounts)},
 		peers.Release: {Answer: b.leading(b.answerRelease)},
 		peers.Outbox:  {Answer: b.leading(answerOutbox)},
@@ -27,7 +27,7 @@ func (b *Broker) answers() map[peers.Kind]peers.Answerer {
 // requestTime is the timeout for handling another node's request.
 const requestTime = time.Minute
 
-func (b *Broker) slowly(answer func(ctx context.Context, asked []byte) ([]byte, bool)) func(peers.Request, func([]byte, bool)) {
+func (b *Broker) withTimeout(answer func(ctx context.Context, asked []byte) ([]byte, bool)) func(peers.Request, func([]byte, bool)) {
 	return func(r peers.Request, done func([]byte, bool)) {
 		ctx, cancel := context.WithTimeout(b.running, requestTime)
 		defer cancel()

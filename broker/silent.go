@@ -30,7 +30,7 @@ func (g *groups) AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struc
 	if g.alive.Load() == nil {
 		return
 	}
-	d := doubt{groups: g, stop: stop, over: time.Now().Add(silentTime)}
+	d := ownerWait{groups: g, stop: stop, over: time.Now().Add(silentTime)}
 	for q := range queues {
 		if q == nil || d.stays(q) {
 			return
@@ -38,7 +38,7 @@ func (g *groups) AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struc
 	}
 	for q := range queues {
 		for g.has(q) {
-			if d.stays(q) || !d.rests() {
+			if d.stays(q) || !d.sleep() {
 				return
 			}
 		}
@@ -46,7 +46,7 @@ func (g *groups) AwaitOwners(queues iter.Seq[*topology.Queue], stop <-chan struc
 }
 
 // ownerWait is one wait for queues to end.
-type doubt struct {
+type ownerWait struct {
 	*groups
 	stop <-chan struct{}
 	over time.Time
@@ -54,7 +54,7 @@ type doubt struct {
 
 // stays reports whether a queue is not about to end, or the wait for it is over. It asks the queue's group: a reachable node may be
 // stopping, or may have restarted without that being known yet.
-func (d doubt) stays(q *topology.Queue) bool {
+func (d ownerWait) stays(q *topology.Queue) bool {
 	owner := ownerOf(q.Group)
 	var said chan bool
 	for d.has(q) && time.Now().Before(d.over) {
@@ -77,7 +77,7 @@ func (d doubt) stays(q *topology.Queue) bool {
 }
 
 // sleep waits until the next poll, and returns false if the wait is cancelled.
-func (d doubt) rests() bool {
+func (d ownerWait) sleep() bool {
 	select {
 	case <-time.After(silentEvery):
 		return true

@@ -34,7 +34,7 @@ func (g *groups) copiesOf(c *topology.Catalog, q *topology.Queue) int64 {
 }
 
 // hasQuorum reports whether a majority of a group's members are alive and reachable, as far as is known. A lease outlasts its node by seconds.
-func (g *groups) most(id uint64) bool {
+func (g *groups) hasQuorum(id uint64) bool {
 	members, lives := g.copies.Layout().Of(id).Members, 0
 	if g.alive.Load() == nil {
 		return true

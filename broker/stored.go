@@ -32,7 +32,7 @@ func (b *Broker) watchStored() {
 
 // countStored queries the groups that this node leads. A group that does not answer in time keeps its previous numbers.
 func (b *Broker) countStored(quotas *limits.Quotas, before map[uint64]limits.Led) map[uint64]limits.Led {
-	list := b.groups.list()
+	list := b.groups.listLed()
 	answers, now := make(chan limits.Led, len(list)), map[uint64]limits.Led{}
 	asked := 0
 	for _, g := range list {

@@ -96,7 +96,7 @@ func (a *accountant) work(ctx context.Context) {
 	a.totals.Prune(a.config.Clock(), a.knows)
 	filing, cancel := context.WithTimeout(ctx, filingTime)
 	defer cancel()
-	for _, g := range a.groups.list() {
+	for _, g := range a.groups.listLed() {
 		hours := a.ask(ctx, g, since)
 		if err := a.file(filing, g, hours); err != nil {
 			a.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("what was used in an hour that is over stays in the log for now")

@@ -28,7 +28,7 @@ func Used(dir string) bool {
 const movingFile = "setting-aside.json"
 
 // asidePlan lists the files to set aside, in order, and their target directory. All names are relative to the data directory.
-type moving struct {
+type asidePlan struct {
 	To    string   `json:"to"`
 	Names []string `json:"names"`
 }
@@ -41,14 +41,14 @@ func SetAside(dir, why string, further ...string) (to string, err error) {
 	if err != nil {
 		return "", err
 	}
-	m := moving{To: asideName(why)}
+	m := asidePlan{To: asideName(why)}
 	for _, f := range files {
 		if ownName.MatchString(f.Name()) {
 			m.Names = append(m.Names, f.Name())
 		}
 	}
 	m.Names = slices.Concat(m.Names, further, []string{keys.SyncedFile})
-	if err := m.note(dir); err != nil {
+	if err := m.persist(dir); err != nil {
 		return "", errors.Join(err, os.RemoveAll(filepath.Join(dir, movingFile)))
 	}
 	return m.carryOut(dir)
@@ -82,7 +82,7 @@ func FinishAside(dir string) (to string, err error) {
 	if err != nil {
 		return "", err
 	}
-	var m moving
+	var m asidePlan
 	if json.Unmarshal(text, &m) != nil { // the plan was being written, so nothing has moved
 		return "", os.Remove(file)
 	}
@@ -90,7 +90,7 @@ func FinishAside(dir string) (to string, err error) {
 }
 
 // persist writes the plan and returns when it is on the disk.
-func (m *moving) note(dir string) error {
+func (m *asidePlan) persist(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, movingFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (m *moving) note(dir string) error {
 }
 
 // carryOut moves the files that have not moved yet, and removes the plan.
-func (m *moving) carryOut(dir string) (to string, err error) {
+func (m *asidePlan) carryOut(dir string) (to string, err error) {
 	to = filepath.Join(dir, m.To)
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return "", err

@@ -25,15 +25,15 @@ import (
 // file still appears in the directory listing, and opening it fails with an ordinary error. Blocks are checked here before Pebble sees
 // them. Either error is ErrDamaged, and applies to all values in the file or the block.
 type blobs struct {
-	missing []string    // named by the manifest
-	damaged atomic.Bool // disables rewrites, which Pebble would retry for ever
-	told    func(error) // is called for damage
+	missing  []string    // named by the manifest
+	damaged  atomic.Bool // disables rewrites, which Pebble would retry for ever
+	onDamage func(error) // is called for damage
 }
 
 const blobEnding = ".blob"
 
 // findMissing records which blob files are missing.
-func (b *blobs) lookFor(fs vfs.FS, dir string, known live) error {
+func (b *blobs) findMissing(fs vfs.FS, dir string, known manifestState) error {
 	names, err := fs.List(dir)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (b *blobs) lookFor(fs vfs.FS, dir string, known live) error {
 func (b *blobs) damage(name, what string, values ...any) error {
 	b.damaged.Store(true)
 	err := fmt.Errorf("%w: file %s: "+what, append([]any{ErrDamaged, name}, values...)...)
-	b.told(err)
+	b.onDamage(err)
 	return err
 }
 

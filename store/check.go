@@ -18,7 +18,7 @@ import (
 
 // beforeOpen checks a directory before anything in it is changed. The write-ahead log must begin where the manifest ends, have no gap, and
 // reach as far as it was synced. It returns the sync point of the synced mark.
-func beforeOpen(fs vfs.FS, dir string, known live) (promised promise, err error) {
+func beforeOpen(fs vfs.FS, dir string, known manifestState) (promised syncPoint, err error) {
 	if promised, err = readSynced(fs, dir); err != nil || known.next == 0 {
 		return promised, err
 	}
@@ -30,18 +30,18 @@ func beforeOpen(fs vfs.FS, dir string, known live) (promised promise, err error)
 }
 
 // checkTables rejects a directory that lacks one of its tables. Pebble would not open it either, but would not report it as damaged.
-func checkTables(fs vfs.FS, dir string, known live) error {
+func checkTables(fs vfs.FS, dir string, known manifestState) error {
 	wrong, err := wrongSizes(fs, dir, known.tables)
 	if err != nil || len(wrong) == 0 {
 		return err
 	}
 	first := slices.Sorted(maps.Keys(wrong))[0]
-	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), wayOut)
+	return fmt.Errorf("%w (tables that are not whole: %d of %d); %s", wrong[first], len(wrong), len(known.tables), recoveryAdvice)
 }
 
 // checkBegin rejects a directory whose log begins after the last write known to the manifest. The manifest is then truncated, and Pebble
 // would remove the tables that it does not name.
-func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
+func checkBegin(fs vfs.FS, dir string, known manifestState, files []WALFile) error {
 	for i := range files {
 		f := &files[i]
 		if f.Records == 0 {
@@ -50,7 +50,7 @@ func checkBegin(fs vfs.FS, dir string, known live, files []WALFile) error {
 		if f.Begin > known.next {
 			name, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
 			return errors.Join(err, fmt.Errorf("%w: the end of the file %s is missing: it knows of writes up to %d, and file %s begins with %d; %s",
-				ErrDamaged, fs.PathJoin(dir, name), known.next, f.Path, f.Begin, wayOut))
+				ErrDamaged, fs.PathJoin(dir, name), known.next, f.Path, f.Begin, recoveryAdvice))
 		}
 		return nil
 	}
@@ -72,7 +72,7 @@ func checkMiddle(files []WALFile) error {
 			continue
 		case before != nil && f.Begin > before.End:
 			return fmt.Errorf("%w: a part of the log is missing between file %s, offset %d, and file %s; %s",
-				ErrDamaged, before.Path, before.Whole, f.Path, wayOut)
+				ErrDamaged, before.Path, before.Whole, f.Path, recoveryAdvice)
 		}
 		before = f
 	}
@@ -80,7 +80,7 @@ func checkMiddle(files []WALFile) error {
 }
 
 // checkEnd rejects a directory that lacks the last synced write, which must be in the log or in a table.
-func checkEnd(fs vfs.FS, dir string, known live, promised promise, files []WALFile) error {
+func checkEnd(fs vfs.FS, dir string, known manifestState, promised syncPoint, files []WALFile) error {
 	end := WALFile{Path: dir, End: known.next}
 	if promised.end > 0 && promised.file >= known.log {
 		at := slices.IndexFunc(files, func(f WALFile) bool { return f.Number == promised.file })
@@ -107,7 +107,7 @@ func missing(path string, offset int64) error {
 }
 
 // afterOpen checks the format version, and that the opened database reaches the sync point.
-func (s *Store) afterOpen(dir string, begins format.Version, promised promise) error {
+func (s *Store) afterOpen(dir string, begins format.Version, promised syncPoint) error {
 	if err := s.checkVersion(dir, begins); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (s *Store) checkpoint(dir string, further []string) error {
 
 // copyTo returns when the copy is on the disk.
 func (s *Store) copyTo(dir string, further []string) error {
-	if err := s.keepAtRest(); err != nil {
+	if err := s.checkIdleLog(); err != nil {
 		return err
 	}
 	if err := s.DB.Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {

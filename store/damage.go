@@ -38,7 +38,7 @@ func oneLine(err error) string {
 }
 
 // dedupLog logs each text once, because the same damage is met repeatedly.
-type reports struct {
+type dedupLog struct {
 	log func(format string, args ...any)
 
 	mu   sync.Mutex
@@ -48,7 +48,7 @@ type reports struct {
 // reportsMax bounds the number of remembered texts. When it is reached they are forgotten, and may be logged again.
 const reportsMax = 1000
 
-func (r *reports) say(format string, args ...any) {
+func (r *dedupLog) say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.mu.Lock()
 	again := r.seen[text]

@@ -25,18 +25,18 @@ import (
 // and when a manifest has grown large.
 type disk struct {
 	vfs.FS
-	dir     string
-	lock    place
-	failure *failure
-	now     func() time.Time
-	written written
-	blobs   blobs
-	anew    anew
-	bad     badBlocks
-	retries retries
-	log     atomic.Pointer[logFile] // the newest
-	shares  atomic.Bool             // files may be linked: see Store.KeepCopy
-	closing atomic.Bool             // aborts copies in progress: see Store.Checkpoint
+	dir      string
+	lock     openedPath
+	failure  *failure
+	now      func() time.Time
+	written  written
+	blobs    blobs
+	rewrites blobRewrites
+	bad      badBlocks
+	retries  retries
+	log      atomic.Pointer[logFile] // the newest
+	shares   atomic.Bool             // files may be linked: see Store.KeepCopy
+	closing  atomic.Bool             // aborts copies in progress: see Store.Checkpoint
 }
 
 // written counts what went to the disk.
@@ -64,7 +64,7 @@ func (d *disk) Link(from, to string) error {
 	return errShared
 }
 
-func (d *disk) judge(err error) error {
+func (d *disk) failOn(err error) error {
 	if err != nil {
 		d.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
 	}
@@ -89,7 +89,7 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 		return d.FS.Create(name, category)
 	}
 	if err := d.checkPlace(); err != nil {
-		return nil, d.judge(err)
+		return nil, d.failOn(err)
 	}
 	if err := d.mayCreate(name); err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (d *disk) forWriting(name string, category vfs.DiskWriteCategory, f vfs.Fil
 	}
 	log := newLogFile(f, name, d.now())
 	if d.lock.path != "" {
-		log.place, _ = placeOf(name) // a missing file is later detected as lost
+		log.place, _ = identifyPath(name) // a missing file is later detected as lost
 	}
 	d.log.Store(log)
 	return d.watch(log, nil)
@@ -127,7 +127,7 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := d.checkPlace(); err != nil {
-		return nil, d.judge(err)
+		return nil, d.failOn(err)
 	}
 	f, err := d.FS.ReuseForWrite(from, to, category)
 	if errors.Is(err, os.ErrNotExist) { // the spare log was removed from outside
@@ -137,7 +137,7 @@ func (d *disk) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (v
 }
 
 // Rename implements vfs.FS.
-func (d *disk) Rename(from, to string) error { return d.judge(d.FS.Rename(from, to)) }
+func (d *disk) Rename(from, to string) error { return d.failOn(d.FS.Rename(from, to)) }
 
 // GetDiskUsage implements vfs.FS. After ErrUnsupported Pebble keeps its last figure. It would report any other error like a failed compaction.
 func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
@@ -153,7 +153,7 @@ func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) watch(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
-		return nil, d.judge(err)
+		return nil, d.failOn(err)
 	}
 	return &diskFile{File: f, disk: d}, nil
 }
@@ -164,7 +164,7 @@ type diskFile struct {
 	disk *disk
 }
 
-func (f *diskFile) judge(what string, err error) error {
+func (f *diskFile) failOn(what string, err error) error {
 	if err != nil {
 		f.disk.failure.happened(fmt.Errorf("%s the data directory failed: %w", what, err))
 	}
@@ -177,28 +177,28 @@ func (f *diskFile) judge(what string, err error) error {
 func (f *diskFile) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
 	f.disk.written.bytes.Add(int64(n))
-	return n, f.judge("writing to", err)
+	return n, f.failOn("writing to", err)
 }
 
 func (f *diskFile) WriteAt(p []byte, at int64) (int, error) {
 	n, err := f.File.WriteAt(p, at)
 	f.disk.written.bytes.Add(int64(n))
-	return n, f.judge("writing to", err)
+	return n, f.failOn("writing to", err)
 }
 
 func (f *diskFile) Sync() error {
 	f.disk.written.syncs.Add(1)
-	return f.judge("syncing", f.File.Sync())
+	return f.failOn("syncing", f.File.Sync())
 }
 
 func (f *diskFile) SyncData() error {
 	f.disk.written.syncs.Add(1)
-	return f.judge("syncing", f.File.SyncData())
+	return f.failOn("syncing", f.File.SyncData())
 }
 
 func (f *diskFile) SyncTo(length int64) (full bool, err error) {
 	full, err = f.File.SyncTo(length)
-	return full, f.judge("syncing", err)
+	return full, f.failOn("syncing", err)
 }
 
 // Close may be the first call to report a failed write.
@@ -207,11 +207,11 @@ func (f *diskFile) Close() error {
 	if errors.Is(err, os.ErrClosed) {
 		return err
 	}
-	return f.judge("closing a file of", err)
+	return f.failOn("closing a file of", err)
 }
 
 // Stat is called on a reused log file, and Pebble panics if it fails.
 func (f *diskFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.File.Stat()
-	return info, f.judge("looking at a file of", err)
+	return info, f.failOn("looking at a file of", err)
 }

@@ -32,7 +32,7 @@ const (
 type logFile struct {
 	vfs.File
 	name   string
-	place  place
+	place  openedPath
 	began  time.Time
 	end    atomic.Int64 // the file has all bytes of the log up to here
 	lost   atomic.Bool  // the file was removed or truncated from outside
@@ -77,7 +77,7 @@ func (f *logFile) flush() error {
 	}
 	blocks := f.buffer[:(length+logBlock-1)/logBlock*logBlock]
 	clear(blocks[length:])
-	f.look()
+	f.detectLoss()
 	if err := f.writeBlocks(blocks); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // manifestState is the state that a directory's manifest describes.
-type live struct {
+type manifestState struct {
 	tables, blobs map[string]uint64 // the live files, with their sizes
 	log           uint64            // the oldest file of the write-ahead log that is needed
 	next          uint64            // sequence number after the last known write
@@ -21,7 +21,7 @@ type live struct {
 // readManifest reads the manifest that the marker names. Pebble offers no way to list the files it needs before it opens, and afterwards it
 // is too late (see blobs.go). The format is Pebble's: a sequence of version edits, each a list of fields that begin with a tag. For a
 // manifest with an unknown tag the result is empty.
-func readManifest(fs vfs.FS, dir string) (l live, err error) {
+func readManifest(fs vfs.FS, dir string) (l manifestState, err error) {
 	name, err := atomicfs.ReadMarker(fs, dir, manifestMarker)
 	if err != nil || name == "" {
 		return l, err
@@ -31,7 +31,7 @@ func readManifest(fs vfs.FS, dir string) (l live, err error) {
 		return l, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	m := manifest{tables: map[placed]uint64{}, backing: map[uint64]uint64{}, blobs: map[uint64]uint64{}}
+	m := manifest{tables: map[levelTable]uint64{}, backing: map[uint64]uint64{}, blobs: map[uint64]uint64{}}
 	for records := record.NewReader(f, 0); ; {
 		r, err := records.Next()
 		var data []byte
@@ -45,14 +45,14 @@ func readManifest(fs vfs.FS, dir string) (l live, err error) {
 			return l, err
 		}
 		if m.data = data; !m.apply() {
-			return live{}, nil
+			return manifestState{}, nil
 		}
 	}
 }
 
 // manifest accumulates the version edits read so far: files by number, with their sizes.
 type manifest struct {
-	tables  map[placed]uint64
+	tables  map[levelTable]uint64
 	backing map[uint64]uint64 // tables that back virtual tables
 	blobs   map[uint64]uint64
 	log     uint64
@@ -63,13 +63,13 @@ type manifest struct {
 }
 
 // levelTable identifies a table in a level.
-type placed struct{ level, number uint64 }
+type levelTable struct{ level, number uint64 }
 
 // firstWrite is the sequence number that Pebble begins with.
 const firstWrite = 10
 
-func (m *manifest) live() live {
-	l := live{tables: map[string]uint64{}, blobs: map[string]uint64{}, log: m.log, next: max(m.last+1, firstWrite)}
+func (m *manifest) live() manifestState {
+	l := manifestState{tables: map[string]uint64{}, blobs: map[string]uint64{}, log: m.log, next: max(m.last+1, firstWrite)}
 	for at, size := range m.tables {
 		l.tables[fmt.Sprintf("%06d.sst", at.number)] = size
 	}
@@ -125,7 +125,7 @@ func (m *manifest) apply() bool {
 			m.number()
 			m.text(1)
 		case 6:
-			delete(m.tables, placed{m.number(), m.number()})
+			delete(m.tables, levelTable{m.number(), m.number()})
 		case 103, 104:
 			m.table(field == 104)
 		case 105:
@@ -150,7 +150,7 @@ func (m *manifest) apply() bool {
 
 // table parses a new table. If ranges is set, the table has separate bounds for range keys.
 func (m *manifest) table(ranges bool) {
-	at := placed{m.number(), m.number()}
+	at := levelTable{m.number(), m.number()}
 	size := m.number()
 	if !ranges {
 		m.text(2) // its first and last key

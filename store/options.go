@@ -40,9 +40,9 @@ var compression = func() pebble.DBCompressionSettings {
 // pebbleOptions are Pebble's options for a log of large values that are written once, read soon, and dropped in ranges.
 // docs/design/004-store-options.md has the measurements behind them.
 func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
-	r := &reports{log: o.Log}
-	heard := hears(r, o.Stuck)
-	d.blobs.told = heard
+	r := &dedupLog{log: o.Log}
+	heard := damageReporter(r, o.Stuck)
+	d.blobs.onDamage = heard
 	d.retries = retries{patience: o.Patience, stop: o.Stop, say: r.say, failure: d.failure}
 	p := &pebble.Options{
 		FS:                          d,
@@ -61,7 +61,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 		FlushDelayDeleteRange:       10 * time.Second,
 		TargetFileSizes:             [7]int64{fileBytes, 2 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes, 4 * fileBytes},
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, compactions },
-		Logger:                      chat{r, d.failure},
+		Logger:                      pebbleLogger{r, d.failure},
 		EventListener:               listener(heard, d.failure, &d.bad),
 	}
 	d.listen(p.EventListener, r.say)
@@ -80,7 +80,7 @@ func pebbleOptions(o *Options, d *disk, lock *pebble.Lock) *pebble.Options {
 }
 
 // damageReporter returns the function that logs damage and passes it to stuck.
-func hears(r *reports, stuck func(error)) func(error) {
+func damageReporter(r *dedupLog, stuck func(error)) func(error) {
 	return func(err error) {
 		r.say("%v", err)
 		if stuck != nil {
@@ -110,17 +110,17 @@ func listener(damaged func(error), f *failure, bad *badBlocks) *pebble.EventList
 }
 
 // pebbleLogger is Pebble's logger: errors are passed on, info messages are dropped, and fatal errors end the process.
-type chat struct {
-	reports *reports
+type pebbleLogger struct {
+	reports *dedupLog
 	failure *failure
 }
 
-func (chat) Infof(string, ...any) {}
+func (pebbleLogger) Infof(string, ...any) {}
 
-func (c chat) Errorf(format string, args ...any) { c.reports.say(format, args...) }
+func (c pebbleLogger) Errorf(format string, args ...any) { c.reports.say(format, args...) }
 
 // Fatalf does not return: Pebble relies on that.
-func (c chat) Fatalf(format string, args ...any) {
+func (c pebbleLogger) Fatalf(format string, args ...any) {
 	c.failure.happened(fmt.Errorf("the data directory can no longer be used: "+format, args...))
 	select {}
 }

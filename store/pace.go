@@ -56,9 +56,9 @@ func (s *Store) pace() {
 			return
 		case <-s.pacer.flushed:
 		}
-		if s.behind() {
+		if s.compactionsLag() {
 			s.mu.Lock()
-			for !s.closed && s.behind() {
+			for !s.closed && s.compactionsLag() {
 				time.Sleep(depthPause)
 			}
 			s.mu.Unlock()
@@ -66,6 +66,6 @@ func (s *Store) pace() {
 	}
 }
 
-func (s *Store) behind() bool {
+func (s *Store) compactionsLag() bool {
 	return s.Stuck() == nil && s.DB.Metrics().Levels[0].Sublevels > depthMax
 }

@@ -59,7 +59,7 @@ func TestCommitsWaitForCompactions(t *testing.T) {
 		return nil
 	})))
 	slow.Lock()
-	for i := 0; !s.behind(); i++ {
+	for i := 0; !s.compactionsLag(); i++ {
 		b := s.DB.NewBatch()
 		must(t, errors.Join(b.Set([]byte("a"), fmt.Append(nil, i), nil), b.Set([]byte("z"), nil, nil)))
 		s.CommitLazily(b)

@@ -9,20 +9,20 @@ import (
 
 // openedPath is a path and the file that it named when it was opened. An open file can still be written and synced after it is unlinked,
 // but the next start would not find it. The zero value is for a virtual file system.
-type place struct {
+type openedPath struct {
 	path string
 	file fileID
 }
 
 // identifyPath records which file a path names.
-func placeOf(path string) (place, error) {
+func identifyPath(path string) (openedPath, error) {
 	file, _, err := identify(path)
-	return place{path, file}, err
+	return openedPath{path, file}, err
 }
 
 // lost reports whether the path has stopped naming the file, or the file is shorter than size. On any other error it returns false, and the
 // next write reveals the problem.
-func (p place) left(size int64) bool {
+func (p openedPath) lost(size int64) bool {
 	if p.path == "" {
 		return false
 	}
@@ -32,22 +32,22 @@ func (p place) left(size int64) bool {
 
 // checkPlace verifies, by the lock file, that the data directory was not removed or replaced. New files would go into whatever directory has its name.
 func (d *disk) checkPlace() error {
-	if d.lock.left(0) {
+	if d.lock.lost(0) {
 		return fmt.Errorf("%s, or its file %s, was removed, moved or replaced while it is in use", d.dir, lockFile)
 	}
 	return nil
 }
 
 // detectLoss records whether the log file was removed or truncated. A write would hide a truncation.
-func (f *logFile) look() {
-	if f.place.left(f.end.Load()) {
+func (f *logFile) detectLoss() {
+	if f.place.lost(f.end.Load()) {
 		f.lost.Store(true)
 	}
 }
 
 // flushIfLogLost ensures that the next start finds everything written. The write-ahead log's files end in .log, so operators and clean-up
 // jobs may delete them. Their content is then still in memory, and is flushed to tables.
-func (s *Store) keepWritten() error {
+func (s *Store) flushIfLogLost() error {
 	if err := s.disk.checkPlace(); err != nil {
 		return err
 	}
@@ -64,10 +64,10 @@ func (s *Store) keepWritten() error {
 }
 
 // checkIdleLog is flushIfLogLost for when no write has just checked the log file.
-func (s *Store) keepAtRest() error {
+func (s *Store) checkIdleLog() error {
 	if s.readOnly {
 		return nil
 	}
-	s.disk.log.Load().look()
-	return s.keepWritten()
+	s.disk.log.Load().detectLoss()
+	return s.flushIfLogLost()
 }

@@ -20,17 +20,17 @@ import (
 // long time: disk usage was measured at four times the live data. So when there is too much garbage, the keys of groups are compacted
 // immediately. That moves keys, not messages; Pebble itself then rewrites blob files that are partly garbage.
 type reclaimer struct {
-	wishes chan struct{} // capacity 1
-	flush  chan struct{} // capacity 1: see flushIfDue
-	needed atomic.Int64  // bytes, as last passed to Reclaim
-	tidy   atomic.Bool   // nothing was removed since FreeSpace
-	urgent atomic.Bool   // the request comes from FreeSpace
-	room   uint64        // bytes that copying must leave free on the disk
-	asked  *logFile      // the last log for which a flush was requested; owner: Store.sync
-	tried  time.Time     // last compaction despite damage; owner: Store.reclaim
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	requests chan struct{} // capacity 1
+	flush    chan struct{} // capacity 1: see flushIfDue
+	needed   atomic.Int64  // bytes, as last passed to Reclaim
+	tidy     atomic.Bool   // nothing was removed since FreeSpace
+	urgent   atomic.Bool   // the request comes from FreeSpace
+	room     uint64        // bytes that copying must leave free on the disk
+	asked    *logFile      // the last log for which a flush was requested; owner: Store.sync
+	tried    time.Time     // last compaction despite damage; owner: Store.reclaim
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     sync.WaitGroup
 }
 
 const (
@@ -43,7 +43,7 @@ const (
 
 // newReclaimer reserves space for a new log, a flushed memtable, and a rewritten blob file.
 func newReclaimer(memTableBytes uint64) *reclaimer {
-	r := &reclaimer{wishes: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes}
+	r := &reclaimer{requests: make(chan struct{}, 1), flush: make(chan struct{}, 1), room: 2*memTableBytes + fileBytes}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -52,20 +52,20 @@ func newReclaimer(memTableBytes uint64) *reclaimer {
 func (s *Store) Reclaim(needed int64) {
 	s.reclaimer.needed.Store(needed)
 	s.reclaimer.tidy.Store(false)
-	s.reclaimer.wish()
+	s.reclaimer.request()
 }
 
 // FreeSpace requests that the space of all removed data be reclaimed, however little, including what an earlier process left. It does not block.
 func (s *Store) FreeSpace() {
 	if r := s.reclaimer; s.mayCompact(s.free()) && !r.tidy.Swap(true) {
 		r.urgent.Store(true)
-		r.wish()
+		r.request()
 	}
 }
 
-func (r *reclaimer) wish() {
+func (r *reclaimer) request() {
 	select {
-	case r.wishes <- struct{}{}:
+	case r.requests <- struct{}{}:
 	default: // a request is already pending
 	}
 }
@@ -74,7 +74,7 @@ func (r *reclaimer) wish() {
 // it first compacts, and waits for that.
 func (s *Store) MakeRoom() bool {
 	if free := s.free(); free < 2*s.reclaimer.room && s.Stuck() == nil && s.mayCompact(free) {
-		s.maintained(s.compact())
+		s.checkMaintenance(s.compact())
 	}
 	return s.free() >= s.reclaimer.room
 }
@@ -129,15 +129,15 @@ func (s *Store) reclaim() {
 			return
 		case <-s.reclaimer.flush:
 			_, err = s.DB.AsyncFlush()
-		case <-s.reclaimer.wishes:
+		case <-s.reclaimer.requests:
 			err = s.compactIfDue()
 		}
-		s.maintained(err)
+		s.checkMaintenance(err)
 	}
 }
 
 // checkMaintenance ends the process if a flush or a compaction failed to write.
-func (s *Store) maintained(err error) {
+func (s *Store) checkMaintenance(err error) {
 	switch {
 	case err == nil, errors.Is(Explain(err), ErrDamaged): // damage was reported where it was met
 	case errors.Is(err, context.Canceled), errors.Is(err, pebble.ErrClosed), errors.Is(err, pebble.ErrCancelledCompaction):

@@ -34,7 +34,7 @@ const (
 )
 
 // maybeTransient reports whether an error is a system error other than "file does not exist".
-func mayPass(err error) bool {
+func maybeTransient(err error) bool {
 	errno, is := errors.AsType[syscall.Errno](err)
 	return is && !errno.Is(fs.ErrNotExist)
 }
@@ -42,7 +42,7 @@ func mayPass(err error) bool {
 // repeat takes the error of the first attempt, retries, and returns the error of the last.
 func (r *retries) repeat(name string, err error, try func() error) error {
 	began := time.Now()
-	for pause := firstPause; r.patience > 0 && mayPass(err); pause = min(2*pause, longestPause) {
+	for pause := firstPause; r.patience > 0 && maybeTransient(err); pause = min(2*pause, longestPause) {
 		if _, bad := r.givenUp.Load(name); errors.Is(err, syscall.EIO) && (bad || time.Since(began) >= r.patience) {
 			r.givenUp.Store(name, true)
 			break
@@ -105,7 +105,7 @@ func (f *retriedFile) Stat() (vfs.FileInfo, error) {
 }
 
 // checkAccess rejects a directory with tables or blob files that this user may not read: retrying would not help.
-func checkAccess(fsys vfs.FS, dir string, known live) error {
+func checkAccess(fsys vfs.FS, dir string, known manifestState) error {
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(known.tables)), maps.Keys(known.blobs)) {
 		f, err := fsys.Open(fsys.PathJoin(dir, name))
 		if errors.Is(err, fs.ErrPermission) {

@@ -33,7 +33,7 @@ func (s *Scan) Next() (key, value []byte, err error) {
 // NextKey is Next without the value.
 func (s *Scan) NextKey() (key []byte, err error) {
 	if s.it != nil && s.it.Error() != nil {
-		s.SkipTo(s.behindDamage())
+		s.SkipTo(s.afterDamage())
 	}
 	if s.it != nil {
 		s.it.Next()
@@ -78,7 +78,7 @@ const probeBytes = 16
 
 // afterDamage finds the first position after the last key from which reading can continue. Pebble does not report where a damaged block
 // ends. So keys are treated as numbers, and searched with steps that double until one passes the damage, and then halve.
-func (s *Scan) behindDamage() []byte {
+func (s *Scan) afterDamage() []byte {
 	size := len(s.at) + probeBytes
 	at, step := new(big.Int).SetBytes(s.at), big.NewInt(1)
 	at.Lsh(at, 8*probeBytes)

@@ -79,9 +79,9 @@ type Store struct {
 
 // commit is a batch that was applied and waits for its sync.
 type commit struct {
-	batch   *pebble.Batch // nil: see AfterCommits
-	promise promise
-	done    func()
+	batch *pebble.Batch // nil: see AfterCommits
+	point syncPoint
+	done  func()
 }
 
 // pendingMax bounds the batches that wait for their sync; beyond it Commit blocks.
@@ -107,7 +107,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := makeDir(dir, &o); err != nil {
 		return nil, err
 	}
-	lock, err := hold(dir, o.FS)
+	lock, err := checkAndLock(dir, o.FS)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func makeDir(dir string, o *Options) error {
 }
 
 // checkAndLock checks and locks a directory. A rejected directory is left unchanged: it does not even get a lock file.
-func hold(dir string, fs vfs.FS) (*pebble.Lock, error) {
+func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
 	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // not in use
 		if err := checkFiles(fs, dir); err != nil {
 			return nil, err
@@ -180,7 +180,7 @@ func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 }
 
 func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
-	var promised promise
+	var promised syncPoint
 	known, err := readManifest(o.FS, dir)
 	if err == nil {
 		err = checkAccess(o.FS, dir, known)
@@ -194,10 +194,10 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	s.stall.opened, s.stall.now = o.now(), o.now
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
 	if err == nil && o.FS == vfs.Default {
-		d.lock, err = placeOf(o.FS.PathJoin(dir, lockFile))
+		d.lock, err = identifyPath(o.FS.PathJoin(dir, lockFile))
 	}
 	if err == nil {
-		err = d.blobs.lookFor(o.FS, dir, known)
+		err = d.blobs.findMissing(o.FS, dir, known)
 	}
 	if err == nil && !o.ReadOnly {
 		err = markFormat(d, dir)
@@ -260,7 +260,7 @@ func (s *Store) Commit(b *pebble.Batch, done func()) {
 		s.failure.happened(fmt.Errorf("writing to the data directory failed: %w", err))
 		return
 	}
-	s.pending <- commit{batch: b, promise: promise{end: endOf(written), file: file}, done: done}
+	s.pending <- commit{batch: b, point: syncPoint{end: endOf(written), file: file}, done: done}
 }
 
 // CommitAndWait is Commit, and returns when the batch is on the disk.
@@ -300,10 +300,10 @@ func (s *Store) sync() {
 		}
 		err := c.batch.SyncWait()
 		if err == nil {
-			err = s.keepWritten()
+			err = s.flushIfLogLost()
 		}
 		if err == nil {
-			err = s.synced.note(c.promise)
+			err = s.synced.note(c.point)
 		}
 		if err != nil {
 			failed = true
@@ -352,7 +352,7 @@ func (s *Store) shortenLog() error {
 	case s.readOnly || s.failure.failed.Load():
 		return nil
 	case s.DB.Metrics().WAL.Size <= replayMax:
-		return s.keepAtRest()
+		return s.checkIdleLog()
 	}
 	return s.DB.Flush()
 }

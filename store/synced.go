@@ -35,7 +35,7 @@ const (
 
 // syncPoint is the content of the mark: the sequence number after a write, and the log file that holds the write, or an earlier one. end is
 // 0 if the mark is empty.
-type promise struct{ end, file uint64 }
+type syncPoint struct{ end, file uint64 }
 
 var syncedSums = crc32.MakeTable(crc32.Castagnoli)
 
@@ -49,7 +49,7 @@ func openSynced(fs vfs.FS, dir string) (*syncedMark, error) {
 }
 
 // readSynced returns the recorded sync point; zero if there is none.
-func readSynced(fs vfs.FS, dir string) (p promise, err error) {
+func readSynced(fs vfs.FS, dir string) (p syncPoint, err error) {
 	path := fs.PathJoin(dir, keys.SyncedFile)
 	f, err := fs.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -69,11 +69,11 @@ func readSynced(fs vfs.FS, dir string) (p promise, err error) {
 		return p, fmt.Errorf("%w: file %s, offset 0: the mark of what is synced is not whole; if nothing else is wrong, remove it",
 			ErrDamaged, path)
 	}
-	return promise{end: binary.LittleEndian.Uint64(data), file: binary.LittleEndian.Uint64(data[8:])}, nil
+	return syncPoint{end: binary.LittleEndian.Uint64(data), file: binary.LittleEndian.Uint64(data[8:])}, nil
 }
 
 // note writes a sync point to the mark.
-func (m *syncedMark) note(p promise) error {
+func (m *syncedMark) note(p syncPoint) error {
 	binary.LittleEndian.PutUint64(m.data[:], p.end)
 	binary.LittleEndian.PutUint64(m.data[8:], p.file)
 	binary.LittleEndian.PutUint32(m.data[syncedSum:], crc32.Checksum(m.data[:syncedSum], syncedSums))

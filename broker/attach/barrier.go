@@ -44,13 +44,13 @@ func (s *Server) TimeOut(number uint64) {
 	if !is || s.attachments[b.node] != b.of || len(b.of.held) == 0 || b.of.held[0].Revision > b.revision {
 		return
 	}
-	s.tell(b.node, b.of, b.revision)
+	s.proposeKnows(b.node, b.of, b.revision)
 	b.of.waived = max(b.of.waived, b.revision)
 	s.release(b.node, b.of, b.revision)
 }
 
 // proposeKnows reports a node's metadata revision to the group. If this proposal fails, those that follow it are dropped too.
-func (s *Server) tell(node uint64, a *attachment, revision int64) {
+func (s *Server) proposeKnows(node uint64, a *attachment, revision int64) {
 	knows := queue.Encode(&queue.Knows{Revision: uint64(revision)})
 	s.do(Action{Kind: Propose, Node: node, Epoch: a.epoch, Batch: oplog.Batch{Data: knows}})
 }

@@ -94,14 +94,14 @@ func (c *Client) Propose(b oplog.Batch, remembers bool) (said []group.Event, err
 		s.tellHeard(&b)
 	}
 	c.proposed++
-	if err := s.note(b, c.proposed); err != nil {
+	if err := s.addPending(b, c.proposed); err != nil {
 		return said, fmt.Errorf("group %d: %w", c.Group, err)
 	}
-	return append(said, c.goOn(s)...), turned
+	return append(said, c.submitNewest(s)...), turned
 }
 
 // submitNewest submits, holds or answers a session's newest batch, depending on the Client's state.
-func (c *Client) goOn(s *session) (said []group.Event) {
+func (c *Client) submitNewest(s *session) (said []group.Event) {
 	switch {
 	case c.dead:
 		return s.groupLost(c.Group)
@@ -160,7 +160,7 @@ func (c *Client) Receive(from, epoch uint64, to queue.SessionKey, events []group
 	if !c.ready || c.leader != from || from != c.Node && c.epoch != epoch || s == nil || s.stale || s.unknown {
 		return nil
 	}
-	events = s.take(events)
+	events = s.filterEvents(events)
 	if len(s.resume) > 0 {
 		again := group.ResumingSession{Key: s.key, Seen: s.resume}
 		s.resume = nil
@@ -171,7 +171,7 @@ func (c *Client) Receive(from, epoch uint64, to queue.SessionKey, events []group
 	}
 	if down := s.down; down != nil {
 		s.down = nil
-		c.silence(down)
+		c.completePending(down)
 	}
 	c.handInHeld()
 	return events
@@ -196,12 +196,12 @@ func (c *Client) Attached(leader, epoch uint64, last []uint64) bool {
 	var gone []*session
 	first := len(c.actions)
 	for _, s := range c.inOrder() {
-		s.owed = 0
+		s.unreportedBytes = 0
 		if s.unknown {
 			continue
 		}
 		number, asked := old[s.key] // 0 for sessions that started after the request
-		if !c.refresh(s, number, asked) {
+		if !c.clearStale(s, number, asked) {
 			stale = true
 			continue
 		}
@@ -261,7 +261,7 @@ func (c *Client) Took(to queue.SessionKey, bytes int) {
 	if s == nil {
 		return
 	}
-	if s.owed += bytes; s.owed >= takenLeast && !s.asking {
+	if s.unreportedBytes += bytes; s.unreportedBytes >= takenLeast && !s.asking {
 		s.asking = true
 		c.do(Action{Kind: Watch, Session: to})
 	}
@@ -273,8 +273,8 @@ func (c *Client) HasRoom(of queue.SessionKey) {
 	if s == nil || !s.asking {
 		return
 	}
-	bytes := s.owed
-	s.asking, s.owed = false, 0
+	bytes := s.unreportedBytes
+	s.asking, s.unreportedBytes = false, 0
 	if c.ready && c.leader != c.Node && bytes > 0 {
 		c.do(Action{Kind: Taken, Node: c.leader, Epoch: c.epoch, Session: of, Bytes: bytes})
 	}

@@ -36,7 +36,7 @@ func (c *Client) ends(d *queue.Down) iter.Seq[*session] {
 
 // completePending is called when the group has applied a Down. It marks the batches that those sessions have submitted since, such as
 // credit, as applied, because the group will not answer them.
-func (c *Client) silence(d *queue.Down) {
+func (c *Client) completePending(d *queue.Down) {
 	for s := range c.ends(d) {
 		for i := range s.pending {
 			if p := &s.pending[i]; !p.applied {
@@ -84,8 +84,8 @@ func (c *Client) end(s *session) {
 	s.newest++
 	from := oplog.Origin{Node: s.key.Node, Session: s.key.Session, Seq: s.newest - s.base}
 	c.proposed++
-	_ = s.note(oplog.Batch{From: from, Data: ending(s.key)}, c.proposed) // it always parses
-	c.tell(s, c.goOn(s))
+	_ = s.addPending(oplog.Batch{From: from, Data: ending(s.key)}, c.proposed) // it always parses
+	c.tell(s, c.submitNewest(s))
 }
 
 // ending returns a batch that ends one session.

@@ -48,12 +48,12 @@ func (c *Client) seek() {
 	c.startPatience()
 	if !c.search.on {
 		c.search.on = true
-		c.look()
+		c.scheduleSearch()
 	}
 }
 
 // scheduleSearch requests the next attempt as soon as the pause allows.
-func (c *Client) look() {
+func (c *Client) scheduleSearch() {
 	s := &c.search
 	if !s.on {
 		return
@@ -144,13 +144,13 @@ func (c *Client) TimeOut(timer Timer, number uint64) {
 	switch timer {
 	case Pause:
 		if c.search.resting = false; c.search.wanted {
-			c.look()
+			c.scheduleSearch()
 		}
 	case Answer:
 		if c.search.on {
 			c.search.late++
 		}
-		c.look()
+		c.scheduleSearch()
 	case Patience:
 		c.openBreaker()
 	}
@@ -165,7 +165,7 @@ func (c *Client) Leads(node uint64) {
 	if c.ready || c.leader != node { // anything still to come from the previous leader is stale
 		c.detach()
 	}
-	c.look()
+	c.scheduleSearch()
 }
 
 // LeadsNot is called when this node loses the group's leadership.
@@ -179,14 +179,14 @@ func (c *Client) LeadsNot() {
 // Refused is called when a node that was asked does not lead the group, or has stopped leading it. hint is the node that may.
 func (c *Client) Refused(from, epoch, hint uint64) {
 	if epoch == c.epoch && from == c.leader {
-		c.again(hint)
+		c.restartSearch(hint)
 	}
 }
 
 // Lost is called when the connection to a node is broken.
 func (c *Client) Lost(node uint64) {
 	if c.leader == node {
-		c.again(0)
+		c.restartSearch(0)
 	}
 }
 
@@ -194,7 +194,7 @@ func (c *Client) Lost(node uint64) {
 func (c *Client) Failed(node, epoch uint64) {
 	c.forget(node, epoch)
 	if epoch == c.epoch {
-		c.again(0)
+		c.restartSearch(0)
 	}
 }
 
@@ -205,12 +205,12 @@ func (c *Client) Renewed() {
 			s.outdated = s.outdated || con.seen > 0
 		}
 	}
-	c.again(0)
+	c.restartSearch(0)
 }
 
 // restartSearch searches for another leader, starting with the node hint unless that is 0.
-func (c *Client) again(hint uint64) {
+func (c *Client) restartSearch(hint uint64) {
 	c.search.hint = hint
 	c.detach()
-	c.look()
+	c.scheduleSearch()
 }

@@ -130,7 +130,7 @@ func (s *Server) Propose(from uint64, p Proposal, revision int64) {
 		return
 	}
 	if p.Revision > revision {
-		s.tell(from, a, p.Revision)
+		s.proposeKnows(from, a, p.Revision)
 	}
 	s.propose(from, a, p)
 }

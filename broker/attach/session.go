@@ -11,27 +11,27 @@ import (
 
 // session is the state that one group's Client keeps for a session of this node.
 type session struct {
-	key       queue.SessionKey
-	pending   []pending
-	last      uint64 // number of the last batch that was applied
-	doubted   uint64 // the last that the leader had applied at the time of attaching, see unheard.go
-	base      uint64 // number of the session's last batch before its numbering restarted, see transient.go
-	newest    uint64 // number of its newest batch
-	stale     bool   // the group may know the session under its old numbers
-	outdated  bool   // it had deliveries in an earlier era, whose numbers may now mean other messages
-	consumers map[uint32]*consumer
-	resume    []queue.Seen // consumers whose missed deliveries the leader is to resend
-	owed      int          // consumed bytes not yet reported to the leader
-	asking    bool         // the session is watched, and reports when it has capacity
-	ended     bool         // the session has ended, and is dropped once nothing is pending
-	leaving   bool         // its Down was submitted to a leader, so it expects to be forgotten
-	unknown   bool         // the group has forgotten the session, which is told to end; none of its batches is submitted any more
-	held      uint64       // number of the batch that waits for others, see ending.go; 0: none does
-	down      *queue.Down  // a Down in this session's batch that was applied just now
-	toldHeard bool         // the group remembers refusals for this session
-	refused   bool         // it has received a refusal since its last queue.Heard
-	backlog   *backlog     // of the Client
-	waiting   int          // this session's bytes in the backlog
+	key             queue.SessionKey
+	pending         []pending
+	last            uint64 // number of the last batch that was applied
+	appliedAtAttach uint64 // the last that the leader had applied at the time of attaching, see unheard.go
+	base            uint64 // number of the session's last batch before its numbering restarted, see transient.go
+	newest          uint64 // number of its newest batch
+	stale           bool   // the group may know the session under its old numbers
+	outdated        bool   // it had deliveries in an earlier era, whose numbers may now mean other messages
+	consumers       map[uint32]*consumer
+	resume          []queue.Seen // consumers whose missed deliveries the leader is to resend
+	unreportedBytes int          // consumed bytes not yet reported to the leader
+	asking          bool         // the session is watched, and reports when it has capacity
+	ended           bool         // the session has ended, and is dropped once nothing is pending
+	leaving         bool         // its Down was submitted to a leader, so it expects to be forgotten
+	unknown         bool         // the group has forgotten the session, which is told to end; none of its batches is submitted any more
+	held            uint64       // number of the batch that waits for others, see ending.go; 0: none does
+	down            *queue.Down  // a Down in this session's batch that was applied just now
+	toldHeard       bool         // the group remembers refusals for this session
+	refused         bool         // it has received a refusal since its last queue.Heard
+	backlog         *backlog     // of the Client
+	waiting         int          // this session's bytes in the backlog
 }
 
 // consumer tracks the deliveries to a consumer.
@@ -45,19 +45,19 @@ type pending struct {
 	batch    oplog.Batch
 	place    uint64 // among all batches of the Client
 	applied  bool
-	handed   bool              // it was submitted to a leader
-	again    bool              // it was submitted more than once
-	requests []uint32          // without an answer
-	attaches map[uint32]uint32 // the consumer being attached, by request
-	detaches map[uint32]uint32 // the consumer being detached, by request
-	deletes  []uint32          // the requests that delete a queue
-	unheard  map[numbered]bool // messages whose answers may be lost, see unheard.go
-	down     *queue.Down       // it ends sessions
-	cost     int               // what it counts for in the backlog
+	handed   bool                // it was submitted to a leader
+	again    bool                // it was submitted more than once
+	requests []uint32            // without an answer
+	attaches map[uint32]uint32   // the consumer being attached, by request
+	detaches map[uint32]uint32   // the consumer being detached, by request
+	deletes  []uint32            // the requests that delete a queue
+	unheard  map[confirmKey]bool // messages whose answers may be lost, see unheard.go
+	down     *queue.Down         // it ends sessions
+	cost     int                 // what it counts for in the backlog
 }
 
 // addPending keeps a batch until it is answered.
-func (s *session) note(b oplog.Batch, place uint64) error {
+func (s *session) addPending(b oplog.Batch, place uint64) error {
 	p := pending{batch: b, place: place, applied: b.From.Seq == 0, cost: len(b.Data) + pendingCost} // batch number 0 is never answered
 	s.backlog.note(s, p.cost)
 	err := queue.Commands(b.Data, func(command queue.Command) {
@@ -151,13 +151,13 @@ func (s *session) resumption() group.ResumingSession {
 }
 
 // filterEvents processes a leader's events, and returns those that are new.
-func (s *session) take(events []group.Event) []group.Event {
+func (s *session) filterEvents(events []group.Event) []group.Event {
 	kept := events[:0]
 	for i := range events {
-		if e := &events[i]; !s.hears(e) && saidAgain(e) && !s.awaits(events[i:]) {
+		if e := &events[i]; !s.markAnswered(e) && isRepeatedAnswer(e) && !s.awaits(events[i:]) {
 			continue
 		}
-		if s.takes(&events[i]) {
+		if s.acceptEvent(&events[i]) {
 			kept = append(kept, events[i])
 		}
 	}
@@ -166,7 +166,7 @@ func (s *session) take(events []group.Event) []group.Event {
 }
 
 // isRepeatedAnswer reports whether an event answers messages of a batch that was already applied.
-func saidAgain(e *group.Event) bool {
+func isRepeatedAnswer(e *group.Event) bool {
 	return (e.Kind == queue.Confirm || e.Kind == queue.Refuse) && e.Redelivered
 }
 
@@ -177,7 +177,7 @@ func (s *session) awaits(events []group.Event) bool {
 	return at < 0 || slices.ContainsFunc(s.pending, func(p pending) bool { return p.batch.From.Seq == events[at].Number && !p.applied })
 }
 
-func (s *session) takes(e *group.Event) bool {
+func (s *session) acceptEvent(e *group.Event) bool {
 	switch e.Kind {
 	case queue.Confirm, queue.Refuse:
 		e.Redelivered = false

@@ -29,7 +29,7 @@ func (c *Client) Lives(nodes map[uint64]uint64) {
 		}
 	}
 	if ended || back {
-		c.again(0)
+		c.restartSearch(0)
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *session) groupLost(id uint64) (events []group.Event) {
 		}
 	}
 	s.drop()
-	s.consumers, s.resume, s.owed, s.last = nil, nil, 0, 0
+	s.consumers, s.resume, s.unreportedBytes, s.last = nil, nil, 0, 0
 	s.base, s.stale, s.toldHeard = s.newest, s.newest > 0, false
 	return events
 }
@@ -86,7 +86,7 @@ func (s *session) renumber(b *oplog.Batch) {
 }
 
 // clearStale reports whether the group has forgotten the session's state under its old numbers. If not, it submits a Down.
-func (c *Client) refresh(s *session, last uint64, asked bool) bool {
+func (c *Client) clearStale(s *session, last uint64, asked bool) bool {
 	if s.stale = s.stale && (last > 0 || !asked); !s.stale {
 		return true
 	}

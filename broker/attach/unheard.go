@@ -10,38 +10,38 @@ import (
 // applied only once each of its messages has been answered since.
 
 // confirmKey identifies a message that is to be confirmed.
-type numbered struct {
+type confirmKey struct {
 	channel uint16
 	number  uint64
 }
 
 // noteUnheard records the messages of the batches up to last that the leader has applied without the session having received Applied.
 func (s *session) noteUnheard(last uint64) {
-	s.doubted = last
+	s.appliedAtAttach = last
 	for i := range s.pending {
 		p := &s.pending[i]
 		if p.unheard = nil; p.applied || p.batch.From.Seq > last {
 			continue
 		}
-		p.unheard = map[numbered]bool{}
+		p.unheard = map[confirmKey]bool{}
 		_ = queue.Publishes(p.batch.Data, func(channel uint16, number uint64, count uint32) { // the machine has already parsed it
 			for n := range uint64(count) {
-				p.unheard[numbered{channel, number + n}] = true
+				p.unheard[confirmKey{channel, number + n}] = true
 			}
 		})
 	}
 }
 
 // markAnswered removes the messages that an event answers from the unheard sets, and reports whether it found any.
-func (s *session) hears(e *group.Event) bool {
+func (s *session) markAnswered(e *group.Event) bool {
 	if e.Kind != queue.Confirm && e.Kind != queue.Refuse {
 		return false
 	}
-	for i := 0; i < len(s.pending) && s.pending[i].batch.From.Seq <= s.doubted; i++ {
+	for i := 0; i < len(s.pending) && s.pending[i].batch.From.Seq <= s.appliedAtAttach; i++ {
 		unheard := s.pending[i].unheard
 		before := len(unheard)
 		for n := uint64(0); n < uint64(e.Count) && len(unheard) > 0; n++ {
-			delete(unheard, numbered{e.Channel, e.Number + n})
+			delete(unheard, confirmKey{e.Channel, e.Number + n})
 		}
 		if len(unheard) < before {
 			return true
@@ -52,7 +52,7 @@ func (s *session) hears(e *group.Event) bool {
 
 // lacksAnswers reports whether a batch still has unheard messages.
 func (s *session) lacksAnswers(seq uint64) bool {
-	for i := 0; i < len(s.pending) && seq <= s.doubted; i++ {
+	for i := 0; i < len(s.pending) && seq <= s.appliedAtAttach; i++ {
 		if p := &s.pending[i]; p.batch.From.Seq == seq {
 			return len(p.unheard) > 0
 		}

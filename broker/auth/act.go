@@ -11,7 +11,7 @@ func (p Principal) Act(do func(by topology.Actor) error) error {
 	if p.operator || p.InCatalog() || p.rights.may.Load().AtOnce {
 		return do(p)
 	}
-	a := asker{Principal: p, known: map[Question]*protocol.Error{}}
+	a := deferringActor{Principal: p, known: map[Question]*protocol.Error{}}
 	for {
 		a.ask = nil
 		err := do(&a)
@@ -23,13 +23,13 @@ func (p Principal) Act(do func(by topology.Actor) error) error {
 }
 
 // deferringActor is an Actor that answers from known results and records the first question it cannot answer.
-type asker struct {
+type deferringActor struct {
 	Principal
 	known map[Question]*protocol.Error
 	ask   func()
 }
 
-func (a *asker) answer(q Question, ask func() *protocol.Error) *protocol.Error {
+func (a *deferringActor) answer(q Question, ask func() *protocol.Error) *protocol.Error {
 	refusal, known := a.known[q]
 	if !known && a.ask == nil {
 		a.ask = func() { a.known[q] = ask() }
@@ -41,14 +41,14 @@ func (a *asker) answer(q Question, ask func() *protocol.Error) *protocol.Error {
 }
 
 // Authorize implements topology.Actor.
-func (a *asker) Authorize(c *topology.Catalog, vhost string, o topology.Operation, kind, name string) *protocol.Error {
+func (a *deferringActor) Authorize(c *topology.Catalog, vhost string, o topology.Operation, kind, name string) *protocol.Error {
 	return a.answer(Question{VHost: vhost, Resource: kind, Name: name, Permission: o.String()}, func() *protocol.Error {
 		return a.Principal.Authorize(c, vhost, o, kind, name)
 	})
 }
 
 // AuthorizeTopic implements topology.Actor.
-func (a *asker) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.Operation, exchange, key string) *protocol.Error {
+func (a *deferringActor) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.Operation, exchange, key string) *protocol.Error {
 	return a.answer(Question{VHost: vhost, Resource: "topic", Name: exchange, Permission: o.String(), RoutingKey: key}, func() *protocol.Error {
 		return a.Principal.AuthorizeTopic(c, vhost, o, exchange, key)
 	})

@@ -66,15 +66,15 @@ type Authority struct {
 	operatorOnce sync.Once
 	operatorKey  string
 
-	besideMu  sync.Mutex // guards what follows: background queries
-	asking    int
-	reviews   []review
-	reviewers int
-	quiet     time.Time // unanswered background queries are not logged until then
-	closed    bool
-	work      context.Context
-	stop      context.CancelFunc
-	running   sync.WaitGroup
+	backgroundMu sync.Mutex // guards what follows: background queries
+	asking       int
+	reviews      []review
+	reviewers    int
+	quiet        time.Time // unanswered background queries are not logged until then
+	closed       bool
+	work         context.Context
+	stop         context.CancelFunc
+	running      sync.WaitGroup
 }
 
 // SetLoopbackOnly sets the users that may connect only from this machine.

@@ -19,7 +19,7 @@ type cache struct {
 	once           sync.Once
 	key            []byte
 	right, wrong   memory // passwords of users in the Catalog
-	fits           fitting
+	fits           knownPasswords
 	passed, failed memory // logins through any back end
 	hashing        singleflight.Group
 }
@@ -94,10 +94,10 @@ func (m *memory) has(d digestSum, now time.Time) bool {
 }
 
 // knownPasswords maps a user record to the digest of its password, once that has been verified. Any other password is then wrong and needs no hashing.
-type fitting struct{ digests[digestSum] }
+type knownPasswords struct{ digests[digestSum] }
 
 // another reports whether the record's password is known and differs from tried.
-func (f *fitting) another(record, tried digestSum) bool {
+func (f *knownPasswords) another(record, tried digestSum) bool {
 	fits, known := f.get(record)
 	return known && fits != tried
 }

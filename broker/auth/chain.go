@@ -99,7 +99,7 @@ func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Princip
 // account asks a back end.
 func (a *Authority) account(ctx context.Context, b Backend, c *Credentials) (*Account, error) {
 	if own, is := b.(builtIn); is {
-		if own == InternalLoopback && !loopback(c.Peer) || !a.knows(c) {
+		if own == InternalLoopback && !loopback(c.Peer) || !a.checkInternal(c) {
 			return nil, ErrRefused
 		}
 		return &Account{Name: c.User, kept: true}, nil
@@ -116,7 +116,7 @@ func (a *Authority) account(ctx context.Context, b Backend, c *Credentials) (*Ac
 
 // checkInternal reports whether the Catalog has the user and, unless c is vouched, whether the password is right. It takes the same time
 // whether or not the user exists.
-func (a *Authority) knows(c *Credentials) bool {
+func (a *Authority) checkInternal(c *Credentials) bool {
 	u := a.Catalog().User(c.User)
 	if c.Vouched {
 		return u != nil
@@ -129,11 +129,11 @@ func (a *Authority) knows(c *Credentials) bool {
 	case a.cache.wrong.has(tried, now):
 		return false
 	case u == nil:
-		pretend(a.cache.decoy(a.Catalog(), c.User), password)
+		fakeVerify(a.cache.decoy(a.Catalog(), c.User), password)
 		a.cache.wrong.add(tried, now)
 		return false
 	case a.cache.fits.another(a.cache.sum("record", c.User, stored(u)), tried):
-		pretend(u.Algorithm, password)
+		fakeVerify(u.Algorithm, password)
 		a.cache.wrong.add(tried, now)
 		return false
 	}

@@ -111,7 +111,7 @@ func verify(u *topology.UserRecord, password string) bool {
 
 // fakeVerify takes as long as verify for a password known to be wrong, so that timing does not reveal which users exist. For argon2id it
 // waits in the same queue, but sleeps instead of using a processor.
-func pretend(algorithm, password string) {
+func fakeVerify(algorithm, password string) {
 	took := time.Duration(argonTime.Load())
 	if algorithm != Argon2 || took == 0 {
 		verify(&topology.UserRecord{Algorithm: algorithm, PasswordHash: "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}, password)

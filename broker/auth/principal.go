@@ -50,11 +50,11 @@ func (p Principal) Authorize(c *topology.Catalog, vhost string, o topology.Opera
 			return nil
 		}
 	}
-	return protocol.AccessRefused("%s access to %s '%s' in vhost '%s' refused for user '%s'%s", o, kind, name, vhost, p.user, because(err))
+	return protocol.AccessRefused("%s access to %s '%s' in vhost '%s' refused for user '%s'%s", o, kind, name, vhost, p.user, reasonSuffix(err))
 }
 
 // reasonSuffix returns the reason that is appended to an access error, if any.
-func because(err error) string {
+func reasonSuffix(err error) string {
 	switch denied, is := errors.AsType[*Denied](err); {
 	case is:
 		return ": " + denied.Reason
@@ -87,7 +87,7 @@ func (p Principal) AuthorizeTopic(c *topology.Catalog, vhost string, o topology.
 	} else if err = p.rights.ask(Question{VHost: vhost, Resource: "topic", Name: exchange, Permission: o.String(), RoutingKey: routingKey}); err == nil {
 		return nil
 	}
-	return protocol.AccessRefused("%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'%s", o, routingKey, exchange, vhost, p.user, because(err))
+	return protocol.AccessRefused("%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'%s", o, routingKey, exchange, vhost, p.user, reasonSuffix(err))
 }
 
 // MayEnter reports whether the user has access to the vhost.
@@ -113,7 +113,7 @@ func (p Principal) Enter(c *topology.Catalog, vhost string) *protocol.Error {
 func (p Principal) Outside(vhost string) *protocol.Error { return p.outside(vhost, ErrRefused) }
 
 func (p Principal) outside(vhost string, err error) *protocol.Error {
-	return protocol.Errorf(protocol.CodeNotAllowed, "access to vhost '%s' refused for user '%s'%s", vhost, p.user, because(err))
+	return protocol.Errorf(protocol.CodeNotAllowed, "access to vhost '%s' refused for user '%s'%s", vhost, p.user, reasonSuffix(err))
 }
 
 // HasTag reports whether the user has one of the tags. An operator has all.

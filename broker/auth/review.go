@@ -30,15 +30,15 @@ func (p Principal) ReviewEvery() time.Duration {
 // goroutine with what is denied, but not after Authority.Close. Whatever the back end does not answer stays allowed.
 func (p Principal) Review(uses []Question, done func(lost []Question)) {
 	a := p.rights.authority
-	a.besideMu.Lock()
-	defer a.besideMu.Unlock()
+	a.backgroundMu.Lock()
+	defer a.backgroundMu.Unlock()
 	if a.closed {
 		return
 	}
 	a.reviews = append(a.reviews, review{p.rights, uses, done})
 	if a.reviewers < reviewersMax {
 		a.reviewers++
-		work := a.working()
+		work := a.backgroundContext()
 		a.running.Go(func() { a.reviewAll(work) })
 	}
 }
@@ -52,8 +52,8 @@ func (a *Authority) reviewAll(work context.Context) {
 
 // nextReview returns the review that has waited longest.
 func (a *Authority) nextReview() (next review, found bool) {
-	a.besideMu.Lock()
-	defer a.besideMu.Unlock()
+	a.backgroundMu.Lock()
+	defer a.backgroundMu.Unlock()
 	if a.closed || len(a.reviews) == 0 {
 		a.reviewers, a.reviews = a.reviewers-1, nil
 		return next, false
@@ -68,7 +68,7 @@ func (r *review) ask(work context.Context) (lost []Question) {
 	may := r.rights.may.Load()
 	for _, q := range r.uses {
 		ctx, cancel := context.WithTimeout(work, r.rights.authority.patience())
-		err := r.rights.again(ctx, may, q)
+		err := r.rights.recheck(ctx, may, q)
 		cancel()
 		switch {
 		case errors.Is(err, ErrRefused):

@@ -27,21 +27,21 @@ type rights struct {
 	since     time.Time
 
 	mu     sync.Mutex
-	leaves map[Question]*leave
+	grants map[Question]*grant
 }
 
 // grant is a cached positive answer: when it was requested, when it goes stale, and whether a recheck is in flight.
-type leave struct {
+type grant struct {
 	asked  time.Time
 	until  time.Time
 	asking bool
 }
 
 // grantsMax bounds the grants cached for a connection. A full cache is cleared.
-const leavesMax = 4096
+const grantsMax = 4096
 
 func newRights(a *Authority, who, may *Account) *rights {
-	r := &rights{authority: a, user: who.Name, keptTags: who.kept || may.kept, since: time.Now(), leaves: map[Question]*leave{}}
+	r := &rights{authority: a, user: who.Name, keptTags: who.kept || may.kept, since: time.Now(), grants: map[Question]*grant{}}
 	r.who.Store(who)
 	r.may.Store(may)
 	return r
@@ -81,28 +81,28 @@ func (r *rights) ask(q Question) error {
 func (r *rights) note(q Question, asked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.leaves) >= leavesMax {
-		clear(r.leaves)
+	if len(r.grants) >= grantsMax {
+		clear(r.grants)
 	}
-	r.leaves[q] = &leave{asked: asked, until: time.Now().Add(r.authority.remember())}
+	r.grants[q] = &grant{asked: asked, until: time.Now().Add(r.authority.remember())}
 }
 
 // remembers reports whether a grant is cached. If it is stale, a recheck is started.
 func (r *rights) remembers(may *Account, q Question) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l := r.leaves[q]
+	l := r.grants[q]
 	if l == nil {
 		return false
 	}
-	if !l.asking && r.authority.old(l) {
-		l.asking = r.authority.beside(func(ctx context.Context) { _ = r.again(ctx, may, q) })
+	if !l.asking && r.authority.isStale(l) {
+		l.asking = r.authority.inBackground(func(ctx context.Context) { _ = r.recheck(ctx, may, q) })
 	}
 	return true
 }
 
 // isStale reports whether a grant needs a recheck.
-func (a *Authority) old(l *leave) bool {
+func (a *Authority) isStale(l *grant) bool {
 	forgotten := a.forgotten.Load()
 	return time.Now().After(l.until) || forgotten != nil && l.asked.Before(*forgotten)
 }
@@ -120,19 +120,19 @@ func (a *Authority) Forget() {
 }
 
 // recheck asks again about a grant. A denial revokes it; without an answer it stays.
-func (r *rights) again(ctx context.Context, may *Account, q Question) error {
+func (r *rights) recheck(ctx context.Context, may *Account, q Question) error {
 	began := time.Now()
 	err := may.Check(ctx, q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch l := r.leaves[q]; {
+	switch l := r.grants[q]; {
 	case errors.Is(err, ErrRefused):
-		delete(r.leaves, q)
+		delete(r.grants, q)
 		r.changes.Add(1)
 	case l != nil:
 		l.asking, l.asked, l.until = false, began, time.Now().Add(r.authority.remember())
 	}
-	if err != nil && !errors.Is(err, ErrRefused) && r.authority.complains() {
+	if err != nil && !errors.Is(err, ErrRefused) && r.authority.shouldWarn() {
 		r.authority.Logger.Warn().Err(err).Str("user", r.user).Str("vhost", q.VHost).Msg("permissions could not be checked again, and stay")
 	}
 	return err
@@ -184,30 +184,30 @@ func (r *rights) renewed(ctx context.Context, have *Account, secret Secret) (*Ac
 }
 
 // backgroundMax is how many background rechecks may run at a time; others are skipped until their next use.
-const besideMax = 64
+const backgroundMax = 64
 
 // inBackground runs do on another goroutine. It returns false if too many are running or the Authority is closed.
-func (a *Authority) beside(do func(context.Context)) bool {
-	a.besideMu.Lock()
-	defer a.besideMu.Unlock()
-	if a.closed || a.asking >= besideMax {
+func (a *Authority) inBackground(do func(context.Context)) bool {
+	a.backgroundMu.Lock()
+	defer a.backgroundMu.Unlock()
+	if a.closed || a.asking >= backgroundMax {
 		return false
 	}
 	a.asking++
-	work := a.working()
+	work := a.backgroundContext()
 	a.running.Go(func() {
 		ctx, cancel := context.WithTimeout(work, a.patience())
 		defer cancel()
 		do(ctx)
-		a.besideMu.Lock()
+		a.backgroundMu.Lock()
 		a.asking--
-		a.besideMu.Unlock()
+		a.backgroundMu.Unlock()
 	})
 	return true
 }
 
 // backgroundContext returns the context of background queries. The caller holds backgroundMu.
-func (a *Authority) working() context.Context {
+func (a *Authority) backgroundContext() context.Context {
 	if a.work == nil {
 		a.work, a.stop = context.WithCancel(context.Background())
 	}
@@ -215,9 +215,9 @@ func (a *Authority) working() context.Context {
 }
 
 // shouldWarn reports whether to log an unanswered background query. It limits the rate of these warnings, however many connections there are.
-func (a *Authority) complains() bool {
-	a.besideMu.Lock()
-	defer a.besideMu.Unlock()
+func (a *Authority) shouldWarn() bool {
+	a.backgroundMu.Lock()
+	defer a.backgroundMu.Unlock()
 	now := time.Now()
 	if a.closed || now.Before(a.quiet) {
 		return false
@@ -228,11 +228,11 @@ func (a *Authority) complains() bool {
 
 // Close cancels the background queries and waits for them.
 func (a *Authority) Close() {
-	a.besideMu.Lock()
+	a.backgroundMu.Lock()
 	a.closed = true
 	if a.stop != nil {
 		a.stop()
 	}
-	a.besideMu.Unlock()
+	a.backgroundMu.Unlock()
 	a.running.Wait()
 }

@@ -43,10 +43,10 @@ type Broker struct {
 }
 
 // Option configures the broker that [Start] starts.
-type Option func(*wishes)
+type Option func(*startOptions)
 
 // startOptions collects the values of the options.
-type wishes struct {
+type startOptions struct {
 	config         broker.Config
 	user, password string
 	clock          *Clock
@@ -54,33 +54,33 @@ type wishes struct {
 
 // WithUser sets the initial user, instead of guest with password guest. The user is an administrator with all permissions.
 func WithUser(name, password string) Option {
-	return func(w *wishes) { w.user, w.password = name, password }
+	return func(w *startOptions) { w.user, w.password = name, password }
 }
 
 // WithVHost sets the initial vhost, instead of "/".
 func WithVHost(name string) Option {
-	return func(w *wishes) { w.config.Defaults.VHost = name }
+	return func(w *startOptions) { w.config.Defaults.VHost = name }
 }
 
 // WithClock makes the broker use a manual clock, which stands still until [Clock.Advance] is called.
 func WithClock(c *Clock) Option {
-	return func(w *wishes) { w.clock = c }
+	return func(w *startOptions) { w.clock = c }
 }
 
 // WithAPI enables the HTTP API, at [Broker.APIURL].
 func WithAPI() Option {
-	return func(w *wishes) { w.config.Management = []listen.Spec{{Address: "127.0.0.1:0"}} }
+	return func(w *startOptions) { w.config.Management = []listen.Spec{{Address: "127.0.0.1:0"}} }
 }
 
 // WithConfig calls change with the broker's configuration before the start, for settings that have no option of their own.
 func WithConfig(change func(*broker.Config)) Option {
-	return func(w *wishes) { change(&w.config) }
+	return func(w *startOptions) { change(&w.config) }
 }
 
 // Start starts a broker, which the test's cleanup stops. It fails the test if the broker cannot start.
 func Start(t testing.TB, options ...Option) *Broker {
 	t.Helper()
-	w := wishes{user: "guest", password: "guest"}
+	w := startOptions{user: "guest", password: "guest"}
 	w.config.Listen = "127.0.0.1:0"
 	for _, option := range options {
 		option(&w)

@@ -31,7 +31,7 @@ type Backend struct {
 	seq    uint64
 	sizes  []int // of the batches seq-len(sizes)+1..seq, which are not applied yet; 0 if the session does not wait for one
 	used   int   // their sum
-	behind []behind
+	behind []appliedWaiter
 	told   int // the version of unsent that the group knows
 
 	deferrable int  // bytes of batch that may be deferred

@@ -70,7 +70,7 @@ type Door struct {
 }
 
 // appliedWaiter is a callback that waits until a batch is applied.
-type behind struct {
+type appliedWaiter struct {
 	seq uint64
 	do  func(applied bool)
 }
@@ -132,7 +132,7 @@ func (d *Door) begin(l *Backend) {
 func (d *Door) Hasten() {
 	for _, l := range d.list {
 		l.deferrable, l.early = 0, 0
-		if l.unsynced || l.deferred && d.underWay(l) {
+		if l.unsynced || l.deferred && d.hasUnapplied(l) {
 			if !l.open {
 				d.begin(l)
 			}
@@ -143,7 +143,7 @@ func (d *Door) Hasten() {
 }
 
 // hasUnapplied reports whether the group has batches that are not applied.
-func (d *Door) underWay(l *Backend) bool {
+func (d *Door) hasUnapplied(l *Backend) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(l.sizes) > 0
@@ -183,7 +183,7 @@ func (d *Door) handIn(l *Backend) error {
 	d.mu.Lock()
 	l.seq++
 	l.sizes = append(l.sizes, size)
-	d.note(l, size)
+	d.addInFlight(l, size)
 	d.mu.Unlock()
 	from := oplog.Origin{Node: d.key.Node, Session: d.key.Session, Seq: l.seq}
 	err := l.handle.Propose(oplog.Batch{From: from, Deferrable: l.deferred, Early: l.unsynced, Borrowed: borrowed, Data: data})
@@ -200,7 +200,7 @@ func (d *Door) handIn(l *Backend) error {
 }
 
 // addInFlight adjusts the bytes in flight to a group; bytes may be negative. The caller holds the lock.
-func (d *Door) note(l *Backend, bytes int) {
+func (d *Door) addInFlight(l *Backend, bytes int) {
 	d.used += bytes
 	l.used += bytes
 	if !d.closed {
@@ -209,11 +209,11 @@ func (d *Door) note(l *Backend, bytes int) {
 }
 
 // takeBack forgets the last batch, which was refused. It returns the waiters that waited only for that batch.
-func (d *Door) takeBack(l *Backend) (ready []behind) {
+func (d *Door) takeBack(l *Backend) (ready []appliedWaiter) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := len(l.sizes) - 1
-	d.note(l, -l.sizes[last])
+	d.addInFlight(l, -l.sizes[last])
 	l.sizes = l.sizes[:last]
 	l.seq--
 	for i := range l.behind {
@@ -229,14 +229,14 @@ func (d *Door) takeBack(l *Backend) (ready []behind) {
 func (d *Door) Wait() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for d.crowded() && !d.closed {
+	for d.overWindow() && !d.closed {
 		d.room.Wait()
 	}
 	return !d.closed
 }
 
 // overWindow reports whether too many bytes are in flight, to all groups together or to one.
-func (d *Door) crowded() bool {
+func (d *Door) overWindow() bool {
 	if d.used == 0 || d.used > Window {
 		return d.used > Window
 	}
@@ -259,7 +259,7 @@ func (d *Door) LetGo(group uint64) {
 	ready := l.behind
 	l.behind = nil
 	clear(l.sizes)
-	d.note(l, -l.used)
+	d.addInFlight(l, -l.used)
 	d.room.Broadcast()
 	d.mu.Unlock()
 	for _, b := range ready {
@@ -274,7 +274,7 @@ func (d *Door) Await(group uint64, do func(applied bool)) {
 	l := d.links[group]
 	applied := l == nil || len(l.sizes) == 0
 	if !applied && l.handle.Share() != Unbounded { // LetGo is called only after the share has become Unbounded
-		l.behind = append(l.behind, behind{l.seq, do})
+		l.behind = append(l.behind, appliedWaiter{l.seq, do})
 		d.mu.Unlock()
 		return
 	}
@@ -292,7 +292,7 @@ func (d *Door) Answered(group, seq uint64) {
 	}
 }
 
-func (d *Door) answered(group, seq uint64) (ready []behind) {
+func (d *Door) answered(group, seq uint64) (ready []appliedWaiter) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.links[group]
@@ -300,7 +300,7 @@ func (d *Door) answered(group, seq uint64) (ready []behind) {
 		return nil
 	}
 	for len(l.sizes) > 0 && l.seq-uint64(len(l.sizes))+1 <= seq {
-		d.note(l, -l.sizes[0])
+		d.addInFlight(l, -l.sizes[0])
 		l.sizes = l.sizes[1:]
 	}
 	if d.used <= Window {

@@ -26,15 +26,15 @@ type Publisher struct {
 	catalog   func() *topology.Catalog
 
 	seen   *topology.Catalog // the Catalog that the caches below are valid for
-	known  map[string]*known
-	last   *known
+	known  map[string]*cachedExchange
+	last   *cachedExchange
 	routes int
 
-	counted []*known // exchanges with unflushed counts
+	counted []*cachedExchange // exchanges with unflushed counts
 }
 
 // cachedExchange is an exchange that may be published to, with its cached routes.
-type known struct {
+type cachedExchange struct {
 	*topology.Exchange
 	vhost   *topology.VHost
 	routes  map[string]*routing.Route
@@ -68,7 +68,7 @@ func (p *Publisher) Rest() {
 // Exchange finds the exchange to publish to. name is borrowed.
 func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) {
 	if c := p.catalog(); c != p.seen {
-		p.seen, p.known, p.last, p.routes = c, map[string]*known{}, nil, 0
+		p.seen, p.known, p.last, p.routes = c, map[string]*cachedExchange{}, nil, 0
 	}
 	if p.last != nil && p.last.Name == string(name) {
 		return p.last.Exchange, nil
@@ -91,7 +91,7 @@ func (p *Publisher) Exchange(name []byte) (*topology.Exchange, *protocol.Error) 
 	if x.Internal && !p.Own {
 		return nil, protocol.AccessRefused("cannot publish to internal exchange '%s' in vhost '%s'", name, p.vhost)
 	}
-	p.last = &known{Exchange: x, vhost: v, routes: map[string]*routing.Route{}}
+	p.last = &cachedExchange{Exchange: x, vhost: v, routes: map[string]*routing.Route{}}
 	p.known[x.Name] = p.last
 	return x, nil
 }
@@ -122,7 +122,7 @@ func (p *Publisher) Route(key []byte, more []string, properties protocol.Propert
 }
 
 // allowKeys checks the topic permissions, which only topic exchanges have.
-func (p *Publisher) allowKeys(k *known, m *routing.Message) *protocol.Error {
+func (p *Publisher) allowKeys(k *cachedExchange, m *routing.Message) *protocol.Error {
 	if k.Type != "topic" {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (p *Publisher) allowKeys(k *known, m *routing.Message) *protocol.Error {
 	return nil
 }
 
-func (p *Publisher) remember(k *known, key string, r *routing.Route) {
+func (p *Publisher) remember(k *cachedExchange, key string, r *routing.Route) {
 	if p.routes >= routesKept {
 		for _, other := range p.known {
 			clear(other.routes)

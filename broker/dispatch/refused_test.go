@@ -185,12 +185,12 @@ func TestWhatIsHandedInAfterLettingGo(t *testing.T) {
 	for range 3 {
 		hand(8 << 20)
 	}
-	if d.used != 0 || d.crowded() {
+	if d.used != 0 || d.overWindow() {
 		t.Fatalf("%d octets under way for which nobody waits", d.used)
 	}
 	w.share = 200 << 10
 	hand(8 << 20)
-	if !d.crowded() {
+	if !d.overWindow() {
 		t.Fatal("does not wait for a group that has a leader")
 	}
 	done := make(chan bool, 1)

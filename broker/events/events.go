@@ -56,7 +56,7 @@ type Env struct {
 type Announcer struct {
 	Env
 	door    *dispatch.Door
-	said    chan announcement
+	pending chan announcement
 	room    *semaphore.Weighted // bounds the bytes of pending announcements
 	dropped atomic.Int64
 	ctx     context.Context
@@ -103,7 +103,7 @@ func (a *announcement) size() int64 {
 // New starts an Announcer.
 func New(env Env) *Announcer {
 	a := &Announcer{
-		Env: env, said: make(chan announcement, waitingMax), room: semaphore.NewWeighted(octetsMax), done: make(chan struct{}), publishers: map[string]*dispatch.Publisher{}, pairs: env.Keys.Pairs(),
+		Env: env, pending: make(chan announcement, waitingMax), room: semaphore.NewWeighted(octetsMax), done: make(chan struct{}), publishers: map[string]*dispatch.Publisher{}, pairs: env.Keys.Pairs(),
 	}
 	key := queue.SessionKey{Node: env.Node, Session: env.Session}
 	a.door = dispatch.NewDoor(key, env.Groups)
@@ -141,14 +141,14 @@ func (a *Announcer) Post(events []group.Event) {
 func (a *Announcer) Room(queue.SessionKey, group.Waker) bool { return true }
 
 // hasBindings reports whether an exchange exists and has outgoing bindings.
-func (a *Announcer) heard(vhost, exchange string) bool {
+func (a *Announcer) hasBindings(vhost, exchange string) bool {
 	x := a.Catalog().VHost(vhost).Exchange(exchange)
 	return x != nil && !x.Unbound()
 }
 
 // Tell publishes an event if the event exchange has bindings. fields builds its headers.
 func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
-	if a == nil || !a.heard(a.VHost, eventExchange) {
+	if a == nil || !a.hasBindings(a.VHost, eventExchange) {
 		return
 	}
 	a.offer(a.event(name, user, a.Clock(), fields()))
@@ -169,7 +169,7 @@ func (a *Announcer) event(name, user string, now int64, headers protocol.Table) 
 
 // Done publishes the events of a metadata change.
 func (a *Announcer) Done(by string, done func() []topology.Event) {
-	if a == nil || !a.heard(a.VHost, eventExchange) {
+	if a == nil || !a.hasBindings(a.VHost, eventExchange) {
 		return
 	}
 	if events := done(); len(events) > 0 {
@@ -180,7 +180,7 @@ func (a *Announcer) Done(by string, done func() []topology.Event) {
 // Run implements zerolog.Hook: it publishes log lines to the log exchange.
 func (a *Announcer) Run(_ *zerolog.Event, level zerolog.Level, text string) {
 	key, known := levels[level]
-	if a == nil || !known || !a.heard(a.VHost, logExchange) {
+	if a == nil || !known || !a.hasBindings(a.VHost, logExchange) {
 		return
 	}
 	now := time.UnixMilli(a.Clock())
@@ -205,7 +205,7 @@ func (a *Announcer) offer(one announcement) {
 		return
 	}
 	select {
-	case a.said <- one:
+	case a.pending <- one:
 	default:
 		a.room.Release(one.size())
 		a.dropped.Add(1)
@@ -216,11 +216,11 @@ func (a *Announcer) run() {
 	defer close(a.done)
 	for {
 		select {
-		case one := <-a.said:
+		case one := <-a.pending:
 			taken := one.size()
 			a.publish(&one)
-			for n := len(a.said); n > 0; n-- {
-				one = <-a.said
+			for n := len(a.pending); n > 0; n-- {
+				one = <-a.pending
 				taken += one.size()
 				a.publish(&one)
 			}

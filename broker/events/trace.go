@@ -29,7 +29,7 @@ func (a *Announcer) Traced(vhost string) bool {
 
 // Published traces an incoming message and the queues it is routed to.
 func (a *Announcer) Published(p *Passing, queues []string) {
-	if string(p.Exchange) == traceExchange || !a.heard(p.VHost, traceExchange) {
+	if string(p.Exchange) == traceExchange || !a.hasBindings(p.VHost, traceExchange) {
 		return
 	}
 	a.trace(p, "publish."+string(p.Exchange), protocol.Field{Key: "routed_queues", Value: protocol.ArrayOf(queues)})
@@ -37,7 +37,7 @@ func (a *Announcer) Published(p *Passing, queues []string) {
 
 // Delivered traces an outgoing message.
 func (a *Announcer) Delivered(p *Passing, queue string, redelivered bool) {
-	if string(p.Exchange) == traceExchange || !a.heard(p.VHost, traceExchange) {
+	if string(p.Exchange) == traceExchange || !a.hasBindings(p.VHost, traceExchange) {
 		return
 	}
 	again := int32(0)
@@ -66,7 +66,7 @@ func (a *Announcer) trace(p *Passing, key string, more protocol.Field) {
 	}
 	one.body = bytes.Clone(p.Body)
 	select {
-	case a.said <- one:
+	case a.pending <- one:
 	case <-a.ctx.Done():
 	}
 }

@@ -31,14 +31,14 @@ type load struct {
 func (l *load) left() int { return max(loadMax-l.bytes, 0) }
 
 // addToLoad counts a letter as in flight.
-func (f *Forwarder) takeOff(o *outbox, l *letter) {
+func (f *Forwarder) addToLoad(o *outbox, l *letter) {
 	l.round = f.load.round
 	o.bytes += l.bytes
 	f.load.bytes += l.bytes
 }
 
 // removeFromLoad stops counting a letter.
-func (f *Forwarder) land(o *outbox, l *letter) {
+func (f *Forwarder) removeFromLoad(o *outbox, l *letter) {
 	o.bytes -= l.bytes
 	if l.round == f.load.round {
 		f.load.bytes -= l.bytes
@@ -48,9 +48,9 @@ func (f *Forwarder) land(o *outbox, l *letter) {
 }
 
 // removeAllFromLoad stops counting all letters of an outbox.
-func (f *Forwarder) landAll(o *outbox) {
+func (f *Forwarder) removeAllFromLoad(o *outbox) {
 	for number, l := range o.flight {
-		f.land(o, &l)
+		f.removeFromLoad(o, &l)
 		o.flight[number] = l
 	}
 }
@@ -59,7 +59,7 @@ func (f *Forwarder) landAll(o *outbox) {
 func (f *Forwarder) watchLoad() {
 	if !f.load.watched {
 		f.load.watched, f.load.moved = true, false
-		time.AfterFunc(loadPatience, func() { f.tell(func() { f.impatient = true }) })
+		time.AfterFunc(loadPatience, func() { f.updateInbox(func() { f.loadTimedOut = true }) })
 	}
 }
 
@@ -125,7 +125,7 @@ func (f *Forwarder) askGroup() {
 			b := f.collect(s, &first[i], min(first[i].most, left/2), over)
 			list, left = append(list, b), left-b.bytes
 		}
-		f.tell(func() { f.letters = list })
+		f.updateInbox(func() { f.letters = list })
 	})
 	if err != nil {
 		f.env.Logger.Debug().Err(err).Msg("no dead letters can be fetched")

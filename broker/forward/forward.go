@@ -55,15 +55,15 @@ type Forwarder struct {
 	load      load
 	unsettled []queue.ID // outboxes with letters that the machine may forget
 
-	mu        sync.Mutex // guards what follows
-	arrived   *sync.Cond
-	woken     []queue.ID
-	letters   []batch
-	events    []group.Event
-	retries   []queue.ID
-	impatient bool                // see loadPatience
-	refused   map[queue.ID]uint64 // per outbox, a letter that was refused and has not arrived since
-	closed    bool
+	mu           sync.Mutex // guards what follows
+	arrived      *sync.Cond
+	woken        []queue.ID
+	letters      []batch
+	events       []group.Event
+	retries      []queue.ID
+	loadTimedOut bool                // see loadPatience
+	refused      map[queue.ID]uint64 // per outbox, a letter that was refused and has not arrived since
+	closed       bool
 }
 
 // outbox is the forwarding state of one queue.
@@ -109,11 +109,11 @@ const (
 const shareFirst = 64 << 10
 
 // idleMax is how many idle outboxes are kept, in addition to as many as were busy.
-const restingMax = 1024
+const idleMax = 1024
 
 // New makes the forwarder of a group and starts it.
 func New(env *Env, g *group.Group, run func(func())) *Forwarder {
-	f := &Forwarder{env: env, group: g, queues: map[queue.ID]*outbox{}, keys: map[queue.SessionKey]queue.ID{}, refused: map[queue.ID]uint64{}, pairs: env.Keys.Pairs(), room: restingMax}
+	f := &Forwarder{env: env, group: g, queues: map[queue.ID]*outbox{}, keys: map[queue.SessionKey]queue.ID{}, refused: map[queue.ID]uint64{}, pairs: env.Keys.Pairs(), room: idleMax}
 	f.arrived = sync.NewCond(&f.mu)
 	run(f.run)
 	return f
@@ -123,10 +123,10 @@ func New(env *Env, g *group.Group, run func(func())) *Forwarder {
 func (f *Forwarder) Of(g *group.Group) bool { return f.group == g }
 
 // Wake notifies the forwarder that a queue has dead letters. It does not block.
-func (f *Forwarder) Wake(id queue.ID) { f.tell(func() { f.woken = append(f.woken, id) }) }
+func (f *Forwarder) Wake(id queue.ID) { f.updateInbox(func() { f.woken = append(f.woken, id) }) }
 
 // updateInbox changes the inbox and wakes run.
-func (f *Forwarder) tell(change func()) {
+func (f *Forwarder) updateInbox(change func()) {
 	f.mu.Lock()
 	change()
 	f.mu.Unlock()
@@ -150,7 +150,7 @@ func (f *Forwarder) Post(events []group.Event) {
 func (f *Forwarder) Room(queue.SessionKey, group.Waker) bool { return true }
 
 // Close stops the forwarder; letters in flight stay in their outboxes.
-func (f *Forwarder) Close() { f.tell(func() { f.closed = true }) }
+func (f *Forwarder) Close() { f.updateInbox(func() { f.closed = true }) }
 
 func (f *Forwarder) run() {
 	for f.pass() {
@@ -163,11 +163,11 @@ func (f *Forwarder) run() {
 // pass waits for work in the inbox and processes it. It returns false once the forwarder is closed.
 func (f *Forwarder) pass() bool {
 	f.mu.Lock()
-	for len(f.woken)+len(f.letters)+len(f.events)+len(f.retries) == 0 && !f.impatient && !f.closed {
+	for len(f.woken)+len(f.letters)+len(f.events)+len(f.retries) == 0 && !f.loadTimedOut && !f.closed {
 		f.arrived.Wait()
 	}
-	woken, letters, events, retries, impatient, closed := f.woken, f.letters, f.events, f.retries, f.impatient, f.closed
-	f.woken, f.letters, f.events, f.retries, f.impatient = nil, nil, nil, nil, false
+	woken, letters, events, retries, impatient, closed := f.woken, f.letters, f.events, f.retries, f.loadTimedOut, f.closed
+	f.woken, f.letters, f.events, f.retries, f.loadTimedOut = nil, nil, nil, nil, false
 	f.mu.Unlock()
 	if closed {
 		return false
@@ -194,7 +194,7 @@ func (f *Forwarder) pass() bool {
 // forget drops the forwarding state of a queue.
 func (f *Forwarder) forget(id queue.ID) {
 	key := f.queues[id].key
-	f.landAll(f.queues[id])
+	f.removeAllFromLoad(f.queues[id])
 	f.noteRefused(id, f.queues[id], 0)
 	delete(f.queues, id)
 	delete(f.keys, key)
@@ -205,7 +205,7 @@ func (f *Forwarder) outbox(id queue.ID) *outbox {
 	o := f.queues[id]
 	if o == nil {
 		if len(f.queues) >= f.room {
-			f.forgetResting()
+			f.evictIdle()
 		}
 		o = &outbox{flight: map[uint64]letter{}, stuck: map[uint64]bool{}, share: shareFirst, key: f.env.Inboxes.AddForwarder(f)}
 		f.queues[id], f.keys[o.key] = o, id
@@ -215,13 +215,13 @@ func (f *Forwarder) outbox(id queue.ID) *outbox {
 
 // evictIdle forgets the outboxes that have nothing in flight, since their queues may be long gone. An evicted outbox restarts with whatever
 // it holds when it is next woken.
-func (f *Forwarder) forgetResting() {
+func (f *Forwarder) evictIdle() {
 	for id, o := range f.queues {
 		if !o.fetching && !o.more && !o.waiting && len(o.flight)+len(o.stuck)+len(o.done)+len(o.back) == 0 {
 			f.forget(id)
 		}
 	}
-	f.room = 2*len(f.queues) + restingMax
+	f.room = 2*len(f.queues) + idleMax
 }
 
 // send publishes what was fetched.
@@ -264,9 +264,9 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 		sent.bytes += len(l.data) + letterCost
 		o.share = sent.share
 		if earlier, flies := o.flight[l.Number]; flies {
-			f.land(o, &earlier)
+			f.removeFromLoad(o, &earlier)
 		}
-		f.takeOff(o, &sent)
+		f.addToLoad(o, &sent)
 		o.flight[l.Number] = sent
 		return
 	}
@@ -281,7 +281,7 @@ func (f *Forwarder) answered(e *group.Event) {
 		return
 	}
 	if e.Kind == queue.DontWait {
-		f.landAll(o)
+		f.removeAllFromLoad(o)
 	}
 	for number := e.Number; number < e.Number+uint64(e.Count); number++ {
 		l, known := o.flight[number]
@@ -293,7 +293,7 @@ func (f *Forwarder) answered(e *group.Event) {
 		l.refused = l.refused || e.Kind == queue.Refuse
 		o.flight[number] = l
 		if len(l.groups) == 0 {
-			f.land(o, &l)
+			f.removeFromLoad(o, &l)
 			delete(o.flight, number)
 			f.finish(id, o, number, l)
 		}
@@ -304,7 +304,7 @@ func (f *Forwarder) answered(e *group.Event) {
 // finish settles a letter that has arrived or has no target. A refused letter that must arrive is retried.
 func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 	if l.refused && l.keep {
-		f.later(id, o, number)
+		f.scheduleRetry(id, o, number)
 		return
 	}
 	o.pace.placed++

@@ -19,7 +19,7 @@ import (
 func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.Message, number uint64) letter {
 	m.Flags &^= message.FlagDelay | message.FlagProducer | message.FlagLetter
 	if !from.Config.Dedup {
-		m.Props = spent(m.Props)
+		m.Props = negateDelay(m.Props)
 	}
 	v := c.VHost(from.VHost)
 	x := v.Exchange(from.Config.RelayExchange)
@@ -38,7 +38,7 @@ func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released 
 }
 
 // negateDelay returns the properties with their x-delay negated.
-func spent(props []byte) []byte {
+func negateDelay(props []byte) []byte {
 	properties := protocol.Properties(props)
 	headers, _ := properties.Headers()
 	ms, delayed := routing.Delay(headers)

@@ -34,7 +34,7 @@ func (p *pace) next() time.Duration {
 }
 
 // scheduleRetry sets a refused letter aside for the next retry round.
-func (f *Forwarder) later(id queue.ID, o *outbox, number uint64) {
+func (f *Forwarder) scheduleRetry(id queue.ID, o *outbox, number uint64) {
 	o.stuck[number] = true
 	if o.refused == 0 {
 		f.noteRefused(id, o, number)
@@ -69,7 +69,7 @@ func (f *Forwarder) Refused(id queue.ID) (number uint64) {
 // pause schedules the next retry round.
 func (f *Forwarder) pause(id queue.ID, o *outbox) {
 	o.waiting, o.tried = true, 0
-	time.AfterFunc(o.pace.next(), func() { f.tell(func() { f.retries = append(f.retries, id) }) })
+	time.AfterFunc(o.pace.next(), func() { f.updateInbox(func() { f.retries = append(f.retries, id) }) })
 }
 
 // fetchStuck requests some of the letters that were set aside, in number order.

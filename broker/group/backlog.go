@@ -29,14 +29,14 @@ const (
 
 // backlog is the sessions that wait for bytes. owner: the log's goroutine
 type backlog struct {
-	sessions map[queue.SessionKey]*behind
+	sessions map[queue.SessionKey]*laggingSession
 	lines    lines  // of sessions that are not parked
 	fetching bool   // a round of fetch is scheduled
 	turn     uint64 // see TakeTurns
 }
 
 // laggingSession is a session with deliveries that wait for their bytes.
-type behind struct {
+type laggingSession struct {
 	to     queue.SessionKey
 	lines  map[uint32]*line // by consumer
 	parked bool             // it has no capacity; its lines leave the heap
@@ -44,10 +44,10 @@ type behind struct {
 
 // line is the pending events of one consumer, in order.
 type line struct {
-	of       *behind
+	of       *laggingSession
 	consumer uint32
 	front    queue.Effect // the delivery whose bytes are read next
-	rest     waiting
+	rest     packedEffects
 	listed   bool   // it is in the heap
 	turn     uint64 // the turn in which it was created or last served
 }
@@ -81,7 +81,7 @@ func (h *lines) Pop() any {
 }
 
 // hasPayload reports whether an event of that kind carries records.
-func carries(kind queue.Kind) bool { return kind == queue.Deliver || kind == queue.Got }
+func hasPayload(kind queue.Kind) bool { return kind == queue.Deliver || kind == queue.Got }
 
 // span returns the log range of a delivery's records, as the machine counts it for live bytes.
 func span(e *queue.Effect) oplog.Span {
@@ -90,14 +90,14 @@ func span(e *queue.Effect) oplog.Span {
 
 // pin keeps the bytes of a pending event live in the log, and returns the event.
 func (g *Group) pin(e Event) Event {
-	if carries(e.Kind) {
+	if hasPayload(e.Kind) {
 		g.log.Account(e.Index, int64(e.Stride)*int64(e.Count))
 	}
 	return e
 }
 
 func (g *Group) unpin(e *queue.Effect) {
-	if carries(e.Kind) {
+	if hasPayload(e.Kind) {
 		g.log.Account(e.Index, -int64(e.Stride)*int64(e.Count))
 	}
 }
@@ -118,9 +118,9 @@ func (g *Group) wait(e Event) {
 	b := &g.backlog
 	s := b.sessions[e.To]
 	if s == nil {
-		s = &behind{to: e.To, lines: map[uint32]*line{}}
+		s = &laggingSession{to: e.To, lines: map[uint32]*line{}}
 		if b.sessions == nil {
-			b.sessions = map[queue.SessionKey]*behind{}
+			b.sessions = map[queue.SessionKey]*laggingSession{}
 		}
 		b.sessions[e.To] = s
 	}
@@ -151,7 +151,7 @@ func (g *Group) fetch() {
 	over := g.ReadRound()
 	for reads, size := 0, 0; len(b.lines) > 0 && reads < fetchReads && size < fetchBytes && (reads == 0 || !over()); reads++ {
 		l := b.lines[0]
-		if l.of.parked || !g.outgo.welcome(l.of.to, g) {
+		if l.of.parked || !g.outgo.acceptsDeliveries(l.of.to, g) {
 			l.of.parked = true
 			heap.Pop(&b.lines)
 			continue
@@ -187,7 +187,7 @@ func bytesOf(data []byte) []byte {
 func (g *Group) advance(l *line) {
 	for !l.rest.empty() {
 		l.front = l.rest.pop()
-		if carries(l.front.Kind) {
+		if hasPayload(l.front.Kind) {
 			l.turn = g.backlog.turn
 			heap.Fix(&g.backlog.lines, 0)
 			return
@@ -257,7 +257,7 @@ func (g *Group) waiting(visit func(*queue.Effect)) {
 // live visits the spans that pending deliveries keep live.
 func (g *Group) live(from, to uint64, visit func(oplog.Span)) {
 	g.waiting(func(e *queue.Effect) {
-		if carries(e.Kind) && e.Index >= from && e.Index < to {
+		if hasPayload(e.Kind) && e.Index >= from && e.Index < to {
 			visit(span(e))
 		}
 	})

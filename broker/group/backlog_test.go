@@ -122,7 +122,7 @@ func TestBytesThatHaveLeftTheMemory(t *testing.T) {
 func TestWaitingGivesBackWhatItTook(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		var w waiting
+		var w packedEffects
 		var model []queue.Effect
 		number := r.Uint64N(1000)
 		for range 300 {
@@ -155,7 +155,7 @@ func TestWaitingGivesBackWhatItTook(t *testing.T) {
 
 // TestAConsumerThatIsAlwaysBehind holds memory for what waits, not for all that ever waited.
 func TestAConsumerThatIsAlwaysBehind(t *testing.T) {
-	var w waiting
+	var w packedEffects
 	const behind, rounds = 100, 100_000
 	put := func(n uint64) {
 		if n%10 == 9 {

@@ -57,7 +57,7 @@ const (
 )
 
 // setEndStage records the stage of a queue while the Catalog has it, and reports whether it does.
-func (g *Group) reach(id queue.ID, s stage) bool {
+func (g *Group) setEndStage(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
 	if c := g.hooks.Catalog(); c != nil && g.own(c, id) != nil {
@@ -74,14 +74,14 @@ const deleteTime = 6 * time.Second
 // deleted prevents the revival of a queue that a client has deleted, possibly with if-empty or if-unused: any message it accepted would be
 // lost with its metadata. In a cluster every member records this, since it may become leader before the client's node is done.
 func (g *Group) deleted(id queue.ID) {
-	if (g.leading || g.inboxes.gate != nil) && g.reach(id, deleting) {
+	if (g.leading || g.inboxes.gate != nil) && g.setEndStage(id, deleting) {
 		time.AfterFunc(deleteTime, func() { g.undelete(id) })
 	}
 }
 
 // undelete recreates a queue whose metadata were not removed, because the store accepted no writes or the client's node died.
 func (g *Group) undelete(id queue.ID) {
-	if !g.leave(id, deleting) {
+	if !g.clearEndStage(id, deleting) {
 		return
 	}
 	_ = g.log.Do(func() { // a closed log has no queues
@@ -92,7 +92,7 @@ func (g *Group) undelete(id queue.ID) {
 }
 
 // clearEndStage clears the stage of a queue if it is s, and reports whether it was.
-func (g *Group) leave(id queue.ID, s stage) bool {
+func (g *Group) clearEndStage(id queue.ID, s stage) bool {
 	g.following.Lock()
 	defer g.following.Unlock()
 	if g.ending[id] != s {
@@ -103,7 +103,7 @@ func (g *Group) leave(id queue.ID, s stage) bool {
 }
 
 // Stays notifies the group that the removal of a revived queue has been abandoned.
-func (g *Group) Stays(id queue.ID) { g.leave(id, overdue) }
+func (g *Group) Stays(id queue.ID) { g.clearEndStage(id, overdue) }
 
 // Counts returns the counts of a queue, including whether it is absent or about to be deleted. Only on the goroutine that owns the machine.
 func (g *Group) Counts(id queue.ID) queue.Counts {

@@ -62,7 +62,7 @@ func (g *Group) Follow(changes []topology.QueueChange) {
 // mayConfigure reports whether a Catalog is no older than those that earlier leaders have configured by.
 func (g *Group) mayConfigure(c *topology.Catalog) bool {
 	configured := g.configured.Load()
-	return g.sure.Load() || configured != 0 && c.Revision >= configured
+	return g.metadataCurrent.Load() || configured != 0 && c.Revision >= configured
 }
 
 // addConfigured records for later leaders, if there can be any, which Catalog the queues are configured by.
@@ -107,13 +107,13 @@ func (g *Group) reconcile() {
 	g.addMeter(&b)
 	g.compare(c, &b) // first, so that messages requeued from lost sessions meet the current limits
 	b.Add(&queue.Down{Node: g.inboxes.Node(), Last: g.hooks.FirstSession - 1, Lost: true})
-	g.endStrangers(&b)
+	g.endForeignSessions(&b)
 	g.proposeOwn(&b)
 }
 
 // compare adds the commands that bring the machine's queues in line with a Catalog.
 func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
-	sure, configures := g.sure.Load(), g.mayConfigure(c)
+	sure, configures := g.metadataCurrent.Load(), g.mayConfigure(c)
 	for _, id := range g.set.IDs() {
 		if sure && g.own(c, id) == nil {
 			b.Add(&queue.Delete{Queue: id})
@@ -142,11 +142,11 @@ func (g *Group) compare(c *topology.Catalog, b *queue.Batch) {
 
 // catchUp does the work that a new leader defers until its metadata are known to be no older than those its queues were created from.
 func (g *Group) catchUp() {
-	if g.sure.Load() {
+	if g.metadataCurrent.Load() {
 		return
 	}
 	g.onceCaughtUp(func() {
-		g.becomeSure()
+		g.markMetadataCurrent()
 		g.reconsider()
 	})
 }
@@ -167,10 +167,10 @@ func (g *Group) onceCaughtUp(do func()) {
 }
 
 // markMetadataCurrent proposes the deferred deletions and configurations, and lets Follow do so from now on.
-func (g *Group) becomeSure() {
+func (g *Group) markMetadataCurrent() {
 	g.following.Lock()
 	defer g.following.Unlock()
-	g.sure.Store(true)
+	g.metadataCurrent.Store(true)
 	if c := g.hooks.Catalog(); c != nil {
 		var b queue.Batch
 		g.compare(c, &b)
@@ -180,7 +180,7 @@ func (g *Group) becomeSure() {
 
 // endForeignSessions ends the sessions of other nodes on a standalone broker. A group that was copied from a cluster still has them, and no
 // other node will report them gone.
-func (g *Group) endStrangers(b *queue.Batch) {
+func (g *Group) endForeignSessions(b *queue.Batch) {
 	if g.inboxes.gate != nil {
 		return
 	}

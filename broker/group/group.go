@@ -64,26 +64,26 @@ type Group struct {
 	log     oplog.Log
 	logger  zerolog.Logger
 
-	set        *queue.Set
-	format     format.Version // the set's format, as last reported
-	leading    bool
-	current    bool               // leading, and the queues have been reconciled with the Catalog
-	terms      int                // number of leadership changes here
-	sure       atomic.Bool        // leading, and the Catalog is no older than those of earlier leaders: see follow.go
-	asking     []func(*queue.Set) // calls to Ask that wait until current is set
-	configured atomic.Int64       // queue.Set.Configured when it became leader; 0 while it does not lead
-	following  sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
-	verifying  verifying
-	found      bool // it had messages when it became leader, and none has been delivered since
-	effects    []queue.Effect
-	debts      []debt // changes in live bytes, passed to the log after the effects are performed
-	outgo      outgoing
-	backlog    backlog
-	timer      *time.Timer
-	leaving    int                          // deleted queues whose metadata are not gone yet
-	ended      bool                         // the last command deleted a queue: its answer waits for the metadata
-	doubtful   atomic.Bool                  // messages may be parked for queues that the metadata do not have
-	held       map[queue.SessionKey][]Event // such answers, and the events queued after them
+	set                 *queue.Set
+	format              format.Version // the set's format, as last reported
+	leading             bool
+	current             bool               // leading, and the queues have been reconciled with the Catalog
+	terms               int                // number of leadership changes here
+	metadataCurrent     atomic.Bool        // leading, and the Catalog is no older than those of earlier leaders: see follow.go
+	asking              []func(*queue.Set) // calls to Ask that wait until current is set
+	configured          atomic.Int64       // queue.Set.Configured when it became leader; 0 while it does not lead
+	following           sync.Mutex         // orders the commands that are made from the Catalog: see follow.go
+	verifying           verifying
+	awaitsFirstDelivery bool // it had messages when it became leader, and none has been delivered since
+	effects             []queue.Effect
+	debts               []liveBytesDelta // changes in live bytes, passed to the log after the effects are performed
+	outgo               outgoing
+	backlog             backlog
+	timer               *time.Timer
+	leaving             int                          // deleted queues whose metadata are not gone yet
+	ended               bool                         // the last command deleted a queue: its answer waits for the metadata
+	mayHaveParked       atomic.Bool                  // messages may be parked for queues that the metadata do not have
+	held                map[queue.SessionKey][]Event // such answers, and the events queued after them
 
 	ends   map[queue.ID]queue.SessionKey // queues that have ended and are still in the Catalog, see ends.go; guarded by following
 	enders map[queue.SessionKey]bool     // the sessions that caused those deletions under an earlier leader
@@ -107,7 +107,7 @@ func Open(id uint64, host oplog.Host, members []uint64, inboxes *Inboxes, hooks 
 	g.held = map[queue.SessionKey][]Event{}
 	g.ends, g.enders = map[queue.ID]queue.SessionKey{}, map[queue.SessionKey]bool{}
 	g.ending = map[queue.ID]stage{}
-	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, debt{index, bytes}) })
+	g.set = queue.NewSet(func(index uint64, bytes int64) { g.debts = append(g.debts, liveBytesDelta{index, bytes}) })
 	g.set.Deleted = g.deleted
 	if hooks.Deaths != nil {
 		g.set.Died = g.died
@@ -230,7 +230,7 @@ func (g *Group) died(c *queue.Config, reason queue.Reason, count uint32, arrived
 }
 
 // liveBytesDelta is a change in the live bytes of an entry.
-type debt struct {
+type liveBytesDelta struct {
 	index uint64
 	bytes int64
 }
@@ -254,7 +254,7 @@ func (g *Group) lead(leading bool) {
 	g.terms++
 	g.verifying.waiting = nil
 	g.configured.Store(0)
-	g.sure.Store(leading && g.hooks.CaughtUp == nil)
+	g.metadataCurrent.Store(leading && g.hooks.CaughtUp == nil)
 	g.logger.Debug().Bool("leading", leading).Msg("leadership")
 	if leading {
 		g.completeEnds()
@@ -271,6 +271,6 @@ func (g *Group) lead(leading bool) {
 		}
 		return
 	}
-	g.found = g.hooks.Delivered != nil && g.set.Holds()
+	g.awaitsFirstDelivery = g.hooks.Delivered != nil && g.set.Holds()
 	g.set.Pending(func(e queue.Effect) { g.effects = append(g.effects[:0], e); g.perform(nil) })
 }

@@ -85,11 +85,11 @@ func (o *outgoing) send(x *Inboxes) {
 
 // room reports whether a session may be sent more in this round.
 func (o *outgoing) room(to queue.SessionKey, g *Group) bool {
-	return o.welcome(to, g) && o.last.bytes < g.inboxes.roundBytes() && (!o.last.remote || o.remote < remoteMost)
+	return o.acceptsDeliveries(to, g) && o.last.bytes < g.inboxes.roundBytes() && (!o.last.remote || o.remote < remoteMost)
 }
 
 // acceptsDeliveries reports whether a session has any capacity. If not, the session will wake the group.
-func (o *outgoing) welcome(to queue.SessionKey, g *Group) bool {
+func (o *outgoing) acceptsDeliveries(to queue.SessionKey, g *Group) bool {
 	if o.last == nil || o.last.to != to {
 		o.last = o.parcel(to)
 	}

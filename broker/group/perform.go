@@ -32,7 +32,7 @@ func (g *Group) perform(entries []oplog.Entry) {
 				gate.NodeDown(g.ID, e.Number)
 			}
 		default:
-			g.say(Event{Effect: *e, Group: g.ID}, entries)
+			g.sendEvent(Event{Effect: *e, Group: g.ID}, entries)
 		}
 	}
 	g.ended = false
@@ -40,7 +40,7 @@ func (g *Group) perform(entries []oplog.Entry) {
 }
 
 // recordsInMemory returns the records that an effect refers to, if they are in memory.
-func (g *Group) near(e *queue.Effect, entries []oplog.Entry) ([]byte, bool) {
+func (g *Group) recordsInMemory(e *queue.Effect, entries []oplog.Entry) ([]byte, bool) {
 	at := records(e)
 	if data, ok := dataOf(entries, e.Index); ok {
 		return data[at.Offset : at.Offset+at.Length : at.Offset+at.Length], true
@@ -108,12 +108,12 @@ func cancelled(e *queue.Effect) queue.Effect {
 func (g *Group) gone(id queue.ID) {
 	g.leaving++
 	g.ended = true
-	g.reach(id, removing)
+	g.setEndStage(id, removing)
 	g.hooks.QueueGone(id, func() {
-		g.reach(id, overdue)
+		g.setEndStage(id, overdue)
 		_ = g.log.Do(func() { // a closed log has no sessions to answer
 			if g.leaving--; g.leaving == 0 {
-				g.letGo()
+				g.releaseHeld()
 			}
 		})
 	})
@@ -124,7 +124,7 @@ func (g *Group) gone(id queue.ID) {
 // The answer to a command that has deleted a queue waits until the metadata are updated, so that a client that learns of the last
 // consumer's cancellation finds the auto-delete queue gone. The session's later events about consumers and requests wait for that answer.
 // Deliveries also wait for their bytes.
-func (g *Group) say(e Event, entries []oplog.Entry) {
+func (g *Group) sendEvent(e Event, entries []oplog.Entry) {
 	if e.Kind == queue.Answer && (g.ended || g.enders[e.To]) {
 		g.ended = false
 		if g.leaving > 0 && g.held[e.To] == nil {
@@ -132,7 +132,7 @@ func (g *Group) say(e Event, entries []oplog.Entry) {
 			return
 		}
 	}
-	if waits(e.Kind) {
+	if keepsOrder(e.Kind) {
 		if held := g.held[e.To]; held != nil {
 			g.held[e.To] = append(held, g.pin(e))
 			return
@@ -143,8 +143,8 @@ func (g *Group) say(e Event, entries []oplog.Entry) {
 			return
 		}
 	}
-	if carries(e.Kind) {
-		data, near := g.near(&e.Effect, entries)
+	if hasPayload(e.Kind) {
+		data, near := g.recordsInMemory(&e.Effect, entries)
 		if !near || !g.outgo.room(e.To, g) {
 			g.wait(g.pin(e))
 			return
@@ -157,25 +157,25 @@ func (g *Group) say(e Event, entries []oplog.Entry) {
 
 // delivered records that a delivery is being sent, for Hooks.Delivered.
 func (g *Group) delivered() {
-	if g.found {
-		g.found = false
+	if g.awaitsFirstDelivery {
+		g.awaitsFirstDelivery = false
 		g.hooks.Delivered()
 	}
 }
 
 // keepsOrder reports whether an event of that kind must not overtake a held answer. Confirms may, since they are unrelated.
-func waits(kind queue.Kind) bool {
+func keepsOrder(kind queue.Kind) bool {
 	return kind != queue.Confirm && kind != queue.Refuse && kind != queue.Applied
 }
 
 // releaseHeld sends the events that were held back.
-func (g *Group) letGo() {
+func (g *Group) releaseHeld() {
 	clear(g.enders)
 	for to, held := range g.held {
 		delete(g.held, to)
 		for i := range held {
 			g.unpin(&held[i].Effect)
-			g.say(held[i], nil)
+			g.sendEvent(held[i], nil)
 		}
 	}
 	g.outgo.send(g.inboxes)

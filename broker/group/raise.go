@@ -15,8 +15,8 @@ func (g *Group) Raise() {
 		g.addRaise(&b)
 		g.addMeter(&b)
 		g.proposeOwn(&b)
-		if g.sure.Load() && g.set.Configured() == 0 {
-			g.becomeSure() // again: the older format could not record the revision it is configured by
+		if g.metadataCurrent.Load() && g.set.Configured() == 0 {
+			g.markMetadataCurrent() // again: the older format could not record the revision it is configured by
 		}
 	})
 }

@@ -57,10 +57,10 @@ func (g *Group) resume(callers []ResumingSession, all bool, ready func(last []ui
 	for i := range callers {
 		behind := append(g.dropBehind(&callers[i], all), g.dropHeld(&callers[i])...)
 		for _, e := range g.readable(s, s.Resume(callers[i].Key, callers[i].Seen, nil)) {
-			g.say(Event{Effect: e, Group: g.ID}, nil)
+			g.sendEvent(Event{Effect: e, Group: g.ID}, nil)
 		}
 		for _, e := range behind {
-			g.say(Event{Effect: e, Group: g.ID}, nil)
+			g.sendEvent(Event{Effect: e, Group: g.ID}, nil)
 		}
 	}
 	g.outgo.send(g.inboxes)
@@ -127,7 +127,7 @@ func (g *Group) dropHeld(of *ResumingSession) (others []queue.Effect) {
 // withdraw unpins a pending effect, and appends it to others unless the resumption regenerates it. A second Resumed would rewind the
 // consumer, which would then receive the same messages twice.
 func (g *Group) withdraw(e *queue.Effect, others []queue.Effect) []queue.Effect {
-	if g.unpin(e); carries(e.Kind) || e.Kind == queue.Resumed {
+	if g.unpin(e); hasPayload(e.Kind) || e.Kind == queue.Resumed {
 		return others
 	}
 	return append(others, *e)

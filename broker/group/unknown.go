@@ -7,13 +7,13 @@ import (
 
 // unknown resolves a queue that has parked messages: it is either being declared or was deleted. It counts as deleted only if the metadata
 // are as new as those of the publisher and of earlier leaders; until they are, the messages stay parked.
-func (g *Group) unknown(id queue.ID) { g.judge(id, false) }
+func (g *Group) unknown(id queue.ID) { g.resolveParked(id, false) }
 
 // resolveParked implements unknown. caughtUp means that the metadata have caught up with the store as of when the messages were parked.
-func (g *Group) judge(id queue.ID, caughtUp bool) {
+func (g *Group) resolveParked(id queue.ID, caughtUp bool) {
 	g.following.Lock()
 	defer g.following.Unlock()
-	g.doubtful.Store(true) // first, so that a concurrent metadata update is not missed
+	g.mayHaveParked.Store(true) // first, so that a concurrent metadata update is not missed
 	c := g.hooks.Catalog()
 	var b queue.Batch
 	switch q := g.own(c, id); {
@@ -22,10 +22,10 @@ func (g *Group) judge(id queue.ID, caughtUp bool) {
 	case g.ending[id] == deleting: // the messages wait for the outcome of the metadata removal
 	case q != nil:
 		b.Add(declare(q))
-	case !g.sure.Load() || !caughtUp && uint64(c.Revision) < g.set.Revision():
+	case !g.metadataCurrent.Load() || !caughtUp && uint64(c.Revision) < g.set.Revision():
 		g.logger.Info().Uint64("queue", uint64(id)).Msg("messages wait for a queue that this node's metadata do not have yet")
-		if g.sure.Load() { // the revision may never come: it may predate a restore of the store that its node had not noticed
-			g.onceCaughtUp(func() { g.judgeAgain(id) })
+		if g.metadataCurrent.Load() { // the revision may never come: it may predate a restore of the store that its node had not noticed
+			g.onceCaughtUp(func() { g.resolveParkedAgain(id) })
 		}
 		return
 	default:
@@ -35,10 +35,10 @@ func (g *Group) judge(id queue.ID, caughtUp bool) {
 }
 
 // resolveParkedAgain resolves a queue by metadata that have caught up, if it still has parked messages.
-func (g *Group) judgeAgain(id queue.ID) {
+func (g *Group) resolveParkedAgain(id queue.ID) {
 	g.set.Awaited(func(awaited queue.ID) {
 		if awaited == id {
-			g.judge(id, true)
+			g.resolveParked(id, true)
 		}
 	})
 }
@@ -53,14 +53,14 @@ func (g *Group) own(c *topology.Catalog, id queue.ID) *topology.Queue {
 
 // Advanced notifies the group of newer metadata.
 func (g *Group) Advanced() {
-	if g.doubtful.Load() {
+	if g.mayHaveParked.Load() {
 		_ = g.log.Do(g.reconsider) // a closed log has no queues
 	}
 }
 
 // reconsider checks the queues with parked messages again.
 func (g *Group) reconsider() {
-	g.doubtful.Store(false)
+	g.mayHaveParked.Store(false)
 	if g.leading {
 		g.set.Awaited(g.unknown)
 	}

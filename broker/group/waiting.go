@@ -10,7 +10,7 @@ import (
 //
 // A delivery is a byte of flags followed by varints: index (as a delta from the previous one), number (as a delta from the expected one),
 // offset, stride, count, and the fields that the flags announce.
-type waiting struct {
+type packedEffects struct {
 	data    []byte
 	at      int            // data[:at] has been taken
 	like    queue.Effect   // the delivery pushed last, for the fields that deliveries share
@@ -28,12 +28,12 @@ const (
 	packedReady
 )
 
-func (w *waiting) empty() bool { return w.at == len(w.data) }
+func (w *packedEffects) empty() bool { return w.at == len(w.data) }
 
 // keptTaken is the number of consumed bytes above which a non-empty FIFO is compacted, for a consumer that never catches up.
 const keptTaken = 4 << 10
 
-func (w *waiting) push(e *queue.Effect) {
+func (w *packedEffects) push(e *queue.Effect) {
 	if w.at > keptTaken && w.at > len(w.data)/2 {
 		w.data, w.at = append(w.data[:0], w.data[w.at:]...), 0
 		w.others, w.otherAt = append(w.others[:0], w.others[w.otherAt:]...), 0
@@ -75,7 +75,7 @@ func (w *waiting) push(e *queue.Effect) {
 }
 
 // pop takes the oldest effect. There must be one.
-func (w *waiting) pop() queue.Effect {
+func (w *packedEffects) pop() queue.Effect {
 	e := w.unpack()
 	if w.empty() {
 		w.data, w.at = w.data[:0], 0
@@ -83,7 +83,7 @@ func (w *waiting) pop() queue.Effect {
 	return e
 }
 
-func (w *waiting) unpack() queue.Effect {
+func (w *packedEffects) unpack() queue.Effect {
 	flags := w.data[w.at]
 	w.at++
 	if flags&packedOther != 0 {
@@ -109,20 +109,20 @@ func (w *waiting) unpack() queue.Effect {
 	return e
 }
 
-func (w *waiting) varint() int64 {
+func (w *packedEffects) varint() int64 {
 	v, n := binary.Varint(w.data[w.at:])
 	w.at += n
 	return v
 }
 
-func (w *waiting) uvarint() uint64 {
+func (w *packedEffects) uvarint() uint64 {
 	v, n := binary.Uvarint(w.data[w.at:])
 	w.at += n
 	return v
 }
 
 // each visits every effect, oldest first.
-func (w *waiting) each(visit func(*queue.Effect)) {
+func (w *packedEffects) each(visit func(*queue.Effect)) {
 	for rest := *w; !rest.empty(); {
 		e := rest.unpack()
 		visit(&e)

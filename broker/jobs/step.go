@@ -19,7 +19,7 @@ const (
 )
 
 // stepInput is the machine's state that a worker needs for its next step.
-type order struct {
+type stepInput struct {
 	job     queue.Job
 	origin  queue.Origin
 	can     bool // the job can proceed
@@ -28,7 +28,7 @@ type order struct {
 
 // step advances a job by one step. more reports whether another may follow immediately.
 func (w *Workers) step(at key) (more bool, err error) {
-	o, err := group.Asked(w.ctx, at.group, func(s *queue.Set) (o order) {
+	o, err := group.Asked(w.ctx, at.group, func(s *queue.Set) (o stepInput) {
 		o.job, o.can = s.NextJob(at.queue)
 		o.origin, _ = s.Origin(at.queue)
 		o.leading = at.group.Leading()
@@ -73,7 +73,7 @@ func (w *Workers) step(at key) (more bool, err error) {
 }
 
 // over returns a function that reports whether the job has advanced or stopped running.
-func (o *order) over(id queue.ID) func(*queue.Set) bool {
+func (o *stepInput) over(id queue.ID) func(*queue.Set) bool {
 	return func(s *queue.Set) bool {
 		for _, j := range s.Jobs(id) {
 			if j.Number == o.job.Number {
@@ -85,7 +85,7 @@ func (o *order) over(id queue.ID) func(*queue.Set) bool {
 }
 
 // giveUp cancels a job that cannot be carried out.
-func (w *Workers) giveUp(at key, o *order, why error) (bool, error) {
+func (w *Workers) giveUp(at key, o *stepInput, why error) (bool, error) {
 	w.env.Logger.Error().Err(why).Str("queue", o.origin.Name).Uint64("job", o.job.Number).Msg("a job is cancelled")
 	var b queue.Batch
 	b.Add(&queue.SetJob{Queue: at.queue, Job: o.job.Number, State: queue.JobCancelled})

@@ -22,7 +22,7 @@ var errLine = errors.New("this is not a message as Warren exports it")
 
 // originFlags mark a message's identity at its origin: its letter number in a queue's outbox, and its producer's sequence number. Imported
 // there with them, it would be taken for a duplicate of itself.
-const ofThePast = message.FlagLetter | message.FlagProducer
+const originFlags = message.FlagLetter | message.FlagProducer
 
 // Parse reads a message that a Writer wrote.
 func Parse(text []byte) (m Message, err error) {
@@ -43,20 +43,20 @@ func Parse(text []byte) (m Message, err error) {
 		return m, fmt.Errorf(`%w: it has a "payload": write that as "body", in Base64`, errLine)
 	}
 	if len(l.Record) == 0 {
-		m.Message, err = l.readable()
+		m.Message, err = l.fromFields()
 	} else if err = message.Parse(l.Record, &m.Message); err == nil {
-		err = l.unchanged(&m.Message)
+		err = l.checkAgainstRecord(&m.Message)
 	}
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", errLine, err)
 	}
 	m.VHost, m.Queue, m.Held, m.Uncertain, m.Body = l.VHost, l.Queue, l.Held, l.Uncertain, l.Body
-	m.Flags &^= ofThePast
+	m.Flags &^= originFlags
 	return m, nil
 }
 
 // checkAgainstRecord rejects a line whose readable fields were edited, since the record would override the edit. Numbers may be formatted differently.
-func (l *line) unchanged(m *message.Message) error {
+func (l *line) checkAgainstRecord(m *message.Message) error {
 	if _, err := protocol.ParseProperties(m.Props); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (l *line) unchanged(m *message.Message) error {
 }
 
 // fromFields builds a message from the readable fields, in which header numbers have lost their types.
-func (l *line) readable() (m message.Message, err error) {
+func (l *line) fromFields() (m message.Message, err error) {
 	if len(l.Exchange) > math.MaxUint8 || len(l.RoutingKey) > math.MaxUint8 {
 		return m, errors.New("a name is too long")
 	}

@@ -73,12 +73,12 @@ func (a *Alarms) set(k Kind, on bool) (changed bool) {
 		return false
 	}
 	a.raised ^= 1 << k
-	a.judge()
+	a.updateActive()
 	return true
 }
 
 // updateActive publishes whether an alarm is raised on any node. The lock is held.
-func (a *Alarms) judge() {
+func (a *Alarms) updateActive() {
 	any := a.low() != 0
 	switch {
 	case any && a.cleared == nil:
@@ -123,7 +123,7 @@ func (a *Alarms) Other(node uint64, bits byte) {
 		a.others = map[uint64]kindSet{}
 	}
 	a.others[node] = kindSet(bits) & (1<<kinds - 1) // a newer node may know more kinds
-	a.judge()
+	a.updateActive()
 }
 
 // Keep drops the alarms of nodes that have died since the last call. Alarms that a node sends while it counts as dead apply once it is
@@ -133,7 +133,7 @@ func (a *Alarms) Keep(lives func(node uint64) bool) {
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.others, func(node uint64, _ kindSet) bool { return a.holds(node) && !lives(node) })
 	a.lives = lives
-	a.judge()
+	a.updateActive()
 }
 
 // Others calls f with every alarm of another node.

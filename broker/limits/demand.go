@@ -54,7 +54,7 @@ const (
 	// smoothing is the weight of the last interval in the smoothed use.
 	smoothing = 0.2
 	// dropMin is how many units must be expected in an interval for a drop in use to be more than chance.
-	certain = 5
+	dropMin = 5
 	// reserve is the headroom factor for a node that is not throttled, since clients do not publish evenly.
 	reserve = 1.1
 	// needLeast is the smallest demand that is reported.
@@ -75,12 +75,12 @@ func (r *Rate) needs(now time.Time) (need float64, used bool) {
 		return 0, true
 	}
 	r.leak(now)
-	if now := (r.taken - r.seen) / passed; now < r.used/2 && r.used*passed > certain {
+	if now := (r.taken - r.seen) / passed; now < r.used/2 && r.used*passed > dropMin {
 		r.used = now // its clients have gone
 	} else {
 		r.used += (now - r.used) * smoothing
 	}
-	held := r.rested.After(r.asked) || r.rest(r.taken) > 0
+	held := r.lastThrottled.After(r.asked) || r.delaySeconds(r.taken) > 0
 	r.asked, r.seen = now, r.taken
 	switch need = r.used * reserve / max(float64(r.limit), 1); {
 	case held:
@@ -96,8 +96,8 @@ func (r *Rate) needs(now time.Time) (need float64, used bool) {
 func (r *Rates) Divide(node, life uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.among == nil {
-		r.among = shares.New(node, life)
+	if r.division == nil {
+		r.division = shares.New(node, life)
 		r.join()
 	}
 }
@@ -107,25 +107,25 @@ func (r *Rates) Alive(lives map[uint64]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !maps.Equal(r.lives, lives) {
-		r.untold = r.kept.Own != nil // a node may be new
+		r.keptChanged = r.kept.Own != nil // a node may be new
 		maps.DeleteFunc(r.others, func(node uint64, _ stored) bool { _, live := lives[node]; return !live })
 	}
 	r.lives = lives
-	r.fill()
+	r.updateQuotas()
 	r.join()
 }
 
 // join passes the live nodes to the division. The lock is held.
 func (r *Rates) join() {
-	if r.among != nil && r.lives != nil {
-		r.among.Lives(r.lives)
+	if r.division != nil && r.lives != nil {
+		r.division.Lives(r.lives)
 		r.spread(&shares.Report{})
 	}
 }
 
 // spread applies this node's shares to the buckets: to those in the report, or to all if the division has changed. The lock is held.
 func (r *Rates) spread(report *shares.Report) {
-	if turn := r.among.Turn(); turn != r.divided {
+	if turn := r.division.Turn(); turn != r.divided {
 		r.divided = turn
 		r.spreadAll()
 		return
@@ -146,12 +146,12 @@ func (r *Rates) spreadAll() {
 // share returns this node's share of a limit. The lock is held.
 func (r *Rates) share(whole string) float64 {
 	switch {
-	case r.among == nil:
+	case r.division == nil:
 		return 1
 	case r.unsettled > unsettledMost:
-		return max(r.among.Share(whole), r.among.Equal())
+		return max(r.division.Share(whole), r.division.Equal())
 	}
-	return r.among.Share(whole)
+	return r.division.Share(whole)
 }
 
 // unsettledMost is how many Exchanges to wait for a live node that sends nothing. Its broker may be slow to start, or it may have died
@@ -161,7 +161,7 @@ const unsettledMost = 10
 // settle gives this node an equal share of all limits once it has waited for unsettledMost, until all other nodes answer. The lock is held.
 func (r *Rates) settle() {
 	waited := r.unsettled > unsettledMost
-	if r.unsettled++; r.among.Equal() == 0 {
+	if r.unsettled++; r.division.Equal() == 0 {
 		r.unsettled = 0
 	}
 	if waited != (r.unsettled > unsettledMost) {
@@ -173,7 +173,7 @@ func (r *Rates) settle() {
 func (r *Rates) Exchange(now time.Time) (news bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.among == nil {
+	if r.division == nil {
 		return false
 	}
 	r.settle()
@@ -187,10 +187,10 @@ func (r *Rates) Exchange(now time.Time) (news bool) {
 			needs[rate.whole] = need
 		}
 	}
-	if r.report = r.among.Report(needs); r.report != nil {
+	if r.report = r.division.Report(needs); r.report != nil {
 		r.spread(r.report)
 	}
-	return r.report != nil || r.untold
+	return r.report != nil || r.keptChanged
 }
 
 // news is the JSON that nodes exchange about limits.
@@ -205,15 +205,15 @@ type news struct {
 func (r *Rates) News(all bool) json.RawMessage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.among == nil {
+	if r.division == nil {
 		return nil
 	}
 	n := news{}
-	if all || r.untold {
+	if all || r.keptChanged {
 		n.stored = r.kept
 	}
 	if !all {
-		n.Shares, r.report, r.untold = r.report, nil, false
+		n.Shares, r.report, r.keptChanged = r.report, nil, false
 	}
 	if n.Shares == nil && n.Own == nil {
 		return nil
@@ -233,8 +233,8 @@ func (r *Rates) Hear(from uint64, data json.RawMessage) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.among != nil && n.Shares != nil {
-		r.among.Hear(from, n.Shares)
+	if r.division != nil && n.Shares != nil {
+		r.division.Hear(from, n.Shares)
 		r.spread(n.Shares)
 	}
 	if n.Own != nil {
@@ -242,7 +242,7 @@ func (r *Rates) Hear(from uint64, data json.RawMessage) error {
 			r.others = map[uint64]stored{}
 		}
 		r.others[from] = n.stored
-		r.fill()
+		r.updateQuotas()
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ const interval = time.Second
 // A fast disk can fill up within one interval. So it is checked again before writes at diskSpeed could reach the alarm, but no sooner than after pollMin.
 const (
 	diskSpeed = 512 << 20 // bytes per interval
-	hurry     = 50 * time.Millisecond
+	pollMin   = 50 * time.Millisecond
 )
 
 // relieveEvery is the number of checks between calls of Relieve while the alarm is raised.
@@ -53,12 +53,12 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		timer.Reset(m.look())
+		timer.Reset(m.poll())
 	}
 }
 
 // poll checks once and returns the delay until the next check. Extra checks of a nearly full disk do not check memory.
-func (m *Monitor) look() time.Duration {
+func (m *Monitor) poll() time.Duration {
 	if m.since == 0 {
 		m.Check()
 	} else {
@@ -66,7 +66,7 @@ func (m *Monitor) look() time.Duration {
 	}
 	next := interval - m.since
 	if m.left > 0 && m.left < diskSpeed {
-		next = min(next, max(interval*time.Duration(m.left)/diskSpeed, hurry))
+		next = min(next, max(interval*time.Duration(m.left)/diskSpeed, pollMin))
 	}
 	m.since = (m.since + next) % interval
 	return next
@@ -76,10 +76,10 @@ func (m *Monitor) look() time.Duration {
 func (m *Monitor) Check() {
 	if m.MemoryLimit > 0 && m.Memory != nil {
 		used, err := m.Memory()
-		if err == nil && used > m.MemoryLimit && m.couldDo(used) && m.relieve() {
+		if err == nil && used > m.MemoryLimit && m.reliefSuffices(used) && m.relieve() {
 			used, err = m.Memory()
 		}
-		m.judge(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
+		m.setAlarm(Memory, err, used > m.MemoryLimit, used, m.MemoryLimit)
 	}
 	m.checkDisk()
 	if m.FreeDisk != nil && m.Alarms.Raised(Disk) {
@@ -92,12 +92,12 @@ func (m *Monitor) checkDisk() {
 		return
 	}
 	free, err := m.DiskFree()
-	m.judge(Disk, err, free < m.DiskLimit, free, m.DiskLimit)
+	m.setAlarm(Disk, err, free < m.DiskLimit, free, m.DiskLimit)
 	m.left = max(free+1, m.DiskLimit) - m.DiskLimit
 }
 
 // reliefSuffices reports whether memory would be within its limit if Relieve freed all that it can.
-func (m *Monitor) couldDo(used uint64) bool {
+func (m *Monitor) reliefSuffices(used uint64) bool {
 	return m.Spare == nil || used <= m.MemoryLimit+m.Spare()
 }
 
@@ -111,7 +111,7 @@ func (m *Monitor) relieve() bool {
 	return true
 }
 
-func (m *Monitor) judge(k Kind, err error, low bool, have, limit uint64) {
+func (m *Monitor) setAlarm(k Kind, err error, low bool, have, limit uint64) {
 	if err != nil && !m.unknown[k] {
 		m.Logger.Warn().Err(err).Stringer("alarm", k).Msg("cannot be measured")
 	}

@@ -64,17 +64,17 @@ func TestAFastDiskIsLookedAtInTime(t *testing.T) {
 	for _, left := range []uint64{0, 1 << 20, 100 << 20, diskSpeed - 1, diskSpeed, 5*diskSpeed + 1} {
 		free := limit + left
 		m := &Monitor{Alarms: &Alarms{}, Logger: zerolog.Nop(), DiskLimit: limit, DiskFree: func() (uint64, error) { return free, nil }}
-		next := m.look()
+		next := m.poll()
 		if left >= diskSpeed && next != interval {
 			t.Errorf("%d MiB are left, and the next look is after %v", left>>20, next)
 		}
-		for ; !m.Alarms.Raised(Disk); next = m.look() {
+		for ; !m.Alarms.Raised(Disk); next = m.poll() {
 			free -= written(next)
 		}
-		if beyond := limit - free; beyond > written(hurry)+1 {
+		if beyond := limit - free; beyond > written(pollMin)+1 {
 			t.Errorf("%d MiB were left, and %d more were written", left>>20, beyond>>20)
 		}
-		if next = m.look(); next != interval {
+		if next = m.poll(); next != interval {
 			t.Errorf("under the alarm the next look is after %v", next)
 		}
 	}
@@ -89,7 +89,7 @@ func TestMemoryIsWatchedWhileTheDiskFillsUp(t *testing.T) {
 	}
 	for _, used = range []uint64{0, 0, 101, 0} {
 		for passed := time.Duration(0); passed < interval; {
-			passed += m.look()
+			passed += m.poll()
 		}
 		if raised := m.Alarms.Raised(Memory); raised != (used > m.MemoryLimit) {
 			t.Errorf("%d of %d bytes are used, and the alarm is raised: %v", used, m.MemoryLimit, raised)

@@ -19,15 +19,15 @@ type Rate struct {
 	whole string // the name under which nodes share it
 	busy  *busy  // nil: its demand is not tracked
 
-	mu     sync.Mutex
-	limit  int64     // per second, for the whole cluster; 0: the limit was removed
-	leaks  float64   // per second, on this node
-	taken  float64   // total since creation
-	leaked float64   // the part of taken that has leaked
-	then   time.Time // when leaked was last updated
-	rested time.Time // when a caller was last throttled
-	since  time.Time // when that period of throttling began
-	kept   int64     // for a quota: the amount stored on all nodes
+	mu            sync.Mutex
+	limit         int64     // per second, for the whole cluster; 0: the limit was removed
+	leaks         float64   // per second, on this node
+	taken         float64   // total since creation
+	leaked        float64   // the part of taken that has leaked
+	then          time.Time // when leaked was last updated
+	lastThrottled time.Time // when a caller was last throttled
+	since         time.Time // when that period of throttling began
+	kept          int64     // for a quota: the amount stored on all nodes
 	demand
 }
 
@@ -99,7 +99,7 @@ func (r *Rate) Take(now time.Time, n int) Debt {
 func (r *Rate) Try(now time.Time, due float64) (d Debt, taken bool) {
 	r.mu.Lock()
 	r.leak(now)
-	if taken = r.queue(now, due) <= Patience.Seconds(); taken {
+	if taken = r.expectedWait(now, due) <= Patience.Seconds(); taken {
 		r.taken++
 		d = Debt{r, r.taken}
 	}
@@ -113,19 +113,19 @@ func (r *Rate) Try(now time.Time, due float64) (d Debt, taken bool) {
 
 // expectedWait returns how many seconds the next caller would wait. If no caller was throttled recently it assumes the whole limit, because
 // this node gets a larger share as soon as one is. The lock is held.
-func (r *Rate) queue(now time.Time, due float64) float64 {
+func (r *Rate) expectedWait(now time.Time, due float64) float64 {
 	if r.limit == 0 {
 		return 0
 	}
 	speed := max(r.leaks, due*float64(r.limit))
-	if now.Sub(r.rested) > pause {
+	if now.Sub(r.lastThrottled) > pause {
 		speed = float64(r.limit)
 	}
 	return (r.taken + 1 - r.leaked - r.leaks*Burst.Seconds()) / speed
 }
 
 // delaySeconds returns how many seconds pass until this much has leaked, or a value of at most 0 if it already has. The lock is held.
-func (r *Rate) rest(until float64) float64 {
+func (r *Rate) delaySeconds(until float64) float64 {
 	switch {
 	case r.limit == 0, r.What.Stored() && r.kept < r.limit:
 		return 0
@@ -140,7 +140,7 @@ func (d Debt) Rest(now time.Time) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leak(now)
-	rest := d.rest(d.until)
+	rest := d.delaySeconds(d.until)
 	if rest <= restLeast.Seconds() {
 		return 0
 	}

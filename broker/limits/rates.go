@@ -97,18 +97,18 @@ type Rates struct {
 
 	busy busy
 
-	mu      sync.Mutex
-	turn    int64 // Turn of the Catalog that the limits were read from
-	all     map[Key]*Rate
-	named   map[string]*Rate // the same, by shared name
-	among   *shares.Node     // nil: the limits are not shared
-	divided uint64           // its Turn when all buckets last got their shares
-	lives   map[uint64]uint64
-	report  *shares.Report    // not yet sent
-	kept    stored            // quota usage on this node
-	others  map[uint64]stored // on the other nodes
-	total   map[string]int64  // on all live nodes
-	untold  bool              // kept has changed since it was last sent
+	mu          sync.Mutex
+	turn        int64 // Turn of the Catalog that the limits were read from
+	all         map[Key]*Rate
+	named       map[string]*Rate // the same, by shared name
+	division    *shares.Node     // nil: the limits are not shared
+	divided     uint64           // its Turn when all buckets last got their shares
+	lives       map[uint64]uint64
+	report      *shares.Report    // not yet sent
+	kept        stored            // quota usage on this node
+	others      map[uint64]stored // on the other nodes
+	total       map[string]int64  // on all live nodes
+	keptChanged bool              // kept has changed since it was last sent
 
 	unsettled int // Exchanges during which some live node has not answered
 }
@@ -187,8 +187,8 @@ func (r *Rates) forget(changes []topology.QueueChange) {
 				delete(r.all, rate.Key)
 				delete(r.named, whole)
 			}
-			if r.among != nil {
-				r.among.Forget(whole)
+			if r.division != nil {
+				r.division.Forget(whole)
 			}
 		}
 	}
@@ -207,7 +207,7 @@ func (r *Rates) Holding(now time.Time) (list []Holding) {
 	defer r.mu.Unlock()
 	for k, rate := range r.all {
 		rate.mu.Lock()
-		if now.Sub(rate.rested) <= pause {
+		if now.Sub(rate.lastThrottled) <= pause {
 			list = append(list, Holding{k, rate.limit, rate.since})
 		}
 		rate.mu.Unlock()
@@ -238,11 +238,11 @@ func (r *Rates) Hold(d Debt, now time.Time, connection, user string) {
 func (r *Rate) begins(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now.Sub(r.rested) > pause {
+	if now.Sub(r.lastThrottled) > pause {
 		r.since = now
 	}
-	begins := now.Sub(r.rested) > quiet
-	r.rested = now
+	begins := now.Sub(r.lastThrottled) > quiet
+	r.lastThrottled = now
 	return begins
 }
 

@@ -78,12 +78,12 @@ func (r *Rates) Store(own map[string]int64, led ...Led) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	same := r.kept.Own != nil && maps.Equal(r.kept.Own, own) && slices.EqualFunc(r.kept.Led, led, Led.equal) // other nodes may still have the numbers of an earlier life
-	r.kept, r.untold = stored{own, led}, r.untold || !same
-	r.fill()
+	r.kept, r.keptChanged = stored{own, led}, r.keptChanged || !same
+	r.updateQuotas()
 }
 
 // updateQuotas passes the cluster-wide usage to the quota buckets, after a node has reported new numbers or has died. The lock is held.
-func (r *Rates) fill() {
+func (r *Rates) updateQuotas() {
 	before := r.total
 	r.total = r.everywhere()
 	for _, names := range []map[string]int64{before, r.total} {

@@ -12,7 +12,7 @@ import (
 
 // localHandle is the handle of a group that never leaves this node: the node's own transient groups, and all groups of a standalone broker.
 // It needs no network and no search for a leader. If the group is damaged or could not be opened, the handle answers in its place.
-type here struct {
+type localHandle struct {
 	*group.Group // nil: it could not be opened
 	id           uint64
 	inboxes      *group.Inboxes
@@ -26,7 +26,7 @@ func (l *Links) Stays(id uint64) bool {
 // here returns the handle of a group that stays on this node.
 func (l *Links) here(id uint64) (dispatch.Handle, error) {
 	opened := l.Local(id)
-	way := dispatch.Unshared{Group: &here{opened, id, l.Inboxes}}
+	way := dispatch.Unshared{Group: &localHandle{opened, id, l.Inboxes}}
 	switch {
 	case opened != nil:
 		way.Flight = &opened.Flight
@@ -37,7 +37,7 @@ func (l *Links) here(id uint64) (dispatch.Handle, error) {
 }
 
 // Propose submits a batch to the group.
-func (h *here) Propose(b oplog.Batch) error {
+func (h *localHandle) Propose(b oplog.Batch) error {
 	if h.Group != nil {
 		if err := h.Group.Propose(b); !errors.Is(err, oplog.ErrDamaged) {
 			return err

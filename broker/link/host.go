@@ -9,7 +9,7 @@ import (
 // host connects a group that may be led here to the sessions of other nodes: it drives an attach.Server. The group's own goroutine sends
 // its events to them, after the reply that attached their node.
 type host struct {
-	turn
+	driver
 	links    *Links
 	group    uint64
 	server   *attach.Server
@@ -58,8 +58,8 @@ func (h *host) pass(to queue.SessionKey, events []group.Event) bool {
 	h.mu.Unlock()
 	switch {
 	case !attached:
-	case h.links.sent(h.group, node, eventParts(h.group, epoch, to, events)...):
-		h.flowed(node, bytes)
+	case h.links.trySend(h.group, node, eventParts(h.group, epoch, to, events)...):
+		h.countSent(node, bytes)
 	default:
 		h.step(func(s *attach.Server) { s.Unsent(node, epoch) })
 	}
@@ -80,13 +80,13 @@ func (h *host) room(to queue.SessionKey) (room, elsewhere bool) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.server.Room(node, to) && h.hasWay(node, to), true
+	return h.server.Room(node, to) && h.hasOutflowRoom(node, to), true
 }
 
 // asked handles a node's request to attach.
 func (h *host) asked(from uint64, m *attachMessage) {
-	if h.links.past(h.group, m.era) { // this node cannot name the leader of another era
-		h.links.sent(h.group, from, appendRefused(nil, h.group, m.epoch, 0))
+	if h.links.eraDiffers(h.group, m.era) { // this node cannot name the leader of another era
+		h.links.trySend(h.group, from, appendRefused(nil, h.group, m.epoch, 0))
 		return
 	}
 	h.step(func(s *attach.Server) { s.Ask(from, m.epoch, m.first, h.links.Met(from, m.first-1), m.sessions) })
@@ -128,6 +128,6 @@ func (h *host) carry(a *attach.Action) bool {
 func (h *host) attach(local *group.Group, node, epoch uint64, sessions []group.ResumingSession) bool {
 	return local.Attach(sessions, func(last []uint64) (wanted bool) {
 		h.step(func(s *attach.Server) { wanted = s.Attach(node, epoch, sessions, last) })
-		return wanted && h.links.sent(h.group, node, appendAttached(nil, h.group, epoch, last))
+		return wanted && h.links.trySend(h.group, node, appendAttached(nil, h.group, epoch, last))
 	}) == nil
 }

@@ -62,7 +62,7 @@ type Env struct {
 // Links connects the sessions of a node to all groups. It is safe for concurrent use.
 type Links struct {
 	Env
-	ways atomic.Pointer[map[uint64]*way]
+	ways atomic.Pointer[map[uint64]*groupLink]
 
 	mu       sync.Mutex        // guards what follows, and changes of ways
 	lives    map[uint64]uint64 // the current life of each live node; nil: not reported yet
@@ -73,7 +73,7 @@ type Links struct {
 }
 
 // groupLink is the route to one group, and its host for when it is led here.
-type way struct {
+type groupLink struct {
 	*route
 	*host
 }
@@ -87,7 +87,7 @@ func New(env Env) *Links {
 	env.Patience, env.Backlog = cmp.Or(env.Patience, DefaultPatience), cmp.Or(env.Backlog, attach.DefaultBacklog)
 	l := &Links{Env: env, met: map[uint64]uint64{}}
 	l.running, l.stop = context.WithCancel(context.Background())
-	l.ways.Store(&map[uint64]*way{})
+	l.ways.Store(&map[uint64]*groupLink{})
 	if env.Brokers != nil {
 		l.handle()
 		env.Inboxes.Guard(l)
@@ -109,7 +109,7 @@ func (l *Links) Handle(id uint64) (dispatch.Handle, error) {
 }
 
 // way returns the link to a group and creates it if necessary; nil once the Links are closed.
-func (l *Links) way(id uint64) *way {
+func (l *Links) way(id uint64) *groupLink {
 	if w := l.known(id); w != nil {
 		return w
 	}
@@ -119,7 +119,7 @@ func (l *Links) way(id uint64) *way {
 	if w := all[id]; w != nil || l.running.Err() != nil {
 		return w
 	}
-	w := &way{newRoute(l, id), newHost(l, id)}
+	w := &groupLink{newRoute(l, id), newHost(l, id)}
 	w.client.Lives(l.lives) // the client is not shared yet, and this causes no actions
 	all[id] = w
 	l.ways.Store(&all)
@@ -127,7 +127,7 @@ func (l *Links) way(id uint64) *way {
 }
 
 // known returns the link to a group if it has been created, or nil.
-func (l *Links) known(id uint64) *way { return (*l.ways.Load())[id] }
+func (l *Links) known(id uint64) *groupLink { return (*l.ways.Load())[id] }
 
 func (l *Links) routes(do func(c *attach.Client)) {
 	for _, w := range *l.ways.Load() {
@@ -192,11 +192,11 @@ func (l *Links) Leads(g *group.Group, leading bool) {
 
 // announce notifies a node that a group is led here. Its sessions may be attached to a frozen leader, and would not ask by themselves.
 func (l *Links) announce(id, node uint64) {
-	l.sent(id, node, peers.AppendNumbers([]byte{kindLeads}, id))
+	l.trySend(id, node, peers.AppendNumbers([]byte{kindLeads}, id))
 }
 
 // resyncNode sends a node the notices and announcements that it may have missed.
-func (l *Links) brief(node uint64) {
+func (l *Links) resyncNode(node uint64) {
 	l.Brokers.Found(node)
 	for id, w := range *l.ways.Load() {
 		if w.leading() && !l.Stays(id) {
@@ -227,8 +227,8 @@ func (l *Links) Lost(node uint64) {
 
 // Found is called when a node becomes reachable, possibly again.
 func (l *Links) Found(node uint64) {
-	l.sent(0, node, []byte{kindAgain})
-	l.brief(node)
+	l.trySend(0, node, []byte{kindAgain})
+	l.resyncNode(node)
 }
 
 // Lives is called with the live nodes and the current life of each.
@@ -244,7 +244,7 @@ func (l *Links) Lives(nodes map[uint64]uint64) {
 	l.mu.Unlock()
 	for node := range nodes {
 		if _, lived := before[node]; !lived && node != l.Node { // it has missed recent notices
-			l.brief(node)
+			l.resyncNode(node)
 		}
 	}
 	l.routes(func(c *attach.Client) { c.Lives(nodes) })
@@ -313,13 +313,13 @@ func (e *Env) eras(id uint64) (known, led uint64) {
 }
 
 // eraDiffers reports whether the era that is led here differs from the one that a requester knows.
-func (e *Env) past(id, known uint64) bool {
+func (e *Env) eraDiffers(id, known uint64) bool {
 	_, led := e.eras(id)
 	return led != known
 }
 
 // trySend sends a message about a group to a node, and reports whether it was accepted for sending.
-func (l *Links) sent(id, node uint64, parts ...[]byte) bool {
+func (l *Links) trySend(id, node uint64, parts ...[]byte) bool {
 	err := l.Brokers.Lane.Send(node, parts...)
 	if err != nil {
 		l.Logger.Debug().Err(err).Uint64("node", node).Uint64("group", id).Msg("not sent")

@@ -23,7 +23,7 @@ type outflow struct {
 }
 
 // hasOutflowRoom reports whether deliveries to a session of a node may be sent. If not, the group is notified once they may. The caller holds the lock.
-func (h *host) hasWay(node uint64, to queue.SessionKey) bool {
+func (h *host) hasOutflowRoom(node uint64, to queue.SessionKey) bool {
 	o := h.outflows[node]
 	if o == nil || o.bytes < outflowMax {
 		return true
@@ -33,7 +33,7 @@ func (h *host) hasWay(node uint64, to queue.SessionKey) bool {
 }
 
 // countSent counts bytes that were queued for a node.
-func (h *host) flowed(node uint64, bytes int) {
+func (h *host) countSent(node uint64, bytes int) {
 	lane, waits := h.links.Brokers.Lane.(peers.Queued)
 	if !waits || bytes == 0 {
 		return
@@ -52,11 +52,11 @@ func (h *host) flowed(node uint64, bytes int) {
 	}
 	o.unmarked = 0
 	h.mu.Unlock()
-	lane.After(node, func() { h.left(o, marked) })
+	lane.After(node, func() { h.countFlushed(o, marked) })
 }
 
 // countFlushed is called when queued bytes have been sent.
-func (h *host) left(o *outflow, bytes int) {
+func (h *host) countFlushed(o *outflow, bytes int) {
 	var woken []queue.SessionKey
 	h.mu.Lock()
 	if o.bytes -= bytes; o.bytes < outflowMax {

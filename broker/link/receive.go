@@ -87,7 +87,7 @@ func (l *Links) propose(from uint64, data []byte) error {
 
 // refuse notifies a node that it is not attached to a group, and of who leads it.
 func (l *Links) refuse(id, node, epoch uint64) {
-	l.sent(id, node, appendRefused(nil, id, epoch, l.Leader(id)))
+	l.trySend(id, node, appendRefused(nil, id, epoch, l.Leader(id)))
 }
 
 func (l *Links) events(from uint64, data []byte) error {

@@ -15,7 +15,7 @@ import (
 
 // route connects the sessions of this node to one group: it drives an attach.Client.
 type route struct {
-	turn
+	driver
 	links  *Links
 	group  uint64
 	client *attach.Client
@@ -107,9 +107,9 @@ func (r *route) carry(a *attach.Action) bool {
 	case attach.Resume:
 		return r.resume(a)
 	case attach.Taken:
-		return r.sent(a, appendTook(nil, r.group, a.Epoch, a.Session, a.Bytes))
+		return r.trySend(a, appendTook(nil, r.group, a.Epoch, a.Session, a.Bytes))
 	case attach.Release:
-		r.sent(a, appendGone(nil, r.group, a.Epoch, a.Session)) // if the connection is lost, the leader drops the whole attachment
+		r.trySend(a, appendGone(nil, r.group, a.Epoch, a.Session)) // if the connection is lost, the leader drops the whole attachment
 	case attach.Search:
 		facts := attach.Facts{Here: r.links.Leading(r.group), Members: r.links.Members(r.group), Leader: r.links.Leader(r.group)}
 		r.step(func(c *attach.Client) { c.Search(facts) })
@@ -127,13 +127,13 @@ func (r *route) carry(a *attach.Action) bool {
 	return true
 }
 
-func (r *route) sent(a *attach.Action, parts ...[]byte) bool {
-	return r.links.sent(r.group, a.Node, parts...)
+func (r *route) trySend(a *attach.Action, parts ...[]byte) bool {
+	return r.links.trySend(r.group, a.Node, parts...)
 }
 
 func (r *route) handIn(a *attach.Action) bool {
 	if a.Node != r.links.Node {
-		return r.sent(a, proposeParts(r.group, a.Epoch, uint64(r.links.Newest()), &a.Batch)...)
+		return r.trySend(a, proposeParts(r.group, a.Epoch, uint64(r.links.Newest()), &a.Batch)...)
 	}
 	local := r.links.Local(r.group)
 	return local != nil && local.Propose(a.Batch) == nil
@@ -144,16 +144,16 @@ func (r *route) ask(a *attach.Action) bool {
 	r.links.Logger.Debug().Uint64("group", r.group).Uint64("node", a.Node).Uint64("epoch", a.Epoch).Msg("asking to be attached")
 	era, _ := r.links.eras(r.group)
 	if a.Node != r.links.Node {
-		return r.sent(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions}))
+		return r.trySend(a, appendAttach(nil, kindAttach, &attachMessage{r.group, a.Epoch, r.links.First, era, a.Sessions}))
 	}
 	local, epoch := r.links.Local(r.group), a.Epoch
-	return local != nil && !r.links.past(r.group, era) && local.Attach(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil
+	return local != nil && !r.links.eraDiffers(r.group, era) && local.Attach(a.Sessions, func(last []uint64) bool { return r.attached(r.links.Node, epoch, last) }) == nil
 }
 
 // resume asks the leader to resend what some consumers have missed.
 func (r *route) resume(a *attach.Action) bool {
 	if a.Node != r.links.Node {
-		return r.sent(a, appendAttach(nil, kindResume, &attachMessage{group: r.group, epoch: a.Epoch, sessions: a.Sessions}))
+		return r.trySend(a, appendAttach(nil, kindResume, &attachMessage{group: r.group, epoch: a.Epoch, sessions: a.Sessions}))
 	}
 	local, epoch := r.links.Local(r.group), a.Epoch
 	return local != nil && local.Resume(a.Sessions, func([]uint64) bool {

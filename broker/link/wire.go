@@ -203,7 +203,7 @@ func (r reader) event(m *eventsMessage) group.Event {
 	e.Index, e.Offset, e.Stride = r.Number(), uint32(r.Number()), uint32(r.Number())
 	e.Deliveries, e.Acquired, e.Ready = uint32(r.Number()), uint32(r.Number()), r.Number()
 	e.Data = r.Bytes()
-	r.Bad = r.Bad || !sound(&e)
+	r.Bad = r.Bad || !validEvent(&e)
 	return e
 }
 
@@ -221,7 +221,7 @@ func replaceOutcome(events []group.Event, from, to queue.Outcome) {
 }
 
 // validEvent reports whether an event is of a kind that groups send, and its records match its count and stride.
-func sound(e *group.Event) bool {
+func validEvent(e *group.Event) bool {
 	if e.Kind < queue.Deliver || e.Kind > queue.Active || e.Outcome > queue.TimedOut || e.Number+uint64(e.Count) < e.Number {
 		return false
 	}

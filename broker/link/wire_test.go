@@ -50,7 +50,7 @@ func TestWhatAnotherNodeSendsIsNotBelieved(t *testing.T) {
 		"an answer with records":    func(e *group.Event) { e.Kind = queue.Answer },
 	} {
 		e := group.Event{Effect: deliver, Group: 1, Data: make([]byte, 3*100-runs.RecordGap)}
-		if !sound(&e) {
+		if !validEvent(&e) {
 			t.Fatal("what is right is not")
 		}
 		change(&e)

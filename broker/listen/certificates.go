@@ -105,7 +105,7 @@ func (c *Certificates) Reload() error {
 		}
 	}
 	if c.identity.Trusts != nil {
-		c.trusting(config)
+		c.useTrustStore(config)
 	}
 	c.current.Store(config)
 	return nil
@@ -123,7 +123,7 @@ func (c *Certificates) Expiry() (first time.Time) {
 
 // reloadIfChanged reloads the files if they have changed, or if the last attempt failed: permissions or file descriptors may have been
 // lacking, or a certificate not yet valid.
-func (c *Certificates) look() {
+func (c *Certificates) reloadIfChanged() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.looked) < lookEvery {
@@ -181,7 +181,7 @@ func (i Identity) load() (*tls.Config, error) {
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	if i.Verify && (i.Depth != nil || i.Revoked != nil) {
-		config.VerifyConnection = i.judge // also runs for resumed sessions
+		config.VerifyConnection = i.checkChains // also runs for resumed sessions
 	}
 	return config, nil
 }
@@ -210,7 +210,7 @@ func complete(chains []tls.Certificate, authorities []byte) {
 }
 
 // checkChains rejects a client that has no certificate chain that is short enough and not revoked.
-func (i Identity) judge(state tls.ConnectionState) error {
+func (i Identity) checkChains(state tls.ConnectionState) error {
 	var err error
 	for _, chain := range state.VerifiedChains {
 		err = nil

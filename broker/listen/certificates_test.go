@@ -25,7 +25,7 @@ func TestCertificatesThatCouldNotBeReadAreTriedAgain(t *testing.T) {
 		a.must(os.WriteFile(pair.Key, text, 0o600))
 		a.must(os.Chtimes(pair.Key, time.Time{}, time.Unix(1, 0)))
 		c.looked = time.Time{}
-		c.look()
+		c.reloadIfChanged()
 	}
 	if serial := c.current.Load().Certificates[0].Leaf.SerialNumber.Int64(); serial != 7 || said != 1 {
 		t.Errorf("certificate %d; said %d times", serial, said)
@@ -39,7 +39,7 @@ func TestASlowListOfRevocations(t *testing.T) {
 	mine, err := a.pair("client", "client.test", 3).Load("")
 	a.must(err)
 	const timeout = time.Second
-	asked, answered := make(chan struct{}, cap(places)), make(chan struct{})
+	asked, answered := make(chan struct{}, cap(handshakeSlots)), make(chan struct{})
 	l := echo(t, Spec{PrepareTimeout: timeout, TLS: certificates(t, Identity{
 		Pair: server, Authorities: a.file("ca.pem"), Verify: true,
 		Revoked: func([]*x509.Certificate) error {
@@ -49,7 +49,7 @@ func TestASlowListOfRevocations(t *testing.T) {
 		},
 	})})
 	var clients sync.WaitGroup
-	for range cap(places) {
+	for range cap(handshakeSlots) {
 		clients.Go(func() {
 			config := a.client("server.test")
 			config.Certificates, config.MaxVersion = []tls.Certificate{mine}, tls.VersionTLS12 // in which the server has the last word
@@ -97,7 +97,7 @@ func TestWhatClientsWouldRefuseDoesNotReplaceACertificate(t *testing.T) {
 // shown is the serial number of the certificate after a look at the files.
 func shown(c *Certificates) int64 {
 	c.looked = time.Time{}
-	c.look()
+	c.reloadIfChanged()
 	return c.current.Load().Certificates[0].Leaf.SerialNumber.Int64()
 }
 

@@ -39,7 +39,7 @@ type Spec struct {
 type Listener struct {
 	spec   Spec
 	tls    *tls.Config
-	unused *unused // nil without TLS
+	unused *handshakeLimiter // nil without TLS
 	addr   net.Addr
 
 	mu      sync.Mutex    // guards what follows
@@ -56,7 +56,7 @@ func Open(ctx context.Context, s Spec) (*Listener, error) {
 	s.PrepareTimeout = cmp.Or(s.PrepareTimeout, defaultPrepareTimeout)
 	l := &Listener{spec: s}
 	if s.TLS != nil {
-		l.tls, l.unused = &tls.Config{GetConfigForClient: l.configFor}, newUnused()
+		l.tls, l.unused = &tls.Config{GetConfigForClient: l.configFor}, newHandshakeLimiter()
 	}
 	var lc net.ListenConfig
 	var err error
@@ -173,7 +173,7 @@ func (l *Listener) prepare(ctx context.Context, conn net.Conn) (net.Conn, error)
 		ready = proxied
 	}
 	if l.tls != nil {
-		secure, err := l.shake(ctx, ready)
+		secure, err := l.serverHandshake(ctx, ready)
 		if err != nil {
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}

@@ -386,7 +386,7 @@ func TestProxyHeaders(t *testing.T) {
 func TestWhoIsSilentHoldsNoPlace(t *testing.T) {
 	a := newAuthority(t)
 	l := echo(t, Spec{PrepareTimeout: time.Minute, TLS: certificates(t, Identity{Pair: a.pair("server", "server.test", 2)})})
-	for range 2*cap(places) + 1 {
+	for range 2*cap(handshakeSlots) + 1 {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		a.must(err)
 		defer conn.Close()

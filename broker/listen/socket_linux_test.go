@@ -24,7 +24,7 @@ func TestASocketShowsWhatIsNotReadYet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	conn := &vouched{Conn: tls.Server(&waiting{Conn: &proxied{Conn: socket}}, nil)}
+	conn := &vouched{Conn: tls.Server(&handshakeConn{Conn: &proxied{Conn: socket}}, nil)}
 	if _, err := io.WriteString(client, "request"); err != nil || HungUp(conn) {
 		t.Errorf("a client that waits has hung up: %v", err)
 	}

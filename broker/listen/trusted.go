@@ -9,7 +9,7 @@ import (
 
 // useTrustStore makes admit verify client certificates. No CA list is sent to clients, because they would withhold a certificate that none
 // of those CAs has signed.
-func (c *Certificates) trusting(config *tls.Config) {
+func (c *Certificates) useTrustStore(config *tls.Config) {
 	signers := config.ClientCAs
 	if signers == nil {
 		signers = x509.NewCertPool() // empty: a nil pool would mean the system's roots
@@ -43,7 +43,7 @@ func (c *Certificates) admit(state tls.ConnectionState) (err error) {
 	if state.VerifiedChains, err = c.chains(state.PeerCertificates); err != nil {
 		return err
 	}
-	return c.identity.judge(state)
+	return c.identity.checkChains(state)
 }
 
 // vouched is a connection that reports the verified chains of its client's certificate.

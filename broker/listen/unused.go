@@ -20,21 +20,21 @@ const (
 )
 
 // handshakeLimiter holds the buckets of a listener. It is safe for concurrent use.
-type unused struct {
+type handshakeLimiter struct {
 	seed  maphash.Seed
 	mu    sync.Mutex
 	empty [unusedBuckets]time.Time // when each bucket will be empty
 }
 
-func newUnused() *unused { return &unused{seed: maphash.MakeSeed()} }
+func newHandshakeLimiter() *handshakeLimiter { return &handshakeLimiter{seed: maphash.MakeSeed()} }
 
-func (u *unused) bucket(peer net.Addr) *time.Time {
+func (u *handshakeLimiter) bucket(peer net.Addr) *time.Time {
 	host, _, _ := net.SplitHostPort(peer.String()) // addresses without a port share a bucket
 	return &u.empty[maphash.String(u.seed, host)%unusedBuckets]
 }
 
 // count records a wasted handshake.
-func (u *unused) count(peer net.Addr) {
+func (u *handshakeLimiter) count(peer net.Addr) {
 	empty := u.bucket(peer)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -42,7 +42,7 @@ func (u *unused) count(peer net.Addr) {
 }
 
 // wait delays a handshake while the bucket of its address overflows, and reports whether it did.
-func (u *unused) wait(ctx context.Context, peer net.Addr) bool {
+func (u *handshakeLimiter) wait(ctx context.Context, peer net.Addr) bool {
 	empty := u.bucket(peer)
 	u.mu.Lock()
 	level := time.Until(*empty)

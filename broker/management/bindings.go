@@ -137,7 +137,7 @@ func (q *request) binding() (*topology.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	if i := named(all, q.Values["properties"], q.HTTP.URL.EscapedPath()); i >= 0 {
+	if i := findBinding(all, q.Values["properties"], q.HTTP.URL.EscapedPath()); i >= 0 {
 		return all[i], nil
 	}
 	return nil, api.ErrNotFound
@@ -145,7 +145,7 @@ func (q *request) binding() (*topology.Edge, error) {
 
 // findBinding returns the index of the binding named by the last segment of path, or -1; decoded is that segment unescaped. A
 // properties_key that the client did not escape a second time is accepted too, unless the decoded form matches another binding.
-func named(edges []*topology.Edge, decoded, path string) int {
+func findBinding(edges []*topology.Edge, decoded, path string) int {
 	if i := slices.IndexFunc(edges, func(e *topology.Edge) bool { return propertiesKey(e) == decoded }); i >= 0 {
 		return i
 	}
@@ -198,7 +198,7 @@ func bindingRequest(e *topology.Edge) topology.BindingRequest {
 
 func (q *request) unbind(e *topology.Edge) (*api.Answer, error) {
 	w := bindingRequest(e)
-	if err := q.Editor.LetPass(q.Context(), q.Catalog.Passing(w)); err != nil {
+	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.Passing(w)); err != nil {
 		return nil, err
 	}
 	return api.Done(q.Editor.Unbind(q.Context(), w, q.Principal, nil))

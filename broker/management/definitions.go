@@ -211,7 +211,7 @@ func (d definitions) objects(name string) ([]api.Object, error) {
 	for i, element := range elements {
 		o, isObject := element.(api.Object)
 		if !isObject {
-			return nil, located(api.BadRequest(name+" should be a list of objects"), d, name, i)
+			return nil, withLocation(api.BadRequest(name+" should be a list of objects"), d, name, i)
 		}
 		list[i] = o
 	}

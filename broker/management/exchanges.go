@@ -96,7 +96,7 @@ func (q *request) declareExchange(vhost, name string, body api.Object) (created 
 
 func (q *request) deleteExchange(x *topology.Exchange) (*api.Answer, error) {
 	ifUnused := q.Asked("if-unused")
-	if err := q.Editor.LetPass(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
+	if err := q.Editor.WaitUntilRouted(q.Context(), q.Catalog.PassingExchange(x.VHost, x.Name, ifUnused)); err != nil {
 		return nil, err
 	}
 	return api.Done(q.Editor.DeleteExchange(q.Context(), x.VHost, x.Name, ifUnused, q.Principal, nil))

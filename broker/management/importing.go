@@ -65,7 +65,7 @@ func formFile(data []byte, boundary string) ([]byte, error) {
 }
 
 // listSpec describes one list of a definitions file: the keys its objects require, and how to import one.
-type imported struct {
+type listSpec struct {
 	list    string
 	inVHost bool // its objects belong to a vhost, so a single-vhost import includes it
 	needed  []string
@@ -73,7 +73,7 @@ type imported struct {
 }
 
 // importOrder has the lists in the order of import: whatever an object refers to must exist already.
-var allImported = []imported{
+var importOrder = []listSpec{
 	{"users", false, []string{"name"}, (*importing).importUser},
 	{"vhosts", false, []string{"name"}, (*importing).importOneVHost},
 	{"permissions", false, []string{"vhost", "user", "configure", "write", "read"}, (*importing).importPermission},
@@ -90,18 +90,18 @@ var allImported = []imported{
 	{"bindings", true, []string{"vhost", "source", "destination", "destination_type"}, (*importing).importBinding},
 }
 
-func (q *request) importAll() (*api.Answer, error) { return q.take("") }
+func (q *request) importAll() (*api.Answer, error) { return q.runImport("") }
 
 // importVHost imports into one vhost. Any vhost named in the objects is ignored.
 func (q *request) importVHost() (*api.Answer, error) {
 	if q.Catalog.VHost(q.Values["vhost"]) == nil {
 		return nil, api.ErrNoVHost
 	}
-	return q.take(q.Values["vhost"])
+	return q.runImport(q.Values["vhost"])
 }
 
 // runImport imports the file. If vhost is not empty, it imports only the per-vhost lists, into that vhost.
-func (q *request) take(vhost string) (*api.Answer, error) {
+func (q *request) runImport(vhost string) (*api.Answer, error) {
 	q.Actor = importer{auth.System, q.Principal.Name()}
 	d, err := q.readDefinitions()
 	if err != nil {
@@ -110,9 +110,9 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 	if err := q.Editor.CatchUp(q.Context()); err != nil { // existing objects are skipped
 		return nil, err
 	}
-	q.nameUnknown(d)
+	q.warnUnknownLists(d)
 	work := &importing{request: q, before: q.Editor.Catalog()}
-	for _, of := range allImported {
+	for _, of := range importOrder {
 		if vhost != "" && !of.inVHost {
 			continue
 		}
@@ -121,7 +121,7 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 				return nil, err
 			}
 		}
-		if err := work.takeList(d, of, vhost); err != nil {
+		if err := work.importList(d, of, vhost); err != nil {
 			return nil, err
 		}
 	}
@@ -129,7 +129,7 @@ func (q *request) take(vhost string) (*api.Answer, error) {
 }
 
 // importList imports the objects of one list.
-func (q *importing) takeList(d definitions, of imported, vhost string) error {
+func (q *importing) importList(d definitions, of listSpec, vhost string) error {
 	objects, err := d.objects(of.list)
 	if err != nil {
 		return err
@@ -139,18 +139,18 @@ func (q *importing) takeList(d definitions, of imported, vhost string) error {
 			o["vhost"] = vhost
 		}
 	}
-	take := q.takeInOrder
+	take := q.importInOrder
 	if q.Editor.Shared && slices.Contains([]string{"queues", "exchanges", "bindings"}, of.list) {
-		take = q.takeInLanes
+		take = q.importInLanes
 	}
 	if i, err := take(of, objects); err != nil {
-		return located(inTerms(err, objects[i]), d, of.list, i)
+		return withLocation(erlangError(err, objects[i]), d, of.list, i)
 	}
 	return nil
 }
 
 // importInOrder imports objects until one is rejected, and returns that object's index.
-func (q *importing) takeInOrder(of imported, objects []api.Object) (refused int, err error) {
+func (q *importing) importInOrder(of listSpec, objects []api.Object) (refused int, err error) {
 	for _, i := range byPriority(objects) {
 		if err := of.takeOne(q, objects[i]); err != nil {
 			return i, err
@@ -159,7 +159,7 @@ func (q *importing) takeInOrder(of imported, objects []api.Object) (refused int,
 	return 0, nil
 }
 
-func (of *imported) takeOne(q *importing, o api.Object) error {
+func (of *listSpec) takeOne(q *importing, o api.Object) error {
 	words, err := texts(o, of.needed, func(key string) any { return "{badkey," + key + "}" })
 	if err != nil {
 		return err
@@ -184,9 +184,9 @@ func byPriority(objects []api.Object) []int {
 }
 
 // warnUnknownLists logs the lists of a file that are not imported, since their names may be misspelt. RabbitMQ ignores them too.
-func (q *request) nameUnknown(d definitions) {
+func (q *request) warnUnknownLists(d definitions) {
 	for _, name := range slices.Sorted(maps.Keys(d.lists)) {
-		known := slices.ContainsFunc(allImported, func(of imported) bool { return of.list == name })
+		known := slices.ContainsFunc(importOrder, func(of listSpec) bool { return of.list == name })
 		if !known && d.lists[name][0] == '[' {
 			q.Logger.Warn().Str("list", name).Msg("a list of the definitions is not known, and is left out")
 		}
@@ -194,7 +194,7 @@ func (q *request) nameUnknown(d definitions) {
 }
 
 // withLocation adds the position of the offending element in the file to a bad-request error.
-func located(err error, d definitions, list string, index int) error {
+func withLocation(err error, d definitions, list string, index int) error {
 	f, is := errors.AsType[*api.Failure](err)
 	if !is || f.Status != http.StatusBadRequest {
 		return err
@@ -214,7 +214,7 @@ func located(err error, d definitions, list string, index int) error {
 }
 
 // erlangError rewords an error in a definition as RabbitMQ reports it: as an Erlang term.
-func inTerms(err error, o api.Object) error {
+func erlangError(err error, o api.Object) error {
 	var pattern *pattern.Error
 	var refusal *protocol.Error
 	var f *api.Failure
@@ -231,7 +231,7 @@ func inTerms(err error, o api.Object) error {
 		reason, at := pattern.Describe()
 		return api.BadRequest(fmt.Sprintf("{invalid_regexp,%q,{%q,%d}}", pattern.Pattern, reason, at))
 	case errors.As(err, &refusal) && strings.HasPrefix(refusal.Text, "Validation failed"):
-		return api.BadRequest(refusal.Text + where(o))
+		return api.BadRequest(refusal.Text + errorContext(o))
 	case errors.As(err, &refusal) && refusal.Code == protocol.CodePreconditionFailed:
 		return api.BadRequest("precondition_failed: " + refusal.Text)
 	case errors.As(err, &refusal) && !topology.Unavailable(refusal):
@@ -250,7 +250,7 @@ func asTerm(f *api.Failure) *api.Failure {
 }
 
 // errorContext returns a suffix that identifies the parameter or policy with the error.
-func where(o api.Object) string {
+func errorContext(o api.Object) string {
 	if o["component"] != nil {
 		return fmt.Sprintf(" (vhost: \"%v\" / component: \"%v\" / key: \"%v\")", o["vhost"], o["component"], o["name"])
 	}
@@ -298,7 +298,7 @@ func (q *importing) importParameter(o api.Object, w []string) error {
 	if wish, isObject := o["value"].(api.Object); isObject && w[1] == topology.ComponentOperator {
 		return q.planPolicy(w[0], w[2], true, wish)
 	}
-	if check.Moves(w[1]) {
+	if check.IsInertComponent(w[1]) {
 		q.Logger.Warn().Str("vhost", check.Shortened(w[0])).Str("component", w[1]).Str("name", check.Shortened(w[2])).
 			Msg("the definitions have a parameter that is kept and moves nothing: Warren has no shovels and no federation")
 	}
@@ -317,7 +317,7 @@ func (q *request) importGlobal(o api.Object, w []string) error {
 
 // truncateKey shortens the dead-letter routing key in a policy or in arguments. Older versions accepted keys too long to be sent to a
 // client, and a broker that imports its definitions at every start must still start.
-func (q *request) cutKey(settings any, name string) {
+func (q *request) truncateKey(settings any, name string) {
 	of, _ := settings.(api.Object)
 	key, _ := of[name].(string)
 	if short := check.Shortened(key); short != key {
@@ -340,9 +340,9 @@ func (q *request) importQueue(o api.Object, w []string) error {
 		q.Logger.Warn().Str("vhost", w[0]).Msg("a queue of the definitions has no name, and is left out")
 		return nil
 	}
-	lasting(o)
+	defaultDurable(o)
 	delete(o, "node") // in a queue listing: the node it was on
-	q.cutKey(o["arguments"], "x-dead-letter-routing-key")
+	q.truncateKey(o["arguments"], "x-dead-letter-routing-key")
 	_, err := q.queues.Declare(q.Request, w[0], w[1], o)
 	if check.IsDeprecated(err) { // as in RabbitMQ, the import continues
 		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[1]).Err(err).Msg("a queue of the definitions is left out")
@@ -352,7 +352,7 @@ func (q *request) importQueue(o api.Object, w []string) error {
 }
 
 // defaultDurable makes an object durable unless it specifies otherwise.
-func lasting(o api.Object) {
+func defaultDurable(o api.Object) {
 	if o["durable"] == nil {
 		o["durable"] = true
 	}
@@ -371,7 +371,7 @@ func (q *request) importExchange(o api.Object, w []string) error {
 	if o["type"] == nil {
 		return protocol.PreconditionFailed("invalid exchange type 'undefined'")
 	}
-	lasting(o)
+	defaultDurable(o)
 	_, err := q.declareExchange(w[0], w[1], o)
 	return err
 }
@@ -386,7 +386,7 @@ func (q *request) importBinding(o api.Object, w []string) error {
 		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[2]).Msg("a binding of the definitions leads to a queue that a broker has named, and is left out")
 		return nil
 	}
-	if err := ends(v, w); err != nil {
+	if err := checkEndpoints(v, w); err != nil {
 		return err
 	}
 	_, err := q.makeBinding(w[0], o)
@@ -394,7 +394,7 @@ func (q *request) importBinding(o api.Object, w []string) error {
 }
 
 // checkEndpoints checks that the source and the destination of a binding exist. w holds the vhost, source, destination and destination type. v may be nil.
-func ends(v *topology.VHost, w []string) error {
+func checkEndpoints(v *topology.VHost, w []string) error {
 	var absent []string
 	lack := func(kind, name string) {
 		absent = append(absent, fmt.Sprintf("{not_found,{resource,%s,%s,%s}}", erlang.Term(w[0]), kind, erlang.Term(name)))

@@ -13,7 +13,7 @@ import (
 const importLanes = 128
 
 // importInLanes is the concurrent form of importInOrder. Some objects after the rejected one may have been imported.
-func (q *importing) takeInLanes(of imported, objects []api.Object) (refused int, err error) {
+func (q *importing) importInLanes(of listSpec, objects []api.Object) (refused int, err error) {
 	var lanes [importLanes][]int
 	for i, o := range objects {
 		lane := q.laneOf(of.list, o, i) % importLanes

@@ -19,7 +19,7 @@ type importing struct {
 }
 
 func (q *importing) importPolicy(o api.Object, w []string) error {
-	q.cutKey(o["definition"], "dead-letter-routing-key")
+	q.truncateKey(o["definition"], "dead-letter-routing-key")
 	return q.planPolicy(w[0], w[1], false, o)
 }
 

@@ -121,7 +121,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.guarded.S
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Body != nil && r.Body != http.NoBody {
-		defer letGo(w, r)()
+		defer drainLater(w, r)()
 	}
 	h := w.Header()
 	h.Set("Cache-Control", "no-cache")
@@ -138,7 +138,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	path, found := strings.CutPrefix(r.URL.EscapedPath(), "/api")
 	place, values := s.router.Find(path)
 	if !found || place == nil {
-		s.outside(w, r)
+		s.serveNonAPI(w, r)
 		return
 	}
 	h.Set("Allow", place.Allowed())
@@ -158,7 +158,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		f.Send(w)
 		return
 	}
-	if by := q.awaitTurn(); by != nil {
+	if by := q.awaitRateLimit(); by != nil {
 		h.Set("Retry-After", "1")
 		(&api.Failure{Status: http.StatusTooManyRequests, Kind: "too_many_requests", Reason: by.With(by.Limit()) + " is reached"}).Send(w)
 		return
@@ -167,7 +167,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 		return
 	}
-	q.pay()
+	q.countRequest()
 	if err := q.claim(route); err != nil {
 		api.AsFailure(err).Send(w)
 		return
@@ -196,13 +196,13 @@ const (
 )
 
 // trackedBody is a request body that records whether it was read to the end.
-type unread struct {
+type trackedBody struct {
 	io.ReadCloser
 	ended bool
 }
 
 // Read implements io.Reader.
-func (u *unread) Read(b []byte) (int, error) {
+func (u *trackedBody) Read(b []byte) (int, error) {
 	n, err := u.ReadCloser.Read(b)
 	u.ended = u.ended || errors.Is(err, io.EOF)
 	return n, err
@@ -210,12 +210,12 @@ func (u *unread) Read(b []byte) (int, error) {
 
 // drainLater allows the response to be sent before the request body is complete. It returns a function that drains the body, to be called
 // after the response.
-func letGo(w http.ResponseWriter, r *http.Request) func() {
+func drainLater(w http.ResponseWriter, r *http.Request) func() {
 	control := http.NewResponseController(w)
 	if control.EnableFullDuplex() != nil {
 		return func() {} // not an HTTP/1 connection
 	}
-	body := &unread{ReadCloser: r.Body}
+	body := &trackedBody{ReadCloser: r.Body}
 	r.Body = body
 	return func() {
 		if body.ended {
@@ -228,7 +228,7 @@ func letGo(w http.ResponseWriter, r *http.Request) func() {
 }
 
 // serveNonAPI handles paths that match no route: it shows that the server is up, and points to the API description.
-func (s *Server) outside(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveNonAPI(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "", "/", "/index.html":
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -145,7 +145,7 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 		"name": s.Node, "type": "disc", "running": true, "being_drained": false, "os_pid": strconv.Itoa(os.Getpid()),
 		"warren_version": s.Own, "uptime": time.Since(s.Started).Milliseconds(), "run_queue": 0, "processors": runtime.GOMAXPROCS(0),
 		"rates_mode": "basic", "net_ticktime": 60, "mem_calculation_strategy": "rss",
-		"mem_limit": orAll(memoryLimit), "mem_alarm": s.Alarms.Raised(limits.Memory),
+		"mem_limit": limitOrTotal(memoryLimit), "mem_alarm": s.Alarms.Raised(limits.Memory),
 		"disk_free_limit": diskLimit, "disk_free_alarm": s.Alarms.Raised(limits.Disk),
 		"fd_total": limits.OpenFilesMax(), "sockets_total": limits.OpenFilesMax(), "proc_used": runtime.NumGoroutine(), "proc_total": goroutinesMax,
 		"proc_used_details": api.Object{"rate": api.Float(0)}, "damage": s.Damages(), "partitions": []any{}, "cluster_links": []any{},
@@ -155,7 +155,7 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 		"ra_open_file_metrics": api.Object{"ra_log_wal": 0, "ra_log_segment_writer": 0}, "metrics_gc_queue_length": api.Object{},
 	})
 	s.history.AddNode(o, a)
-	for _, name := range nothingCounted {
+	for _, name := range alwaysZero {
 		o[name], o[name+"_details"] = 0, api.Object{"rate": api.Float(0)}
 	}
 	return o
@@ -165,7 +165,7 @@ func (s *Server) nodeObject(a history.Ages) api.Object {
 const goroutinesMax = 1 << 20
 
 // alwaysZero are the statistics of Erlang's runtime and of RabbitMQ's stores, which are reported as 0.
-var nothingCounted = []string{
+var alwaysZero = []string{
 	"gc_num", "gc_bytes_reclaimed", "context_switches", "io_read_count", "io_read_bytes", "io_read_avg_time",
 	"io_write_count", "io_write_bytes", "io_write_avg_time", "io_sync_count", "io_sync_avg_time", "io_seek_count",
 	"io_seek_avg_time", "io_reopen_count", "mnesia_ram_tx_count", "mnesia_disk_tx_count", "msg_store_read_count",
@@ -173,7 +173,7 @@ var nothingCounted = []string{
 }
 
 // limitOrTotal returns the memory limit, or the total memory if there is no limit.
-func orAll(limit uint64) uint64 {
+func limitOrTotal(limit uint64) uint64 {
 	if limit > 0 {
 		return limit
 	}

@@ -89,7 +89,7 @@ func (q *request) getParameter(v *topology.VHost) (*api.Answer, error) {
 }
 
 func (q *request) putParameter(body api.Object) (*api.Answer, error) {
-	if check.Moves(q.Values["component"]) { // rejected as by RabbitMQ without the plugin: the shovel would never run
+	if check.IsInertComponent(q.Values["component"]) { // rejected as by RabbitMQ without the plugin: the shovel would never run
 		return nil, check.NoComponent(q.Values["component"])
 	}
 	return api.Created(q.setParameter(q.Values["vhost"], q.Values["component"], q.Values["name"], body["value"]))

@@ -124,11 +124,11 @@ func (q *request) putPermission(body api.Object) (*api.Answer, error) {
 		return nil, err
 	}
 	created, err := q.Editor.PutPermission(q.Context(), q.Values["vhost"], q.Values["user"], p[0], p[1], p[2])
-	return api.Created(created, nobodyThere(err))
+	return api.Created(created, missingAsBadRequest(err))
 }
 
 // missingAsBadRequest turns a missing vhost or user into a bad request, as RabbitMQ does.
-func nobodyThere(err error) error {
+func missingAsBadRequest(err error) error {
 	if errors.Is(err, topology.ErrNoVHostOrUser) {
 		return api.BadRequest(topology.ErrNoVHostOrUser.Text)
 	}
@@ -158,7 +158,7 @@ func (q *request) putTopicPermission(body api.Object) (*api.Answer, error) {
 		reason, at := pattern.Describe()
 		return nil, api.BadRequest([]any{"invalid_regexp", pattern.Pattern, []any{[]rune(reason), at}})
 	}
-	return api.Created(!had, nobodyThere(err))
+	return api.Created(!had, missingAsBadRequest(err))
 }
 
 // deleteTopicPermissions revokes topic permissions. It succeeds if the exchange has none.

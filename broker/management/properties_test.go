@@ -32,7 +32,7 @@ func FuzzPropertiesKey(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := named(edges, last(at.Path), at.EscapedPath()); key != other && got != i {
+			if got := findBinding(edges, last(at.Path), at.EscapedPath()); key != other && got != i {
 				t.Errorf("%q means binding %d of %q, want %d", at.EscapedPath(), got, names, i)
 			}
 			head := name

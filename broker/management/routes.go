@@ -23,7 +23,7 @@ type route = api.RouteOf[*request]
 
 // awaitRateLimit waits until the request rate limits of the user and the vhost admit the request. If they reject it, it returns the
 // exceeded limit. The local operator is exempt.
-func (q *request) awaitTurn() (refused *limits.Rate) {
+func (q *request) awaitRateLimit() (refused *limits.Rate) {
 	if q.Principal.Name() == "" || q.Principal.IsOperator() {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (q *request) awaitTurn() (refused *limits.Rate) {
 }
 
 // isCatalogUser reports whether the user is in the Catalog, and so can be granted permissions there.
-func (q *request) isKept() bool {
+func (q *request) isCatalogUser() bool {
 	return !q.Principal.IsOperator() && q.Editor.Catalog().User(q.Principal.Name()) != nil
 }
 
@@ -101,23 +101,23 @@ func (q *request) howToLogIn() (*api.Answer, error) {
 }
 
 // bufferedObjectBytes is the memory that one object of a buffered response occupies until the response is sent.
-const wholeObjectBytes = 1500
+const bufferedObjectBytes = 1500
 
 // isBuffered reports whether a route's response is built completely in memory.
-func isWhole(r *api.Route) bool {
+func isBuffered(r *api.Route) bool {
 	return r.Method == http.MethodGet && (strings.HasPrefix(r.Path, "/definitions") || r.Path == "/all-configuration" || strings.HasPrefix(r.Path, "/consumers"))
 }
 
 // claim reserves the memory for a buffered response.
 func (q *request) claim(r *api.Route) error {
-	if !isWhole(r) {
+	if !isBuffered(r) {
 		return nil
 	}
 	objects := int64(1)
 	for v := range q.Catalog.VHosts {
 		objects += int64(v.QueueCount() + v.ExchangeCount())
 	}
-	return q.ClaimAnswer(objects*wholeObjectBytes, api.AnswerTime)
+	return q.ClaimAnswer(objects*bufferedObjectBytes, api.AnswerTime)
 }
 
 // routes returns this package's routes. The subpackages add their own.

@@ -24,36 +24,36 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		<-l.places
 		return nil, err
 	}
-	p := &placed{Conn: conn, leave: sync.OnceFunc(func() { <-l.places })}
+	p := &slotConn{Conn: conn, leave: sync.OnceFunc(func() { <-l.places })}
 	if secure, is := conn.(*tls.Conn); is {
-		return &placedTLS{p, secure}, nil
+		return &slotTLSConn{p, secure}, nil
 	}
 	return p, nil
 }
 
 // slotConn releases its slot in the boundedListener when it is closed.
-type placed struct {
+type slotConn struct {
 	net.Conn
 	leave func()
 }
 
 // NetConn returns the underlying connection.
-func (p *placed) NetConn() net.Conn { return p.Conn }
+func (p *slotConn) NetConn() net.Conn { return p.Conn }
 
 // Close implements net.Conn.
-func (p *placed) Close() error {
+func (p *slotConn) Close() error {
 	defer p.leave()
 	return p.Conn.Close()
 }
 
 // slotTLSConn is a slotConn whose TLS handshake is complete.
-type placedTLS struct {
-	*placed
+type slotTLSConn struct {
+	*slotConn
 	secure *tls.Conn
 }
 
 // ConnectionState is where net/http takes Request.TLS from.
-func (p *placedTLS) ConnectionState() tls.ConnectionState { return p.secure.ConnectionState() }
+func (p *slotTLSConn) ConnectionState() tls.ConnectionState { return p.secure.ConnectionState() }
 
 // connKey is the context key for a request's connection.
 type connKey struct{}

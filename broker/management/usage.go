@@ -42,7 +42,7 @@ func (s *Server) usageHere(ctx context.Context, _ struct{}) (list []usage.GroupU
 }
 
 // countRequest bills the request to its user. The local operator is not billed.
-func (q *request) pay() {
+func (q *request) countRequest() {
 	u := q.Usage
 	if u == nil || q.Principal.Name() == "" || q.Principal.IsOperator() || !u.Tally.Counts() {
 		return
@@ -87,10 +87,10 @@ func (q *request) usageAsked() (asked usage.Query, err error) {
 		return asked, err
 	}
 	now := time.UnixMilli(q.Usage.Now())
-	if asked.From, err = moment(query.Get("from"), now.Add(-q.Usage.Keep)); err != nil {
+	if asked.From, err = parseTime(query.Get("from"), now.Add(-q.Usage.Keep)); err != nil {
 		return asked, fmt.Errorf("from: %w", err)
 	}
-	asked.To, err = moment(query.Get("to"), now.Add(time.Hour).Truncate(time.Hour))
+	asked.To, err = parseTime(query.Get("to"), now.Add(time.Hour).Truncate(time.Hour))
 	if err != nil {
 		return asked, fmt.Errorf("to: %w", err)
 	}
@@ -98,7 +98,7 @@ func (q *request) usageAsked() (asked usage.Query, err error) {
 }
 
 // parseTime parses a date, an RFC 3339 time, or seconds since the epoch.
-func moment(text string, otherwise time.Time) (time.Time, error) {
+func parseTime(text string, otherwise time.Time) (time.Time, error) {
 	if text == "" {
 		return otherwise, nil
 	}

@@ -82,7 +82,7 @@ func (q *request) setVHost(name string, body api.Object) (created bool, err erro
 		return false, err
 	}
 	created, err = q.Editor.PutVHost(q.Context(), name, change)
-	if err == nil && created && q.isKept() {
+	if err == nil && created && q.isCatalogUser() {
 		_, err = q.Editor.PutPermission(q.Context(), name, q.Principal.Name(), ".*", ".*", ".*")
 	}
 	return created, err

@@ -78,8 +78,8 @@ func (w *wantedHeader) found(headers protocol.RawTable) bool {
 // sameValue compares as RabbitMQ does: integers by value whatever their width, strings and byte arrays by their bytes.
 // Timestamps are integers too, those of bindings in seconds, and those of messages in milliseconds.
 func sameValue(want, have protocol.RawValue) bool {
-	if a, ok := whole(want, 1); ok {
-		b, ok := whole(have, millisecondsPerSecond)
+	if a, ok := integerValue(want, 1); ok {
+		b, ok := integerValue(have, millisecondsPerSecond)
 		return ok && a == b
 	}
 	if a, ok := want.Bytes(); ok {
@@ -96,7 +96,7 @@ func sameValue(want, have protocol.RawValue) bool {
 const millisecondsPerSecond = 1000
 
 // integerValue returns an integer, or a timestamp in units of 1/parts second.
-func whole(v protocol.RawValue, parts int64) (int64, bool) {
+func integerValue(v protocol.RawValue, parts int64) (int64, bool) {
 	if v.Tag == 'T' {
 		return int64(binary.BigEndian.Uint64(v.Data)) * parts, true
 	}

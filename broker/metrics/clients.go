@@ -15,7 +15,7 @@ func exchangeLabels(x *exchangeRow) string { return label("vhost", x.vhost, "exc
 func counted(name, help string, k stats.Kind) metric[channelRow] {
 	return metric[channelRow]{
 		name, counter, help, func(c *channelRow) float64 { return float64(c.Counts[k]) },
-		func(all *picture) float64 { return float64(all.total[k]) },
+		func(all *nodeView) float64 { return float64(all.total[k]) },
 	}
 }
 
@@ -51,15 +51,15 @@ var channelFamilies = []family[channelRow]{
 var connectionFamilies = []family[session.Info]{
 	{"connection_coarse_metrics", []metric[session.Info]{
 		{"connection_incoming_bytes_total", counter, "Bytes received on a connection", func(c *session.Info) float64 { return float64(c.OctetsIn) },
-			func(all *picture) float64 { return float64(all.volume.OctetsIn) }},
+			func(all *nodeView) float64 { return float64(all.volume.OctetsIn) }},
 		{"connection_outgoing_bytes_total", counter, "Bytes sent on a connection", func(c *session.Info) float64 { return float64(c.OctetsOut) },
-			func(all *picture) float64 { return float64(all.volume.OctetsOut) }},
+			func(all *nodeView) float64 { return float64(all.volume.OctetsOut) }},
 	}},
 	{"connection_metrics", []metric[session.Info]{
 		{"connection_incoming_packets_total", counter, "Reads from a connection's socket", func(c *session.Info) float64 { return float64(c.PacketsIn) },
-			func(all *picture) float64 { return float64(all.volume.PacketsIn) }},
+			func(all *nodeView) float64 { return float64(all.volume.PacketsIn) }},
 		{"connection_outgoing_packets_total", counter, "Writes to a connection's socket", func(c *session.Info) float64 { return float64(c.PacketsOut) },
-			func(all *picture) float64 { return float64(all.volume.PacketsOut) }},
+			func(all *nodeView) float64 { return float64(all.volume.PacketsOut) }},
 		{"connection_channels", gauge, "How many channels a connection has", func(c *session.Info) float64 { return float64(c.Channels) }, nil},
 	}},
 }
@@ -68,7 +68,7 @@ var connectionFamilies = []family[session.Info]{
 func ofExchange(name, help string, own, whole stats.Kind) metric[exchangeRow] {
 	return metric[exchangeRow]{
 		name, counter, help, func(x *exchangeRow) float64 { return float64(x.counts[own]) },
-		func(all *picture) float64 { return float64(all.total[whole]) },
+		func(all *nodeView) float64 { return float64(all.total[whole]) },
 	}
 }
 

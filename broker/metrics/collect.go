@@ -12,7 +12,7 @@ import (
 )
 
 // nodeView is the state of the node at one moment, except for its queues.
-type picture struct {
+type nodeView struct {
 	catalog     *topology.Catalog
 	board       *stats.Board
 	total       stats.Counts // of all messages
@@ -44,8 +44,8 @@ type exchangeRow struct {
 }
 
 // collect reads the node's current state.
-func (s *Server) look() *picture {
-	all := &picture{catalog: s.Catalog(), board: s.Registry.Board, volume: s.Registry.Volume()}
+func (s *Server) collect() *nodeView {
+	all := &nodeView{catalog: s.Catalog(), board: s.Registry.Board, volume: s.Registry.Volume()}
 	all.total = all.board.Total()
 	for t := range all.types {
 		all.types[t] = all.board.Flow.ByType[t].Load()
@@ -146,7 +146,7 @@ func (s *Server) addHeads(ctx context.Context, g *group.Group, rows []queueRow) 
 }
 
 // exchanges returns the exchanges that have been published to and pass the filter.
-func (all *picture) exchanges(f *filter) (rows []exchangeRow) {
+func (all *nodeView) exchanges(f *filter) (rows []exchangeRow) {
 	all.board.Exchanges(func(vhost, name string, c stats.Counts) {
 		if f.wants(vhost) && all.catalog.VHost(vhost) != nil {
 			rows = append(rows, exchangeRow{vhost, name, c})

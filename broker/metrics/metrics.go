@@ -117,18 +117,18 @@ type Server struct {
 
 // Limits on HTTP clients. Requests beyond requestsMax wait.
 const (
-	readTime  = 10 * time.Second
-	writeTime = 2 * time.Minute
-	idleTime  = 2 * time.Minute
-	headerMax = 16 << 10
-	asked     = 2
-	filterMax = 1024 // bytes of a pattern
+	readTime    = 10 * time.Second
+	writeTime   = 2 * time.Minute
+	idleTime    = 2 * time.Minute
+	headerMax   = 16 << 10
+	requestsMax = 2
+	filterMax   = 1024 // bytes of a pattern
 )
 
 // New creates a server. Call Serve to accept scrapes.
 func New(o Options) *Server {
 	o.Path = cmp.Or(o.Path, "/metrics")
-	s := &Server{Options: o, turn: make(chan struct{}, asked), heads: browse.NewHeads()}
+	s := &Server{Options: o, turn: make(chan struct{}, requestsMax), heads: browse.NewHeads()}
 	s.http = &http.Server{
 		Handler: logs.Guard(o.Logger, s), ReadHeaderTimeout: readTime, ReadTimeout: readTime, WriteTimeout: writeTime, IdleTimeout: idleTime,
 		MaxHeaderBytes: headerMax, ErrorLog: log.New(o.Logger, "", 0),

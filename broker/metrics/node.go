@@ -94,7 +94,7 @@ func (s *Server) queueCount(c *topology.Catalog) (count int) {
 }
 
 // totals writes the numbers of connections, channels, consumers, queues and unreachable nodes.
-func (s *Server) totals(p *page, all *picture) {
+func (s *Server) totals(p *page, all *nodeView) {
 	p.numbers("rabbitmq_", []number{
 		{"connections", gauge, "Clients that are connected to the node", float64(len(all.connections))},
 		{"channels", gauge, "Channels of the node's clients", float64(len(all.channels))},
@@ -108,7 +108,7 @@ func (s *Server) totals(p *page, all *picture) {
 const amqp = `protocol="amqp091"`
 
 // global writes the node's message counters, by protocol and queue type.
-func global(p *page, all *picture) {
+func global(p *page, all *nodeView) {
 	for _, n := range []number{
 		{"messages_received_total", counter, "Messages received from publishers", float64(all.total[stats.Publish])},
 		{"messages_received_confirm_total", counter, "Messages received from publishers that expect confirms", float64(all.board.Flow.WantConfirm.Load())},
@@ -224,7 +224,7 @@ func (s *Server) own(p *page) {
 		{"gc_runs_total", counter, "Garbage collections", float64(m.NumGC)},
 		{"gc_pause_seconds_total", counter, "Time the process stood still for them", float64(m.PauseTotalNs) / 1e9},
 	})
-	s.ways(p)
+	s.routeMetrics(p)
 	s.held(p)
 	s.used(p)
 	s.sealed(p)

@@ -19,7 +19,7 @@ const prefix = "rabbitmq_"
 
 // overall writes all metrics, aggregated or per object.
 func (s *Server) overall(p *page, objects bool) {
-	all := s.look()
+	all := s.collect()
 	s.identity(p, all.catalog, map[bool]string{true: "per-object", false: "aggregated"}[objects])
 	s.totals(p, all)
 	p.numbers(prefix, churn(&all.board.Churn))
@@ -30,7 +30,7 @@ func (s *Server) overall(p *page, objects bool) {
 	if objects {
 		s.everyObject(p, all)
 	} else {
-		s.addedUp(p, all)
+		s.aggregated(p, all)
 	}
 	global(p, all)
 	s.logins(p, prefix)
@@ -39,7 +39,7 @@ func (s *Server) overall(p *page, objects bool) {
 }
 
 // aggregated writes the object families as node-wide totals.
-func (s *Server) addedUp(p *page, all *picture) {
+func (s *Server) aggregated(p *page, all *nodeView) {
 	sums := s.sums(p.ctx, all.catalog, queueFamilies)
 	for i := range queueFamilies {
 		queueFamilies[i].total(p, all, sums[i])
@@ -51,7 +51,7 @@ func (s *Server) addedUp(p *page, all *picture) {
 	s.slowestCommit(p)
 }
 
-func total[T any](p *page, all *picture, families []family[T], objects []T) {
+func total[T any](p *page, all *nodeView, families []family[T], objects []T) {
 	sums := zeros(families)
 	for i := range families {
 		for j := range objects {
@@ -62,18 +62,18 @@ func total[T any](p *page, all *picture, families []family[T], objects []T) {
 }
 
 // everyObject writes the object families per object.
-func (s *Server) everyObject(p *page, all *picture) {
+func (s *Server) everyObject(p *page, all *nodeView) {
 	everything := &filter{}
 	queues := s.queues(p.ctx, all.catalog, everything, true)
-	wanted(p, prefix, nil, queueFamilies, queues, queueLabels)
+	writeFamilies(p, prefix, nil, queueFamilies, queues, queueLabels)
 	queueInfo(p, prefix, queues)
-	wanted(p, prefix, nil, channelFamilies, all.channels, channelLabels)
-	wanted(p, prefix, nil, connectionFamilies, all.connections, connectionLabels)
-	wanted(p, prefix, nil, exchangeFamilies, all.exchanges(everything), exchangeLabels)
+	writeFamilies(p, prefix, nil, channelFamilies, all.channels, channelLabels)
+	writeFamilies(p, prefix, nil, connectionFamilies, all.connections, connectionLabels)
+	writeFamilies(p, prefix, nil, exchangeFamilies, all.exchanges(everything), exchangeLabels)
 }
 
 // writeFamilies writes the named families, or all if names is nil.
-func wanted[T any](p *page, prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
+func writeFamilies[T any](p *page, prefix string, names map[string]bool, families []family[T], objects []T, labels func(*T) string) {
 	for i := range families {
 		if names == nil || names[families[i].name] {
 			each(p, prefix, families[i].metrics, objects, labels)
@@ -89,7 +89,7 @@ func anyOf[T any](names map[string]bool, families []family[T]) bool {
 // detailed writes the requested families, for the requested objects.
 func (s *Server) detailed(p *page, f filter) {
 	const prefix = "rabbitmq_detailed_"
-	all := s.look()
+	all := s.collect()
 	names := f.families
 	if names["queue_metrics"] { // it includes these metrics
 		names["queue_consumer_count"] = true
@@ -110,14 +110,14 @@ func (s *Server) detailed(p *page, f filter) {
 	}
 	if anyOf(names, queueFamilies) {
 		queues := s.queues(p.ctx, all.catalog, &f, names["queue_metrics"])
-		wanted(p, prefix, names, queueFamilies, queues, queueLabels)
+		writeFamilies(p, prefix, names, queueFamilies, queues, queueLabels)
 		if names["queue_coarse_metrics"] || names["queue_consumer_count"] {
 			queueInfo(p, prefix, queues)
 		}
 	}
-	wanted(p, prefix, names, channelFamilies, all.channels, channelLabels)
-	wanted(p, prefix, names, connectionFamilies, all.connections, connectionLabels)
-	wanted(p, prefix, names, exchangeFamilies, all.exchanges(&f), exchangeLabels)
+	writeFamilies(p, prefix, names, channelFamilies, all.channels, channelLabels)
+	writeFamilies(p, prefix, names, connectionFamilies, all.connections, connectionLabels)
+	writeFamilies(p, prefix, names, exchangeFamilies, all.exchanges(&f), exchangeLabels)
 	cluster(p, all.catalog, &f)
 	s.identity(p, all.catalog, "detailed")
 }

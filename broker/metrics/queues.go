@@ -13,7 +13,7 @@ func (q *queueRow) unlessStream(n float64) float64 {
 }
 
 // ifDurable returns n, or 0 for a queue that is not durable.
-func (q *queueRow) lasting(n float64) float64 {
+func (q *queueRow) ifDurable(n float64) float64 {
 	if !q.Durable {
 		return 0
 	}
@@ -37,8 +37,8 @@ func (q *queueRow) capacity() float64 {
 }
 
 // overTypes adds up a counter over all queue types, including deleted queues.
-func overTypes(k stats.Kind) func(*picture) float64 {
-	return func(all *picture) (sum float64) {
+func overTypes(k stats.Kind) func(*nodeView) float64 {
+	return func(all *nodeView) (sum float64) {
 		for t := range all.types {
 			sum += float64(all.types[t][k])
 		}
@@ -64,8 +64,8 @@ var queueFamilies = []family[queueRow]{
 		{"queue_messages_ram_bytes", gauge, "Size of these messages", func(q *queueRow) float64 { return q.unlessStream(q.bytes()) }, nil},
 		{"queue_messages_ready_ram", gauge, "Ready messages that memory knows of", func(q *queueRow) float64 { return q.unlessStream(float64(q.info.Ready)) }, nil},
 		{"queue_messages_unacked_ram", gauge, "Unacknowledged messages that memory knows of", func(q *queueRow) float64 { return q.unlessStream(float64(q.info.Unacked)) }, nil},
-		{"queue_messages_persistent", gauge, "Messages in a durable queue", func(q *queueRow) float64 { return q.lasting(q.messages()) }, nil},
-		{"queue_messages_persistent_bytes", gauge, "Size of the messages in a durable queue", func(q *queueRow) float64 { return q.lasting(q.bytes()) }, nil},
+		{"queue_messages_persistent", gauge, "Messages in a durable queue", func(q *queueRow) float64 { return q.ifDurable(q.messages()) }, nil},
+		{"queue_messages_persistent_bytes", gauge, "Size of the messages in a durable queue", func(q *queueRow) float64 { return q.ifDurable(q.bytes()) }, nil},
 		{"queue_messages_bytes", gauge, "Size of all messages of a queue", (*queueRow).bytes, nil},
 		{"queue_messages_ready_bytes", gauge, "Size of ready messages", func(q *queueRow) float64 { return float64(q.info.ReadyBytes) }, nil},
 		{"queue_messages_unacked_bytes", gauge, "Size of unacknowledged messages", func(q *queueRow) float64 { return float64(q.info.UnackedBytes) }, nil},
@@ -89,7 +89,7 @@ var queueFamilies = []family[queueRow]{
 func published(name string) []metric[queueRow] {
 	return []metric[queueRow]{{
 		name, counter, "Messages that came into a queue", func(q *queueRow) float64 { return float64(q.info.Stats.Published) },
-		func(all *picture) float64 { return float64(all.board.Flow.Routed.Load()) },
+		func(all *nodeView) float64 { return float64(all.board.Flow.Routed.Load()) },
 	}}
 }
 

@@ -109,7 +109,7 @@ type metric[T any] struct {
 	help  string
 	value func(*T) float64
 	// whole returns the node-wide value, if that is not the sum over the current objects.
-	whole func(*picture) float64
+	whole func(*nodeView) float64
 }
 
 // family is a set of metrics that are requested together, under RabbitMQ's name for the set.
@@ -142,7 +142,7 @@ func (f *family[T]) add(sums []float64, object *T) {
 }
 
 // total writes a family as node-wide totals.
-func (f *family[T]) total(p *page, all *picture, sums []float64) {
+func (f *family[T]) total(p *page, all *nodeView, sums []float64) {
 	for i := range f.metrics {
 		m := &f.metrics[i]
 		if m.whole != nil {

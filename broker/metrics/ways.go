@@ -7,7 +7,7 @@ import (
 )
 
 // routeMetrics writes, per group, what is waiting on this node and what was rejected.
-func (s *Server) ways(p *page) {
+func (s *Server) routeMetrics(p *page) {
 	if s.Ways == nil {
 		return
 	}

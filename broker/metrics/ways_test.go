@@ -22,7 +22,7 @@ func TestWaysToGroups(t *testing.T) {
 			{Group: 4, ClientStatus: attach.ClientStatus{Refuses: true, Refusals: attach.Refusals{Leaderless: 5, Full: 2, Requests: 1}}},
 		}
 	}}}
-	s.ways(p)
+	s.routeMetrics(p)
 	text := string(p.text)
 	for _, line := range []string{
 		`warren_group_refuses{group="3"} 0`, `warren_group_refuses{group="4"} 1`, `warren_group_waiting_bytes{group="3"} 7`,
@@ -34,7 +34,7 @@ func TestWaysToGroups(t *testing.T) {
 		}
 	}
 	p = &page{ctx: context.Background(), out: &out}
-	if (&Server{}).ways(p); len(p.text) != 0 {
+	if (&Server{}).routeMetrics(p); len(p.text) != 0 {
 		t.Error("a node that is alone shows ways")
 	}
 }
@@ -46,7 +46,7 @@ func TestABugInAPage(t *testing.T) {
 	defer delete(pages, "bug")
 	defer delete(pages, "fine")
 	s := New(Options{Logger: zerolog.Nop()})
-	for range asked + 1 { // a bug gives its turn back
+	for range requestsMax + 1 { // a bug gives its turn back
 		out := httptest.NewRecorder()
 		if s.http.Handler.ServeHTTP(out, httptest.NewRequest("GET", "/metrics/bug", nil)); out.Code != 500 {
 			t.Errorf("a bug: %d", out.Code)

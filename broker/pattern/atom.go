@@ -10,14 +10,14 @@ import (
 )
 
 // tokenRegexp returns the matcher for a token of PCRE's grammar. It is compiled lazily, since most brokers never need it.
-func form(text string) func() *regexp.Regexp {
+func tokenRegexp(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:` + text + `)`) })
 }
 
 var (
-	escapeForm = form(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|0[0-7]{0,2}|(?s:.))`)
-	classForm  = form(`\[\^?\]?`)
-	memberForm = form(`\[:\^?[a-z]+:\]|\\u[[:xdigit:]]{4}|\\c?(?s:.)|[^\]]`)
+	escapeForm = tokenRegexp(`\\(?:[pPx]\{[^}]*\}|[pPc].|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|0[0-7]{0,2}|(?s:.))`)
+	classForm  = tokenRegexp(`\[\^?\]?`)
+	memberForm = tokenRegexp(`\[:\^?[a-z]+:\]|\\u[[:xdigit:]]{4}|\\c?(?s:.)|[^\]]`)
 )
 
 const (

@@ -8,12 +8,12 @@ import (
 
 // Tokens that may follow an opening parenthesis, and the ways to refer to a group.
 var (
-	lookForm      = form(`\?(<?)([=!])`)
-	namedForm     = form(`\?P?<(\w+)>|\?'(\w+)'`)
-	flagsForm     = form(`\?(\^?)([imnsxJU]*)(?:-([imnsxJU]*))?([:)])`)
-	conditionForm = form(`([+-]?\w+)\)|<(\w+)>\)|'(\w+)'\)`)
-	referenceForm = form(`\\([1-9]\d*)|\\g(-?\d+)|\\[gk]\{(-?\w+)\}|\\k<(\w+)>|\\k'(\w+)'|\(\?P=(\w+)\)`)
-	callForm      = form(`\(\?R\)|\(\?([+-]?\d+)\)|\(\?(?:&|P>)(\w+)\)|\\g<([+-]?\w+)>|\\g'([+-]?\w+)'`)
+	lookForm      = tokenRegexp(`\?(<?)([=!])`)
+	namedForm     = tokenRegexp(`\?P?<(\w+)>|\?'(\w+)'`)
+	flagsForm     = tokenRegexp(`\?(\^?)([imnsxJU]*)(?:-([imnsxJU]*))?([:)])`)
+	conditionForm = tokenRegexp(`([+-]?\w+)\)|<(\w+)>\)|'(\w+)'\)`)
+	referenceForm = tokenRegexp(`\\([1-9]\d*)|\\g(-?\d+)|\\[gk]\{(-?\w+)\}|\\k<(\w+)>|\\k'(\w+)'|\(\?P=(\w+)\)`)
+	callForm      = tokenRegexp(`\(\?R\)|\(\?([+-]?\d+)\)|\(\?(?:&|P>)(\w+)\)|\\g<([+-]?\w+)>|\\g'([+-]?\w+)'`)
 )
 
 // group reads what follows an opening parenthesis.
@@ -109,7 +109,7 @@ func (r *reader) lookAround(opening []string, condition bool) test {
 				return r.add(i)
 			}
 		}
-		i.within = r.apart(r.either(branches))
+		i.within = r.writeRoutine(r.either(branches))
 		return r.add(i)
 	}
 }
@@ -136,18 +136,20 @@ func (r *reader) condition() test {
 	case found[1] == "DEFINE":
 		return func(_, no int) int { return no }
 	case found[1] == "R":
-		return r.about(opIfCalled, "")
+		return r.groupTest(opIfCalled, "")
 	default:
-		return r.about(opIfHeld, strings.Join(found[1:], ""))
+		return r.groupTest(opIfHeld, strings.Join(found[1:], ""))
 	}
 }
 
 // refer returns a back reference to a group, or a call of it.
-func (r *reader) refer(op op, group string) part { return r.choose(r.about(op, group), nothing, never) }
+func (r *reader) refer(op op, group string) part {
+	return r.choose(r.groupTest(op, group), nothing, never)
+}
 
 // groupTest returns an instruction that refers to a group, which may come later in the pattern. group is a name or a number, relative if it
 // has a sign; "" is the whole pattern.
-func (r *reader) about(op op, group string) test {
+func (r *reader) groupTest(op op, group string) test {
 	r.refers = true
 	number, err := strconv.Atoi(group)
 	switch {

@@ -27,8 +27,8 @@ type Pattern struct {
 	linear *regexp.Regexp
 	other  *program
 
-	foreseen atomic.Int64 // number of names in answers
-	answers  sync.Map     // precomputed results, by name
+	precomputed atomic.Int64 // number of names in answers
+	answers     sync.Map     // precomputed results, by name
 }
 
 // shortMax is the most instructions of a pattern that is left to Go's engine, which has no step limit.
@@ -98,7 +98,7 @@ func (p *Pattern) Match(name string) bool {
 	if p == nil {
 		return false
 	}
-	if p.foreseen.Load() > 0 {
+	if p.precomputed.Load() > 0 {
 		if answer, ok := p.answers.Load(name); ok {
 			return answer.(bool)
 		}
@@ -131,12 +131,12 @@ var ErrSlow = errors.New("too slow")
 
 // Precompute caches the results for names; Match returns them without a search until forget is called. The error reports the name for which
 // the pattern is too slow.
-func (p *Pattern) Foresee(names iter.Seq[string]) (forget func(), err error) {
+func (p *Pattern) Precompute(names iter.Seq[string]) (forget func(), err error) {
 	var asked []string
 	forget = func() {
 		for _, name := range asked {
 			if _, was := p.answers.LoadAndDelete(name); was {
-				p.foreseen.Add(-1)
+				p.precomputed.Add(-1)
 			}
 		}
 	}
@@ -144,7 +144,7 @@ func (p *Pattern) Foresee(names iter.Seq[string]) (forget func(), err error) {
 	for name := range names {
 		found, decided := p.search(name)
 		if _, known := p.answers.LoadOrStore(name, found); !known {
-			p.foreseen.Add(1)
+			p.precomputed.Add(1)
 			asked = append(asked, name)
 		}
 		spent := time.Since(began)

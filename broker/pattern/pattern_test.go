@@ -120,8 +120,8 @@ func TestNoNameTakesLong(t *testing.T) {
 	if err != nil || p.Match(long) {
 		t.Fatal(err)
 	}
-	if _, err := p.Foresee(slices.Values([]string{"short", long})); !errors.Is(err, ErrSlow) || !strings.Contains(err.Error(), long) || p.foreseen.Load() != 0 {
-		t.Errorf("a pattern that gives up: %v, %d answers are left", err, p.foreseen.Load())
+	if _, err := p.Precompute(slices.Values([]string{"short", long})); !errors.Is(err, ErrSlow) || !strings.Contains(err.Error(), long) || p.precomputed.Load() != 0 {
+		t.Errorf("a pattern that gives up: %v, %d answers are left", err, p.precomputed.Load())
 	}
 }
 
@@ -130,9 +130,9 @@ func TestForeseenAnswersAreGiven(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forget, err := p.Foresee(slices.Values([]string{"a", "b", "a"}))
-	if err != nil || p.foreseen.Load() != 2 {
-		t.Fatal(err, p.foreseen.Load())
+	forget, err := p.Precompute(slices.Values([]string{"a", "b", "a"}))
+	if err != nil || p.precomputed.Load() != 2 {
+		t.Fatal(err, p.precomputed.Load())
 	}
 	again, err := Compile("(?=a)")
 	if err != nil || again != p {
@@ -143,7 +143,7 @@ func TestForeseenAnswersAreGiven(t *testing.T) {
 		t.Error("the answers are not taken")
 	}
 	forget()
-	if p.foreseen.Load() != 0 || p.Match("b") || !p.Match("a") {
+	if p.precomputed.Load() != 0 || p.Match("b") || !p.Match("a") {
 		t.Error("the answers are not forgotten")
 	}
 }

@@ -72,7 +72,7 @@ func never(int) int        { return nowhere }
 // link emits the whole pattern, and another copy of each called group.
 func (r *reader) link() {
 	r.code, r.called, r.items = make([]instruction, 1), map[int]int{}, 0
-	r.whole = r.apart(r.groups[0])
+	r.whole = r.writeRoutine(r.groups[0])
 	for at := 0; at < len(r.code) && r.wrong == nil; at++ {
 		i := r.code[at]
 		if _, there := r.called[i.edge]; i.op == opCall && !there {
@@ -98,7 +98,7 @@ func (r *reader) write(p part, next int) int {
 	return p(next)
 }
 
-func (r *reader) apart(p part) routine {
+func (r *reader) writeRoutine(p part) routine {
 	if r.depth++; r.depth > routinesMax {
 		r.fail(errLarge)
 	}
@@ -144,7 +144,7 @@ func (r *reader) choose(holds test, yes, no part) part {
 }
 
 func (r *reader) atomic(p part) part {
-	return func(next int) int { return r.add(instruction{op: opAtomic, within: r.apart(p), next: next}) }
+	return func(next int) int { return r.add(instruction{op: opAtomic, within: r.writeRoutine(p), next: next}) }
 }
 
 // unbounded is the maximum of a repetition without an upper bound.

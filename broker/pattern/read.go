@@ -86,7 +86,7 @@ func (r *reader) branches(reset bool) (list []part) {
 			r.captures = first
 		}
 		var items []part
-		for r.skipRemarks(); r.rest != "" && r.rest[0] != '|' && r.rest[0] != ')'; r.skipRemarks() {
+		for r.skipComments(); r.rest != "" && r.rest[0] != '|' && r.rest[0] != ')'; r.skipComments() {
 			items = append(items, r.quantified(r.item()))
 		}
 		list, most = append(list, r.sequence(items)), max(most, r.captures)
@@ -96,14 +96,14 @@ func (r *reader) branches(reset bool) (list []part) {
 }
 
 var (
-	remarkForm     = form(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which do nothing in RabbitMQ
-	spaceForm      = form(`[\s\v]+|#.*`)
-	quantifierForm = form(`[*+?]|\{(\d+,?\d*|,\d+)\}`)
+	commentForm    = tokenRegexp(`\(\?[#C][^)]*\)|\\Q\\E|\\E`) // and callouts, which do nothing in RabbitMQ
+	spaceForm      = tokenRegexp(`[\s\v]+|#.*`)
+	quantifierForm = tokenRegexp(`[*+?]|\{(\d+,?\d*|,\d+)\}`)
 )
 
-func (r *reader) skipRemarks() {
+func (r *reader) skipComments() {
 	for more := true; more; {
-		more = r.token(remarkForm) != nil || r.on("x") && r.token(spaceForm) != nil
+		more = r.token(commentForm) != nil || r.on("x") && r.token(spaceForm) != nil
 	}
 }
 
@@ -129,7 +129,7 @@ func (r *reader) item() part {
 
 // quantified reads the quantifier after an item, if there is one.
 func (r *reader) quantified(item part) part {
-	r.skipRemarks()
+	r.skipComments()
 	q := r.token(quantifierForm)
 	if q == nil {
 		return item

@@ -28,17 +28,17 @@ type search struct {
 // thread is a position in the program and one in the name. The other fields are used only if the program refers to groups.
 type thread struct {
 	pc, at int
-	held   *hold
-	rounds *hold   // start positions of the current iterations of enclosing loops
-	caller *thread // the thread that continues after the call
-	below  int     // number of older threads on the backtracking stack
-	verb   bool    // a marker for the verb at pc, not a runnable thread
+	held   *savedPosition
+	rounds *savedPosition // start positions of the current iterations of enclosing loops
+	caller *thread        // the thread that continues after the call
+	below  int            // number of older threads on the backtracking stack
+	verb   bool           // a marker for the verb at pc, not a runnable thread
 }
 
 // savedPosition is where a group begins or ends, linked to the earlier ones.
-type hold struct {
+type savedPosition struct {
 	edge, at int
-	before   *hold
+	before   *savedPosition
 }
 
 // anywhere is the end position for a search that may end at any position.
@@ -79,7 +79,7 @@ func (s *search) run(r routine, from thread, to int, seen []uint64) (end thread,
 		t := threads[len(threads)-1]
 		threads = threads[:len(threads)-1]
 		if t.verb {
-			threads = s.backOver(t, threads)
+			threads = s.backtrackOverVerb(t, threads)
 			continue
 		}
 		for t.pc != nowhere && !mark(seen, (t.pc-r.first)*(len(s.name)+1)+t.at) {
@@ -123,21 +123,21 @@ func mark(seen []uint64, bit int) (was bool) {
 func (s *search) step(t *thread, i *instruction) bool {
 	switch {
 	case i.op == opAtom:
-		return s.passes(t, i.atom)
+		return s.matchAtom(t, i.atom)
 	case i.op == opAhead, i.op == opBehind, i.op == opAtomic:
-		return s.ask(t, i)
+		return s.searchRoutine(t, i)
 	case !s.refers:
 		return true
 	}
 	switch i.op {
 	case opSave:
-		t.held = &hold{i.edge, t.at, t.held}
+		t.held = &savedPosition{i.edge, t.at, t.held}
 	case opBack:
 		return s.stepBack(t, i.edge)
 	case opReference:
-		return s.repeats(t, i)
+		return s.matchReference(t, i)
 	case opIfHeld:
-		_, held := s.heldBy(t, i.edge)
+		_, held := s.capturedBy(t, i.edge)
 		return held
 	case opIfCalled:
 		return t.caller != nil
@@ -145,7 +145,7 @@ func (s *search) step(t *thread, i *instruction) bool {
 		caller := *t
 		t.pc, t.caller = s.called[i.edge], &caller
 	case opBranch:
-		t.held = &hold{i.edge, t.below, t.held}
+		t.held = &savedPosition{i.edge, t.below, t.held}
 	case opReturn, opAccept:
 		if s.accepted = t.caller == s.caller; s.accepted {
 			break
@@ -154,7 +154,7 @@ func (s *search) step(t *thread, i *instruction) bool {
 		*t = *t.caller
 		t.at = at
 	case opEnter:
-		t.rounds = &hold{at: t.at, before: t.rounds}
+		t.rounds = &savedPosition{at: t.at, before: t.rounds}
 	case opLeave:
 		began := t.rounds.at
 		t.rounds = t.rounds.before
@@ -164,7 +164,7 @@ func (s *search) step(t *thread, i *instruction) bool {
 }
 
 // matchAtom advances a thread over a character or an anchor, if it matches.
-func (s *search) passes(t *thread, atom *syntax.Inst) bool {
+func (s *search) matchAtom(t *thread, atom *syntax.Inst) bool {
 	before, after, size := rune(-1), rune(-1), 0
 	if t.at < len(s.name) {
 		after, size = utf8.DecodeRuneInString(s.name[t.at:])
@@ -180,7 +180,7 @@ func (s *search) passes(t *thread, atom *syntax.Inst) bool {
 }
 
 // searchRoutine runs the routine of an instruction. The thread keeps the captures made in it.
-func (s *search) ask(t *thread, i *instruction) bool {
+func (s *search) searchRoutine(t *thread, i *instruction) bool {
 	if s.depth++; s.depth > searchesMax {
 		s.steps = 0
 	}
@@ -212,7 +212,7 @@ func (s *search) ask(t *thread, i *instruction) bool {
 }
 
 // capturedBy returns the last capture of a group.
-func (s *search) heldBy(t *thread, opens int) (text string, held bool) {
+func (s *search) capturedBy(t *thread, opens int) (text string, held bool) {
 	end := -1
 	for h := t.held; h != nil; h = h.before {
 		s.steps--
@@ -227,8 +227,8 @@ func (s *search) heldBy(t *thread, opens int) (text string, held bool) {
 }
 
 // matchReference advances the thread over a repeat of a group's capture, if one follows.
-func (s *search) repeats(t *thread, i *instruction) bool {
-	text, held := s.heldBy(t, i.edge)
+func (s *search) matchReference(t *thread, i *instruction) bool {
+	text, held := s.capturedBy(t, i.edge)
 	here := s.name[t.at:min(t.at+len(text), len(s.name))]
 	t.at += len(here)
 	return held && (here == text || i.folding && strings.EqualFold(here, text))

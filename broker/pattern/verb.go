@@ -10,9 +10,9 @@ import (
 // too. As with back references, the path by which a thread reached its position then matters.
 
 var (
-	verbForm = form(`\*(ACCEPT|COMMIT|FAIL|F|MARK|PRUNE|SKIP|THEN)(?::([^)]*))?\)|\*:([^)]+)\)`)
+	verbForm = tokenRegexp(`\*(ACCEPT|COMMIT|FAIL|F|MARK|PRUNE|SKIP|THEN)(?::([^)]*))?\)|\*:([^)]+)\)`)
 	// settingForm matches the leading options that tune PCRE or request what is the default here.
-	settingForm = form(`(?:\(\*(?:UTF8?|LF|BSR_UNICODE|NO_(?:AUTO_POSSESS|DOTSTAR_ANCHOR|JIT|START_OPT)|LIMIT_[A-Z]+=\d+)\))+`)
+	settingForm = tokenRegexp(`(?:\(\*(?:UTF8?|LF|BSR_UNICODE|NO_(?:AUTO_POSSESS|DOTSTAR_ANCHOR|JIT|START_OPT)|LIMIT_[A-Z]+=\d+)\))+`)
 )
 
 // verb returns the part for a verb matched by verbForm.
@@ -76,7 +76,7 @@ func (r *reader) backwards(branches []part) (within routine, fixed bool) {
 			return r.add(instruction{op: opBack, edge: length, next: start})
 		}
 	}
-	within = r.apart(r.either(list))
+	within = r.writeRoutine(r.either(list))
 	return within, fixed
 }
 
@@ -103,7 +103,7 @@ func (s *search) stepBack(t *thread, characters int) bool {
 }
 
 // backtrackOverVerb applies a verb when the search backtracks over it, and returns the remaining threads.
-func (s *search) backOver(t thread, threads []thread) []thread {
+func (s *search) backtrackOverVerb(t thread, threads []thread) []thread {
 	i := &s.code[t.pc]
 	at, held := s.placeOf(t.held, i.edge)
 	switch {
@@ -125,7 +125,7 @@ func (s *search) backOver(t thread, threads []thread) []thread {
 }
 
 // placeOf returns the position saved under a label.
-func (s *search) placeOf(h *hold, label int) (at int, held bool) {
+func (s *search) placeOf(h *savedPosition, label int) (at int, held bool) {
 	for ; h != nil && label != 0; h = h.before {
 		if s.steps--; h.edge == label {
 			return h.at, true

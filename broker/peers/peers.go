@@ -52,10 +52,10 @@ type Env struct {
 // Brokers is the other brokers of the cluster. It is safe for concurrent use.
 type Brokers struct {
 	Env
-	handlers [256]Handler
-	telling  sync.Mutex   // serialises notices, so that the last one sent has the newest state
-	looking  atomic.Int32 // number of slow requests of other nodes being answered
-	ended    chan struct{}
+	handlers    [256]Handler
+	telling     sync.Mutex   // serialises notices, so that the last one sent has the newest state
+	slowRunning atomic.Int32 // number of slow requests of other nodes being answered
+	ended       chan struct{}
 
 	mu       sync.Mutex // guards what follows
 	last     uint64

@@ -212,7 +212,7 @@ func TestNotices(t *testing.T) {
 // FuzzReceive: whatever a node sends, nothing panics.
 func FuzzReceive(f *testing.F) {
 	for _, r := range []Request{{Waits, 0, []byte("a name")}, {Counts, 7, []byte("12345678")}, {API, 0, []byte("{}")}} {
-		f.Add(formerly(1, &r))
+		f.Add(encodeLegacy(1, &r))
 		f.Add((&Brokers{Env: Env{Upgrade: format.Done{}}}).form(1, &r))
 	}
 	f.Add(AppendBytes(AppendBytes(AppendBytes([]byte{sayReply}, []byte("name")), nil), []byte("body")))

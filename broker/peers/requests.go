@@ -88,7 +88,7 @@ func (b *Brokers) lane(r *Request) Carrier {
 // form encodes a request in the format in force.
 func (b *Brokers) form(number uint64, r *Request) []byte {
 	if b.Upgrade.Format() < format.V3 {
-		return formerly(number, r)
+		return encodeLegacy(number, r)
 	}
 	return AppendBytes(AppendNumbers([]byte{sayRequest}, number, uint64(r.Kind), r.Group), r.Body)
 }
@@ -162,21 +162,21 @@ func (b *Brokers) answer(r Request, done func(said []byte, ok bool)) {
 		done(nil, false)
 	case !a.Slow:
 		a.Answer(r, done)
-	case !b.slowly(func() { a.Answer(r, done) }):
+	case !b.runSlow(func() { a.Answer(r, done) }):
 		done(nil, false)
 	}
 }
 
 // runSlow runs a slow answerer on its own goroutine. It returns false if too many are running, or after Close.
-func (b *Brokers) slowly(run func()) bool {
+func (b *Brokers) runSlow(run func()) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.closed || b.looking.Load() >= slowMost {
+	if b.closed || b.slowRunning.Load() >= slowMost {
 		return false
 	}
-	b.looking.Add(1)
+	b.slowRunning.Add(1)
 	b.answerer.Go(func() {
-		defer b.looking.Add(-1)
+		defer b.slowRunning.Add(-1)
 		run()
 	})
 	return true

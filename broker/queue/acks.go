@@ -21,14 +21,14 @@ func (a *Settle) apply(s *Set) {
 
 // settled releases messages that a consumer has acked. Those of a stream stay in the stream.
 func (s *Set) settled(q *queue, r runs.Run) {
-	q.depart(&r)
-	s.letGo(q, &r)
+	q.releaseDedupKeys(&r)
+	s.releaseUnackedBytes(q, &r)
 }
 
 // release removes the deliveries from..to from the consumer's unacked messages and visits them.
 func (s *Set) release(c *consumer, from, to uint64, visit func(runs.Run)) int {
 	q := c.queue
-	return c.unacked.Take(from, to, func(chunk *ledger.Chunk[handed], taken uint64) {
+	return c.unacked.Take(from, to, func(chunk *ledger.Chunk[unackedRun], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.unacked -= int64(r.Count)
 			q.held -= r.Bytes()
@@ -42,8 +42,8 @@ func (s *Set) afterRelease(c *consumer) {
 	q := c.queue
 	s.forget(c)
 	s.electSingle(q)
-	q.invite(c)
-	s.settleFor(c)
+	q.markEligible(c)
+	s.processForConsumer(c)
 }
 
 func (a *Return) apply(s *Set) {
@@ -51,38 +51,38 @@ func (a *Return) apply(s *Set) {
 	if c == nil {
 		return
 	}
-	s.giveBack(c, a.From, a.To, a.Cause)
-	s.curb(c.queue)
+	s.requeueRange(c, a.From, a.To, a.Cause)
+	s.limitAfterRequeue(c.queue)
 	s.afterRelease(c)
 }
 
 // limitAfterRequeue enforces the length limit of a classic queue after a requeue, before any requeued message is delivered. A quorum queue delivers first.
-func (s *Set) curb(q *queue) {
+func (s *Set) limitAfterRequeue(q *queue) {
 	if q.config.Type != Quorum {
 		s.limit(q)
 	}
 }
 
 // requeueRange makes a consumer's unacked deliveries from..to ready again.
-func (s *Set) giveBack(c *consumer, from, to uint64, cause Cause) {
+func (s *Set) requeueRange(c *consumer, from, to uint64, cause Cause) {
 	q := c.queue
 	if q.config.Type == Stream { // reading never removed them from the stream
 		s.release(c, from, to, func(r runs.Run) {
 			if cause == CauseUndelivered {
 				s.countDelivered(c, &r, -1)
 			}
-			s.letGo(q, &r)
+			s.releaseUnackedBytes(q, &r)
 		})
 		return
 	}
 	s.release(c, from, to, func(back runs.Run) {
 		if cause == CauseUndelivered {
 			s.countDelivered(c, &back, -1)
-			s.giveBackUnseen(q, c, back, q.putBack)
+			s.requeueUndelivered(q, c, back, q.putBack)
 			return
 		}
 		back.Flags |= runs.Redelivered
-		q.count(&back, failed(cause))
+		q.countReturn(&back, failed(cause))
 		if q.exhausted(&back) {
 			s.deadLetter(q, back, DeliveryLimit)
 			return
@@ -102,7 +102,7 @@ func failed(cause Cause) bool { return cause == CauseReject || cause == CauseClo
 
 // countReturn counts a delivery that was returned. The failure count stays with the message when it is dead-lettered from queue to queue,
 // but only quorum queues enforce and report it.
-func (q *queue) count(r *runs.Run, failed bool) {
+func (q *queue) countReturn(r *runs.Run, failed bool) {
 	if q.config.Type == Quorum {
 		r.Acquired++
 	}
@@ -131,7 +131,7 @@ func (a *Reject) apply(s *Set) {
 	}
 	q := c.queue
 	if q.config.Type == Stream {
-		s.giveBack(c, a.From, a.To, a.Cause)
+		s.requeueRange(c, a.From, a.To, a.Cause)
 		s.afterRelease(c)
 		return
 	}
@@ -146,7 +146,7 @@ func (a *Reject) apply(s *Set) {
 }
 
 // directLookupMax is the maximum number of sessions that are looked up by key instead of by a scan.
-const lookedUp = 8
+const directLookupMax = 8
 
 // ends reports whether the Down covers a session.
 func (d *Down) ends(key SessionKey) bool {
@@ -156,7 +156,7 @@ func (d *Down) ends(key SessionKey) bool {
 // sessionsOf returns the sessions that a Down covers. Those of a single connection are looked up by key, because the group may have very many sessions.
 func (s *Set) sessionsOf(d *Down) []*session {
 	var list []*session
-	if more := d.Last - d.First; more < lookedUp {
+	if more := d.Last - d.First; more < directLookupMax {
 		for i := range more + 1 {
 			key := SessionKey{Node: d.Node, Session: d.First + i}
 			if ses := s.sessions[key]; ses != nil && (key.Session != NodeRecord || more == 0) {
@@ -187,7 +187,7 @@ func (d *Down) apply(s *Set) {
 	}
 	s.recent = nil
 	if d.Lost && !d.Outlived && s.format >= format.V3 {
-		s.outlive(all)
+		s.suspendAutoDelete(all)
 	}
 	if d.Lost && !d.ends(s.from) { // a node that reports itself down, at shutdown, has all its entries before this one
 		s.flagEarly(all)
@@ -204,7 +204,7 @@ func (d *Down) apply(s *Set) {
 func (l *Leave) apply(s *Set) {
 	var all []*consumer
 	if ses := s.sessions[s.from]; ses != nil {
-		all = ses.those(func(c *consumer) bool { return c.channel == l.Channel })
+		all = ses.consumersWhere(func(c *consumer) bool { return c.channel == l.Channel })
 	}
 	seen := make(map[uint32]uint64, len(l.Seen))
 	for _, one := range l.Seen {
@@ -220,10 +220,10 @@ func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
 	touched := map[ID]bool{}
 	for _, c := range consumers {
 		if seen != nil {
-			s.giveBack(c, 0, seen[c.id], cause)
-			s.giveBack(c, 0, Everything, CauseUndelivered)
+			s.requeueRange(c, 0, seen[c.id], cause)
+			s.requeueRange(c, 0, Everything, CauseUndelivered)
 		}
-		s.giveBack(c, 0, Everything, cause)
+		s.requeueRange(c, 0, Everything, cause)
 		if c.gone || c.getter {
 			s.forget(c)
 		} else {
@@ -233,13 +233,13 @@ func (s *Set) end(consumers []*consumer, cause Cause, seen map[uint32]uint64) {
 	}
 	for _, id := range sortedIDs(touched) {
 		q := s.queues[id]
-		if s.abandoned(q) {
+		if s.shouldAutoDelete(q) {
 			s.remove(q, Unused)
 			continue
 		}
 		s.electSingle(q)
-		s.curb(q)
-		s.settle(q)
+		s.limitAfterRequeue(q)
+		s.processQueue(q)
 	}
 }
 
@@ -249,8 +249,8 @@ func (a *Adjust) apply(s *Set) {
 		return
 	}
 	c.prefetch = a.Prefetch
-	c.queue.invite(c)
-	s.settleFor(c)
+	c.queue.markEligible(c)
+	s.processForConsumer(c)
 }
 
 func (k *Keep) apply(s *Set) {

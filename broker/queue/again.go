@@ -58,7 +58,7 @@ func (s *Set) attachedAlready(a *Attach) Outcome {
 func (s *Set) getAgain(g *Get) {
 	c := s.consumer(g.Consumer)
 	if c == nil || !c.getter || c.queue.id != g.Queue || c.unacked.Len() == 0 {
-		s.answer(g.Request, s.gotNothing(g), 0)
+		s.answer(g.Request, s.emptyGetOutcome(g), 0)
 		return
 	}
 	number, _ := c.unacked.First()
@@ -67,7 +67,7 @@ func (s *Set) getAgain(g *Get) {
 }
 
 // emptyGetOutcome returns the reason why a Get has no message.
-func (s *Set) gotNothing(g *Get) Outcome {
+func (s *Set) emptyGetOutcome(g *Get) Outcome {
 	switch q := s.live(g.Queue); {
 	case q == nil:
 		return NoQueue

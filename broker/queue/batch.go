@@ -122,7 +122,7 @@ func (b *Batch) Publish(channel uint16, number uint64, targets []ID, m *message.
 	message.Bind(m, targets)
 	n := m.Length()
 	b.grow(n + runs.RecordGap)
-	b.open.note(uint32(n+runs.RecordGap), m)
+	b.open.trackStride(uint32(n+runs.RecordGap), m)
 	if len(targets) > 1 && (b.open.count == 1 || b.open.stride == 0) {
 		b.copies += len(targets) - 1
 	}
@@ -172,11 +172,11 @@ func (o *openPublish) takes(channel uint16, number uint64, targets []ID) bool {
 }
 
 // perRecordFlags are the flags of records that the machine must process one by one.
-const singular = message.FlagDelay | message.FlagCounts | message.FlagDedup | message.FlagProducer | message.FlagFilter |
+const perRecordFlags = message.FlagDelay | message.FlagCounts | message.FlagDedup | message.FlagProducer | message.FlagFilter |
 	message.FlagLetter
 
 // trackStride counts a record, and clears the stride unless all records are alike.
-func (o *openPublish) note(stride uint32, m *message.Message) {
+func (o *openPublish) trackStride(stride uint32, m *message.Message) {
 	if o.confirm {
 		o.next++
 	}
@@ -184,7 +184,7 @@ func (o *openPublish) note(stride uint32, m *message.Message) {
 	if o.count == 1 {
 		o.flags, o.priority, o.expiration = m.Flags, m.Priority, m.Expiration
 		o.size, o.properties = len(m.Body), len(m.Props)
-		if m.Flags&singular == 0 {
+		if m.Flags&perRecordFlags == 0 {
 			o.stride = stride
 		}
 		return

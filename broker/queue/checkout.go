@@ -29,7 +29,7 @@ func (s *Set) checkout(q *queue) {
 			n = min(n, 1)
 		}
 		s.deliver(q, c, q.takeFront(from, n))
-		q.invite(c)
+		q.markEligible(c)
 	}
 }
 
@@ -91,7 +91,7 @@ func (l *level) push(c *consumer) {
 }
 
 // markEligible lines up a consumer that has capacity after the others of its priority.
-func (q *queue) invite(c *consumer) {
+func (q *queue) markEligible(c *consumer) {
 	if c.waiting || c.getter || !c.open() || q.config.SingleActive || q.config.Type == Stream {
 		return
 	}
@@ -137,11 +137,11 @@ func (s *Set) handOver(q *queue, c *consumer, first uint64, r runs.Run) {
 		c.reach = last
 	}
 	if c.noAck {
-		q.depart(&r)
+		q.releaseDedupKeys(&r)
 		s.releaseBytes(&r)
 		return
 	}
-	s.watch(q, c)
+	s.trackAckTimeout(q, c)
 	q.unacked += int64(r.Count)
 	q.held += r.Bytes()
 	c.hold(first, r, s.now)

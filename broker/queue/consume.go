@@ -38,8 +38,8 @@ func (a *Attach) apply(s *Set) {
 	}
 	s.answer(a.Request, Done, uint64(q.ready))
 	s.electSingle(q)
-	q.invite(c)
-	s.settleFor(c)
+	q.markEligible(c)
+	s.processForConsumer(c)
 }
 
 // inUse reports whether exclusive use, requested or already granted, blocks another consumer.
@@ -90,11 +90,11 @@ func (d *Detach) apply(s *Set) {
 	}
 	q := c.queue
 	s.detach(c)
-	if s.abandoned(q) {
+	if s.shouldAutoDelete(q) {
 		s.remove(q, Unused)
 	} else {
 		s.electSingle(q)
-		s.settleFor(c)
+		s.processForConsumer(c)
 	}
 	s.answerFor(d.Consumer, d.Request, Done, 0)
 }
@@ -144,12 +144,12 @@ func (s *Set) forget(c *consumer) {
 }
 
 // shouldAutoDelete reports whether an auto-delete queue has lost its last consumer.
-func (s *Set) abandoned(q *queue) bool {
+func (s *Set) shouldAutoDelete(q *queue) bool {
 	return q.config.AutoDelete && q.everUsed && len(q.consumers) == 0
 }
 
 // suspendAutoDelete keeps durable auto-delete queues whose consumers are all lost with their node. As in RabbitMQ, a restart deletes nothing.
-func (s *Set) outlive(lost []*consumer) {
+func (s *Set) suspendAutoDelete(lost []*consumer) {
 	ending := map[*queue]int{}
 	for _, c := range lost {
 		if !c.gone && !c.getter {
@@ -169,8 +169,8 @@ func (cr *Credit) apply(s *Set) {
 		return
 	}
 	c.window += int64(cr.Bytes)
-	c.queue.invite(c)
-	s.settleFor(c)
+	c.queue.markEligible(c)
+	s.processForConsumer(c)
 }
 
 func (g *Get) apply(s *Set) {

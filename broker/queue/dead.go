@@ -30,7 +30,7 @@ func (r Reason) String() string { return cmp.Or(reasonWords[r], "unknown") }
 var reasonWords = [256]string{Rejected: "rejected", ExpiredTTL: "expired", MaxLength: "maxlen", DeliveryLimit: "delivery_limit", Due: "due", Moved: "moved"}
 
 // outboxItem is a run of messages in a queue's outbox.
-type dead struct {
+type outboxItem struct {
 	runs.Run
 	reason Reason
 	// flagged: the next delivery is marked redelivered, because one has already failed
@@ -46,18 +46,18 @@ func (s *Set) deadLetter(q *queue, r runs.Run, reason Reason) {
 	if s.Died != nil && reason <= DeliveryLimit {
 		s.Died(q.config, reason, r.Count, false)
 	}
-	q.depart(&r)
+	q.releaseDedupKeys(&r)
 	if !q.config.DeadLetter {
 		q.stats.Dropped += uint64(r.Count)
 		s.releaseBytes(&r)
 		return
 	}
 	q.stats.DeadLettered += uint64(r.Count)
-	s.post(q, dead{Run: r, reason: reason, flagged: r.Deliveries > 0})
+	s.addToOutbox(q, outboxItem{Run: r, reason: reason, flagged: r.Deliveries > 0})
 }
 
 // addToOutbox appends messages to the outbox and notifies the leader.
-func (s *Set) post(q *queue, d dead) {
+func (s *Set) addToOutbox(q *queue, d outboxItem) {
 	r := d.Run
 	q.ownExtras()
 	if q.told != s.index { // once per entry
@@ -114,13 +114,13 @@ func (s *Set) afterOutbox(q *queue) {
 			return
 		}
 	}
-	s.settle(q)
+	s.processQueue(q)
 }
 
 // dropOutbox releases the letters from..to of the outbox and returns how many of them were dead letters.
 func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 	q.ownExtras()
-	q.outbox.Take(from, to, func(chunk *ledger.Chunk[dead], taken uint64) {
+	q.outbox.Take(from, to, func(chunk *ledger.Chunk[outboxItem], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
 			s.releaseBytes(&r)
@@ -136,7 +136,7 @@ func (s *Set) dropOutbox(q *queue, from, to uint64) (letters uint32) {
 // dropLetters releases all dead letters of a queue and returns their count. Messages that a job is moving are kept.
 func (s *Set) dropLetters(q *queue) (count int64) {
 	var died []span
-	q.outbox.Each(func(c *ledger.Chunk[dead]) {
+	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
 		if c.Item.move == nil {
 			died = append(died, span{c.First, c.First + uint64(bits.Len64(c.Open)) - 1})
 			count += int64(bits.OnesCount64(c.Open))
@@ -169,7 +169,7 @@ func (s *Set) Outbox(id ID, from uint64, visit func(DeadLetter) bool) {
 		return
 	}
 	stop := false
-	q.outbox.From(from, func(c *ledger.Chunk[dead]) bool {
+	q.outbox.From(from, func(c *ledger.Chunk[outboxItem]) bool {
 		openRuns(c.Item.Run, c.Open, func(r runs.Run) {
 			number := c.First + uint64((r.Offset-c.Item.Offset)/r.Stride)
 			if number < from {

@@ -15,7 +15,7 @@ type extras struct {
 	keyring     keyring    // for deduplication
 	producers   producers
 	letters     letters // received from other queues' outboxes
-	outbox      ledger.Ledger[dead]
+	outbox      ledger.Ledger[outboxItem]
 	outboxBytes int64
 	told        uint64  // entry of the last DeadLetters effect
 	former      *Config // nil: letters in the outbox are routed by config; see keepExchange

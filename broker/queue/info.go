@@ -66,7 +66,7 @@ func (s *Set) Origin(id ID) (o Origin, ok bool) {
 	}
 	floor, _ := q.outbox.First()
 	return Origin{
-		ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Source: uint64(id) + s.born, Floor: floor, Ended: q.deleted, Format: s.format,
+		ID: id, VHost: q.vhost, Name: q.name, Config: q.lettersConfig(), Source: uint64(id) + s.sourceOffset, Floor: floor, Ended: q.deleted, Format: s.format,
 	}, true
 }
 
@@ -125,10 +125,10 @@ func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
 	some := func(r *runs.Run) { visit(r.Span()) }
 	for _, q := range s.queues {
 		if q.ready+q.unacked+q.waiting.Count+q.stream.Count()+int64(q.outbox.Len()) > 0 {
-			q.within(from, to, s.handsKeep(q), some)
+			q.within(from, to, s.unackedRetainsBytes(q), some)
 		}
 	}
-	s.eachEarly(func(r *runs.Run) {
+	s.eachParked(func(r *runs.Run) {
 		if r.Index >= from && r.Index < to {
 			some(r)
 		}
@@ -166,9 +166,9 @@ func (s *Set) Keeps(delivery *Effect) bool {
 func (s *Set) Reckon(account func(index uint64, bytes int64)) {
 	for _, id := range s.ids() {
 		q := s.queues[id]
-		q.within(0, Everything, s.handsKeep(q), func(r *runs.Run) { account(r.Index, r.Live()) })
+		q.within(0, Everything, s.unackedRetainsBytes(q), func(r *runs.Run) { account(r.Index, r.Live()) })
 	}
-	s.eachEarly(func(r *runs.Run) { account(r.Index, r.Live()) })
+	s.eachParked(func(r *runs.Run) { account(r.Index, r.Live()) })
 }
 
 // Holds reports whether any queue has ready or unacked messages. The stored messages of a stream do not count.

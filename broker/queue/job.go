@@ -174,13 +174,13 @@ func (c *Move) apply(s *Set) {
 		s.send(q, j, p.Run, &to[p.to])
 	}
 	j.Stayed[StayHeld] += wanted
-	s.settle(q)
+	s.processQueue(q)
 	s.advance(q.id, j)
 }
 
 // send puts r into the outbox, or drops it if it has no target queues. r must already be removed from the queue's counts.
 func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
-	q.depart(&r)
+	q.releaseDedupKeys(&r)
 	r.Flags &^= runs.Dedup
 	if len(to.Queues) == 0 {
 		j.Moved += int64(r.Count)
@@ -188,11 +188,11 @@ func (s *Set) send(q *queue, j *Job, r runs.Run, to *move) {
 		return
 	}
 	j.Moving += int64(r.Count)
-	s.post(q, dead{Run: r, reason: Moved, move: to})
+	s.addToOutbox(q, outboxItem{Run: r, reason: Moved, move: to})
 }
 
 // leaveOutbox updates a job's counts when its messages leave the outbox, because they have arrived or were taken back.
-func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[dead], taken uint64, arrived bool) {
+func (s *Set) leaveOutbox(id ID, c *ledger.Chunk[outboxItem], taken uint64, arrived bool) {
 	if c.Item.move == nil {
 		return
 	}
@@ -224,14 +224,14 @@ func (c *TakeBack) apply(s *Set) {
 		return
 	}
 	q.ownExtras()
-	q.outbox.Take(c.From, c.To, func(chunk *ledger.Chunk[dead], taken uint64) {
+	q.outbox.Take(c.From, c.To, func(chunk *ledger.Chunk[outboxItem], taken uint64) {
 		openRuns(chunk.Item.Run, taken, func(r runs.Run) {
 			q.outboxBytes -= r.Bytes()
 			if q.deleted || chunk.Item.move == nil {
 				s.releaseBytes(&r)
 				return
 			}
-			s.giveBackUnseen(q, nil, r, q.reinsert)
+			s.requeueUndelivered(q, nil, r, q.reinsert)
 		})
 		s.leaveOutbox(q.id, chunk, taken, false)
 	})

@@ -14,10 +14,10 @@ import (
 //
 // Each letter carries a floor below which its source has no letters left. All numbers below the floor form one span, and the spans above it
 // are not many more than the letters in flight.
-type letters map[ID]*arrived
+type letters map[ID]*sourceLetters
 
 // sourceLetters is the numbers of the letters received from one source.
-type arrived struct {
+type sourceLetters struct {
 	Numbers
 	used uint64 // entry of the last letter
 }
@@ -38,17 +38,17 @@ const lettersPerMs = 1 << 21
 //
 // The time of a lost log may have been ahead of all clocks, so a group that starts empty also gets new source IDs.
 func (s *Set) renumberLetters() {
-	if s.spent == 0 && len(s.queues) == 0 {
-		s.born = uint64(s.now)
+	if s.letterNumberFloor == 0 && len(s.queues) == 0 {
+		s.sourceOffset = uint64(s.now)
 	}
-	s.spent = max(s.spent, uint64(s.now)*lettersPerMs)
+	s.letterNumberFloor = max(s.letterNumberFloor, uint64(s.now)*lettersPerMs)
 	for _, q := range s.queues {
-		q.outboxNext = max(q.outboxNext, s.spent)
+		q.outboxNext = max(q.outboxNext, s.letterNumberFloor)
 	}
 }
 
 // recordLetter records that a letter has arrived, and reports whether it is new.
-func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
+func (q *queue) recordLetter(l *message.Letter, index uint64) (fresh bool) {
 	q.ownExtras()
 	if q.letters == nil {
 		q.letters = letters{}
@@ -56,11 +56,11 @@ func (q *queue) note(l *message.Letter, index uint64) (fresh bool) {
 	a := q.letters[ID(l.Source)]
 	if a == nil {
 		q.letters.makeRoom()
-		a = &arrived{}
+		a = &sourceLetters{}
 		q.letters[ID(l.Source)] = a
 	}
 	a.used = index
-	a.settle(l.Floor)
+	a.raiseFloor(l.Floor)
 	fresh = a.Add(l.Number)
 	if len(a.spans) > spansMax {
 		a.spans = slices.Delete(a.spans, 1, 2)
@@ -76,7 +76,7 @@ func (p letters) have(l *message.Letter) bool {
 
 // raiseFloor merges all numbers below floor into the first span. None of them will be sent again, and a duplicate that was delayed in
 // transit is not mistaken for a new letter.
-func (a *arrived) settle(floor uint64) {
+func (a *sourceLetters) raiseFloor(floor uint64) {
 	if floor == 0 || len(a.spans) > 0 && a.spans[0].first == 0 && a.spans[0].last >= floor-1 {
 		return
 	}

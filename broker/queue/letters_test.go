@@ -27,7 +27,7 @@ func TestLettersAsASet(t *testing.T) {
 			if q.letters != nil && l.Floor == floor && q.letters.have(&l) != want {
 				t.Fatalf("seed %d, step %d: have(%+v) is not %v", seed, step, l, want)
 			}
-			if fresh := q.note(&l, uint64(step)); l.Floor == floor && fresh == want {
+			if fresh := q.recordLetter(&l, uint64(step)); l.Floor == floor && fresh == want {
 				t.Fatalf("seed %d, step %d: %+v is new: %v; spans %v", seed, step, l, fresh, q.letters[1].spans)
 			}
 			have[l.Number] = true
@@ -45,7 +45,7 @@ func TestLettersAsASet(t *testing.T) {
 func TestLettersAreBounded(t *testing.T) {
 	q := &queue{extras: &noExtras}
 	for n := range uint64(3 * spansMax) {
-		q.note(&message.Letter{Source: 1, Number: 10 + 2*n, Floor: 1}, n)
+		q.recordLetter(&message.Letter{Source: 1, Number: 10 + 2*n, Floor: 1}, n)
 	}
 	if n := len(q.letters[1].spans); n != spansMax {
 		t.Errorf("%d spans", n)
@@ -54,7 +54,7 @@ func TestLettersAreBounded(t *testing.T) {
 		t.Error("the newest is forgotten")
 	}
 	for n := range uint64(2 * sourcesMax) {
-		q.note(&message.Letter{Source: 100 + n, Number: 1, Floor: 1}, 1e6+n)
+		q.recordLetter(&message.Letter{Source: 100 + n, Number: 1, Floor: 1}, 1e6+n)
 	}
 	if n := len(q.letters); n > sourcesMax || n < sourcesMax/2 {
 		t.Errorf("%d sources", n)

@@ -57,7 +57,7 @@ func (s *Set) Look(id ID, from runs.Place, most int) (list []Stretch, more bool)
 	if q == nil {
 		return nil, false
 	}
-	l := &lowest{from: from, most: most}
+	l := &stretchCollector{from: from, most: most}
 	if q.config.Type == Stream {
 		q.stream.Look(from.Index, func(r *runs.Run, offset uint64) bool {
 			return l.add(Stretch{Place: r.Place(), Stride: r.Stride, Count: r.Count, Number: offset, Came: r.Expires})
@@ -106,8 +106,8 @@ func stretchOf(r *runs.Run) Stretch {
 }
 
 // look adds the consumer's unacked messages.
-func (c *consumer) look(l *lowest) {
-	c.unacked.Each(func(h *ledger.Chunk[handed]) {
+func (c *consumer) look(l *stretchCollector) {
+	c.unacked.Each(func(h *ledger.Chunk[unackedRun]) {
 		openRuns(h.Item.Run, h.Open, func(r runs.Run) {
 			held := stretchOf(&r)
 			held.State, held.Holder, held.Channel, held.Tag, held.Since = StateUnacked, *c.key(), c.channel, c.tag, h.Item.since
@@ -117,7 +117,7 @@ func (c *consumer) look(l *lowest) {
 }
 
 // stretchCollector keeps the first stretches from a place on, in whatever order they are added.
-type lowest struct {
+type stretchCollector struct {
 	from runs.Place
 	most int
 	list []Stretch
@@ -126,7 +126,7 @@ type lowest struct {
 }
 
 // add adds a stretch, and reports whether one later in the log could still be kept.
-func (l *lowest) add(s Stretch) bool {
+func (l *stretchCollector) add(s Stretch) bool {
 	if l.cut && s.Compare(l.last) > 0 {
 		return false
 	}
@@ -147,7 +147,7 @@ func (l *lowest) add(s Stretch) bool {
 	return true
 }
 
-func (l *lowest) trim() {
+func (l *stretchCollector) trim() {
 	slices.SortFunc(l.list, func(a, b Stretch) int { return a.Compare(b.Place) })
 	if len(l.list) > l.most {
 		l.list, l.cut = l.list[:l.most], true
@@ -155,7 +155,7 @@ func (l *lowest) trim() {
 	}
 }
 
-func (l *lowest) end() (list []Stretch, more bool) {
+func (l *stretchCollector) end() (list []Stretch, more bool) {
 	l.trim()
 	return l.list, l.cut
 }

@@ -182,7 +182,7 @@ func (m *model) doubt(lost []*modelConsumer) {
 	}
 }
 
-// letGo takes messages out of a consumer's hands.
+// releaseUnackedBytes takes messages out of a consumer's hands.
 func (m *model) letGo(id uint32, from, to uint64, settles bool, visit func(*modelQueue, *modelMessage)) {
 	c := m.consumer(id)
 	if c == nil {

@@ -21,7 +21,7 @@ func (m *model) hold(b *burst, i int, id ID, answers bool) {
 	m.early[id] = append(m.early[id], modelEarly{b.messages[i], m.entry, m.from, b.channel, number, m.seq, m.unsent()})
 }
 
-// passOn has another queue answer for a message that waits for it too.
+// transferConfirm has another queue answer for a message that waits for it too.
 func (m *model) passOn(e *modelEarly) bool {
 	if e.number == 0 || m.format < format.V3 {
 		return false
@@ -61,7 +61,7 @@ func (m *model) arrive(q *modelQueue) {
 	}
 }
 
-// turnBack answers for what has waited for a queue that does not come.
+// discardParked answers for what has waited for a queue that does not come.
 func (m *model) turnBack(id ID) {
 	from := m.from
 	waiting := m.early[id]

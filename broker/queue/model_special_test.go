@@ -79,7 +79,7 @@ func letterKey(msg *message.Message) message.Letter {
 	return message.Letter{Source: msg.Letter.Source, Number: msg.Letter.Number}
 }
 
-// passesOn tells whether a letter that is turned away has arrived all the same: as another dead letter, or because its like is there.
+// confirmsRejectedLetter tells whether a letter that is turned away has arrived all the same: as another dead letter, or because its like is there.
 func (m *model) passesOn(q *modelQueue, msg *message.Message) bool {
 	return m.format >= format.V3 && msg.Flags&message.FlagLetter != 0 &&
 		(m.duplicate(q, msg) || q.c.Overflow == RejectPublishDLX && q.c.DeadLetter)
@@ -262,7 +262,7 @@ func (c *modelConsumer) slow() (at int64, limited bool) {
 	return c.unacked[0].since + patience, patience > 0
 }
 
-// endSlow cancels the consumers, and holders, that have been too slow; what they hold comes back.
+// cancelTimedOut cancels the consumers, and holders, that have been too slow; what they hold comes back.
 func (m *model) endSlow(q *modelQueue) {
 	ended := false
 	for _, c := range slices.Concat(q.consumers, q.strays) {

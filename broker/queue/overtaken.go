@@ -22,7 +22,7 @@ func (q *queue) overtakenBy(c *consumer) runs.Place {
 }
 
 // requeueUndelivered requeues messages that no client has seen, and marks the overtaken ones as redelivered.
-func (s *Set) giveBackUnseen(q *queue, c *consumer, back runs.Run, put func(runs.Run)) {
+func (s *Set) requeueUndelivered(q *queue, c *consumer, back runs.Run, put func(runs.Run)) {
 	if s.format >= format.V3 {
 		if n := back.CountBefore(q.overtakenBy(c)); n > 0 {
 			late := back.Take(n)

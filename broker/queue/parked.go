@@ -74,7 +74,7 @@ func (w *parkedRuns) answered(e *parkedRun) bool {
 
 // parkRun parks a run for a queue that is not here, and notifies the leader of the first such run. all is the result in the run's other
 // queues so far; the updated result is returned. Only one of the missing queues owes the confirm, initially the first; see transferConfirm.
-func (s *Set) hold(p *publish, id ID, number uint64, r runs.Run, all fate) fate {
+func (s *Set) parkRun(p *publish, id ID, number uint64, r runs.Run, all publishResult) publishResult {
 	head, err := message.HeadOf(p.records[r.Offset-p.at:])
 	pieces := uint32(1)
 	if p.confirm && s.format >= format.V3 && s.missing(p) > 1 {
@@ -144,7 +144,7 @@ func (s *Set) missing(p *publish) (n int) {
 
 // transferConfirm passes the duty to confirm a message, which has reached one queue, to another queue for which it is still parked and
 // which may refuse it. It reports whether there is such a queue.
-func (s *Set) passOn(e *parkedRun) bool {
+func (s *Set) transferConfirm(e *parkedRun) bool {
 	if e.number == 0 || e.Count != 1 || s.format < format.V3 {
 		return false
 	}
@@ -168,7 +168,7 @@ func (s *Set) passOn(e *parkedRun) bool {
 }
 
 // enqueueParked enqueues the runs that were parked for a queue.
-func (s *Set) arrive(q *queue) {
+func (s *Set) enqueueParked(q *queue) {
 	waiting := s.parked.take(q.id)
 	if len(waiting) == 0 {
 		return
@@ -182,14 +182,14 @@ func (s *Set) arrive(q *queue) {
 			p := publish{confirm: e.number != 0, channel: e.channel, targets: le.AppendUint64(nil, uint64(q.id)), waited: e}
 			s.publishRun(&p, e.number, &h, e.Run)
 		}
-		s.leaves(e)
+		s.finishParked(e)
 	}
 	s.from, s.seq = from, seq
-	s.settle(q)
+	s.processQueue(q)
 }
 
 // discardParked drops the runs parked for a queue that will not be declared, and confirms them like unroutable messages; but see reroutes.
-func (s *Set) turnBack(id ID) {
+func (s *Set) discardParked(id ID) {
 	waiting := s.parked.take(id)
 	for i := range waiting {
 		e := &waiting[i]
@@ -197,10 +197,10 @@ func (s *Set) turnBack(id ID) {
 		case e.number == 0:
 		case s.reroutes(e.to):
 			s.emit(Effect{Kind: Refuse, To: e.to, Channel: e.channel, Number: e.number, Count: e.Count})
-		case !s.passOn(e):
+		case !s.transferConfirm(e):
 			s.emit(Effect{Kind: Confirm, To: e.to, Channel: e.channel, Number: e.number, Count: e.Count})
 		}
-		s.leaves(e)
+		s.finishParked(e)
 	}
 }
 
@@ -209,7 +209,7 @@ func (s *Set) turnBack(id ID) {
 func (s *Set) reroutes(from SessionKey) bool { return from.Node == Forwarders && s.format >= format.V3 }
 
 // finishParked releases a parked run that has been answered, and reports its batch as applied if it was the last.
-func (s *Set) leaves(e *parkedRun) {
+func (s *Set) finishParked(e *parkedRun) {
 	s.releaseBytes(&e.Run)
 	if s.parked.answered(e) {
 		s.emit(Effect{Kind: Applied, To: e.to, Number: e.seq})
@@ -237,7 +237,7 @@ func (s *Set) Awaited(visit func(ID)) {
 }
 
 // eachParked visits the parked runs.
-func (s *Set) eachEarly(visit func(*runs.Run)) {
+func (s *Set) eachParked(visit func(*runs.Run)) {
 	s.Awaited(func(id ID) {
 		for i := range s.parked.queues[id] {
 			visit(&s.parked.queues[id][i].Run)

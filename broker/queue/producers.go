@@ -23,9 +23,9 @@ const refusedMax = 4096
 
 // checkAndRecordRepeat reports whether the queue has already received a producer's message or a letter, and records it if not. unsent is
 // the numbers that the producer's session has rejected itself: see Unsent.
-func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
+func (q *queue) checkAndRecordRepeat(h *message.Head, index uint64, unsent Numbers) bool {
 	if h.Flags&message.FlagLetter != 0 {
-		return !q.note(&h.Letter, index)
+		return !q.recordLetter(&h.Letter, index)
 	}
 	if h.Flags&message.FlagProducer == 0 {
 		return false
@@ -46,7 +46,7 @@ func (q *queue) repeated(h *message.Head, index uint64, unsent Numbers) bool {
 }
 
 // isRepeat returns what checkAndRecordRepeat would, without recording anything.
-func (q *queue) repeats(h *message.Head) bool {
+func (q *queue) isRepeat(h *message.Head) bool {
 	if h.Flags&message.FlagLetter != 0 {
 		return q.letters.have(&h.Letter)
 	}

@@ -13,7 +13,7 @@ func (s *Set) applyPublish(p *publish) error {
 	}
 	for i := range len(p.targets) / 8 {
 		if q := s.queues[p.target(i)]; q != nil {
-			s.settle(q)
+			s.processQueue(q)
 		}
 	}
 	return nil
@@ -78,7 +78,7 @@ func (s *Set) publishEach(p *publish) error {
 
 // alike reports whether two neighbours may share a run.
 func alike(a, b *message.Head) bool {
-	return a.Flags == b.Flags && a.Flags&singular == 0 && a.Priority == b.Priority && a.Size == b.Size &&
+	return a.Flags == b.Flags && a.Flags&perRecordFlags == 0 && a.Priority == b.Priority && a.Size == b.Size &&
 		a.Properties == b.Properties && a.Expiration == b.Expiration
 }
 
@@ -100,42 +100,42 @@ func (s *Set) publishRun(p *publish, number uint64, h *message.Head, r runs.Run)
 		id := p.target(i)
 		q := s.queues[id]
 		if q == nil {
-			all = s.hold(p, id, number, r, all)
+			all = s.parkRun(p, id, number, r, all)
 			continue
 		}
 		s.enqueue(p, q, h, r)
 		if careful { // the next run's limit check depends on the result
-			s.settle(q)
+			s.processQueue(q)
 		}
 	}
 	return s.respond(p, number, r.Count, all)
 }
 
 // publishResult is the combined result of a publish over all its target queues.
-type fate uint8
+type publishResult uint8
 
 const (
-	taken   fate = iota
-	refused      // by at least one queue
-	waits        // parked for a queue, which will answer later
+	taken   publishResult = iota
+	refused               // by at least one queue
+	waits                 // parked for a queue, which will answer later
 )
 
 // respond confirms or nacks messages unless they are parked, and returns the number of the next message.
 //
 // A batch that was already applied is answered again, since the first answer may have been lost. The repeated answer has Redelivered set,
 // so that a session that received the first one does not count both.
-func (s *Set) respond(p *publish, number uint64, count uint32, all fate) uint64 {
+func (s *Set) respond(p *publish, number uint64, count uint32, all publishResult) uint64 {
 	if !p.confirm {
 		return 0
 	}
 	switch all {
 	case refused:
 		if !p.again {
-			s.remember(p.channel, number, count)
+			s.recordRefusal(p.channel, number, count)
 		}
 		s.emit(Effect{Kind: Refuse, To: s.from, Channel: p.channel, Number: number, Count: count, Redelivered: p.again})
 	case taken:
-		if p.waited != nil && s.passOn(p.waited) {
+		if p.waited != nil && s.transferConfirm(p.waited) {
 			break
 		}
 		s.emit(Effect{Kind: Confirm, To: s.from, Channel: p.channel, Number: number, Count: count, Redelivered: p.again})
@@ -147,13 +147,13 @@ func (s *Set) respond(p *publish, number uint64, count uint32, all fate) uint64 
 func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	q.stats.Published += uint64(r.Count)
 	switch {
-	case q.deleted || q.repeated(h, r.Index, s.unsent(p, h)):
+	case q.deleted || q.checkAndRecordRepeat(h, r.Index, s.unsent(p, h)):
 		return
 	case q.config.Type == Relay:
 		s.relay(q, h, r)
 		return
 	case q.config.Type == Stream:
-		s.record(q, h, r)
+		s.appendToStream(q, h, r)
 		return
 	case h.Flags&message.FlagDedup != 0 && q.config.Dedup:
 		r.Flags |= runs.Dedup
@@ -176,7 +176,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	}
 	r.Expires = s.deadline(q, h)
 	s.retainBytes(&r)
-	if s.keepsNothingNew(q) {
+	if s.dropsNewMessages(q) {
 		s.deadLetter(q, r, ExpiredTTL)
 		return
 	}
@@ -186,7 +186,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 // dropsNewMessages reports whether a classic queue with a length limit drops new messages: its TTL is zero, and messages from before the
 // TTL was set are still waiting for a consumer. New ones queued after them would count toward the limit and push them out. From format.V3
 // on.
-func (s *Set) keepsNothingNew(q *queue) bool {
+func (s *Set) dropsNewMessages(q *queue) bool {
 	c := q.config
 	if c.MessageTTLMs != 0 || c.DeadLetter || c.Type != Classic || c.MaxLength == None && c.MaxLengthBytes == None || s.format < format.V3 {
 		return false
@@ -231,7 +231,7 @@ func (s *Set) refuses(p *publish) bool {
 // mayRefuse reports whether any target could reject one of count messages.
 func (s *Set) mayRefuse(p *publish, h *message.Head, count uint32) bool {
 	for i := range len(p.targets) / 8 {
-		if q := s.queues[p.target(i)]; q != nil && (q.full(h, count) || q.deleted && s.reroutes(s.from)) {
+		if q := s.queues[p.target(i)]; q != nil && (q.wouldReject(h, count) || q.deleted && s.reroutes(s.from)) {
 			return true
 		}
 	}
@@ -244,8 +244,8 @@ func (q *queue) refuses() bool {
 }
 
 // wouldReject reports whether the queue would reject the last of count messages.
-func (q *queue) full(h *message.Head, count uint32) bool {
-	if q.repeats(h) {
+func (q *queue) wouldReject(h *message.Head, count uint32) bool {
+	if q.isRepeat(h) {
 		return false
 	}
 	if q.duplicate(h) {
@@ -263,7 +263,7 @@ func (q *queue) full(h *message.Head, count uint32) bool {
 func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.Run) uint64 {
 	for r.Count > 0 {
 		one := r.Take(1)
-		all := s.judge(p, h)
+		all := s.checkAdmission(p, h)
 		if all != refused {
 			s.countPublished(p, h, &one)
 		}
@@ -271,12 +271,12 @@ func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.R
 			id := p.target(i)
 			switch q := s.queues[id]; {
 			case q == nil:
-				all = s.hold(p, id, number, one, all)
-			case q.full(h, 1):
+				all = s.parkRun(p, id, number, one, all)
+			case q.wouldReject(h, 1):
 				s.refuseFull(q, h, one)
 			default:
 				s.enqueue(p, q, h, one)
-				s.settle(q)
+				s.processQueue(q)
 			}
 		}
 		number = s.respond(p, number, 1, all)
@@ -285,9 +285,9 @@ func (s *Set) publishSingly(p *publish, number uint64, h *message.Head, r runs.R
 }
 
 // checkAdmission returns refused if any target rejects the message, otherwise taken.
-func (s *Set) judge(p *publish, h *message.Head) fate {
+func (s *Set) checkAdmission(p *publish, h *message.Head) publishResult {
 	for i := range len(p.targets) / 8 {
-		if q := s.queues[p.target(i)]; q != nil && (q.full(h, 1) && !s.passesOn(q, h) || q.deleted && s.reroutes(s.from)) {
+		if q := s.queues[p.target(i)]; q != nil && (q.wouldReject(h, 1) && !s.confirmsRejectedLetter(q, h) || q.deleted && s.reroutes(s.from)) {
 			return refused
 		}
 	}
@@ -297,15 +297,15 @@ func (s *Set) judge(p *publish, h *message.Head) fate {
 // confirmsRejectedLetter reports whether a letter is confirmed even though the queue rejects it, because the queue dead-letters it or
 // already has a message with its deduplication key. After a nack the forwarder would retry it endlessly, and each retry would dead-letter
 // another copy. From format.V3 on.
-func (s *Set) passesOn(q *queue, h *message.Head) bool {
+func (s *Set) confirmsRejectedLetter(q *queue, h *message.Head) bool {
 	return s.format >= format.V3 && h.Flags&message.FlagLetter != 0 &&
 		(q.duplicate(h) || q.config.Overflow == RejectPublishDLX && q.config.DeadLetter)
 }
 
 // refuseFull refuses a message for a full queue, and dead-letters it if the policy says so.
 func (s *Set) refuseFull(q *queue, h *message.Head, one runs.Run) {
-	if s.passesOn(q, h) {
-		q.note(&h.Letter, s.index)
+	if s.confirmsRejectedLetter(q, h) {
+		q.recordLetter(&h.Letter, s.index)
 	}
 	s.refuse(q, h)
 	if q.config.Overflow != RejectPublishDLX && !q.duplicate(h) {

@@ -201,5 +201,5 @@ func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
 
 // eachDead visits the dead letters.
 func (q *queue) eachDead(visit func(*runs.Run)) {
-	q.outbox.Each(func(c *ledger.Chunk[dead]) { openRuns(c.Item.Run, c.Open, func(r runs.Run) { visit(&r) }) })
+	q.outbox.Each(func(c *ledger.Chunk[outboxItem]) { openRuns(c.Item.Run, c.Open, func(r runs.Run) { visit(&r) }) })
 }

@@ -26,7 +26,7 @@ func (s *Set) raise(to format.Version) error {
 		for _, id := range s.ids() {
 			if q := s.queues[id]; q.config.Type == Stream {
 				s.keepHeld(q)
-				s.settle(q) // readers whose unacked messages were dropped have capacity again
+				s.processQueue(q) // readers whose unacked messages were dropped have capacity again
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func (h *Heard) apply(s *Set) {
 }
 
 // recordRefusal records that messages of the current session were refused.
-func (s *Set) remember(channel uint16, number uint64, count uint32) {
+func (s *Set) recordRefusal(channel uint16, number uint64, count uint32) {
 	ses := s.sessions[s.from]
 	if ses == nil || !ses.asksAgain {
 		return

@@ -20,7 +20,7 @@ func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 	}
 	r.Size = h.Size
 	if q.config.Dedup {
-		if h.Flags&message.FlagDedup != 0 && !s.fresh(q, string(h.Dedup), delay) {
+		if h.Flags&message.FlagDedup != 0 && !s.admitKey(q, string(h.Dedup), delay) {
 			q.stats.Dropped += uint64(r.Count)
 			return
 		}
@@ -81,13 +81,13 @@ func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 // keyring is the deduplication keys of a queue or relay. A queue knows a key while it holds a message with that key. A relay caches keys,
 // limited by size or time.
 type keyring struct {
-	keys   map[string]memory
+	keys   map[string]dedupEntry
 	places map[runs.Place]string // of messages that hold their key
 	order  []string              // keys by age, for eviction
 }
 
 // dedupEntry is the state of a key: how many messages hold it, and until when it is cached beyond that (0: not cached).
-type memory struct {
+type dedupEntry struct {
 	holders int
 	until   int64
 }
@@ -96,7 +96,7 @@ type memory struct {
 const forEver = 1 << 62
 
 // admitKey reports whether a key is new to a relay, and if so caches it for ttl milliseconds; 0: the configured time.
-func (s *Set) fresh(q *queue, key string, ttl int64) bool {
+func (s *Set) admitKey(q *queue, key string, ttl int64) bool {
 	q.ownExtras()
 	q.keyring.forget(s.now)
 	if m, known := q.keyring.keys[key]; known {
@@ -113,7 +113,7 @@ func (s *Set) fresh(q *queue, key string, ttl int64) bool {
 	case q.config.DedupTTLMs != None:
 		until = s.now + q.config.DedupTTLMs
 	}
-	q.keyring.keys[key] = memory{until: until}
+	q.keyring.keys[key] = dedupEntry{until: until}
 	return true
 }
 
@@ -128,7 +128,7 @@ func (e *keyring) forget(now int64) {
 // remember appends a new key to the order, and evicts the oldest keys beyond size.
 func (e *keyring) remember(key string, size int64) {
 	if e.keys == nil {
-		e.keys = map[string]memory{}
+		e.keys = map[string]dedupEntry{}
 	}
 	e.order = append(e.order, key)
 	for size > 0 && int64(len(e.order)) > size {
@@ -145,7 +145,7 @@ func (q *queue) duplicate(h *message.Head) bool {
 // hold records that the message at a place holds a key.
 func (e *keyring) hold(key string, at runs.Place) {
 	if e.keys == nil {
-		e.keys = map[string]memory{}
+		e.keys = map[string]dedupEntry{}
 	}
 	if e.places == nil {
 		e.places = map[runs.Place]string{}
@@ -157,7 +157,7 @@ func (e *keyring) hold(key string, at runs.Place) {
 }
 
 // releaseDedupKeys releases the keys of messages that have left the queue.
-func (q *queue) depart(r *runs.Run) {
+func (q *queue) releaseDedupKeys(r *runs.Run) {
 	if r.Flags&runs.Dedup == 0 {
 		return
 	}

@@ -31,13 +31,13 @@ func (s *Set) begin(d *Declare, before *queue) {
 	q := s.newQueue(d.Queue, d.VHost, d.Name, d.Config)
 	q.use(s.now)
 	if s.format >= format.V3 {
-		q.outboxNext = max(s.index*lettersAtOnce, s.spent)
+		q.outboxNext = max(s.index*lettersAtOnce, s.letterNumberFloor)
 	}
 	if before != nil {
 		q.ownExtras()
 		q.outbox, q.outboxBytes, q.told = before.outbox, before.outboxBytes, before.told
 		q.outboxNext = max(q.outboxNext, before.outboxNext)
-		q.outbox.Each(func(c *ledger.Chunk[dead]) {
+		q.outbox.Each(func(c *ledger.Chunk[outboxItem]) {
 			if m := c.Item.move; m != nil {
 				c.Item.move = &move{formerJob, m.Target}
 			}
@@ -47,7 +47,7 @@ func (s *Set) begin(d *Declare, before *queue) {
 	}
 	s.queues[d.Queue] = q
 	s.arm(q)
-	s.arrive(q)
+	s.enqueueParked(q)
 }
 
 func (c *Configure) apply(s *Set) {
@@ -68,16 +68,16 @@ func (c *Configure) apply(s *Set) {
 		return
 	}
 	if q.config.ConsumerTimeoutMs != slower {
-		s.endSlow(q)
+		s.cancelTimedOut(q)
 	}
-	s.settle(q)
+	s.processQueue(q)
 }
 
 func (d *Delete) apply(s *Set) {
 	q := s.live(d.Queue)
 	switch {
 	case q == nil:
-		s.turnBack(d.Queue)
+		s.discardParked(d.Queue)
 		s.answer(d.Request, NoQueue, 0)
 	case d.IfEmpty && q.ready > 0:
 		s.answer(d.Request, NotEmpty, uint64(q.ready))
@@ -101,7 +101,7 @@ func (p *Purge) apply(s *Set) {
 	}
 	dropped := q.ready + q.waiting.Count
 	q.takeAll(func(r *runs.Run) {
-		q.depart(r)
+		q.releaseDedupKeys(r)
 		s.releaseBytes(r)
 	})
 	if q.config.AtLeastOnce {
@@ -121,14 +121,14 @@ func (s *Set) remove(q *queue, why Outcome) {
 	q.consumers, q.detached, q.levels, q.single, q.exclusive, q.quiescing = nil, nil, nil, nil, nil, false
 	q.takeAll(s.releaseBytes)
 	for _, c := range holders {
-		s.release(c, 0, Everything, func(r runs.Run) { s.letGo(q, &r) })
+		s.release(c, 0, Everything, func(r runs.Run) { s.releaseUnackedBytes(q, &r) })
 		s.forget(c)
 	}
 	if why != Done {
 		s.emit(Effect{Kind: Gone, Queue: q.id, Outcome: why})
 	}
-	if s.spent != 0 {
-		s.spent = max(s.spent, q.outboxNext)
+	if s.letterNumberFloor != 0 {
+		s.letterNumberFloor = max(s.letterNumberFloor, q.outboxNext)
 	}
 	delete(s.jobs, q.id)
 	q.ownExtras()

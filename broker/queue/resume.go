@@ -56,7 +56,7 @@ func (c *consumer) resume(next uint64, out []Effect) []Effect {
 		out[at].Number = c.next
 	}
 	bytes := max(c.window, 0)
-	c.unacked.Each(func(chunk *ledger.Chunk[handed]) {
+	c.unacked.Each(func(chunk *ledger.Chunk[unackedRun]) {
 		for open := chunk.Open; open != 0; {
 			from := bits.TrailingZeros64(open)
 			count := bits.TrailingZeros64(^(open >> from))

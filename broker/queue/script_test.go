@@ -130,9 +130,9 @@ func (s *script) pending() string {
 func (s *script) alive() string {
 	total := uint32(0)
 	for _, q := range s.set.queues {
-		q.within(0, Everything, s.set.handsKeep(q), func(r *runs.Run) { total += r.Count })
+		q.within(0, Everything, s.set.unackedRetainsBytes(q), func(r *runs.Run) { total += r.Count })
 	}
-	s.set.eachEarly(func(r *runs.Run) { total += r.Count })
+	s.set.eachParked(func(r *runs.Run) { total += r.Count })
 	return fmt.Sprintf("%d in %d entries\n", total, len(s.live))
 }
 

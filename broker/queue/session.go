@@ -31,7 +31,7 @@ type consumer struct {
 	window    int64 // bytes that may still be sent to the session
 	timeout   int64 // ack timeout in milliseconds; 0: the queue's
 	next      uint64
-	unacked   ledger.Ledger[handed]
+	unacked   ledger.Ledger[unackedRun]
 	reach     runs.Place // the latest place delivered to it
 
 	cursor     uint64   // of a stream's reader: offset of the next message
@@ -48,7 +48,7 @@ type consumer struct {
 }
 
 // unackedRun is a run of a consumer's unacked messages.
-type handed struct {
+type unackedRun struct {
 	runs.Run
 	since int64 // log time
 }
@@ -85,14 +85,14 @@ func (c *consumer) hold(first uint64, r runs.Run, now int64) {
 	for r.Count > 0 {
 		part := r.Take(min(r.Count, ledger.Width))
 		n := uint64(part.Count)
-		c.unacked.Push(first, int(n), handed{Run: part, since: now})
+		c.unacked.Push(first, int(n), unackedRun{Run: part, since: now})
 		first += n
 	}
 }
 
 // eachUnacked visits the consumer's unacked messages.
 func (c *consumer) eachUnacked(visit func(*runs.Run)) {
-	c.unacked.Each(func(h *ledger.Chunk[handed]) { openRuns(h.Item.Run, h.Open, func(r runs.Run) { visit(&r) }) })
+	c.unacked.Each(func(h *ledger.Chunk[unackedRun]) { openRuns(h.Item.Run, h.Open, func(r runs.Run) { visit(&r) }) })
 }
 
 // openRuns visits the messages of r whose bits are set in open, as few runs as possible. They are values so that settling

@@ -30,20 +30,20 @@ type Set struct {
 	// Deleted is called in the same way for a queue that a client deletes.
 	Deleted func(ID)
 
-	queues     map[ID]*queue
-	sessions   map[SessionKey]*session
-	recent     *session
-	parked     parkedRuns
-	revision   uint64         // the newest metadata revision that the leader may have lacked; see Knows
-	configured int64          // revision of the metadata that the queues are configured by; see Configured
-	spent      uint64         // the lowest number for a new queue's letters; 0: there was no TakeOver
-	born       uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
-	format     format.Version // governs behaviour and snapshots; see Raise
-	alarms     alarms
-	meter      meter // counts usage
-	jobs       map[ID][]*Job
-	account    func(index uint64, bytes int64)
-	shared     *Config // of the queue that was configured last: most are configured alike
+	queues            map[ID]*queue
+	sessions          map[SessionKey]*session
+	recent            *session
+	parked            parkedRuns
+	revision          uint64         // the newest metadata revision that the leader may have lacked; see Knows
+	configured        int64          // revision of the metadata that the queues are configured by; see Configured
+	letterNumberFloor uint64         // the lowest number for a new queue's letters; 0: there was no TakeOver
+	sourceOffset      uint64         // log time of a first TakeOver that found no queues, else 0; see Origin.Source
+	format            format.Version // governs behaviour and snapshots; see Raise
+	alarms            alarms
+	meter             meter // counts usage
+	jobs              map[ID][]*Job
+	account           func(index uint64, bytes int64)
+	shared            *Config // of the queue that was configured last: most are configured alike
 
 	// of the entry being applied
 	index      uint64
@@ -53,7 +53,7 @@ type Set struct {
 	from       SessionKey
 	seq        uint64
 	beginning  bool // a new leader's first batch is being applied: lost sessions may not be known yet
-	liveChange oplogDebt
+	liveChange liveBytesDelta
 
 	reader  codec.Codec // scratch, like the fields below
 	publish publish     // the commands that come with every burst
@@ -64,7 +64,7 @@ type Set struct {
 }
 
 // liveBytesDelta accumulates changes in the live bytes of one entry.
-type oplogDebt struct {
+type liveBytesDelta struct {
 	index uint64
 	bytes int64
 }
@@ -204,20 +204,20 @@ func (s *Set) reportLive() {
 }
 
 // processQueue delivers, expires and drops messages and sets the next alarm, after a command has touched a queue.
-func (s *Set) settle(q *queue) { s.settleAmong(q, q.consumers) }
+func (s *Set) processQueue(q *queue) { s.processForReaders(q, q.consumers) }
 
 // processForConsumer is processQueue after a command that touched only one consumer. The other readers of a stream already have all they
 // can take, unless a scan was interrupted.
-func (s *Set) settleFor(c *consumer) {
+func (s *Set) processForConsumer(c *consumer) {
 	if q := c.queue; q.scanning {
-		s.settle(q)
+		s.processQueue(q)
 	} else {
-		s.settleAmong(q, []*consumer{c})
+		s.processForReaders(q, []*consumer{c})
 	}
 }
 
 // processForReaders is processQueue that feeds only the given readers of a stream.
-func (s *Set) settleAmong(q *queue, readers []*consumer) {
+func (s *Set) processForReaders(q *queue, readers []*consumer) {
 	if q.deleted {
 		return
 	}
@@ -238,10 +238,12 @@ func (s *Set) settleAmong(q *queue, readers []*consumer) {
 func (s *Set) ids() []ID { return sortedIDs(s.queues) }
 
 // sorted returns a session's consumers in order.
-func (ses *session) sorted() []*consumer { return ses.those(func(*consumer) bool { return true }) }
+func (ses *session) sorted() []*consumer {
+	return ses.consumersWhere(func(*consumer) bool { return true })
+}
 
 // consumersWhere returns the session's consumers for which meant is true, in order.
-func (ses *session) those(meant func(*consumer) bool) (list []*consumer) {
+func (ses *session) consumersWhere(meant func(*consumer) bool) (list []*consumer) {
 	for _, c := range ses.consumers {
 		if meant(c) {
 			list = append(list, c)

@@ -13,9 +13,9 @@ import (
 
 // The snapshot versions, past and current. Restore rejects others.
 const (
-	snapshotPlain   = 2 // has no parked messages
-	snapshotEarly   = 3 // what a machine at format.V2 writes
-	snapshotLeveled = 4 // the version is followed by the format, 4 bytes
+	snapshotPlain      = 2 // has no parked messages
+	snapshotWithParked = 3 // what a machine at format.V2 writes
+	snapshotLeveled    = 4 // the version is followed by the format, 4 bytes
 )
 
 // ErrSnapshot is returned for bytes that are not an intact snapshot of a known version.
@@ -55,7 +55,7 @@ func (s *Set) Snapshot(to io.Writer) error {
 
 func (s *Set) appendVersion(dst []byte) []byte {
 	if s.format == format.V2 {
-		return append(dst, snapshotEarly)
+		return append(dst, snapshotWithParked)
 	}
 	return le.AppendUint32(append(dst, snapshotLeveled), uint32(s.format))
 }
@@ -73,7 +73,7 @@ func (s *Set) Restore(from io.Reader) error {
 	version, r := data[0], codec.Reader(data[1:end])
 	fresh := NewSet(s.account)
 	switch version {
-	case snapshotPlain, snapshotEarly:
+	case snapshotPlain, snapshotWithParked:
 	case snapshotLeveled:
 		var level format.Version
 		codec.Int32(r, &level)

@@ -39,14 +39,14 @@ func (s *Set) codeShared(w *codec.Codec, withParked bool) {
 // codeLast codes the optional fields that follow the queues.
 func (s *Set) codeLast(w *codec.Codec) {
 	follows := func(needed bool) bool { return s.format >= format.V3 && (needed || w.Reading && len(w.Data) > 0) }
-	if follows(s.configured != 0 || s.spent != 0) {
+	if follows(s.configured != 0 || s.letterNumberFloor != 0) {
 		codec.Int64(w, &s.configured)
 	}
-	if follows(s.spent != 0) {
-		codec.Int64(w, &s.spent)
+	if follows(s.letterNumberFloor != 0) {
+		codec.Int64(w, &s.letterNumberFloor)
 	}
-	if follows(s.born != 0) {
-		codec.Int64(w, &s.born)
+	if follows(s.sourceOffset != 0) {
+		codec.Int64(w, &s.sourceOffset)
 	}
 }
 
@@ -146,7 +146,7 @@ func (s *Set) codeQueue(w *codec.Codec, q *queue) {
 	q.stats.code(w)
 	q.lanes.Code(w)
 	q.returned.Code(w)
-	codeLedger(w, &q.outbox, func(d *dead) { d.code(w, s.format) })
+	codeLedger(w, &q.outbox, func(d *outboxItem) { d.code(w, s.format) })
 	q.stream.Code(w)
 	codec.Bool(w, &q.scanning)
 	q.waiting.Code(w)
@@ -187,7 +187,7 @@ func codeLedger[T any](w *codec.Codec, l *ledger.Ledger[T], item func(*T)) {
 	}
 }
 
-func (d *dead) code(w *codec.Codec, at format.Version) {
+func (d *outboxItem) code(w *codec.Codec, at format.Version) {
 	codec.Int8(w, &d.reason)
 	codec.Bool(w, &d.flagged)
 	d.Run.Code(w)
@@ -207,7 +207,7 @@ func (d *dead) code(w *codec.Codec, at format.Version) {
 }
 
 func (e *keyring) code(w *codec.Codec) {
-	codec.Map(w, &e.keys, cmp.Compare, func(key *string, m *memory) {
+	codec.Map(w, &e.keys, cmp.Compare, func(key *string, m *dedupEntry) {
 		codec.String(w, key)
 		codec.Int32(w, &m.holders)
 		codec.Int64(w, &m.until)
@@ -230,7 +230,7 @@ func (p *producers) code(w *codec.Codec, at format.Version) {
 }
 
 func (p *letters) code(w *codec.Codec) {
-	codec.Map(w, p, cmp.Compare, func(id *ID, value **arrived) {
+	codec.Map(w, p, cmp.Compare, func(id *ID, value **sourceLetters) {
 		one := codec.Made(value)
 		codec.Int64(w, id)
 		codec.Int64(w, &one.used)
@@ -252,7 +252,7 @@ func (s *Set) codeConsumer(w *codec.Codec, c *consumer) {
 	codec.Bool(w, &c.exclusive, &c.getter, &c.gone, &c.unfiltered)
 	codec.Int64(w, &c.cursor)
 	codec.List(w, &c.filters, func(hash *uint32) { codec.Int32(w, hash) })
-	codeLedger(w, &c.unacked, func(h *handed) {
+	codeLedger(w, &c.unacked, func(h *unackedRun) {
 		codec.Int64(w, &h.since)
 		h.Run.Code(w)
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // appendToStream appends messages to a stream.
-func (s *Set) record(q *queue, h *message.Head, r runs.Run) {
+func (s *Set) appendToStream(q *queue, h *message.Head, r runs.Run) {
 	r.Size = h.Size + h.Properties
 	r.Expires = s.now
 	if h.Flags&message.FlagFilter != 0 {
@@ -52,7 +52,7 @@ func (s *Set) feed(q *queue, readers []*consumer) {
 				}
 				continue
 			}
-			s.read(q, c, r.Take(c.room(&r)))
+			s.deliverFromStream(q, c, r.Take(c.room(&r)))
 		}
 	}
 	q.scanning = false
@@ -70,7 +70,7 @@ func (c *consumer) wants(r *runs.Run) bool {
 }
 
 // deliverFromStream delivers messages of a stream to a reader. They stay in the stream.
-func (s *Set) read(q *queue, c *consumer, r runs.Run) {
+func (s *Set) deliverFromStream(q *queue, c *consumer, r runs.Run) {
 	first := c.next
 	c.next += uint64(r.Count)
 	c.window -= int64(r.Count) * (int64(r.Stride) + DeliveryOverhead)
@@ -98,14 +98,16 @@ func (s *Set) read(q *queue, c *consumer, r runs.Run) {
 }
 
 // releaseUnackedBytes releases the live bytes of messages that were unacked.
-func (s *Set) letGo(q *queue, r *runs.Run) {
-	if s.handsKeep(q) {
+func (s *Set) releaseUnackedBytes(q *queue, r *runs.Run) {
+	if s.unackedRetainsBytes(q) {
 		s.releaseBytes(r)
 	}
 }
 
 // unackedRetainsBytes reports whether the unacked messages of a queue keep their bytes live.
-func (s *Set) handsKeep(q *queue) bool { return q.config.Type != Stream || s.format >= format.V3 }
+func (s *Set) unackedRetainsBytes(q *queue) bool {
+	return q.config.Type != Stream || s.format >= format.V3
+}
 
 // keepHeld makes the unacked messages of a stream's readers keep their bytes live. Those that retention has already dropped are removed
 // from the unacked messages.
@@ -116,7 +118,7 @@ func (s *Set) keepHeld(q *queue) {
 	}
 	for _, c := range slices.Concat(q.consumers, q.detached) {
 		gone := uint64(0) // delivery number of the last dropped message
-		c.unacked.Each(func(h *ledger.Chunk[handed]) {
+		c.unacked.Each(func(h *ledger.Chunk[unackedRun]) {
 			if h.Item.Before(&oldest) {
 				gone = h.First + uint64(bits.Len64(h.Open)) - 1
 				return

@@ -15,12 +15,12 @@ func (s *Set) elapse(before int64) {
 			s.alarms.set(q, s.now+graceMs)
 			continue
 		}
-		if s.outlived(q) {
+		if s.unusedTooLong(q) {
 			s.endUnused(q)
 			continue
 		}
-		s.endSlow(q)
-		s.settle(q)
+		s.cancelTimedOut(q)
+		s.processQueue(q)
 	}
 }
 
@@ -37,21 +37,21 @@ const (
 // be rejected.
 func (s *Set) awaitsMetadata(q *queue) bool {
 	c := q.config
-	return s.configured != 0 && (s.outlived(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
+	return s.configured != 0 && (s.unusedTooLong(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
 }
 
 // endUnused deletes a queue that has expired. The log may get to this late; from format.V3 on, messages that had expired by the queue's
 // expiry time are dead-lettered first.
 func (s *Set) endUnused(q *queue) {
 	if s.format >= format.V3 {
-		s.expireBy(q, q.outlives(s.format))
+		s.expireBy(q, q.expiresAt(s.format))
 	}
 	s.remove(q, Expired)
 }
 
 // unusedTooLong reports whether the queue has been unused for its whole expiry time.
-func (s *Set) outlived(q *queue) bool {
-	at := q.outlives(s.format)
+func (s *Set) unusedTooLong(q *queue) bool {
+	at := q.expiresAt(s.format)
 	return at != 0 && s.now >= at
 }
 
@@ -83,16 +83,16 @@ func (e *Extend) apply(s *Set) {
 func (q *queue) use(until int64) { q.lastUsed = max(q.lastUsed, until) }
 
 // quorumExpiryGraceMs is how much longer an unused quorum queue lives: RabbitMQ checks those only every five seconds.
-const quorumPatience = 5000
+const quorumExpiryGraceMs = 5000
 
 // expiresAt returns when an unused queue expires; 0: never.
-func (q *queue) outlives(at format.Version) int64 {
+func (q *queue) expiresAt(at format.Version) int64 {
 	if q.config.ExpiresMs == None || len(q.consumers) > 0 {
 		return 0
 	}
 	end := q.lastUsed + bounded(q.config.ExpiresMs, at)
 	if q.config.Type == Quorum {
-		end += quorumPatience
+		end += quorumExpiryGraceMs
 	}
 	return end
 }
@@ -206,7 +206,7 @@ func (q *queue) due(version format.Version) int64 {
 			sooner(q.lanes.List[p].Front().Expires)
 		}
 	}
-	sooner(q.outlives(version))
+	sooner(q.expiresAt(version))
 	if q.stream.Segments() > 1 && q.config.MaxAgeMs != None {
 		// capped in every format: the first release gets stuck if this sum overflows
 		sooner(q.stream.FirstSegmentEnd() + min(q.config.MaxAgeMs, ttlMax))

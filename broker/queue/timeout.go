@@ -6,7 +6,7 @@ import "github.com/warrenmq/warren/store/format"
 // unacked messages. A consumer that exceeds the timeout is detached, and its messages are requeued.
 
 // ackTimeout returns how long the consumer may take to settle a delivery; 0: no limit.
-func (c *consumer) patience(at format.Version) int64 {
+func (c *consumer) ackTimeout(at format.Version) int64 {
 	q := c.queue
 	switch {
 	case q.config.Type != Quorum || !c.manual() && !c.getter: // a getter chooses the ack mode per message
@@ -20,8 +20,8 @@ func (c *consumer) patience(at format.Version) int64 {
 }
 
 // trackAckTimeout schedules a timeout check for c, which has just received a delivery. The time is only a lower bound, so that acks need not update it.
-func (s *Set) watch(q *queue, c *consumer) {
-	patience := c.patience(s.format)
+func (s *Set) trackAckTimeout(q *queue, c *consumer) {
+	patience := c.ackTimeout(s.format)
 	if patience == 0 {
 		return
 	}
@@ -31,7 +31,7 @@ func (s *Set) watch(q *queue, c *consumer) {
 }
 
 // cancelTimedOut detaches the consumers that have exceeded their ack timeout, and schedules the next check.
-func (s *Set) endSlow(q *queue) {
+func (s *Set) cancelTimedOut(q *queue) {
 	if q.overdue == 0 || s.now < q.overdue {
 		return
 	}
@@ -39,7 +39,7 @@ func (s *Set) endSlow(q *queue) {
 	var slow []*consumer
 	for _, list := range [...][]*consumer{q.consumers, q.detached} {
 		for _, c := range list {
-			patience := c.patience(s.format)
+			patience := c.ackTimeout(s.format)
 			since, holds := c.oldest()
 			if patience == 0 || !holds {
 				continue
@@ -54,9 +54,9 @@ func (s *Set) endSlow(q *queue) {
 	for _, c := range slow {
 		s.emit(Effect{
 			Kind: Cancelled, Outcome: TimedOut, To: c.session.key, Queue: q.id, Consumer: c.id, Channel: c.channel,
-			Number: uint64(c.patience(s.format)),
+			Number: uint64(c.ackTimeout(s.format)),
 		})
-		s.giveBack(c, 0, Everything, CauseTimeout)
+		s.requeueRange(c, 0, Everything, CauseTimeout)
 		if c.gone || c.getter {
 			s.forget(c)
 		} else {

@@ -146,7 +146,7 @@ func (s *Set) knownAlready(p *publish, h *message.Head) bool {
 		return false
 	}
 	for i := range len(p.targets) / 8 {
-		if q := s.queues[p.target(i)]; q == nil || !q.deleted && !q.repeats(h) {
+		if q := s.queues[p.target(i)]; q == nil || !q.deleted && !q.isRepeat(h) {
 			return false
 		}
 	}

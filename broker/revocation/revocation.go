@@ -142,7 +142,7 @@ func (c *Checker) find(certificate *x509.Certificate) (lists []*x509.RevocationL
 func (c *Checker) remembered(name string, longest time.Duration, read func(name string, before files) (files, error)) *known {
 	c.mu.Lock()
 	k := c.lists[name]
-	if k == nil || !k.holds(longest) {
+	if k == nil || !k.isFresh(longest) {
 		before := cmp.Or(k, &known{}).files
 		k = &known{}
 		k.read = sync.OnceFunc(func() {
@@ -161,7 +161,7 @@ func (c *Checker) remembered(name string, longest time.Duration, read func(name 
 	return k
 }
 
-func (k *known) holds(longest time.Duration) bool {
+func (k *known) isFresh(longest time.Duration) bool {
 	switch age := time.Since(k.at); {
 	case k.at.IsZero(): // it is being read
 		return true

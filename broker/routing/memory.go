@@ -29,7 +29,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 		}
 		w.route.Delays = true
 	case matching.Deduplicates: // messages without a key are queued too, so that they do not overtake keyed ones
-		if w.m.Through || w.circles(x) {
+		if w.m.Through || w.wouldLoop(x) {
 			return false
 		}
 		w.route.Unroutable = w.route.Unroutable && x.Unbound() && x.Alternate == ""
@@ -48,7 +48,7 @@ func (w *walk) hold(x *topology.Exchange) bool {
 
 // wouldLoop reports whether a message would loop for ever if x held it: it has no deduplication key, and x leads back to the exchange that
 // released it. A walk tracks the visited exchanges, but a held message does not.
-func (w *walk) circles(x *topology.Exchange) bool {
+func (w *walk) wouldLoop(x *topology.Exchange) bool {
 	if w.m.Released == "" {
 		return false
 	}

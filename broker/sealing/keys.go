@@ -107,9 +107,9 @@ func (k *Keys) Look() {
 }
 
 const (
-	lookPause = 5 * time.Second  // between two checks of all vhosts when nothing changes
-	lookTime  = 15 * time.Second // timeout of a whole check: an unresponsive service is not called again in it
-	sayPause  = time.Minute      // between two identical log lines
+	lookPause   = 5 * time.Second  // between two checks of all vhosts when nothing changes
+	lookTime    = 15 * time.Second // timeout of a whole check: an unresponsive service is not called again in it
+	logInterval = time.Minute      // between two identical log lines
 
 	slowTime  = 200 * time.Millisecond // into a check, vhosts that are not open yet count as closed
 	waitsTime = 2*lookPause + lookTime // the longest gap between two calls of Env.Waits, with a margin
@@ -148,7 +148,7 @@ func (k *Keys) look(ctx context.Context, said map[string]time.Time) {
 		case err == nil && closed:
 			delete(said, record.Name)
 			k.Logger.Info().Str("vhost", record.Name).Msg("the encrypted vhost is open")
-		case err != nil && time.Since(last) > sayPause:
+		case err != nil && time.Since(last) > logInterval:
 			said[record.Name] = time.Now()
 			k.Logger.Error().Err(err).Str("vhost", record.Name).Msg("the encrypted vhost is closed")
 		}

@@ -41,8 +41,8 @@ func (s *Sealer) Next() []byte {
 func (s *Sealer) take() {
 	for {
 		s.period = s.vhost.period.Load()
-		s.end = s.period.next.Add(stretch)
-		if s.next = s.end - stretch; s.end <= periodMax {
+		s.end = s.period.next.Add(nonceBlock)
+		if s.next = s.end - nonceBlock; s.end <= periodMax {
 			copy(s.seal[:], s.period.name[:])
 			return
 		}

@@ -23,7 +23,7 @@ type renewed struct {
 }
 
 // lengthPrefix is the size of the length field before each record in a log.
-const gap = 4
+const lengthPrefix = 4
 
 // Renewer returns a Renewer for all open vhosts that have more than one key, nil if there are none.
 func (k *Keys) Renewer() *Renewer {
@@ -46,12 +46,12 @@ func (k *Keys) Renewer() *Renewer {
 
 // Records reseals those of a sequence of length-prefixed records that need it, and reports whether there were any.
 func (r *Renewer) Records(data []byte) (changed bool) {
-	for len(data) >= gap {
-		end := gap + uint64(binary.LittleEndian.Uint32(data))
+	for len(data) >= lengthPrefix {
+		end := lengthPrefix + uint64(binary.LittleEndian.Uint32(data))
 		if end > uint64(len(data)) {
 			return changed
 		}
-		changed = r.record(data[gap:end:end]) || changed
+		changed = r.record(data[lengthPrefix:end:end]) || changed
 		data = data[end:]
 	}
 	return changed

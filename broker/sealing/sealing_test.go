@@ -86,7 +86,7 @@ func record(m *message.Message, sealer message.Sealer, queues ...id) []byte {
 func TestWhatIsSealedIsOpened(t *testing.T) {
 	v, _ := opened(t, masterOf(t, 1), "v")
 	sealer, opener := v.Sealer(), v.Opener()
-	for i := range 3 * stretch {
+	for i := range 3 * nonceBlock {
 		m := sampleMessage(i)
 		data := record(m, sealer, 7, 8)
 		if bytes.Contains(data, []byte("secret")) || message.Parse(data, &message.Message{}) == nil {
@@ -144,7 +144,7 @@ func TestNoNumberComesTwice(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			sealer := v.Sealer()
-			for i := range 5 * stretch {
+			for i := range 5 * nonceBlock {
 				if i%1500 == 0 { // the period is over sooner
 					v.period.Load().next.Add(periodMax / 8)
 				}
@@ -263,8 +263,8 @@ func TestOldRecordsAreSealedAnew(t *testing.T) {
 		t.Errorf("%d were sealed anew, %d left", r.Renewed, r.Left)
 	}
 	for i, one := range list {
-		now := data[gap : gap+len(one)]
-		data = data[gap+len(one):]
+		now := data[lengthPrefix : lengthPrefix+len(one)]
+		data = data[lengthPrefix+len(one):]
 		if i == 1 || i == 2 {
 			if !bytes.Equal(now, one) {
 				t.Errorf("record %d has changed", i)

@@ -62,7 +62,7 @@ const (
 	// periodMax is the most records in a period. Even with the largest messages, AES-GCM stays far from its limits.
 	periodMax = 1 << 28
 	// nonceBlock is how many nonces a Sealer reserves at a time.
-	stretch = 1 << 10
+	nonceBlock = 1 << 10
 	// periodsKnown is how many period keys are cached. Deriving another costs a few microseconds.
 	periodsKnown = 256
 )
@@ -219,7 +219,7 @@ func (v *VHost) derive(of []byte, name periodName) (cipher.AEAD, error) {
 }
 
 // keyPollInterval is how often a reader checks whether a missing key has arrived.
-const newsPause = 10 * time.Millisecond
+const keyPollInterval = 10 * time.Millisecond
 
 // key returns a key of the vhost. One just created on another node may not have arrived yet. It is waited for once, and again only after
 // the vhost has changed: the caller has other work, and may have many records with that key.
@@ -245,7 +245,7 @@ func (v *VHost) key(number uint32) ([]byte, error) {
 			return nil, err
 		}
 		select {
-		case <-time.After(newsPause):
+		case <-time.After(keyPollInterval):
 		case <-ctx.Done():
 		}
 	}

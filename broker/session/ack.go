@@ -46,7 +46,7 @@ func (w *writer) acknowledge(a *ack) {
 		to = queue.Everything
 	}
 	if !all && !w.outstanding(o, to) {
-		w.failOutlet(o.channel, &protocol.Error{
+		w.failChannel(o.channel, &protocol.Error{
 			Code: protocol.CodePreconditionFailed, Text: "unknown delivery tag " + strconv.FormatUint(a.tag, 10), Method: a.method,
 		})
 		return
@@ -120,7 +120,7 @@ func (w *writer) closeSettling() {
 		w.acknowledged(b, &s)
 	default:
 		c.deferred = 0
-		command := takeBack(c.id, &s)
+		command := rejectOrRequeue(c.id, &s)
 		if _, rejects := command.(*queue.Reject); rejects && c.letters {
 			w.rejected = time.Now()
 		}
@@ -162,12 +162,12 @@ func (w *writer) acknowledged(b *dispatch.Backend, s *settling) {
 // prefetch is free without them.
 func (c *consumer) mayDefer(n int) bool {
 	c.deferred += n
-	limit := int(prefetch(uint16(c.prefetch), c.outlet.limit))
+	limit := int(prefetch(uint16(c.prefetch), c.onChannel.limit))
 	return !c.gone && (limit == 0 || c.noAck || c.unacked+c.deferred <= limit/2)
 }
 
 // rejectOrRequeue returns the command for messages that the client has nacked, rejected or recovered.
-func takeBack(id uint32, s *settling) queue.Command {
+func rejectOrRequeue(id uint32, s *settling) queue.Command {
 	switch {
 	case s.like.method == protocol.BasicRecoverID:
 		return &queue.Return{Consumer: id, From: s.from, To: s.to, Cause: queue.CauseRecover}
@@ -182,7 +182,7 @@ func takeBack(id uint32, s *settling) queue.Command {
 }
 
 // requeueAll requeues everything a channel holds: unacknowledged deliveries, and those not yet sent to the client.
-func (w *writer) giveBack(o *writerChannel, cause queue.Cause) {
+func (w *writer) requeueAll(o *writerChannel, cause queue.Cause) {
 	w.closeSettling()
 	for i := range o.waiting {
 		h := &o.waiting[i]
@@ -210,12 +210,12 @@ func (w *writer) giveBack(o *writerChannel, cause queue.Cause) {
 }
 
 // recoverChannel requeues all unacknowledged deliveries, except those that the open transaction has settled.
-func (w *writer) recoverOutlet(number uint16) {
+func (w *writer) recoverChannel(number uint16) {
 	o := w.channel(number)
 	switch {
 	case o == nil || o.closed:
 	case o.tx == nil || len(o.tx.acks) == 0:
-		w.giveBack(o, queue.CauseRecover)
+		w.requeueAll(o, queue.CauseRecover)
 	default:
 		for from, to := range o.tx.gaps() {
 			w.take(o, from, to, &ack{method: protocol.BasicRecoverID, requeue: true})
@@ -225,7 +225,7 @@ func (w *writer) recoverOutlet(number uint16) {
 }
 
 // limitChannel sets the prefetch limit that all consumers of a channel share.
-func (w *writer) limitOutlet(number uint16, limit uint16) {
+func (w *writer) limitChannel(number uint16, limit uint16) {
 	if o := w.channel(number); o != nil && !o.closed {
 		o.limit = limit
 		for _, c := range o.consumers {

@@ -56,7 +56,7 @@ func (r *reader) claim(c *channel) bool {
 // waitForMemory blocks the connection until there is memory for a body. A connection that holds memory for another body must not wait,
 // since others may be waiting for that memory. It overdraws the budget instead, and if that fails the channel is closed.
 func (r *reader) waitForMemory(c *channel, size int64) bool {
-	if r.handIn() != nil {
+	if r.submitBurst() != nil {
 		return false
 	}
 	budget := &r.env.Budgets.Bodies

@@ -26,11 +26,11 @@ type channel struct {
 	replyName      string // generated address for direct replies; "": none yet
 	replyTag       string // tag of that consumer
 
-	visit   *revisit // the declaration that it is parked for
-	removal func()   // or the removal that it is parked for: see passing.go
-	parked  bool     // waits for an answer, or is throttled
-	undone  int      // size of the pending request: see parkUndone
-	frames  []byte   // buffered while it is parked
+	visit   *redeclaration // the declaration that it is parked for
+	removal func()         // or the removal that it is parked for: see passing.go
+	parked  bool           // waits for an answer, or is throttled
+	undone  int            // size of the pending request: see parkUndone
+	frames  []byte         // buffered while it is parked
 	debts   []limits.Debt
 	blocks  bool // send connection.blocked when it is throttled
 
@@ -115,7 +115,7 @@ func (r *reader) newChannel(f protocol.Frame) {
 	delete(r.closed, c.number)
 	r.tellChannel("channel.created", c.number)
 	r.order(func(w *writer) {
-		w.openOutlet(c)
+		w.addChannel(c)
 		w.reply(c.number, &protocol.ChannelOpenOk{})
 	})
 }
@@ -133,7 +133,7 @@ func (r *reader) allowChannel() *protocol.Error {
 }
 
 // bufferedMax bounds the bytes buffered for parked channels. Beyond it the reader stops reading.
-const keptMax = 1 << 20
+const bufferedMax = 1 << 20
 
 // park suspends a channel until an answer arrives: its frames are buffered until resume is called for it.
 func (r *reader) park(c *channel) { c.parked = true }
@@ -143,15 +143,15 @@ func (r *reader) park(c *channel) { c.parked = true }
 func (r *reader) parkUndone(c *channel, bytes int) {
 	r.park(c)
 	c.undone = protocol.FrameOverhead + bytes
-	r.kept += c.undone
+	r.bufferedBytes += c.undone
 	r.Session.parked.Store(true)
 }
 
 // bufferFrame copies a frame of a parked channel.
-func (r *reader) keep(c *channel, f protocol.Frame) {
+func (r *reader) bufferFrame(c *channel, f protocol.Frame) {
 	before := len(c.frames)
 	c.frames = protocol.AppendFrame(c.frames, f)
-	r.kept += len(c.frames) - before
+	r.bufferedBytes += len(c.frames) - before
 	r.Session.parked.Store(true)
 }
 
@@ -159,7 +159,7 @@ func (r *reader) keep(c *channel, f protocol.Frame) {
 func (r *reader) resumeChannels() bool {
 	resumed := r.takeResumed()
 	for _, c := range resumed {
-		if c != nil && c.parked && !r.rest(c) {
+		if c != nil && c.parked && !r.throttle(c) {
 			r.unpark(c)
 		}
 	}
@@ -169,32 +169,32 @@ func (r *reader) resumeChannels() bool {
 // unpark handles the buffered frames until one of them parks the channel again. Frames after the channel's close belong to the next channel
 // with its number.
 func (r *reader) unpark(c *channel) {
-	r.kept -= c.undone
+	r.bufferedBytes -= c.undone
 	c.parked, c.undone = false, 0
-	r.endRevisit(c)
-	r.endPassing(c)
+	r.endRedeclare(c)
+	r.runPendingRemoval(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {
 		f, n, err := protocol.ParseFrame(c.frames, r.frameMax)
 		if err != nil || n == 0 || r.frame(f) != nil {
 			break // cannot be truncated: only complete frames are buffered
 		}
 		c.frames = c.frames[n:]
-		r.kept -= n
+		r.bufferedBytes -= n
 		if r.door.Laden() {
-			_ = r.handIn() // the end of the burst sees the same error
+			_ = r.submitBurst() // the end of the burst sees the same error
 		}
 	}
 	if len(c.frames) == 0 {
 		c.frames = nil
 	}
-	if r.kept == 0 && !(c.parked && c.blocks) {
+	if r.bufferedBytes == 0 && !(c.parked && c.blocks) {
 		r.Session.parked.Store(false)
 	}
 }
 
 // waitBuffered is waitResumed for when too much is buffered to keep reading. A throttled client may be unable to read or send, so it is not
 // checked for missed heartbeats. In all other cases the reader is waiting for the writer.
-func (r *reader) waitKept() (resumed bool) {
+func (r *reader) waitBuffered() (resumed bool) {
 	if r.rested && r.owes() {
 		return r.waitResumed()
 	}
@@ -212,5 +212,5 @@ func (r *reader) waitResumed() bool {
 	r.mu.Unlock()
 	r.resumeChannels()
 	r.flushCounts()
-	return r.handIn() == nil && !over
+	return r.submitBurst() == nil && !over
 }

@@ -22,7 +22,7 @@ const (
 	// returnTime is how long close-ok waits for the connection's resources to be released.
 	returnTime = 15 * time.Second
 	// bufferedTimeout is how long close-ok first waits for parked channels that have buffered frames.
-	keptTime = 10 * time.Second
+	bufferedTimeout = 10 * time.Second
 )
 
 // patience returns how long the client has for its part of the close handshake.
@@ -36,14 +36,14 @@ func (s *Session) patience() time.Duration {
 // finishBuffered waits until everything the client sent before closing the connection has taken effect, including the frames buffered for
 // throttled or parked channels. Storage quotas are ignored for these: the amount is small, and space may only be freed once the connection
 // is gone and its unacknowledged messages are released.
-func (r *reader) finishKept() {
+func (r *reader) finishBuffered() {
 	r.leaves = true
-	if r.kept == 0 || r.handIn() != nil { // the request that they wait for may be in the same burst as the close
+	if r.bufferedBytes == 0 || r.submitBurst() != nil { // the request that they wait for may be in the same burst as the close
 		return
 	}
-	late := time.Now().Add(keptTime)
-	defer time.AfterFunc(keptTime, func() { r.resume(nil) }).Stop()
-	for r.kept > 0 && !r.closing.Load() && (r.owes() || time.Now().Before(late)) && r.waitResumed() {
+	late := time.Now().Add(bufferedTimeout)
+	defer time.AfterFunc(bufferedTimeout, func() { r.resume(nil) }).Stop()
+	for r.bufferedBytes > 0 && !r.closing.Load() && (r.owes() || time.Now().Before(late)) && r.waitResumed() {
 	}
 }
 
@@ -52,32 +52,32 @@ func (r *reader) finishKept() {
 func (r *reader) connectionClose() error {
 	r.forgetAllReplies()
 	_ = r.conn.SetWriteDeadline(time.Now().Add(returnTime + closePatience))
-	r.listenFor(returnTime + closePatience)
+	r.setCloseDeadline(returnTime + closePatience)
 	late := time.AfterFunc(returnTime, func() { r.writer.box.order((*writer).closeOk) })
 	defer late.Stop()
-	r.before(func(w *writer) { w.teardown(w.closeOk) })
-	r.endBurst()
-	r.swallow()
+	r.orderAfterPublishes(func(w *writer) { w.teardown(w.closeOk) })
+	r.postOrders()
+	r.discardInput()
 	return errOver
 }
 
 // closeOk sends connection.close-ok, at most once, and starts the deadline for the client to close its socket.
 func (w *writer) closeOk() {
-	if w.parted {
+	if w.closeOkSent {
 		return
 	}
 	if w.mute {
 		w.out = w.out[:0]
 	}
-	w.parted, w.mute = true, false
-	w.sayOfConnection(&protocol.ConnectionCloseOk{})
+	w.closeOkSent, w.mute = true, false
+	w.sendOnChannel0(&protocol.ConnectionCloseOk{})
 	w.write()
 	w.mute = true
 	patience := w.patience()
 	if w.env.Registry.isClosed() {
 		patience = min(patience, lingerTime)
 	}
-	w.listenFor(patience)
+	w.setCloseDeadline(patience)
 }
 
 // refuse sends connection.close. The reader then tears the session down and waits for the client's answer.
@@ -92,7 +92,7 @@ func (w *writer) refuse(refusal *protocol.Error) {
 	} else {
 		w.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Stringer("method", refusal.Method).Msg("connection refused")
 	}
-	w.sayOfConnection(closeFor(refusal))
+	w.sendOnChannel0(closeFor(refusal))
 	w.write()
 	w.mute = true
 	if first { // otherwise the reader already knows
@@ -118,10 +118,10 @@ func closeFor(refusal *protocol.Error) *protocol.ConnectionClose {
 
 // finishClose ends a connection that the broker has closed. It releases the connection's resources immediately, and gives the client some
 // time to answer if it has not yet.
-func (r *reader) part(answered bool) error {
-	r.listenFor(r.patience())
-	r.before(func(w *writer) { w.teardown(nil) })
-	r.endBurst()
+func (r *reader) finishClose(answered bool) error {
+	r.setCloseDeadline(r.patience())
+	r.orderAfterPublishes(func(w *writer) { w.teardown(nil) })
+	r.postOrders()
 	if !answered && !r.awaitCloseOk() {
 		r.linger()
 	}
@@ -137,7 +137,7 @@ func (r *reader) awaitCloseOk() bool {
 		case n == 0 && err != nil:
 			return false
 		case n == 0:
-			if err := r.in.fill(r.conn); err != nil && !r.listensOn(err) {
+			if err := r.in.fill(r.conn); err != nil && !r.keepsReading(err) {
 				return true
 			}
 			continue
@@ -157,16 +157,16 @@ func (r *reader) awaitCloseOk() bool {
 
 // linger gives the client some time to read the last frames and close its socket.
 func (r *reader) linger() {
-	r.listenFor(lingerTime)
-	r.swallow()
+	r.setCloseDeadline(lingerTime)
+	r.discardInput()
 }
 
 // discardInput reads and discards input until the client closes its socket, the deadline passes or strayBytesMax is reached.
-func (r *reader) swallow() {
+func (r *reader) discardInput() {
 	r.in.drop()
 	for rest := int64(strayBytesMax); rest > 0; {
 		n, err := io.CopyN(io.Discard, r.conn, rest)
-		if err != nil && !r.listensOn(err) {
+		if err != nil && !r.keepsReading(err) {
 			return
 		}
 		rest -= n
@@ -174,7 +174,7 @@ func (r *reader) swallow() {
 }
 
 // setCloseDeadline sets how long the socket of a closing connection is still read. It may be called from any goroutine.
-func (s *Session) listenFor(d time.Duration) {
+func (s *Session) setCloseDeadline(d time.Duration) {
 	until := time.Now().Add(d)
 	s.until.Store(until.UnixNano())
 	_ = s.conn.SetReadDeadline(until)
@@ -182,7 +182,7 @@ func (s *Session) listenFor(d time.Duration) {
 
 // keepsReading reports whether a failed read should be retried: another goroutine, unaware that the connection is closing, moved the
 // deadline only to wake the reader.
-func (s *Session) listensOn(err error) bool {
+func (s *Session) keepsReading(err error) bool {
 	until := time.Unix(0, s.until.Load())
 	if !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(until) {
 		return false

@@ -54,7 +54,7 @@ func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
 			ready        int
 		}{
 			{closesLater, time.Second, time.Second, 2}, {closesAtOnce, time.Second, time.Second, 2}, {cuts, time.Second, 0, 2},
-			{closesLater, time.Hour, keptTime + returnTime, 1},
+			{closesLater, time.Hour, bufferedTimeout + returnTime, 1},
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				n := newSilentNode(t)
@@ -279,7 +279,7 @@ func TestARefusalOfAFrameThatWasKept(t *testing.T) {
 		p.fill("q", 0)
 		n.hold()
 		p.send(1, &protocol.QueuePurge{Queue: "q", NoWait: true}, &protocol.ChannelFlow{})
-		p.flood(1, 4, keptMax/2)
+		p.flood(1, 4, bufferedMax/2)
 		synctest.Wait()
 		n.lift()
 		want[*protocol.ConnectionClose](p)

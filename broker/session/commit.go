@@ -146,7 +146,7 @@ func (w *writer) commitAcks(o *writerChannel, confirming []uint64) {
 	o.tx.done = func() {
 		defer w.resume(o.channel)
 		if o.tx.refused {
-			w.refuseMethod(o, partial(), protocol.TxCommitID)
+			w.refuseMethod(o, partialCommitError(), protocol.TxCommitID)
 			return
 		}
 		w.replyOn(o, &protocol.TxCommitOk{})
@@ -180,7 +180,7 @@ func (w *writer) awaitApplied(to uint64, answered func(count uint32, refused boo
 }
 
 // groupAnswered records a group's answer for messages of the commit.
-func (t *txAcks) kept(by, first uint64, count uint32, refused bool) {
+func (t *txAcks) groupAnswered(by, first uint64, count uint32, refused bool) {
 	for number := first; number < first+uint64(count) && len(t.coming) > 0; number++ {
 		if a := (txAnswer{by, number}); t.coming[a] {
 			delete(t.coming, a)

@@ -43,11 +43,11 @@ func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 		return
 	}
 	if o.tx != nil {
-		o.tx.kept(by, first, count, false)
+		o.tx.groupAnswered(by, first, count, false)
 		return
 	}
 	c := &o.confirms
-	last, ok := c.believable(first, count)
+	last, ok := c.plausible(first, count)
 	if !ok {
 		return
 	}
@@ -69,7 +69,7 @@ func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 const unsettledMost = 1 << 26
 
 // plausible returns the last number of a range, and reports whether the channel can have published that range.
-func (c *confirms) believable(first uint64, count uint32) (last uint64, ok bool) {
+func (c *confirms) plausible(first uint64, count uint32) (last uint64, ok bool) {
 	last = first + uint64(count) - 1
 	return last, count > 0 && count < unsettledMost && last < c.lowest+unsettledMost
 }
@@ -111,11 +111,11 @@ func (w *writer) refusedPublish(channel uint16, by, first uint64, count uint32) 
 		return
 	}
 	if o.tx != nil {
-		o.tx.kept(by, first, count, true)
+		o.tx.groupAnswered(by, first, count, true)
 		return
 	}
 	c := &o.confirms
-	last, ok := c.believable(first, count)
+	last, ok := c.plausible(first, count)
 	if !ok {
 		return
 	}

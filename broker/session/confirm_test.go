@@ -12,7 +12,7 @@ import (
 // confirmWriter is a writer with one channel, and what it says to the client.
 func confirmWriter(base uint64) (*writer, *writerChannel) {
 	w := &writer{Session: &Session{}, channels: map[uint16]*writerChannel{}}
-	w.openOutlet(&channel{number: 1, base: base})
+	w.addChannel(&channel{number: 1, base: base})
 	return w, w.channels[1]
 }
 
@@ -277,12 +277,12 @@ func TestACommitWaitsForEachGroup(t *testing.T) {
 	commit := &txAcks{coming: map[txAnswer]bool{{1, 1}: true, {1, 2}: true, {2, 1}: true}}
 	commit.done = func() { ended = !commit.refused }
 	for range 3 {
-		commit.kept(1, 1, 2, false)
+		commit.groupAnswered(1, 1, 2, false)
 	}
 	if ended {
 		t.Error("the commit is answered, and a group has said nothing")
 	}
-	if commit.kept(2, 1, 1, false); !ended {
+	if commit.groupAnswered(2, 1, 1, false); !ended {
 		t.Error("the commit is not answered, and all groups have what they should")
 	}
 }

@@ -45,7 +45,7 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 		r.refuseConsumer(c, m, refusal)
 		return
 	}
-	wish := consumerWish{
+	wish := consumeRequest{
 		BasicConsume: *m, queue: q, prefetch: c.prefetch, globalPrefetch: c.globalPrefetch,
 	}
 	if q.Type != "classic" && wish.globalPrefetch > 0 { // such queues have no shared limit: it applies per consumer
@@ -57,14 +57,14 @@ func (r *reader) basicConsume(c *channel, m *protocol.BasicConsume) {
 	}
 	wish.Arguments = append(protocol.RawTable(nil), m.Arguments...)
 	r.park(c)
-	r.before(func(w *writer) { w.consume(c, &wish) })
+	r.orderAfterPublishes(func(w *writer) { w.consume(c, &wish) })
 }
 
 // refuseConsumer rejects a basic.consume. If the tag is in use, that error takes precedence.
 func (r *reader) refuseConsumer(c *channel, m *protocol.BasicConsume, refusal *protocol.Error) {
 	tag, method := m.ConsumerTag, m.ID()
 	r.park(c)
-	r.before(func(w *writer) {
+	r.orderAfterPublishes(func(w *writer) {
 		o := w.open(c)
 		if o == nil {
 			return
@@ -81,18 +81,18 @@ func reusedTag(tag string) *protocol.Error {
 }
 
 // consumeRequest is a basic.consume with its parsed arguments.
-type consumerWish struct {
+type consumeRequest struct {
 	protocol.BasicConsume
 	queue                    *topology.Queue
 	prefetch, globalPrefetch uint16
 	priority                 int64
 	timeoutMs                int64
-	stream                   streamWish
+	stream                   streamOptions
 	outwaits                 bool // a node was unreachable when the request was rejected
 }
 
 // check reads the consumer's arguments.
-func (w *consumerWish) check(q *topology.Queue) *protocol.Error {
+func (w *consumeRequest) check(q *topology.Queue) *protocol.Error {
 	where := check.QueueName(q.VHost, q.Name)
 	if refusal := check.ConsumerArguments(q.Type, where, w.Arguments); refusal != nil {
 		return refusal
@@ -122,7 +122,7 @@ func (r *reader) basicCancel(c *channel, m *protocol.BasicCancel) {
 		return
 	}
 	r.park(c)
-	r.before(func(w *writer) { w.cancel(c, m.ConsumerTag, m.NoWait) })
+	r.orderAfterPublishes(func(w *writer) { w.cancel(c, m.ConsumerTag, m.NoWait) })
 }
 
 func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
@@ -136,7 +136,7 @@ func (r *reader) basicGet(c *channel, m *protocol.BasicGet) {
 	}
 	r.takeGet(c, q)
 	r.park(c)
-	r.before(func(w *writer) { w.get(c, q, m.NoAck) })
+	r.orderAfterPublishes(func(w *writer) { w.get(c, q, m.NoAck) })
 }
 
 func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
@@ -151,7 +151,7 @@ func (r *reader) queuePurge(c *channel, m *protocol.QueuePurge) {
 		return
 	}
 	r.park(c)
-	r.before(func(w *writer) { w.purge(c, q, m.NoWait) })
+	r.orderAfterPublishes(func(w *writer) { w.purge(c, q, m.NoWait) })
 }
 
 func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
@@ -187,5 +187,5 @@ func (r *reader) queueDelete(c *channel, m *protocol.QueueDelete) {
 	} else {
 		r.park(c)
 	}
-	r.before(func(w *writer) { w.deleteQueue(c, q, m) })
+	r.orderAfterPublishes(func(w *writer) { w.deleteQueue(c, q, m) })
 }

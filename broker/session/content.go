@@ -110,10 +110,10 @@ func (r *reader) waitForRoom() {
 		return
 	}
 	if r.client.blocked {
-		r.order(func(w *writer) { w.sayOfConnection(&protocol.ConnectionBlocked{Reason: reason}) })
+		r.order(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: reason}) })
 	}
 	r.blocked.Store(true)
-	if err := r.handIn(); err != nil {
+	if err := r.submitBurst(); err != nil {
 		return
 	}
 	select {
@@ -123,7 +123,7 @@ func (r *reader) waitForRoom() {
 	r.blocked.Store(false)
 	r.armed = false // the pause must not count as client silence
 	if r.client.blocked && !r.limited.Load() {
-		r.order(func(w *writer) { w.sayOfConnection(&protocol.ConnectionUnblocked{}) })
+		r.order(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionUnblocked{}) })
 	}
 }
 
@@ -281,7 +281,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 		}
 	}
 	if route.Unroutable && c.content.Mandatory {
-		r.giveBack(c, m)
+		r.returnMessage(c, m)
 	}
 	if route.Empty() {
 		if c.confirm {
@@ -312,7 +312,7 @@ func (r *reader) appendReturn(frames []byte, c *channel, m *message.Message) []b
 }
 
 // returnMessage sends basic.return for an unroutable mandatory message.
-func (r *reader) giveBack(c *channel, m *message.Message) {
+func (r *reader) returnMessage(c *channel, m *message.Message) {
 	frames := r.appendReturn(nil, c, m)
 	r.order(func(w *writer) { w.sendReturn(c.number, frames) })
 	r.orders[len(r.orders)-1].bytes = len(frames)
@@ -322,10 +322,10 @@ func (r *reader) giveBack(c *channel, m *message.Message) {
 func (r *reader) confirmUnrouted(channel uint16, number uint64) {
 	r.closeAcks()
 	if n := len(r.orders); n > 0 {
-		if last := &r.orders[n-1].sure; last.count > 0 && last.channel == channel && last.first+uint64(last.count) == number {
+		if last := &r.orders[n-1].unrouted; last.count > 0 && last.channel == channel && last.first+uint64(last.count) == number {
 			last.count++
 			return
 		}
 	}
-	r.orders = append(r.orders, order{sure: certain{channel: channel, first: number, count: 1}})
+	r.orders = append(r.orders, order{unrouted: unroutedSpan{channel: channel, first: number, count: 1}})
 }

@@ -37,7 +37,7 @@ func (t *counts) set(kind int, name string, n int) {
 }
 
 // countsMessage is the JSON that nodes exchange: either all counts, or those that have changed, including those that fell to 0.
-type told struct {
+type countsMessage struct {
 	All     bool   `json:"all"`
 	Life    uint64 `json:"life,omitempty"` // of the sending node; 0: unknown
 	Numbers counts `json:"numbers"`
@@ -47,16 +47,16 @@ type told struct {
 
 // sharing is what a Registry knows of other nodes.
 type sharing struct {
-	stirred chan struct{}     // capacity 1: a count has changed; nil: there are no other nodes
-	life    uint64            // of this node
-	news    counts            // changes not yet sent
-	others  map[uint64]*heard // the counts received from other nodes
-	lives   map[uint64]uint64 // current life of each live node: connections of other lives are gone
+	stirred chan struct{}            // capacity 1: a count has changed; nil: there are no other nodes
+	life    uint64                   // of this node
+	news    counts                   // changes not yet sent
+	others  map[uint64]*remoteCounts // the counts received from other nodes
+	lives   map[uint64]uint64        // current life of each live node: connections of other lives are gone
 	tell    func()
 }
 
 // remoteCounts is the counts that another node has sent in one of its lives.
-type heard struct {
+type remoteCounts struct {
 	life uint64
 	counts
 }
@@ -66,7 +66,7 @@ type heard struct {
 func (g *Registry) Share(life uint64, tell func()) (stirred <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.stirred, g.news, g.others, g.life, g.tell = make(chan struct{}, 1), newCounts(), map[uint64]*heard{}, life, tell
+	g.stirred, g.news, g.others, g.life, g.tell = make(chan struct{}, 1), newCounts(), map[uint64]*remoteCounts{}, life, tell
 	return g.stirred
 }
 
@@ -108,7 +108,7 @@ func (g *Registry) Counts(all bool) []byte {
 	limits := g.Rates.News(all)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := told{All: all, Life: g.life, Numbers: g.here, Limits: limits}
+	t := countsMessage{All: all, Life: g.life, Numbers: g.here, Limits: limits}
 	if !all {
 		t.Numbers, g.news = g.news, newCounts()
 		if len(t.Numbers[ofVHost])+len(t.Numbers[ofUser])+len(t.Numbers[channelsOf]) == 0 && limits == nil {
@@ -124,7 +124,7 @@ func (g *Registry) Counts(all bool) []byte {
 
 // Told applies the Counts of another node.
 func (g *Registry) Told(node uint64, data []byte) error {
-	var t told
+	var t countsMessage
 	if err := json.Unmarshal(data, &t); err != nil {
 		return fmt.Errorf("tallies of node %d: %w", node, err)
 	}
@@ -137,7 +137,7 @@ func (g *Registry) Told(node uint64, data []byte) error {
 	defer g.mu.Unlock()
 	known := g.others[node]
 	if t.All || known == nil || known.life != t.Life {
-		known = &heard{t.Life, newCounts()}
+		known = &remoteCounts{t.Life, newCounts()}
 	}
 	for kind, numbers := range t.Numbers {
 		for name, n := range numbers {

@@ -18,7 +18,7 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 	if answer != nil {
 		slot = newSlot(c.number)
 		r.order(func(w *writer) { w.promise(slot) })
-		r.endBurst() // the slot must exist before it can be fulfilled
+		r.postOrders() // the slot must exist before it can be fulfilled
 	}
 	err := edit(func(err error) {
 		if slot == nil {
@@ -27,13 +27,13 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 		if err != nil {
 			answer = nil // the process is about to exit: a change that is not durable gets no reply
 		}
-		r.writer.box.order(func(w *writer) { w.keep(slot, answer) })
+		r.writer.box.order(func(w *writer) { w.fulfil(slot, answer) })
 	})
 	if err == nil {
 		return
 	}
 	if slot != nil {
-		r.order(func(w *writer) { w.keep(slot, nil) })
+		r.order(func(w *writer) { w.fulfil(slot, nil) })
 	}
 	r.fail(c, asRefusal(err), id)
 }
@@ -58,7 +58,7 @@ func (r *reader) exchangeDeclare(c *channel, m *protocol.ExchangeDeclare) {
 		Arguments: m.Arguments,
 	}
 	r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeclareOk{}), func(durable func(error)) error {
-		r.outwaitExchange(d.Name)
+		r.awaitExchangeOwners(d.Name)
 		return r.principal.Act(func(by topology.Actor) error { return r.env.Editor.DeclareExchange(r.acting(), d, by, durable) })
 	})
 }
@@ -83,7 +83,7 @@ func (r *reader) exchangePassive(c *channel, m *protocol.ExchangeDeclare) {
 }
 
 func (r *reader) exchangeDelete(c *channel, m *protocol.ExchangeDelete) {
-	r.oncePassed(c, m.ID(), r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
+	r.afterDedupDrained(c, m.ID(), r.catalog().PassingExchange(r.vhost, m.Exchange, m.IfUnused), func() {
 		r.change(c, m.ID(), unless(m.NoWait, &protocol.ExchangeDeleteOk{}), func(durable func(error)) error {
 			err := r.principal.Act(func(by topology.Actor) error {
 				return r.env.Editor.DeleteExchange(r.acting(), r.vhost, m.Exchange, m.IfUnused, by, durable)
@@ -110,7 +110,7 @@ func (r *reader) exchangeUnbind(c *channel, m *protocol.ExchangeUnbind) {
 
 func (r *reader) unbind(c *channel, id protocol.MethodID, answer protocol.Method, w topology.BindingRequest) {
 	w.Arguments = slices.Clone(w.Arguments)
-	r.oncePassed(c, id, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
+	r.afterDedupDrained(c, id, r.catalog().Passing(w), func() { r.rebind(c, id, answer, r.env.Editor.Unbind, w) })
 }
 
 func (r *reader) bindingRequest(source, destination, key string, arguments protocol.RawTable) topology.BindingRequest {
@@ -185,8 +185,8 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	if !m.NoWait {
 		r.order(func(w *writer) { w.promise(slot) })
 	}
-	r.endBurst()
-	r.outwaitQueue(d.Name)
+	r.postOrders()
+	r.awaitQueueOwner(d.Name)
 	before := r.catalog().Revision
 	var counted latch
 	q, lasting, err := r.declare(d)
@@ -194,9 +194,9 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 		q, lasting, err = r.declare(d) // the queue ended while the declaration waited for other nodes
 	}
 	if err != nil {
-		r.doubtExclusive(&d)
+		r.noteUncertainExclusive(&d)
 		if !m.NoWait {
-			r.order(func(w *writer) { w.keep(slot, nil) })
+			r.order(func(w *writer) { w.fulfil(slot, nil) })
 		}
 		r.fail(c, asRefusal(err), m.ID())
 		return
@@ -208,16 +208,16 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	known := q.Revision <= before
 	if m.NoWait {
 		if known && q.MayEnd(r.env.Replicated) {
-			r.revisit(c, q, m, nil, func(queue.Counts, bool) {})
+			r.redeclare(c, q, m, nil, func(queue.Counts, bool) {})
 		}
 		return
 	}
-	lasting.then(func() { counted.then(func() { r.writer.box.order(func(w *writer) { w.keep(slot, answer) }) }) })
+	lasting.then(func() { counted.then(func() { r.writer.box.order(func(w *writer) { w.fulfil(slot, answer) }) }) })
 	if !known {
 		counted.done(nil) // a new queue is empty
 		return
 	}
-	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {
+	r.redeclare(c, q, m, slot, func(n queue.Counts, ok bool) {
 		if !ok && !q.Lasting() { // it may be lost with its node; a durable one is declared even if unreachable
 			r.writer.box.order(func(w *writer) { w.refuseDeclare(c, slot, q.Name) })
 			return
@@ -247,7 +247,7 @@ func (r *reader) counts(q *topology.Queue, done func(n queue.Counts, ok bool)) {
 		}
 		r.env.Groups.Counts(q.Group, queue.ID(q.ID), done)
 	}
-	r.before(func(w *writer) {
+	r.orderAfterPublishes(func(w *writer) {
 		w.renewLease(q)
 		w.flush()
 		w.door.Await(q.Group, func(settled bool) { r.door.Await(q.Group, func(published bool) { ask(settled && published) }) })
@@ -299,17 +299,17 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 	if m.NoWait {
 		return
 	}
-	r.endBurst()
+	r.postOrders()
 	if err := r.env.Editor.AwaitSpread(r.acting(), q); err != nil {
 		r.fail(c, asRefusal(err), m.ID())
 		return
 	}
 	slot := newSlot(c.number)
 	r.order(func(w *writer) { w.promise(slot) })
-	r.revisit(c, q, m, slot, func(n queue.Counts, ok bool) {
+	r.redeclare(c, q, m, slot, func(n queue.Counts, ok bool) {
 		r.writer.box.order(func(w *writer) {
 			if ok {
-				w.keep(slot, &protocol.QueueDeclareOk{Queue: name, MessageCount: uint32(n.Ready), ConsumerCount: n.Consumers})
+				w.fulfil(slot, &protocol.QueueDeclareOk{Queue: name, MessageCount: uint32(n.Ready), ConsumerCount: n.Consumers})
 				return
 			}
 			w.refuseDeclare(c, slot, name)
@@ -320,7 +320,7 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 // refuseDeclare cancels the declare-ok slot, if any, and closes the channel because the queue is unavailable.
 func (w *writer) refuseDeclare(c *channel, promised *slot, name string) {
 	if promised != nil {
-		w.keep(promised, nil)
+		w.fulfil(promised, nil)
 	}
 	if o := w.channels[c.number]; o != nil && o.channel == c {
 		w.refuseMethod(o, w.unavailable(name), protocol.QueueDeclareID)

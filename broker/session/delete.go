@@ -21,7 +21,7 @@ func (w *writer) deleteQueue(ch *channel, q *topology.Queue, m *protocol.QueueDe
 	w.promise(s) // basic.cancel for the channel's consumers follows the reply
 	switch {
 	case conditional(q, m):
-		w.whenHeard(o, q, time.Now(), func(heard bool) {
+		w.whenQueueKnown(o, q, time.Now(), func(heard bool) {
 			if heard {
 				w.askDeletion(o, s, q, m)
 			} else {
@@ -71,7 +71,7 @@ func (w *writer) askDeletion(o *writerChannel, s *slot, q *topology.Queue, m *pr
 
 // refuseDeletion cancels the reply's slot, fails the channel and resumes it so that it can close.
 func (w *writer) refuseDeletion(o *writerChannel, s *slot, refusal *protocol.Error) {
-	w.keep(s, nil)
+	w.fulfil(s, nil)
 	w.refuseMethod(o, refusal, protocol.QueueDeleteID)
 	w.resume(o.channel)
 }
@@ -96,7 +96,7 @@ func (w *writer) forgetQueue(o *writerChannel, s *slot, q *topology.Queue, m *pr
 			ctx = bounded
 		}
 		err := w.env.Editor.DeleteQueue(ctx, q.VHost, q.Name, q.ID, func(error) {
-			w.box.order(func(w *writer) { w.keep(s, answer) })
+			w.box.order(func(w *writer) { w.fulfil(s, answer) })
 		})
 		w.box.order(func(w *writer) {
 			switch {
@@ -122,7 +122,7 @@ func (w *writer) deleteAtOnce(o *writerChannel, s *slot, q *topology.Queue, m *p
 		delete(w.exclusive, q.ID)
 		w.audit("queue.delete", q.Name, e.Ready)
 		answer := unless(m.NoWait, &protocol.QueueDeleteOk{MessageCount: uint32(e.Ready)})
-		lasting.then(func() { w.box.order(func(w *writer) { w.keep(s, answer) }) })
+		lasting.then(func() { w.box.order(func(w *writer) { w.fulfil(s, answer) }) })
 	})
 	w.propose(q.Group, &queue.Delete{Queue: queue.ID(q.ID), Request: request})
 	w.flush()

@@ -28,14 +28,14 @@ func (w *writer) deliver(e *group.Event) {
 }
 
 func (w *writer) deliverTo(c *consumer, e *group.Event) {
-	if c.outlet.left {
+	if c.onChannel.left {
 		return // its deliveries have been requeued
 	}
 	if c.held {
 		c.early = append(c.early, *e)
 		return
 	}
-	o := c.outlet
+	o := c.onChannel
 	if o.limits(c) && (len(o.waiting) > 0 || o.sent+int(e.Count) > int(o.limit)) {
 		o.waiting = append(o.waiting, heldBack{consumer: c, event: *e})
 		w.release(o)
@@ -87,8 +87,8 @@ func (w *writer) release(o *writerChannel) {
 
 // returnHeld requeues the deliveries held back from a consumer that is ending. The client has never seen them.
 func (w *writer) returnHeld(c *consumer) {
-	o := c.outlet
-	back := w.endRest(c)
+	o := c.onChannel
+	back := w.endThrottle(c)
 	held := len(o.waiting)
 	o.waiting = slices.DeleteFunc(o.waiting, func(h heldBack) bool { return h.consumer == c })
 	if back || held > len(o.waiting) {
@@ -153,7 +153,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 
 // sent records messages that were encoded.
 func (w *writer) sent(c *consumer, e *group.Event) {
-	w.hand(c, e)
+	w.recordDelivery(c, e)
 	c.messages += int64(e.Count)
 	w.drain(c, costOf(e))
 }
@@ -163,7 +163,7 @@ const framesRoom = 128
 
 // encode encodes the messages of one event in order. It stops at the first that cannot be read.
 func (w *writer) encode(c *consumer, e *group.Event) (encoded uint32, err error) {
-	o := c.outlet
+	o := c.onChannel
 	d := protocol.Delivery{Redelivered: e.Redelivered}
 	var m message.Message
 	data, traced := e.Data, w.traced()
@@ -218,7 +218,7 @@ func (w *writer) encodeLong(c *consumer, d *protocol.Delivery) {
 		if len(w.out) >= outMax && len(part) > bodyShort {
 			w.write()
 		}
-		w.out = protocol.AppendBodyFrames(w.out, c.outlet.number, part, w.frameMax)
+		w.out = protocol.AppendBodyFrames(w.out, c.onChannel.number, part, w.frameMax)
 	}
 }
 
@@ -228,7 +228,7 @@ func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
 	var parts net.Buffers
 	from := 0
 	for part := range slices.Chunk(d.Body, int(w.frameMax-protocol.FrameOverhead)) {
-		w.out = protocol.AppendFrameHead(w.out, protocol.FrameBody, c.outlet.number, uint32(len(part)))
+		w.out = protocol.AppendFrameHead(w.out, protocol.FrameBody, c.onChannel.number, uint32(len(part)))
 		parts, from = append(parts, w.out[from:], part), len(w.out)
 		w.out = append(w.out, protocol.FrameEnd)
 	}
@@ -237,8 +237,8 @@ func (w *writer) writeLong(c *consumer, d *protocol.Delivery) {
 }
 
 // recordDelivery records messages that have been delivered to the client.
-func (w *writer) hand(c *consumer, e *group.Event) {
-	o := c.outlet
+func (w *writer) recordDelivery(c *consumer, e *group.Event) {
+	o := c.onChannel
 	first := o.next
 	o.next += uint64(e.Count)
 	c.seen = e.Number + uint64(e.Count) - 1
@@ -297,7 +297,7 @@ func (w *writer) got(o *writerChannel, c *consumer, e *group.Event) {
 		Exchange: m.Exchange, RoutingKey: m.RoutingKey, MessageCount: uint32(e.Ready),
 	})
 	w.out = protocol.AppendContent(w.out, o.number, m.Props, m.Body, w.frameMax)
-	w.hand(c, e)
+	w.recordDelivery(c, e)
 	w.takeGot(c, len(m.Props)+len(m.Body))
 }
 
@@ -308,8 +308,8 @@ func (w *writer) cancelled(e *group.Event) {
 		return
 	}
 	if c.gone || c.getter {
-		if e.Outcome == queue.TimedOut && !c.outlet.closed { // no consumer to cancel
-			w.failOutlet(c.outlet.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
+		if e.Outcome == queue.TimedOut && !c.onChannel.closed { // no consumer to cancel
+			w.failChannel(c.onChannel.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
 		}
 		return
 	}
@@ -317,14 +317,14 @@ func (w *writer) cancelled(e *group.Event) {
 	w.returnHeld(c)
 	w.dropConsumer(c)
 	if e.Outcome == queue.Empty { // its queue still has the consumer
-		w.dismiss(c, func() { w.returnUnseen(c) })
+		w.detachWithRetry(c, func() { w.returnUnseen(c) })
 	}
 	switch {
-	case c.outlet.closed:
+	case c.onChannel.closed:
 	case w.client.cancelNotify:
-		w.reply(c.outlet.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
+		w.reply(c.onChannel.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
 	case e.Outcome == queue.TimedOut:
-		w.failOutlet(c.outlet.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
+		w.failChannel(c.onChannel.channel, tooSlow(c, int64(e.Number), w.env.Editor.ConsumerTimeoutMs))
 	}
 }
 
@@ -334,14 +334,14 @@ func tooSlow(c *consumer, ms, fallback int64) *protocol.Error {
 	if c.timeoutMs == 0 && ms != fallback {
 		ms = -1
 	}
-	return protocol.PreconditionFailed("delivery acknowledgement on channel %d timed out. Timeout value used: %d ms. This timeout value can be configured, see consumers doc guide to learn more", c.outlet.number, ms)
+	return protocol.PreconditionFailed("delivery acknowledgement on channel %d timed out. Timeout value used: %d ms. This timeout value can be configured, see consumers doc guide to learn more", c.onChannel.number, ms)
 }
 
 func (w *writer) dropConsumer(c *consumer) {
 	c.gone = true
-	w.mark(c.outlet)
-	if c.outlet.consumers[c.tag] == c {
-		delete(c.outlet.consumers, c.tag)
+	w.mark(c.onChannel)
+	if c.onChannel.consumers[c.tag] == c {
+		delete(c.onChannel.consumers, c.tag)
 	}
 	w.forget(c)
 }

@@ -13,7 +13,7 @@ import (
 // connection like any other: teardown finds it, or DropOwnerless does if it appears later.
 
 // noteUncertainExclusive records that a failed declaration may still create an exclusive queue.
-func (r *reader) doubtExclusive(d *topology.QueueDeclaration) {
+func (r *reader) noteUncertainExclusive(d *topology.QueueDeclaration) {
 	if q := r.queue(topology.CleanName(d.Name)); d.Exclusive && r.env.Replicated && (q == nil || q.Owner == r.owner()) {
 		r.order(func(w *writer) { w.ownsMore = true })
 	}

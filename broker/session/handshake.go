@@ -40,7 +40,7 @@ func (r *reader) handshake() error {
 func (r *reader) refuseHandshake(refusal *protocol.Error) error {
 	r.logger.Warn().Uint16("code", refusal.Code).Str("reason", refusal.Text).Msg("connection refused")
 	r.write(closeFor(refusal))
-	r.listenFor(lingerTime)
+	r.setCloseDeadline(lingerTime)
 	if !r.awaitCloseOk() {
 		r.linger()
 	}
@@ -101,7 +101,7 @@ func (r *reader) next() (protocol.Method, error) {
 		id, args := protocol.SplitMethod(f.Payload)
 		m, err := protocol.NewMethod(id)
 		if err == nil {
-			err = r.borne(m.Decode(args))
+			err = r.tolerateNotUTF8(m.Decode(args))
 		}
 		return m, err
 	}
@@ -119,7 +119,7 @@ func expect[M protocol.Method](r *reader, state string) (M, error) {
 
 // tolerateNotUTF8 returns a method's decoding error, but ignores invalid UTF-8 on local connections. Resources with such names were created
 // over HTTP, and the broker must be able to delete them.
-func (r *reader) borne(err error) error {
+func (r *reader) tolerateNotUTF8(err error) error {
 	if r.local && errors.Is(err, protocol.ErrNotUTF8) {
 		return nil
 	}
@@ -262,14 +262,14 @@ func (r *reader) open() error {
 	r.producer = producerID(r.client.producer, r.principal.Name(), r.vhost)
 	r.turn = r.principal.Turn()
 	r.limitOwn()
-	r.pays(r.door)
+	r.setBilling(r.door)
 	r.expireLogin()
 	r.tellOpened()
 	r.write(&protocol.ConnectionOpenOk{})
 	heartbeat := r.heartbeat
 	r.writer.box.order(func(w *writer) {
 		w.heartbeat, w.wrote = heartbeat, time.Now()
-		w.pays(w.door)
+		w.setBilling(w.door)
 		w.reviewLater()
 	})
 	if !r.local {
@@ -323,10 +323,10 @@ func (r *reader) controlFrame(f protocol.Frame) error {
 	switch m.(type) {
 	case *protocol.ConnectionCloseOk:
 		if r.closing.Load() {
-			return r.part(true)
+			return r.finishClose(true)
 		}
 	case *protocol.ConnectionClose:
-		r.finishKept()
+		r.finishBuffered()
 		if r.closing.Swap(true) { // both sides close at the same time
 			r.write(&protocol.ConnectionCloseOk{})
 			return nil

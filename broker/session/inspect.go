@@ -124,7 +124,7 @@ func (r *reader) readHeaders(headers protocol.RawTable, m *message.Message) {
 		}
 	}
 	if m.Dedup != nil {
-		r.settle() // an acknowledged message releases its deduplication key
+		r.awaitAcks() // an acknowledged message releases its deduplication key
 	}
 }
 

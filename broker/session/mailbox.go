@@ -16,37 +16,37 @@ type mailbox struct {
 	wake chan struct{} // capacity 1
 	pool *limits.Pool  // shared by all mailboxes: bytes of deliveries
 
-	mu     sync.Mutex // guards what follows
-	less   *sync.Cond
-	orders []order
-	bytes  int // that the orders carry for the client
-	events []group.Event
-	load   int // bytes that the events carry
-	taken  int // the same, for the events that the writer has taken
-	sure   int // events that answer a publish
-	owed   int // replies that the writer cannot send yet
-	closed bool
+	mu             sync.Mutex // guards what follows
+	less           *sync.Cond
+	orders         []order
+	bytes          int // that the orders carry for the client
+	events         []group.Event
+	load           int // bytes that the events carry
+	taken          int // the same, for the events that the writer has taken
+	publishAnswers int // events that answer a publish
+	owed           int // replies that the writer cannot send yet
+	closed         bool
 
-	sleepers []sleeper
+	sleepers []waitingGroup
 }
 
 // waitingGroup is a group that has deliveries for a session whose mailbox is full.
-type sleeper struct {
+type waitingGroup struct {
 	group group.Waker
 	to    queue.SessionKey
 }
 
 // order is work for the writer, from the reader or any other goroutine: acks to settle, confirms to send, or a function to run.
 type order struct {
-	acks []ack
-	do   func(*writer)
-	sure certain
+	acks     []ack
+	do       func(*writer)
+	unrouted unroutedSpan
 
 	bytes int // that do carries for the client
 }
 
 // unroutedSpan is consecutive messages that went to no queue, so their confirms need no group's answer.
-type certain struct {
+type unroutedSpan struct {
 	channel uint16
 	first   uint64
 	count   uint32
@@ -77,7 +77,7 @@ const (
 )
 
 // mailboxCapMax is the largest capacity, in orders or events, that an empty mailbox retains.
-const kept = 1 << 14
+const mailboxCapMax = 1 << 14
 
 func (b *mailbox) init() {
 	b.wake = make(chan struct{}, 1)
@@ -117,7 +117,7 @@ func (b *mailbox) post(orders []order, await func(wait func())) {
 }
 
 func (b *mailbox) full() bool {
-	return len(b.orders) > ordersMax || b.bytes > orderBytesMax || b.sure > answersMax || b.owed > owedMax
+	return len(b.orders) > ordersMax || b.bytes > orderBytesMax || b.publishAnswers > answersMax || b.owed > owedMax
 }
 
 // postEvents posts a group's events. A confirm that continues the previous event's range from the same group is merged into it.
@@ -137,7 +137,7 @@ func (b *mailbox) postEvents(events []group.Event) {
 			}
 		}
 		if kind := events[i].Kind; kind == queue.Confirm || kind == queue.Refuse {
-			b.sure++
+			b.publishAnswers++
 		}
 	}
 	if b.closed {
@@ -149,7 +149,7 @@ func (b *mailbox) postEvents(events []group.Event) {
 }
 
 // room reports whether the mailbox accepts more deliveries. If not, s is woken when it does. When many clients do not read, each gets less space.
-func (b *mailbox) room(s sleeper) bool {
+func (b *mailbox) room(s waitingGroup) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.load < loadMax && b.load+b.taken <= b.pool.Left() || b.load+b.taken == 0 || b.closed {
@@ -161,7 +161,7 @@ func (b *mailbox) room(s sleeper) bool {
 	return false
 }
 
-func wake(sleepers []sleeper) {
+func wake(sleepers []waitingGroup) {
 	for _, s := range sleepers {
 		s.group.HasRoom(s.to)
 	}
@@ -188,10 +188,10 @@ func (b *mailbox) signal() {
 
 // take swaps the pending orders and events for two empty slices. owed is the writer's current weight of pending replies.
 func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order, []group.Event) {
-	if cap(orders) > kept {
+	if cap(orders) > mailboxCapMax {
 		orders = nil
 	}
-	if cap(events) > kept {
+	if cap(events) > mailboxCapMax {
 		events = nil
 	}
 	b.mu.Lock()
@@ -202,7 +202,7 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	events, b.events = b.events, events[:0]
 	b.pool.Add(-b.taken)
 	b.taken = b.load
-	b.bytes, b.load, b.sure, b.owed = 0, 0, 0, owed
+	b.bytes, b.load, b.publishAnswers, b.owed = 0, 0, 0, owed
 	sleepers := b.sleepers
 	b.sleepers = nil
 	b.mu.Unlock()

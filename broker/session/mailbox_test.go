@@ -82,14 +82,14 @@ func TestNeighbouringConfirmsShareAnEvent(t *testing.T) {
 // TestAnIdleMailboxIsSmall: what a flood has made it need is given back.
 func TestAnIdleMailboxIsSmall(t *testing.T) {
 	b := newMailbox()
-	for i := range uint64(3 * kept) {
+	for i := range uint64(3 * mailboxCapMax) {
 		b.postEvents([]group.Event{confirmEvent(uint16(i%2), i)})
 		b.order(nil)
 	}
 	orders, events := b.take(nil, nil, 0)
 	orders, events = b.take(orders[:0], events[:0], 0)
 	orders, events = b.take(orders[:0], events[:0], 0)
-	if cap(orders) > kept || cap(events) > kept || cap(b.orders) > kept || cap(b.events) > kept {
+	if cap(orders) > mailboxCapMax || cap(events) > mailboxCapMax || cap(b.orders) > mailboxCapMax || cap(b.events) > mailboxCapMax {
 		t.Errorf("room for %d and %d, %d and %d", cap(orders), cap(events), cap(b.orders), cap(b.events))
 	}
 }

@@ -24,12 +24,12 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 		r.refuse(asRefusal(err), id)
 		return
 	}
-	if err := r.borne(m.Decode(args)); err != nil {
+	if err := r.tolerateNotUTF8(m.Decode(args)); err != nil {
 		r.refuse(asRefusal(err), 0) // the error names the method itself where RabbitMQ does
 		return
 	}
 	if declares(id) {
-		if r.settle(); c.failed.Load() { // an invalid ack, which only the writer can detect
+		if r.awaitAcks(); c.failed.Load() { // an invalid ack, which only the writer can detect
 			return
 		}
 		if r.env.Abandoned != nil && r.env.Abandoned(r.conn.Conn) { // this could undo what the client has since done on another node
@@ -37,7 +37,7 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 			return
 		}
 	}
-	r.other(c, m)
+	r.coldMethod(c, m)
 	if len(r.rates.of[topology.DeclareRate]) > 0 && declares(id) {
 		r.take(c, topology.DeclareRate, 1, time.Now())
 		r.pay(c)
@@ -45,7 +45,7 @@ func (r *reader) method(c *channel, id protocol.MethodID, args []byte) {
 }
 
 // coldMethod handles the methods that are not on the hot path.
-func (r *reader) other(c *channel, m protocol.Method) {
+func (r *reader) coldMethod(c *channel, m protocol.Method) {
 	switch m := m.(type) {
 	case *protocol.ChannelOpen:
 		r.refuse(protocol.Errorf(protocol.CodeChannelError, "second 'channel.open' seen"), m.ID())
@@ -105,7 +105,7 @@ func (r *reader) reply(c *channel, m protocol.Method) {
 
 func (r *reader) channelClose(c *channel) {
 	c.content = content{}
-	r.before(func(w *writer) { w.closeOutlet(c) })
+	r.orderAfterPublishes(func(w *writer) { w.closeChannel(c) })
 	r.dropChannel(c)
 }
 
@@ -130,8 +130,8 @@ func (r *reader) basicQos(c *channel, m *protocol.BasicQos) {
 	}
 	c.tally.prefetch.Store(uint32(c.prefetch))
 	c.tally.global.Store(uint32(c.globalPrefetch))
-	r.before(func(w *writer) {
-		w.limitOutlet(c.number, limit)
+	r.orderAfterPublishes(func(w *writer) {
+		w.limitChannel(c.number, limit)
 		w.reply(c.number, &protocol.BasicQosOk{})
 	})
 }
@@ -178,8 +178,8 @@ func (r *reader) basicRecover(c *channel, requeue bool, id protocol.MethodID, an
 		r.refuse(protocol.Errorf(protocol.CodeNotImplemented, "requeue=false"), id)
 		return
 	}
-	r.before(func(w *writer) {
-		w.recoverOutlet(c.number)
+	r.orderAfterPublishes(func(w *writer) {
+		w.recoverChannel(c.number)
 		if answer {
 			w.reply(c.number, &protocol.BasicRecoverOk{})
 		}

@@ -73,4 +73,6 @@ func sequence(value protocol.RawValue) (n uint64, ok bool) {
 }
 
 // partialCommitError returns the error for a commit that cannot be carried out in full.
-func partial() *protocol.Error { return protocol.PreconditionFailed("partial tx completion") }
+func partialCommitError() *protocol.Error {
+	return protocol.PreconditionFailed("partial tx completion")
+}

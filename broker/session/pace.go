@@ -30,7 +30,7 @@ type ratesByKind [topology.Rates][]*limits.Rate
 var noRates ratesByKind
 
 // throttledBufferMax bounds the bytes buffered for a connection that has ever been throttled. Beyond it the reader stops reading.
-const restingMax = 64 << 10
+const throttledBufferMax = 64 << 10
 
 // publishLimits and deliverLimits are the limits that each published or delivered message counts toward.
 var (
@@ -39,7 +39,7 @@ var (
 )
 
 // refresh reloads the limits if they have changed. It is called once for many messages.
-func (p *rates) heed(s *Session, passing []topology.Rate) (changed bool) {
+func (p *rates) refresh(s *Session, passing []topology.Rate) (changed bool) {
 	c := s.env.Editor.Catalog()
 	if p.known && p.turn == c.Turn {
 		return false
@@ -154,13 +154,13 @@ func declares(id protocol.MethodID) bool {
 // pay throttles a channel that has debts. A channel that is parked for an answer is throttled after that answer.
 func (r *reader) pay(c *channel) {
 	if !c.parked {
-		r.rest(c)
+		r.throttle(c)
 	}
 }
 
 // throttle parks a channel until its debts are paid off. It returns false if there are none, or if the channel has failed, since frames for
 // the next channel with its number will arrive soon.
-func (r *reader) rest(c *channel) bool {
+func (r *reader) throttle(c *channel) bool {
 	if len(c.debts) == 0 || c.failed.Load() {
 		return false
 	}
@@ -168,7 +168,7 @@ func (r *reader) rest(c *channel) bool {
 	if r.leaves {
 		c.debts = slices.DeleteFunc(c.debts, func(d limits.Debt) bool { return d.What.Stored() })
 	}
-	longest, due := longestRest(&c.debts, now)
+	longest, due := longestDelay(&c.debts, now)
 	if longest == 0 {
 		return false
 	}
@@ -184,7 +184,7 @@ func (r *reader) rest(c *channel) bool {
 }
 
 // longestDelay drops the debts that are paid off, and returns the longest remaining wait and the debt that causes it.
-func longestRest(debts *[]limits.Debt, now time.Time) (longest time.Duration, due limits.Debt) {
+func longestDelay(debts *[]limits.Debt, now time.Time) (longest time.Duration, due limits.Debt) {
 	*debts = slices.DeleteFunc(*debts, func(d limits.Debt) bool {
 		rest := d.Rest(now)
 		if rest > longest {
@@ -221,7 +221,7 @@ func (w *writer) block(by *limits.Rate, until time.Time) {
 	if w.limited.Swap(true) {
 		return
 	}
-	w.sayOfConnection(&protocol.ConnectionBlocked{Reason: by.With(by.Limit()) + " is reached"})
+	w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: by.With(by.Limit()) + " is reached"})
 	w.awaitUnblock()
 }
 
@@ -235,7 +235,7 @@ func (w *writer) awaitUnblock() {
 				w.awaitUnblock()
 			default:
 				if w.limited.Store(false); !w.blocked.Load() { // not blocked by an alarm either
-					w.sayOfConnection(&protocol.ConnectionUnblocked{})
+					w.sendOnChannel0(&protocol.ConnectionUnblocked{})
 				}
 			}
 		})

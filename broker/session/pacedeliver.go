@@ -15,12 +15,12 @@ import (
 // deliveries must not be lost when the consumer ends, so the queue retains them even for a no-ack consumer.
 
 // refreshRates reloads the delivery limits if they have changed. It is called once for many messages.
-func (w *writer) heedRates() {
-	if w.rates.heed(w.Session, deliverLimits) {
+func (w *writer) refreshRates() {
+	if w.rates.refresh(w.Session, deliverLimits) {
 		for _, c := range w.consumers {
 			w.pace(c)
-			if c.forgotten && !c.gone && !c.resting && w.paces(c) && !w.env.old() {
-				c.forgotten = !w.propose(c.group, &queue.Keep{Consumer: c.id})
+			if c.queueNoAck && !c.gone && !c.throttled && w.paces(c) && !w.env.old() {
+				c.queueNoAck = !w.propose(c.group, &queue.Keep{Consumer: c.id})
 			}
 		}
 	}
@@ -44,9 +44,9 @@ func (w *writer) paces(c *consumer) bool { return w.rates.any || c.paced != nil 
 // the limit are not paced.
 func (w *writer) pass(c *consumer, e *group.Event) {
 	switch {
-	case c.resting:
+	case c.throttled:
 		c.early = append(c.early, *e)
-	case w.paces(c) && e.NoAck == c.forgotten:
+	case w.paces(c) && e.NoAck == c.queueNoAck:
 		w.passPaced(c, e)
 	default:
 		w.send(c, e)
@@ -63,7 +63,7 @@ func (w *writer) passPaced(c *consumer, e *group.Event) {
 		w.send(c, &part)
 		if wait > 0 {
 			w.hold(due, now, wait)
-			w.restConsumer(c, wait)
+			w.throttleConsumer(c, wait)
 			break
 		}
 	}
@@ -84,7 +84,7 @@ func (w *writer) pay(c *consumer, e *group.Event, now time.Time) (n uint32, wait
 		for _, rate := range c.paced {
 			c.debts = append(c.debts, takeFrom(rate, size, now))
 		}
-		wait, due = longestRest(&c.debts, now)
+		wait, due = longestDelay(&c.debts, now)
 		if n++; n < e.Count {
 			data = data[e.Stride:]
 		}
@@ -133,22 +133,22 @@ func cut(e *group.Event, n uint32) group.Event {
 }
 
 // throttleConsumer pauses the deliveries to a consumer for some time.
-func (w *writer) restConsumer(c *consumer, wait time.Duration) {
-	c.resting = true
-	time.AfterFunc(wait, func() { w.box.order(func(w *writer) { w.rouse(c) }) })
+func (w *writer) throttleConsumer(c *consumer, wait time.Duration) {
+	c.throttled = true
+	time.AfterFunc(wait, func() { w.box.order(func(w *writer) { w.unthrottle(c) }) })
 }
 
 // unthrottle resumes a consumer if its debts are paid off.
-func (w *writer) rouse(c *consumer) {
-	if !c.resting || w.torn || c.outlet.left {
+func (w *writer) unthrottle(c *consumer) {
+	if !c.throttled || w.torn || c.onChannel.left {
 		return
 	}
-	if wait, _ := longestRest(&c.debts, time.Now()); wait > 0 {
-		w.restConsumer(c, wait)
+	if wait, _ := longestDelay(&c.debts, time.Now()); wait > 0 {
+		w.throttleConsumer(c, wait)
 		return
 	}
-	o, early := c.outlet, c.early
-	c.resting, c.early = false, nil
+	o, early := c.onChannel, c.early
+	c.throttled, c.early = false, nil
 	if !o.limits(c) {
 		for i := range early {
 			w.pass(c, &early[i])
@@ -165,13 +165,13 @@ func (w *writer) rouse(c *consumer) {
 
 // endThrottle stops throttling a consumer that is ending, and reports whether waiting deliveries must be requeued. Deliveries that already
 // count as settled are sent instead.
-func (w *writer) endRest(c *consumer) (back bool) {
+func (w *writer) endThrottle(c *consumer) (back bool) {
 	early := c.early
-	if !c.resting {
+	if !c.throttled {
 		return false
 	}
-	c.resting, c.early = false, nil
-	if !c.forgotten {
+	c.throttled, c.early = false, nil
+	if !c.queueNoAck {
 		return len(early) > 0
 	}
 	for i := range early {
@@ -182,7 +182,7 @@ func (w *writer) endRest(c *consumer) (back bool) {
 
 // endsResting reports whether a throttled consumer has waiting deliveries to requeue at teardown.
 func (w *writer) endsResting(c *consumer) bool {
-	return c.resting && !c.gone && !c.forgotten && len(c.early) > 0
+	return c.throttled && !c.gone && !c.queueNoAck && len(c.early) > 0
 }
 
 // limits reports whether a consumer counts toward the channel's global prefetch limit.

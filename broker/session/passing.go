@@ -13,7 +13,7 @@ import (
 
 // afterDedupDrained calls remove once the exchanges' memories have routed the messages they hold, including those that this connection has
 // published. remove must not borrow from the frame.
-func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topology.Queue, remove func()) {
+func (r *reader) afterDedupDrained(c *channel, id protocol.MethodID, memories []*topology.Queue, remove func()) {
 	if len(memories) == 0 {
 		remove()
 		return
@@ -28,7 +28,7 @@ func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topolo
 	}
 	r.parkUndone(c, 0)
 	ctx, end := context.WithCancel(context.Background())
-	r.before(func(w *writer) {
+	r.orderAfterPublishes(func(w *writer) {
 		w.flush()
 		go func() {
 			defer end()
@@ -41,7 +41,7 @@ func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topolo
 					return
 				}
 			}
-			err = r.env.Editor.LetPass(ctx, memories)
+			err = r.env.Editor.WaitUntilRouted(ctx, memories)
 		}()
 	})
 	go func() {
@@ -55,7 +55,7 @@ func (r *reader) oncePassed(c *channel, id protocol.MethodID, memories []*topolo
 }
 
 // runPendingRemoval performs the removal that a channel was parked for.
-func (r *reader) endPassing(c *channel) {
+func (r *reader) runPendingRemoval(c *channel) {
 	remove := c.removal
 	c.removal = nil
 	if remove != nil && !c.failed.Load() && !r.closing.Load() {

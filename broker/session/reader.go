@@ -18,25 +18,25 @@ import (
 // reader is the half that reads the socket. owner: reader.run
 type reader struct {
 	*Session
-	in        buffer
-	channels  map[uint16]*channel
-	closed    map[uint16]*closedChannel
-	lives     uint64   // channels opened so far
-	last      *channel // the channel of the previous frame
-	orders    []order  // for the writer, posted at the end of the burst
-	acks      []ack    // for the order being collected
-	settled   bool     // all earlier acks have been submitted to the groups
-	partial   []*channel
-	counted   []*channel  // channels that published in this burst
-	sizes     stats.Sizes // of the messages published in this burst
-	lost      lost
-	kept      int // bytes buffered for parked channels
-	bodies    bodies
-	published published
-	backlog   backlog
-	deadline  time.Time     // read deadline; zero: none
-	armed     bool          // deadline is set on the socket
-	silence   time.Duration // time spent reading without receiving anything
+	in            buffer
+	channels      map[uint16]*channel
+	closed        map[uint16]*closedChannel
+	lives         uint64   // channels opened so far
+	last          *channel // the channel of the previous frame
+	orders        []order  // for the writer, posted at the end of the burst
+	acks          []ack    // for the order being collected
+	settled       bool     // all earlier acks have been submitted to the groups
+	partial       []*channel
+	counted       []*channel  // channels that published in this burst
+	sizes         stats.Sizes // of the messages published in this burst
+	lost          unroutableCounts
+	bufferedBytes int // bytes buffered for parked channels
+	bodies        bodies
+	published     published
+	backlog       backlog
+	deadline      time.Time     // read deadline; zero: none
+	armed         bool          // deadline is set on the socket
+	silence       time.Duration // time spent reading without receiving anything
 
 	door      *dispatch.Door // of the publisher half
 	publisher *dispatch.Publisher
@@ -92,11 +92,11 @@ func (r *reader) loop() error {
 	for {
 		err := r.burst()
 		if err == nil && !r.closing.Load() {
-			err = r.more()
+			err = r.readMore()
 		}
 		switch {
 		case r.closing.Load() && (err == nil || errors.Is(err, errInterrupted)):
-			return r.part(false)
+			return r.finishClose(false)
 		case err != nil:
 			return err
 		}
@@ -106,8 +106,8 @@ func (r *reader) loop() error {
 // burst handles every complete frame in the buffer.
 func (r *reader) burst() error {
 	r.looked = false
-	r.heedRights()
-	r.rates.heed(r.Session, publishLimits)
+	r.refreshRights()
+	r.rates.refresh(r.Session, publishLimits)
 	r.resumeChannels()
 	for {
 		f, n, err := protocol.ParseFrame(r.in.bytes(), r.frameMax)
@@ -125,21 +125,21 @@ func (r *reader) burst() error {
 		}
 		r.in.skip(n)
 		if r.door.Laden() {
-			if err := r.handIn(); err != nil {
+			if err := r.submitBurst(); err != nil {
 				return err
 			}
 		}
 	}
 	r.detach()
 	r.flushCounts()
-	return r.handIn()
+	return r.submitBurst()
 }
 
 // unreadable closes the connection for an invalid frame. If the frame is complete it is skipped, so that the client's close-ok can still be read.
 func (r *reader) unreadable(n int, err error) error {
 	if n == 0 {
 		r.refuse(asRefusal(err), 0)
-		return r.part(false)
+		return r.finishClose(false)
 	}
 	if !r.closing.Load() {
 		r.refuse(asRefusal(err), 0)
@@ -149,8 +149,8 @@ func (r *reader) unreadable(n int, err error) error {
 }
 
 // submitBurst ends a burst. It posts the orders, which the writer needs first, submits the batches, and then waits if too much is in flight.
-func (r *reader) handIn() error {
-	r.endBurst()
+func (r *reader) submitBurst() error {
+	r.postOrders()
 	if r.bodies.whole > 0 {
 		r.waitForLog()
 	}
@@ -171,7 +171,7 @@ func (r *reader) handIn() error {
 }
 
 // postOrders posts the collected orders to the writer.
-func (r *reader) endBurst() {
+func (r *reader) postOrders() {
 	r.closeAcks()
 	r.writer.box.post(r.orders, r.awaitWriter)
 	clear(r.orders)
@@ -192,7 +192,7 @@ func (r *reader) closeAcks() {
 }
 
 // awaitAcks waits until all acks so far have been submitted to their groups, for operations that depend on them.
-func (r *reader) settle() {
+func (r *reader) awaitAcks() {
 	r.closeAcks()
 	if r.settled {
 		return
@@ -200,7 +200,7 @@ func (r *reader) settle() {
 	r.settled = true
 	done := make(chan struct{})
 	r.order(func(w *writer) { w.flush(); close(done) })
-	r.endBurst()
+	r.postOrders()
 	r.awaitWriter(func() {
 		select {
 		case <-done:
@@ -210,8 +210,8 @@ func (r *reader) settle() {
 }
 
 // orderAfterPublishes submits the pending publishes before it adds the order, so that the order's commands follow them.
-func (r *reader) before(do func(*writer)) {
-	r.endBurst()
+func (r *reader) orderAfterPublishes(do func(*writer)) {
+	r.postOrders()
 	if err := r.door.Flush(); err != nil {
 		r.logger.Error().Err(err).Msg("a batch was not taken")
 	}
@@ -220,10 +220,10 @@ func (r *reader) before(do func(*writer)) {
 
 // readMore reads more bytes. A deadline that was only moved to wake the reader is not an error. Only time spent reading counts as client
 // silence, regardless of what the client is waiting for.
-func (r *reader) more() error {
+func (r *reader) readMore() error {
 	for {
-		for (r.kept > keptMax || r.rested && r.kept > restingMax) && !r.closing.Load() { // a buffered frame may close the connection
-			if !r.waitKept() {
+		for (r.bufferedBytes > bufferedMax || r.rested && r.bufferedBytes > throttledBufferMax) && !r.closing.Load() { // a buffered frame may close the connection
+			if !r.waitBuffered() {
 				return errInterrupted
 			}
 		}
@@ -248,7 +248,7 @@ func (r *reader) more() error {
 			return nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			r.finishKept()
+			r.finishBuffered()
 			return err
 		}
 		r.armed = false // the deadline has passed, or was moved to wake the reader: set it again
@@ -264,7 +264,7 @@ func (r *reader) more() error {
 // refuseStalled closes a connection that holds the memory for a message but does not send the rest of it.
 func (r *reader) refuseStalled() {
 	r.refuse(protocol.Errorf(protocol.CodeResourceError, "a message was begun and not sent on, and others wait for its memory"), protocol.BasicPublishID)
-	r.endBurst()
+	r.postOrders()
 }
 
 // armDeadline sets the read deadline. It keeps one that is early by at most a quarter of a heartbeat interval; if that fires, it is set again.
@@ -298,7 +298,7 @@ func (r *reader) frame(f protocol.Frame) error {
 	case c == nil:
 		r.newChannel(f)
 	case c.parked && !c.overtakes(f):
-		r.keep(c, f)
+		r.bufferFrame(c, f)
 	case c.failed.Load():
 		r.afterFailure(c, f)
 	default:
@@ -334,7 +334,7 @@ func (r *reader) afterFailure(c *channel, f protocol.Frame) {
 	case protocol.ChannelCloseOkID:
 		c.closed.answered.Store(time.Now().UnixNano())
 		r.dropChannel(c)
-		r.order(func(w *writer) { w.freeOutlet(c) })
+		r.order(func(w *writer) { w.freeChannel(c) })
 	case protocol.ChannelCloseID:
 		r.channelClose(c)
 	}
@@ -373,7 +373,7 @@ func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.Metho
 	}
 	c.failed.Store(true)
 	r.forgetTransaction(c)
-	r.order(func(w *writer) { w.failOutlet(c, refusal) })
+	r.order(func(w *writer) { w.failChannel(c, refusal) })
 }
 
 // asRefusal converts any error to one that can be sent to the client.

@@ -69,7 +69,7 @@ func (g *Registry) enter(c *topology.Catalog, s *Session, vhost string) *protoco
 	limited, refusal := g.admit(c, s, vhost)
 	g.tellAtOnce(limited && refusal == nil)
 	if refusal == nil {
-		s.payTime(1)
+		s.billTime(1)
 	}
 	return refusal
 }
@@ -240,7 +240,7 @@ func (g *Registry) Close(refusal *protocol.Error) {
 		s.Abort()
 	}
 	for _, s := range leaving {
-		s.listenFor(lingerTime)
+		s.setCloseDeadline(lingerTime)
 	}
 	g.Each(func(s *Session) { s.Close(refusal) })
 }
@@ -267,8 +267,8 @@ func (g *Registry) Follow(change topology.Change) {
 			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "vhost '%s' is deleted", s.entered))
 		case slices.Contains(change.Users, user):
 			s.Close(protocol.Errorf(protocol.CodeConnectionForced, "user '%s' is deleted", user))
-		case s.forgetful.Load():
-			s.writer.box.order((*writer).heedRates)
+		case s.hadNoAckConsumer.Load():
+			s.writer.box.order((*writer).refreshRates)
 		}
 	})
 }

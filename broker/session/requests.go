@@ -33,7 +33,7 @@ func (s *Session) unavailable(name string) *protocol.Error {
 }
 
 // consume attaches a consumer, and replies once the queue has registered it.
-func (w *writer) consume(ch *channel, wish *consumerWish) {
+func (w *writer) consume(ch *channel, wish *consumeRequest) {
 	o := w.open(ch)
 	if o == nil {
 		return
@@ -51,13 +51,13 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 		return
 	}
 	if wish.NoAck {
-		w.forgetful.Store(true) // before the limits are read
-		w.heedRates()
+		w.hadNoAckConsumer.Store(true) // before the limits are read
+		w.refreshRates()
 	}
 	c := w.newConsumer(o, wish.queue)
 	c.tag, c.noAck, c.prefetch, c.timeoutMs = tag, wish.NoAck, int(wish.prefetch), wish.timeoutMs
 	c.prefix = protocol.NewDeliverPrefix(o.number, tag)
-	c.forgotten = c.noAck && !w.keeps(wish.queue, w.paces(c) || len(o.slots) > 0)
+	c.queueNoAck = c.noAck && !w.queueMustRetain(wish.queue, w.paces(c) || len(o.slots) > 0)
 	c.mayGoAhead = c.queueType == stats.Classic && wish.queue.Lasting() && !w.env.Replicated && !w.env.old()
 	o.consumers[tag] = c
 	w.mark(o)
@@ -66,12 +66,12 @@ func (w *writer) consume(ch *channel, wish *consumerWish) {
 
 // queueMustRetain reports whether a queue must retain the deliveries in flight to a no-ack client. It must if the leader may change, an
 // encryption key may be missing, or deliveries are held back by a limit or behind earlier replies.
-func (w *writer) keeps(q *topology.Queue, held bool) bool {
+func (w *writer) queueMustRetain(q *topology.Queue, held bool) bool {
 	return !w.env.old() && (w.keys != nil || held || w.env.Replicated && q.Lasting())
 }
 
 // attach asks the group to register a consumer. since is when the basic.consume arrived.
-func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since time.Time) {
+func (w *writer) attach(o *writerChannel, c *consumer, wish *consumeRequest, since time.Time) {
 	if o.closed { // closed in the meantime
 		w.resume(o.channel)
 		w.dropConsumer(c)
@@ -84,7 +84,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 	}
 	request := w.request(func(e group.Event) {
 		again := func(w *writer) { w.attach(o, c, wish, since) }
-		if w.unheard(o, c.queue, &e, since, again) || w.outwaitConsumer(wish, e.Outcome, since, again) {
+		if w.retryUnknownQueue(o, c.queue, &e, since, again) || w.retryExclusiveUse(wish, e.Outcome, since, again) {
 			return
 		}
 		w.attached(o, c, wish, e.Outcome)
@@ -92,7 +92,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 	})
 	w.propose(c.group, &queue.Attach{
 		Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, Prefetch: prefetch(wish.prefetch, wish.globalPrefetch),
-		Window: c.window, NoAck: c.forgotten, Automatic: c.noAck && !c.forgotten, Exclusive: wish.Exclusive, Priority: wish.priority,
+		Window: c.window, NoAck: c.queueNoAck, Automatic: c.noAck && !c.queueNoAck, Exclusive: wish.Exclusive, Priority: wish.priority,
 		TimeoutMs: wish.timeoutMs, Tag: c.tag, Arguments: wish.Arguments,
 		From: wish.stream.from, Filters: wish.stream.filters, Unfiltered: wish.stream.unfiltered,
 	})
@@ -102,7 +102,7 @@ func (w *writer) attach(o *writerChannel, c *consumer, wish *consumerWish, since
 func prefetch(own, all uint16) uint32 { return uint32(cmp.Or(min(own, all), own, all)) }
 
 func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
-	c := &consumer{id: w.number(), outlet: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}
+	c := &consumer{id: w.number(), onChannel: o, queue: q.ID, queueType: stats.QueueTypeOf(q.Type), name: q.Name, group: q.Group, letters: q.Config.DeadLetter}
 	c.keyed = q.Config.Dedup
 	w.consumers[c.id] = c
 	if w.byType == nil {
@@ -113,7 +113,7 @@ func (w *writer) newConsumer(o *writerChannel, q *topology.Queue) *consumer {
 	return c
 }
 
-func (w *writer) attached(o *writerChannel, c *consumer, wish *consumerWish, outcome queue.Outcome) {
+func (w *writer) attached(o *writerChannel, c *consumer, wish *consumeRequest, outcome queue.Outcome) {
 	if outcome == queue.Done {
 		c.attached = true
 		w.tellConsumer(c, wish)
@@ -182,7 +182,7 @@ func (w *writer) detach(c *consumer, then func(queue.Outcome)) bool {
 const dismissPause = time.Second
 
 // detachWithRetry is detach for a consumer that the broker cancels. There is no client request to fail, so it retries until the group has a leader.
-func (w *writer) dismiss(c *consumer, then func()) {
+func (w *writer) detachWithRetry(c *consumer, then func()) {
 	if w.torn {
 		return
 	}
@@ -191,7 +191,7 @@ func (w *writer) dismiss(c *consumer, then func()) {
 			then()
 			return
 		}
-		time.AfterFunc(dismissPause, func() { w.box.order(func(w *writer) { w.dismiss(c, then) }) })
+		time.AfterFunc(dismissPause, func() { w.box.order(func(w *writer) { w.detachWithRetry(c, then) }) })
 	})
 	if !asked {
 		then()
@@ -205,7 +205,7 @@ func (w *writer) get(ch *channel, q *topology.Queue, noAck bool) {
 		return
 	}
 	c := w.newConsumer(o, q)
-	c.getter, c.noAck, c.forgotten = true, noAck, noAck && !w.keeps(q, len(o.slots) > 0)
+	c.getter, c.noAck, c.queueNoAck = true, noAck, noAck && !w.queueMustRetain(q, len(o.slots) > 0)
 	w.next(o, c, time.Now())
 }
 
@@ -229,7 +229,7 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 			time.AfterFunc(letterPause, func() { w.box.order(again) })
 			return
 		}
-		if w.unheard(o, c.queue, &e, since, again) {
+		if w.retryUnknownQueue(o, c.queue, &e, since, again) {
 			return
 		}
 		switch {
@@ -242,14 +242,14 @@ func (w *writer) next(o *writerChannel, c *consumer, since time.Time) {
 		}
 	})
 	if b := w.backend(c.group); b != nil {
-		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.forgotten, Automatic: c.noAck && !c.forgotten})
+		b.ReceiveMessage(&queue.Get{Queue: queue.ID(c.queue), Consumer: c.id, Request: request, Channel: o.number, NoAck: c.queueNoAck, Automatic: c.noAck && !c.queueNoAck})
 	}
 }
 
 // answerGetLater replies after the channel's earlier replies. The message gets its delivery tag only then: deliveries overtake it
 // meanwhile, and a multiple ack for one of them must not cover it.
 func (w *writer) answerGetLater(o *writerChannel, c *consumer, e group.Event) {
-	w.promiseAnswer(o, &slot{channel: o.number, kept: true, then: func(w *writer) {
+	w.promiseAnswer(o, &slot{channel: o.number, fulfilled: true, then: func(w *writer) {
 		if !o.left || e.NoAck { // otherwise it was requeued, and the channel is not waiting
 			w.answerGet(o, c, &e)
 		}
@@ -291,7 +291,7 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 		return
 	}
 	request := w.request(func(e group.Event) {
-		if w.unheard(o, q.ID, &e, since, func(w *writer) { w.empty(o, q, noWait, since) }) {
+		if w.retryUnknownQueue(o, q.ID, &e, since, func(w *writer) { w.empty(o, q, noWait, since) }) {
 			return
 		}
 		defer w.resume(o.channel)

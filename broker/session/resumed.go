@@ -12,8 +12,8 @@ func (w *writer) resumed(e *group.Event) {
 		return
 	}
 	here := c.drained
-	for i := range c.outlet.waiting {
-		if h := &c.outlet.waiting[i]; h.consumer == c {
+	for i := range c.onChannel.waiting {
+		if h := &c.onChannel.waiting[i]; h.consumer == c {
 			here += costOf(&h.event)
 		}
 	}

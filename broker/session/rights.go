@@ -20,7 +20,7 @@ func (s *Session) secured() *tls.ConnectionState {
 }
 
 // refreshRights clears the publisher's cached permission checks if the user's rights have changed.
-func (r *reader) heedRights() {
+func (r *reader) refreshRights() {
 	if turn := r.principal.Turn(); turn != r.turn {
 		r.turn = turn
 		r.publisher.Forget()
@@ -58,17 +58,17 @@ func (r *reader) updateSecret(m *protocol.ConnectionUpdateSecret) {
 			r.refuse(refusal, m.ID())
 			return
 		}
-		r.heedRights()
+		r.refreshRights()
 		r.expireLogin()
 	}
-	r.before(func(w *writer) {
+	r.orderAfterPublishes(func(w *writer) {
 		if changed {
 			catalog := w.env.Editor.Catalog()
 			w.cancelForbidden(func(queue string) bool {
 				return w.principal.Authorize(catalog, w.vhost, topology.Read, "queue", queue) == nil
 			})
 		}
-		w.sayOfConnection(&protocol.ConnectionUpdateSecretOk{})
+		w.sendOnChannel0(&protocol.ConnectionUpdateSecretOk{})
 	})
 }
 
@@ -88,29 +88,29 @@ func (w *writer) cancelForbidden(may func(queue string) bool) {
 // revoke cancels a consumer whose user has lost read permission.
 func (w *writer) revoke(c *consumer) {
 	w.logger.Warn().Str("user", w.principal.Name()).Str("queue", c.name).Str("consumer", c.tag).Msg("a consumer is cancelled: its user may no longer read the queue")
-	delete(c.outlet.consumers, c.tag)
+	delete(c.onChannel.consumers, c.tag)
 	w.tellConsumerGone(c)
-	w.mark(c.outlet)
+	w.mark(c.onChannel)
 	w.stopDelivering(c)
 }
 
 // reads reports whether c is an active consumer on an open channel.
-func (c *consumer) reads() bool { return !c.gone && !c.getter && !c.outlet.closed }
+func (c *consumer) reads() bool { return !c.gone && !c.getter && !c.onChannel.closed }
 
 // stopDelivering detaches a consumer from its queue. Deliveries in flight are requeued, unless they already count as settled: those would
 // be lost, so they are delivered.
 func (w *writer) stopDelivering(c *consumer) {
 	tell := func() {
-		if w.client.cancelNotify && !c.outlet.closed {
-			w.reply(c.outlet.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
+		if w.client.cancelNotify && !c.onChannel.closed {
+			w.reply(c.onChannel.number, &protocol.BasicCancel{ConsumerTag: c.tag, NoWait: true})
 		}
 	}
 	if c.noAck {
-		w.dismiss(c, tell)
+		w.detachWithRetry(c, tell)
 		return
 	}
 	tell()
-	w.dismiss(c, func() { w.returnUnseen(c) })
+	w.detachWithRetry(c, func() { w.returnUnseen(c) })
 	c.gone, c.early = true, nil
 	w.returnHeld(c)
 }

@@ -134,7 +134,7 @@ type Session struct {
 	own  [topology.Rates]*limits.Rate // limits of this connection alone; nil: none
 	held atomic.Pointer[Held]
 
-	forgetful atomic.Bool // it has had a no-ack consumer, so it must learn of new limits immediately
+	hadNoAckConsumer atomic.Bool // it has had a no-ack consumer, so it must learn of new limits immediately
 
 	blocked atomic.Bool   // blocked by an alarm
 	limited atomic.Bool   // connection.blocked was sent for a limit
@@ -183,7 +183,7 @@ func (s *Session) Serve() {
 	}
 	defer s.env.Registry.forget(s)
 	s.startWriter()
-	s.awaitWriter(s.guard(s.reader.run))
+	s.finishWriter(s.guard(s.reader.run))
 }
 
 // startWriter registers the writer as the session's inbox for groups, and starts it.
@@ -199,7 +199,7 @@ func (s *Session) startWriter() {
 }
 
 // finishWriter orders the teardown after the reader has ended, and waits for it. fine is false if the reader panicked.
-func (s *Session) awaitWriter(fine bool) {
+func (s *Session) finishWriter(fine bool) {
 	s.reader.stopExpiry()
 	s.writer.box.order(func(w *writer) { w.teardown(nil) })
 	if !fine {
@@ -207,7 +207,7 @@ func (s *Session) awaitWriter(fine bool) {
 	}
 	<-s.written
 	if !s.writer.over {
-		s.salvage()
+		s.cleanUpAfterPanic()
 		s.depart()
 	}
 }
@@ -217,7 +217,7 @@ func (s *Session) depart() {
 	s.writer.door.Close()
 	s.env.Registry.leave(s)
 	if s.entered != "" {
-		s.payTime(-1)
+		s.billTime(-1)
 	}
 	s.closeTallies()
 	s.tellClosed()
@@ -237,7 +237,7 @@ func (s *Session) guard(half func()) (fine bool) {
 	defer func() {
 		if p := recover(); p != nil { //nolint:forbidigo // a bug in one half of a connection ends that connection and no other
 			s.logger.Error().Str("bug", fmt.Sprint(p)).Bytes("stack", debug.Stack()).Msg("connection ended by a bug")
-			s.apologise()
+			s.sendInternalError()
 		}
 	}()
 	half()
@@ -245,7 +245,7 @@ func (s *Session) guard(half func()) (fine bool) {
 }
 
 // sendInternalError closes the connection with INTERNAL_ERROR after a panic, and gives the client a moment to read that.
-func (s *Session) apologise() {
+func (s *Session) sendInternalError() {
 	s.closing.Store(true)
 	_ = s.conn.SetWriteDeadline(time.Now().Add(lingerTime))
 	_, _ = s.conn.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionClose{
@@ -256,7 +256,7 @@ func (s *Session) apologise() {
 }
 
 // cleanUpAfterPanic does the teardown for a writer that has panicked: it requeues the session's messages and deletes its exclusive queues.
-func (s *Session) salvage() {
+func (s *Session) cleanUpAfterPanic() {
 	door := dispatch.NewDoor(queue.SessionKey{Node: s.env.Node, Session: s.env.Numbers.Add(2)}, s.env.Groups)
 	for _, id := range s.writer.visited() {
 		if b, err := door.Backend(id); err == nil {

@@ -19,21 +19,21 @@ func (r *reader) silentTooLong(began time.Time) bool {
 }
 
 // clientActivity holds values that change as long as a client reads or sends anything.
-type signs struct {
+type clientActivity struct {
 	writing bool // the writer is blocked on the socket
 	writes  uint64
 	unread  int
 }
 
-func (s *Session) signs() signs {
-	now := signs{writing: s.conn.writing.Load(), writes: s.conn.writes.Load()}
+func (s *Session) activity() clientActivity {
+	now := clientActivity{writing: s.conn.writing.Load(), writes: s.conn.writes.Load()}
 	if s.env.Unread != nil {
 		now.unread = s.env.Unread(s.conn.Conn)
 	}
 	return now
 }
 
-// awaitWriter calls wait, which blocks on the writer. The writer may in turn be blocked on a frozen client, whose missed heartbeats would
+// finishWriter calls wait, which blocks on the writer. The writer may in turn be blocked on a frozen client, whose missed heartbeats would
 // go unnoticed meanwhile. So a client that neither reads nor sends for silentIntervals is disconnected.
 func (r *reader) awaitWriter(wait func()) {
 	if r.heartbeat == 0 {
@@ -52,7 +52,7 @@ func (r *reader) awaitWriter(wait func()) {
 func (s *Session) watch(interval time.Duration, over *atomic.Bool) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	for last, still := s.signs(), 0; still < silentIntervals; still++ {
+	for last, still := s.activity(), 0; still < silentIntervals; still++ {
 		select {
 		case <-ticker.C:
 		case <-s.torn:
@@ -61,7 +61,7 @@ func (s *Session) watch(interval time.Duration, over *atomic.Bool) {
 		if over.Load() {
 			return
 		}
-		if now := s.signs(); now != last || !now.writing {
+		if now := s.activity(); now != last || !now.writing {
 			last, still = now, -1
 		}
 	}

@@ -90,7 +90,7 @@ func TestAFrozenClientIsGivenUpWhileItsRequestsWait(t *testing.T) {
 		"a declaration": append(times(1, &protocol.BasicReject{DeliveryTag: 1, Requeue: true}), times(1, &protocol.QueueDeclare{Queue: "q", Passive: true})...),
 		"many requests": times(20*ordersMax, &protocol.ChannelFlow{Active: true}),
 		"much behind basic.get": append(times(1, &protocol.BasicGet{Queue: "q"}),
-			times(keptMax/100, &protocol.BasicCancel{ConsumerTag: strings.Repeat("x", 200), NoWait: true})...),
+			times(bufferedMax/100, &protocol.BasicCancel{ConsumerTag: strings.Repeat("x", 200), NoWait: true})...),
 	} {
 		for _, client := range []string{"is frozen", "is frozen, long after a limit has held it back", "sends", "reads"} {
 			t.Run(what+" and the client "+client, func(t *testing.T) { holdUpTheWriter(t, client, frames) })

@@ -86,7 +86,7 @@ func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	ctx, span := w.span(ctx, "deliver", time.Now(), append(w.described(m), attribute.String("messaging.destination.name", c.name),
 		attribute.String("messaging.consumer.id", c.tag))...)
 	span.End()
-	o := c.outlet
+	o := c.onChannel
 	if c.noAck || len(o.spans) >= spansMax {
 		return
 	}

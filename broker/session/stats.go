@@ -133,7 +133,7 @@ func (r *reader) count(c *channel, route *routing.Route) {
 var replied = &routing.Route{}
 
 // unroutableCounts counts consecutive unroutable messages of one exchange within a burst.
-type lost struct {
+type unroutableCounts struct {
 	exchange          string
 	returned, dropped uint64
 }
@@ -190,7 +190,7 @@ func (w *writer) count(o *writerChannel, kind stats.Kind, n int) {
 
 // countOf counts n messages of a consumer, for its channel and its queue type.
 func (w *writer) countOf(c *consumer, kind stats.Kind, n int) {
-	w.count(c.outlet, kind, n)
+	w.count(c.onChannel, kind, n)
 	w.byType[c.queueType][kind] += uint64(n)
 	w.typed |= 1 << c.queueType
 }

@@ -11,14 +11,14 @@ import (
 )
 
 // streamOptions holds the arguments of a stream consumer.
-type streamWish struct {
+type streamOptions struct {
 	from       queue.StreamOffset
 	filters    []uint32
 	unfiltered bool
 }
 
 // checkStream parses the stream-only consumer arguments, and checks the requirements for consuming from a stream.
-func (w *consumerWish) checkStream(q *topology.Queue, where string) *protocol.Error {
+func (w *consumeRequest) checkStream(q *topology.Queue, where string) *protocol.Error {
 	if q.Type != "stream" {
 		return nil
 	}

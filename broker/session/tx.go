@@ -160,7 +160,7 @@ func (t *transaction) reply(m *message.Message) {
 func (t *transaction) lost(r *reader) (refusal *protocol.Error) {
 	for id, name := range t.targets {
 		if !r.exclusiveHere(r.catalog().QueueByID(id)) && !r.catchUp() {
-			return partial()
+			return partialCommitError()
 		}
 		if r.catalog().QueueByID(id) != nil {
 			continue
@@ -168,7 +168,7 @@ func (t *transaction) lost(r *reader) (refusal *protocol.Error) {
 		if r.queue(name) == nil {
 			return protocol.Errorf(protocol.CodeResourceError, `failed to deliver message: {not_found,{resource,<<"%s">>,queue,<<"%s">>}}`, r.vhost, name)
 		}
-		refusal = partial()
+		refusal = partialCommitError()
 	}
 	return refusal
 }
@@ -183,7 +183,7 @@ func (r *reader) txCommit(c *channel) {
 	t.claimed = 0
 	r.forgetTransaction(c)
 	if t.refused {
-		r.fail(c, partial(), protocol.TxCommitID)
+		r.fail(c, partialCommitError(), protocol.TxCommitID)
 		return
 	}
 	if refusal := t.lost(r); refusal != nil {
@@ -198,14 +198,14 @@ func (r *reader) txCommit(c *channel) {
 		r.commitInParts(c, t)
 		return
 	}
-	r.before(func(w *writer) { w.commit(c, t) })
+	r.orderAfterPublishes(func(w *writer) { w.commit(c, t) })
 }
 
 // commitInParts submits the messages of a large transaction as fast as their groups accept them, as for any publisher.
 func (r *reader) commitInParts(c *channel, t *transaction) {
 	begun := make(chan *writerChannel, 1)
-	r.before(func(w *writer) { begun <- w.beginCommit(c, t) })
-	r.endBurst()
+	r.orderAfterPublishes(func(w *writer) { begun <- w.beginCommit(c, t) })
+	r.postOrders()
 	var o *writerChannel
 	r.awaitWriter(func() {
 		select {

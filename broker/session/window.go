@@ -79,7 +79,7 @@ func (w *writer) resizeWindow(c *consumer, now time.Time) {
 // granted, so a window that held only the prefetch would be the tighter limit.
 func (c *consumer) wanted(took time.Duration) int64 {
 	size := c.drained / c.messages
-	if limit := prefetch(uint16(c.prefetch), c.outlet.limit); limit > 0 && !c.noAck {
+	if limit := prefetch(uint16(c.prefetch), c.onChannel.limit); limit > 0 && !c.noAck {
 		return 2 * int64(limit) * size
 	}
 	bySpeed := c.drained * int64(windowTime) / int64(max(took, time.Microsecond))

@@ -39,7 +39,7 @@ func TestAWindowHoldsWhatTheClientTakes(t *testing.T) {
 		}
 		half := int64(c.before) / 2 // this much has left
 		messages := max(half/c.size, 1)
-		one := &consumer{outlet: &writerChannel{limit: c.limit}, prefetch: c.prefetch, noAck: c.noAck, window: c.before, drained: messages * c.size, messages: messages}
+		one := &consumer{onChannel: &writerChannel{limit: c.limit}, prefetch: c.prefetch, noAck: c.noAck, window: c.before, drained: messages * c.size, messages: messages}
 		left := one.drained
 		w.resizeWindow(one, one.granted.Add(cmp.Or(c.took, time.Hour)))
 		if diff := int64(one.window) - int64(c.want); diff < -c.size || diff > c.size {

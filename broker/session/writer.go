@@ -45,14 +45,14 @@ type writer struct {
 	blockedUntil time.Time   // until when the client is blocked by a limit
 	reviewing    *time.Timer // fires for the next permission review; nil: never
 
-	heartbeat time.Duration // 0: none, or not yet
-	wrote     time.Time
-	broken    bool // a write to the socket has failed
-	refused   bool // connection.close was sent
-	parted    bool // connection.close-ok was sent
-	mute      bool // nothing more is written
-	torn      bool
-	over      bool
+	heartbeat   time.Duration // 0: none, or not yet
+	wrote       time.Time
+	broken      bool // a write to the socket has failed
+	refused     bool // connection.close was sent
+	closeOkSent bool // connection.close-ok was sent
+	mute        bool // nothing more is written
+	torn        bool
+	over        bool
 }
 
 // outMax is how many bytes are buffered before a write.
@@ -108,7 +108,9 @@ func (w *writer) cutOff() {
 }
 
 // Room implements group.Inbox.
-func (w *writer) Room(to queue.SessionKey, by group.Waker) bool { return w.box.room(sleeper{by, to}) }
+func (w *writer) Room(to queue.SessionKey, by group.Waker) bool {
+	return w.box.room(waitingGroup{by, to})
+}
 
 // run handles orders and events until the session is over.
 func (w *writer) run() {
@@ -129,7 +131,7 @@ func (w *writer) run() {
 			orders[i] = order{}
 		}
 		if len(events) > 0 {
-			w.heedRates()
+			w.refreshRates()
 		}
 		for i := range events {
 			w.event(&events[i])
@@ -165,8 +167,8 @@ func (w *writer) carryOut(o *order) {
 		w.closeSettling()
 		w.door.Hasten() // the client's next request may depend on its acks
 		o.do(w)
-	case o.sure.count > 0:
-		w.confirmed(o.sure.channel, 0, o.sure.first, o.sure.count)
+	case o.unrouted.count > 0:
+		w.confirmed(o.unrouted.channel, 0, o.unrouted.first, o.unrouted.count)
 	}
 	for i := range o.acks {
 		w.acknowledge(&o.acks[i])

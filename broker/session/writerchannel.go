@@ -44,43 +44,43 @@ type delivered struct {
 
 // consumer is a consumer, or the state of a basic.get. owner: writer
 type consumer struct {
-	id        uint32
-	tag       string
-	outlet    *writerChannel
-	queue     uint64
-	name      string // of the queue
-	queueType stats.QueueType
-	group     uint64
-	prefix    protocol.DeliverPrefix
-	noAck     bool
-	forgotten bool // the queue does not retain its deliveries: noAck, without queue.Attach.Automatic
-	getter    bool
-	letters   bool // its queue has a dead-letter exchange
-	keyed     bool // its queue deduplicates by key
-	prefetch  int
-	unacked   int
-	deferred  int       // acks since the last one that could not be deferred
-	timeoutMs int64     // ack timeout that it requested; 0: none
-	window    uint32    // bytes that may be in flight
-	drained   int64     // bytes sent to the socket and not yet credited
-	messages  int64     // messages that make up drained
-	granted   time.Time // when it last got credit
-	creditDue bool      // half of the window has drained: credit follows at the end of the round
-	seen      uint64    // number of the last message that was sent to the client
-	attached  bool      // its queue has registered it
-	forbidden bool      // its user lost read permission before it was attached
-	gone      bool
-	withdrawn bool // all messages after seen have been requeued
+	id         uint32
+	tag        string
+	onChannel  *writerChannel
+	queue      uint64
+	name       string // of the queue
+	queueType  stats.QueueType
+	group      uint64
+	prefix     protocol.DeliverPrefix
+	noAck      bool
+	queueNoAck bool // the queue does not retain its deliveries: noAck, without queue.Attach.Automatic
+	getter     bool
+	letters    bool // its queue has a dead-letter exchange
+	keyed      bool // its queue deduplicates by key
+	prefetch   int
+	unacked    int
+	deferred   int       // acks since the last one that could not be deferred
+	timeoutMs  int64     // ack timeout that it requested; 0: none
+	window     uint32    // bytes that may be in flight
+	drained    int64     // bytes sent to the socket and not yet credited
+	messages   int64     // messages that make up drained
+	granted    time.Time // when it last got credit
+	creditDue  bool      // half of the window has drained: credit follows at the end of the round
+	seen       uint64    // number of the last message that was sent to the client
+	attached   bool      // its queue has registered it
+	forbidden  bool      // its user lost read permission before it was attached
+	gone       bool
+	withdrawn  bool // all messages after seen have been requeued
 
 	mayGoAhead bool // its acks may be applied before the sync: see queue.SettleEarly
 	waited     int  // how often it has waited for a sync, up to earlyFrom
 	ahead      int  // messages acked since the last ack that waited for a sync
 
-	early   []group.Event // deliveries that wait for consume-ok, or for throttling to end
-	held    bool
-	resting bool // it has exhausted its rate limits
-	debts   []limits.Debt
-	paced   []*limits.Rate // limits set by its queue's policies
+	early     []group.Event // deliveries that wait for consume-ok, or for throttling to end
+	held      bool
+	throttled bool // it has exhausted its rate limits
+	debts     []limits.Debt
+	paced     []*limits.Rate // limits set by its queue's policies
 }
 
 // share returns how many of n messages count toward the channel's global prefetch limit. Only those for consumers of classic queues do.
@@ -91,7 +91,7 @@ func (c *consumer) share(n int) int {
 	return n
 }
 
-func (w *writer) openOutlet(c *channel) {
+func (w *writer) addChannel(c *channel) {
 	w.channels[c.number] = &writerChannel{
 		number: c.number, channel: c, consumers: map[string]*consumer{}, base: c.base, next: 1, confirms: confirms{lowest: c.base + 1},
 	}
@@ -109,7 +109,7 @@ func (w *writer) channel(number uint16) *writerChannel {
 }
 
 // freeChannel forgets a channel once the client knows that it is closed.
-func (w *writer) freeOutlet(c *channel) {
+func (w *writer) freeChannel(c *channel) {
 	if o := w.channels[c.number]; o != nil && o.channel == c {
 		delete(w.channels, c.number)
 		w.lastOut = nil
@@ -122,11 +122,11 @@ func (w *writer) freeOutlet(c *channel) {
 
 // slot reserves the position of a reply that cannot be sent yet. Later replies on the channel wait behind it.
 type slot struct {
-	channel uint16
-	frames  []byte
-	kept    bool
-	weight  int // 1, plus 1 per KiB
-	then    func(*writer)
+	channel   uint16
+	frames    []byte
+	fulfilled bool
+	weight    int // 1, plus 1 per KiB
+	then      func(*writer)
 }
 
 func newSlot(channel uint16) *slot { return &slot{channel: channel} }
@@ -146,16 +146,16 @@ func (w *writer) promiseAnswer(o *writerChannel, s *slot) {
 }
 
 // fulfil fills a slot with m, or with no reply if m is nil, and sends the replies that are then ready.
-func (w *writer) keep(s *slot, m protocol.Method) {
+func (w *writer) fulfil(s *slot, m protocol.Method) {
 	if m != nil {
 		s.frames = protocol.AppendMethodFrame(s.frames, s.channel, m)
 	}
-	s.kept = true
+	s.fulfilled = true
 	o := w.channel(s.channel)
 	if o == nil {
 		return
 	}
-	for len(o.slots) > 0 && o.slots[0].kept {
+	for len(o.slots) > 0 && o.slots[0].fulfilled {
 		first := o.slots[0]
 		o.slots = o.slots[1:]
 		w.answersDue -= first.weight
@@ -177,14 +177,14 @@ func (w *writer) replyOn(o *writerChannel, m protocol.Method) {
 	switch {
 	case o == nil || o.closed:
 	case len(o.slots) > 0:
-		w.promiseAnswer(o, &slot{channel: o.number, frames: protocol.AppendMethodFrame(nil, o.number, m), kept: true})
+		w.promiseAnswer(o, &slot{channel: o.number, frames: protocol.AppendMethodFrame(nil, o.number, m), fulfilled: true})
 	default:
 		w.out = protocol.AppendMethodFrame(w.out, o.number, m)
 	}
 }
 
 // sendOnChannel0 sends a connection-level method.
-func (w *writer) sayOfConnection(m protocol.Method) {
+func (w *writer) sendOnChannel0(m protocol.Method) {
 	w.out = protocol.AppendMethodFrame(w.out, 0, m)
 }
 
@@ -203,7 +203,7 @@ const errorTime = 3 * time.Second
 
 // failChannel closes a channel for an error. It detaches the consumers, requeues their messages, and then sends channel.close after the
 // channel's earlier replies.
-func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
+func (w *writer) failChannel(c *channel, refusal *protocol.Error) {
 	o := w.channels[c.number]
 	if o == nil || o.channel != c || o.closed || w.refused {
 		return
@@ -214,8 +214,8 @@ func (w *writer) failOutlet(c *channel, refusal *protocol.Error) {
 	last := newSlot(c.number)
 	w.promiseAnswer(o, last)
 	tell := func() {
-		if !last.kept {
-			w.keep(last, (*protocol.ChannelClose)(closeFor(refusal)))
+		if !last.fulfilled {
+			w.fulfil(last, (*protocol.ChannelClose)(closeFor(refusal)))
 		}
 	}
 	late := time.AfterFunc(errorTime, func() { w.box.order(func(*writer) { tell() }) })
@@ -233,22 +233,22 @@ func (w *writer) refuseMethod(o *writerChannel, refusal *protocol.Error, method 
 		w.refuse(refusal)
 		return
 	}
-	w.failOutlet(o.channel, refusal)
+	w.failChannel(o.channel, refusal)
 }
 
 // closeChannel handles the client's channel.close. close-ok is sent once the channel's resources are released.
-func (w *writer) closeOutlet(c *channel) {
+func (w *writer) closeChannel(c *channel) {
 	o := w.channels[c.number]
 	if o == nil {
 		return
 	}
 	last := newSlot(c.number)
 	last.then = func(w *writer) {
-		w.freeOutlet(c)
+		w.freeChannel(c)
 		c.closed.answered.Store(time.Now().UnixNano())
 	}
 	w.promiseAnswer(o, last)
-	answer := func() { w.keep(last, &protocol.ChannelCloseOk{}) }
+	answer := func() { w.fulfil(last, &protocol.ChannelCloseOk{}) }
 	if o.closed { // both sides close at the same time
 		answer()
 		return
@@ -269,7 +269,7 @@ func (w *writer) abandon(o *writerChannel, then func()) {
 	}
 	leave := map[uint64]*queue.Leave{} // by group
 	for _, c := range w.consumers {
-		if c.outlet != o {
+		if c.onChannel != o {
 			continue
 		}
 		l := leave[c.group]

@@ -37,7 +37,7 @@ var keySizes = map[string]int{"aes_128_cbc": 16, "aes_192_cbc": 24, "aes_256_cbc
 var keyHashes = map[string]func() hash.Hash{"sha": sha1.New, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New}
 
 // defaultEncryptions are RabbitMQ's defaults: the current ones, then those of its early versions.
-var manners = []Encryption{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
+var defaultEncryptions = []Encryption{{"aes_128_cbc", "sha256", 1}, {"aes_256_cbc", "sha512", 1000}}
 
 func (e Encryption) block(passphrase string, salt []byte) (cipher.Block, error) {
 	key, err := pbkdf2.Key(keyHashes[e.Hash], passphrase, salt, e.Iterations, keySizes[e.Cipher])

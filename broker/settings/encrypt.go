@@ -43,7 +43,7 @@ func (e Encryption) over(m Encryption) (Encryption, error) {
 
 // Encrypt returns the text that follows "encrypted:" in a file.
 func (e Encryption) Encrypt(value, passphrase string) (string, error) {
-	m, err := e.over(manners[0])
+	m, err := e.over(defaultEncryptions[0])
 	if err != nil {
 		return "", err
 	}
@@ -67,7 +67,7 @@ func (e Encryption) Decrypt(text, passphrase string) (string, error) {
 	if err != nil || len(data) < 3*aes.BlockSize || len(data)%aes.BlockSize != 0 {
 		return "", errors.New("is damaged: what follows encrypted: is not what rabbitmqctl encrypt_conf_value prints")
 	}
-	for _, m := range manners {
+	for _, m := range defaultEncryptions {
 		if m, err = e.over(m); err != nil {
 			return "", err
 		}

@@ -127,7 +127,7 @@ func (l *loading) take() error {
 
 // expandWholeValue expands a variable or flag whose entire value is "$(NAME)", which a shell or a cluster's scheduler has failed to expand.
 // Any other value may be a password and is left alone.
-func (l *loading) whole(value string) (string, error) {
+func (l *loading) expandWholeValue(value string) (string, error) {
 	name, is := strings.CutPrefix(value, "$(")
 	name, ended := strings.CutSuffix(name, ")")
 	if !is || !ended || name == "" || strings.Trim(name, letters) != "" {

@@ -108,7 +108,7 @@ func (s *Setting) check(value string) (err error) {
 }
 
 // whyIneffective returns the reason why a RabbitMQ value has no effect in Warren, "" if it has one.
-func (s *Setting) idle(value string) string {
+func (s *Setting) whyIneffective(value string) string {
 	switch {
 	case s.Kind == Address && (strings.HasPrefix(value, "local:") || strings.HasPrefix(value, "unix:")):
 		return "it listens on TCP only"

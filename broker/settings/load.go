@@ -32,12 +32,12 @@ var withoutEffect = sync.OnceValue(func() map[string]bool {
 })
 
 // ignoredPrefixes are the first words of keys for features that Warren lacks: RabbitMQ's plugins, and Erlang's socket options.
-var elsewhere = []string{
+var ignoredPrefixes = []string{
 	"mqtt", "stomp", "stream", "tcp_listen_options", "web_mqtt", "web_stomp",
 }
 
 // harmlessValues are values of ineffective keys that match what Warren does anyway, and so need no warning.
-var anyway = map[string][]string{
+var harmlessValues = map[string][]string{
 	"classic_queue.default_version": {"2"}, "management.disable_stats": {"false"},
 	"ssl_options.honor_cipher_order": {"true"}, "ssl_options.honor_ecc_order": {"true"}, "ssl_options.client_renegotiation": {"false"},
 	"ssl_options.secure_renegotiate": {"true"}, "management.ssl.honor_cipher_order": {"true"}, "management.ssl.honor_ecc_order": {"true"},
@@ -49,7 +49,7 @@ var anyway = map[string][]string{
 // isKnown reports whether a key is one of RabbitMQ's that has no effect here.
 func isKnown(key string) bool {
 	words := strings.Split(key, ".")
-	if withoutEffect()[key] || len(words) > 1 && slices.Contains(elsewhere, words[0]) {
+	if withoutEffect()[key] || len(words) > 1 && slices.Contains(ignoredPrefixes, words[0]) {
 		return true
 	}
 	for name := range withoutEffect() {
@@ -122,7 +122,7 @@ func Load(from Sources) (*Values, error) {
 	if err := l.decipher(); err != nil {
 		return nil, err
 	}
-	return l.values.placeNode(), l.values.agree()
+	return l.values.placeNode(), l.values.checkConsistency()
 }
 
 // name looks up a setting that locates other settings, and so comes from the command line or the environment.
@@ -238,12 +238,12 @@ func (l *loading) line(one *placed) error {
 	one.key = cmp.Or(aliases[one.key], one.key)
 	s := Find(one.key)
 	if s != nil {
-		if why := s.idle(one.value); why != "" {
+		if why := s.whyIneffective(one.value); why != "" {
 			l.warn("%s: %s = %s has no effect in Warren: %s", where, one.key, one.value, why)
 			return nil
 		}
 	}
-	why, so := relies(one.key, one.value)
+	why, so := checkUnsupported(one.key, one.value)
 	switch {
 	case s != nil && !s.FlagOnly:
 		return l.put(s, one.key, one.value, where, fromFile)
@@ -328,7 +328,7 @@ func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 
 // putWhole records the value of a variable or flag.
 func (l *loading) putWhole(s *Setting, value, where string, from origin) error {
-	value, err := l.whole(value)
+	value, err := l.expandWholeValue(value)
 	switch {
 	case err != nil && l.partial:
 		return nil

@@ -164,7 +164,7 @@ var loginSettings = slices.Concat([]Setting{
 	audience("auth_oauth2"), audience("auth_oauth2.resource_servers.$name"), issuer("auth_oauth2"), issuer("auth_oauth2.oauth_providers.$provider"),
 	client("auth_http.ssl_options", "the HTTP service"), client("auth_ldap.ssl_options", "the LDAP servers"),
 	trustStore, client("trust_store.ssl_options", "the server of trust_store.url"),
-	strictness("ssl_options"), strictness("management.ssl"), strictness("prometheus.ssl"),
+	tlsRestrictions("ssl_options"), tlsRestrictions("management.ssl"), tlsRestrictions("prometheus.ssl"),
 )
 
 // trustStore are the settings for individually trusted certificates.
@@ -180,7 +180,7 @@ var trustStore = []Setting{
 }
 
 // tlsRestrictions returns the settings that restrict what a TLS listener accepts.
-func strictness(prefix string) []Setting {
+func tlsRestrictions(prefix string) []Setting {
 	return []Setting{
 		{Name: prefix + ".ciphers.$n", Text: "a cipher that may be used, by OpenSSL's name or its own; without any all that are safe. Of TLS 1.3 all or none"},
 		{Name: prefix + ".reuse_sessions", Kind: Boolean, Default: "true", Text: "false: every connection has a whole handshake"},

@@ -7,7 +7,7 @@ import (
 
 // safetyKey is a RabbitMQ key that has no effect here, but that an operator may rely on for safety. Start-up fails with the reason, unless
 // the value matches what Warren does anyway.
-type relied struct {
+type safetyKey struct {
 	name   string
 	anyway []string // accepted values
 	why    string
@@ -15,7 +15,7 @@ type relied struct {
 
 const notLookedUp = "lists of revoked certificates are read for clients (ssl_options.crl_check), not for servers"
 
-var reliedOn = []relied{
+var safetyKeys = []safetyKey{
 	{"auth_http.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"auth_ldap.ssl_options.crl_check", []string{"false"}, notLookedUp},
 	{"trust_store.ssl_options.crl_check", []string{"false"}, notLookedUp},
@@ -29,9 +29,9 @@ var reliedOn = []relied{
 }
 
 // checkUnsupported returns the reason to reject a line, "" if there is none. so means that the line matches what Warren does anyway.
-func relies(key, value string) (why string, so bool) {
+func checkUnsupported(key, value string) (why string, so bool) {
 	words := strings.Split(key, ".")
-	for _, r := range reliedOn {
+	for _, r := range safetyKeys {
 		if !fits(strings.Split(r.name, "."), words) {
 			continue
 		}
@@ -40,5 +40,5 @@ func relies(key, value string) (why string, so bool) {
 		}
 		return r.why, false
 	}
-	return "", slices.Contains(anyway[key], value)
+	return "", slices.Contains(harmlessValues[key], value)
 }

@@ -51,7 +51,7 @@ func (v *Values) Taking(later *Values) *Values {
 }
 
 // loginProtectionKeys are the prefixes of the reloadable settings that protect logins.
-var guards = []string{"loopback_users", "login_failures_", "password_hash"}
+var loginProtectionKeys = []string{"loopback_users", "login_failures_", "password_hash"}
 
 // Vanished rejects a reload that changes login protection while a file has become empty or is gone. A file looks like that briefly while a
 // program rewrites it, and log rotation can trigger a reload at any time.
@@ -62,7 +62,7 @@ func (v *Values) Vanished(later *Values) error {
 	}
 	changed, _ := v.Difference(later)
 	for _, value := range changed {
-		if slices.ContainsFunc(guards, func(guard string) bool { return strings.HasPrefix(value.Key, guard) }) {
+		if slices.ContainsFunc(loginProtectionKeys, func(guard string) bool { return strings.HasPrefix(value.Key, guard) }) {
 			return fmt.Errorf("%s is empty or no longer read, and %s would change; if you mean that, reload once with only a comment in the file", v.filled[file], value.Key)
 		}
 	}

@@ -381,7 +381,7 @@ func TestKeysOfLoginsHaveAnEffect(t *testing.T) {
 		if !ofTLS {
 			_, option, ofTLS = strings.Cut(key, ".https.")
 		}
-		why, _ := relies(key, "")
+		why, _ := checkUnsupported(key, "")
 		if Find(key) == nil && why == "" && !(ofTLS && slices.Contains(without, option)) {
 			t.Errorf("%s has no effect", key)
 		}

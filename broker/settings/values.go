@@ -221,7 +221,7 @@ func (v *Values) All() (list []Value) {
 const largestMessage = 512 << 20
 
 // checkConsistency makes the checks that a setting's Kind cannot, such as those between settings.
-func (v *Values) agree() error {
+func (v *Values) checkConsistency() error {
 	refuse := func(key, what string) error {
 		return &ParseError{v.value(key).Where, key + ": " + what}
 	}

@@ -225,7 +225,7 @@ func (n *Node) Report(needs map[string]float64) *Report {
 		w.idle++
 		w.needs[n.id] = needs[name]
 		if r.Settled {
-			n.spare(w)
+			n.donate(w)
 		}
 		r.Wholes[name] = Part{Needs: needs[name], Given: maps.Clone(w.given[n.id])}
 	}
@@ -258,7 +258,7 @@ func (n *Node) tidy() {
 }
 
 // donate gives this node's excess over its fair share to the nodes that are below theirs.
-func (n *Node) spare(w *whole) {
+func (n *Node) donate(w *whole) {
 	nodes := slices.Sorted(maps.Keys(n.stamps))
 	needs, has := make([]float64, len(nodes)), make([]float64, len(nodes))
 	for i, node := range nodes {

@@ -46,7 +46,7 @@ func (q *Queue) Limit(name string) (limit int64, ok bool) {
 
 // checkNamePolicies rejects a new queue or exchange if the policies that will apply to it forbid its name or one of its arguments.
 // Broker-generated names are always allowed, as is x-queue-type, which every queue has.
-func (v *VHost) admits(what, name string, table protocol.Table, applies func(*Policy) bool) *protocol.Error {
+func (v *VHost) checkNamePolicies(what, name string, table protocol.Table, applies func(*Policy) bool) *protocol.Error {
 	for _, list := range [][]*Policy{v.policies, v.operators} {
 		p := first(list, applies)
 		if text, said := p.text(namePattern); said && !strings.HasPrefix(name, reserved) && !pattern.Stored(text).Match(name) {

@@ -24,7 +24,7 @@ const (
 )
 
 // errRetryAlone means that a change must be retried outside any batch.
-var errAlone = errors.New("the batch has failed")
+var errRetryAlone = errors.New("the batch has failed")
 
 // batch is a set of changes committed as one transaction.
 type batch struct {
@@ -32,7 +32,7 @@ type batch struct {
 	size int             // of the transaction; owner: the holder of Editor.turn
 
 	mu      sync.Mutex // guards what follows
-	members []member
+	members []batchMember
 	closed  bool
 
 	done chan struct{} // closed when the batch has ended and the fields below are set
@@ -42,7 +42,7 @@ type batch struct {
 }
 
 // batchMember is a change in a batch.
-type member struct {
+type batchMember struct {
 	ctx     context.Context // has a deadline
 	planned *Catalog
 	txn     meta.Txn
@@ -106,7 +106,7 @@ func (e *Editor) independent(c *Catalog, op meta.Op) bool {
 func (x *Exchange) Ordered() bool { return x.routing.Ranked || x.Remembering() == matching.Remembers }
 
 // join adds a change to a batch. It returns nil if the change must first wait for an unfinished batch.
-func (e *Editor) join(m member) *batch {
+func (e *Editor) join(m batchMember) *batch {
 	if e.batches.overlap(m.txn) {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (b *batch) overlaps(txn meta.Txn) bool {
 }
 
 // add adds a change unless the batch is full or in flight.
-func (b *batch) add(m member) bool {
+func (b *batch) add(m batchMember) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	size := b.size + len(m.txn.Guards) + len(m.txn.Ops)
@@ -161,7 +161,7 @@ func (b *batch) close() (txn meta.Txn, first, last time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed = true
-	b.members = slices.DeleteFunc(b.members, func(m member) bool { return m.ctx.Err() != nil })
+	b.members = slices.DeleteFunc(b.members, func(m batchMember) bool { return m.ctx.Err() != nil })
 	for i, m := range b.members {
 		deadline, _ := m.ctx.Deadline()
 		if i == 0 || deadline.Before(first) {
@@ -179,20 +179,20 @@ func (b *batch) close() (txn meta.Txn, first, last time.Time) {
 func (e *Editor) commitBatch(b *batch) error {
 	txn, first, last := b.close()
 	if len(txn.Ops) == 0 {
-		return errAlone
+		return errRetryAlone
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), first)
 	defer cancel()
-	revision, err := e.send(ctx, decidingFirst(txn), nil)
+	revision, err := e.send(ctx, parentsFirst(txn), nil)
 	if err != nil && (len(b.members) > 1 || errors.Is(err, meta.ErrConflict)) {
-		return errAlone // one change may be at fault, and a full etcd still accepts deletions
+		return errRetryAlone // one change may be at fault, and a full etcd still accepts deletions
 	} else if err != nil {
 		return err
 	}
 	for _, m := range b.members {
 		e.report(m.ctx, m.planned, m.txn.Ops)
 	}
-	revision = e.sweepBehind(ctx, revision)
+	revision = e.sweepAfterCommit(ctx, revision)
 	b.spread = map[bool]func() error{}
 	for _, certain := range []bool{false, true} {
 		b.spread[certain] = sync.OnceValue(func() error {
@@ -215,7 +215,7 @@ func (b *batch) await(ctx context.Context) error {
 
 // commitInBatch commits a change as part of a batch and waits until all nodes have seen it. again means that the change had to wait for
 // another batch, which has ended, and must be planned again.
-func (e *Editor) ride(m member, durable func(error), leave func()) (again bool, err error) {
+func (e *Editor) commitInBatch(m batchMember, durable func(error), leave func()) (again bool, err error) {
 	ticket := e.commits.begin()
 	defer e.commits.end(ticket, nil)
 	b := e.join(m)
@@ -227,7 +227,7 @@ func (e *Editor) ride(m member, durable func(error), leave func()) (again bool, 
 		err = b.err
 	}
 	if err == nil {
-		err = b.spread[savesMessages(m.txn.Ops)]()
+		err = b.spread[needsCertainSpread(m.txn.Ops)]()
 	}
 	if err == nil && durable != nil {
 		durable(nil)

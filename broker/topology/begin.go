@@ -36,7 +36,7 @@ func (e *Editor) createVHost(c *Catalog, name string, record *VHostRecord) meta.
 	k := key(sectionVHost, name)
 	absent := meta.Guard{Key: k}
 	if e.VHostLimit > 0 {
-		absent = e.counted(absent, c, e.VHostLimit-int64(c.vhosts.Len()), sectionVHost)
+		absent = e.guardCount(absent, c, e.VHostLimit-int64(c.vhosts.Len()), sectionVHost)
 	}
 	txn := meta.Txn{Guards: []meta.Guard{absent}, Ops: []meta.Op{put(k, record, false)}}
 	for _, x := range predeclared {

@@ -20,7 +20,7 @@ type Defaults struct {
 const ClusterID = "internal_cluster_id"
 
 // EnsureInternalExchanges creates the internal topic exchanges of a vhost to which the broker itself publishes, unless they exist.
-func (e *Editor) Announcing(ctx context.Context, vhost string, names ...string) error {
+func (e *Editor) EnsureInternalExchanges(ctx context.Context, vhost string, names ...string) error {
 	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
 		v := c.VHost(vhost)
@@ -57,7 +57,7 @@ func (e *Editor) Bootstrap(ctx context.Context, d Defaults) error {
 		txn := e.createVHost(c, d.VHost, &VHostRecord{Description: "Default virtual host", Keys: keys})
 		txn.Ops = append(txn.Ops, put(key(sectionGlobal, ClusterID), RandomName("rabbitmq-cluster-id-"), false),
 			put(key(sectionGlobal, "cluster_tags"), []string{}, false))
-		bring(&txn, c, d.VHost, brought, records)
+		addNewcomers(&txn, c, d.VHost, brought, records)
 		if d.User == "" {
 			return txn, nil
 		}

@@ -15,12 +15,12 @@ import (
 
 // builder builds the next Catalog from one event. It copies each affected vhost once and then changes the copy.
 type builder struct {
-	next   *Catalog
-	vhosts map[string]*VHost // this event's copies
-	change Change
-	node   uint64
-	stale  map[string][]policyChange // by vhost
-	born   map[string]bool           // vhosts that this event creates
+	next      *Catalog
+	vhosts    map[string]*VHost // this event's copies
+	change    Change
+	node      uint64
+	stale     map[string][]policyChange // by vhost
+	newVHosts map[string]bool           // vhosts that this event creates
 
 	emptied []*Exchange // auto-delete exchanges that lost their last binding
 }
@@ -52,16 +52,16 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 	for i := range e.Changes {
 		next.Newest = max(next.Newest, e.Changes[i].Revision)
 	}
-	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, born: map[string]bool{}}
+	b := builder{next: &next, vhosts: map[string]*VHost{}, node: node, stale: map[string][]policyChange{}, newVHosts: map[string]bool{}}
 	parsed := parseChanges(e.Changes)
-	if slices.ContainsFunc(parsed, parsedKV.limits) {
+	if slices.ContainsFunc(parsed, parsedKV.affectsLimits) {
 		next.Turn = e.Revision
 	}
 	for _, kv := range slices.Backward(parsed) { // remove an object before those it refers to
 		if kv.Value == nil {
 			b.remove(kv)
 		} else if kv.Created > c.Revision {
-			b.noteMadeAgain(c, kv)
+			b.detectRecreated(c, kv)
 		}
 	}
 	for _, kv := range parsed {
@@ -73,7 +73,7 @@ func build(c *Catalog, e meta.Event, node uint64) (Change, error) {
 		}
 	}
 	b.repolicy()
-	b.leaveEmptied()
+	b.orphanEmptied()
 	for name, v := range b.vhosts {
 		if v == nil {
 			next.vhosts = next.vhosts.Delete(name)
@@ -93,13 +93,13 @@ type parsedKV struct {
 }
 
 // affectsLimits reports whether the pair is of a kind that can carry limits.
-func (kv parsedKV) limits() bool {
+func (kv parsedKV) affectsLimits() bool {
 	return slices.Contains([]string{sectionUser, sectionVHost, sectionPolicy, sectionOperator}, kv.section)
 }
 
 // detectRecreated reports a user or vhost of c as deleted if its pair was created after c: a lagging watch does not deliver the deletion.
 // Its contents are removed only by their own pairs, so that no queue is lost if the metadata were merely copied.
-func (b *builder) noteMadeAgain(c *Catalog, kv parsedKV) {
+func (b *builder) detectRecreated(c *Catalog, kv parsedKV) {
 	switch name := kv.names[0]; {
 	case kv.section == sectionUser && c.User(name) != nil:
 		b.change.Users = append(b.change.Users, name)
@@ -150,11 +150,11 @@ func (b *builder) put(kv parsedKV) error {
 		return nil
 	}
 	v := b.vhost(kv.names[0])
-	if v == nil || b.ofNobody(kv) {
+	if v == nil || b.userMissing(kv) {
 		b.orphan(kv.Key, kv.Revision)
 		return nil
 	}
-	b.cleared(kv.Key)
+	b.clearOrphan(kv.Key)
 	switch kv.section {
 	case sectionPermission:
 		return b.putPermission(v, kv)
@@ -173,7 +173,7 @@ func (b *builder) put(kv parsedKV) error {
 }
 
 // userMissing reports whether a pair is a permission of a user that does not exist.
-func (b *builder) ofNobody(kv parsedKV) bool {
+func (b *builder) userMissing(kv parsedKV) bool {
 	return (kv.section == sectionPermission || kv.section == sectionTopic) && b.next.User(kv.names[1]) == nil
 }
 
@@ -189,7 +189,7 @@ func (b *builder) putVHost(kv parsedKV) error {
 			topics:            immutable.NewSortedMap[string, *TopicPermission](nil),
 			parameters:        immutable.NewSortedMap[string, *Parameter](nil),
 		}
-		b.vhosts[v.Name], b.born[v.Name] = v, true
+		b.vhosts[v.Name], b.newVHosts[v.Name] = v, true
 	}
 	v.Revision = kv.Revision
 	v.VHostRecord = VHostRecord{}
@@ -229,7 +229,7 @@ func (b *builder) putExchange(v *VHost, kv parsedKV) error {
 	x.setPolicy(first(v.policies, x.fits))
 	b.removeExchange(v, x.Name)
 	if x.Behind != nil {
-		b.remember(v, x)
+		b.addMemoryQueue(v, x)
 	}
 	v.exchanges = v.exchanges.Set(x.Name, x)
 	return nil
@@ -287,14 +287,14 @@ func (b *builder) remove(kv parsedKV) {
 		return
 	case sectionUser:
 		b.next.users = b.next.users.Delete(name)
-		b.leaveUser(name)
+		b.orphanPermissions(name)
 		b.change.Users = append(b.change.Users, name)
 		return
 	case sectionVHost:
 		b.removeVHost(name)
 		return
 	}
-	b.cleared(kv.Key)
+	b.clearOrphan(kv.Key)
 	v := b.vhost(name)
 	if v == nil || len(kv.names) < 2 {
 		return

@@ -94,7 +94,7 @@ func (b *builder) attach(v *VHost, source *Exchange, e *Edge) {
 	from := *source
 	from.Index = from.Index.With(e.binding)
 	if from.AutoDelete && b.next.orphans.Len() > 0 {
-		b.cleared(from.key())
+		b.clearOrphan(from.key())
 	}
 	if from.kind.Memory == matching.Remembers {
 		b.change.Bound = append(b.change.Bound, e)

@@ -125,15 +125,15 @@ type Queue struct {
 	VHost    string
 	Revision int64
 	QueueRecord
-	Table    protocol.Table // Arguments, decoded; identically declared queues share both
-	Policy   *Policy
-	Operator *Policy
-	Config   *queue.Config // arguments and policies merged; shared by identically configured queues
-	Target   *matching.Target
-	leader   uint64 // the leader node requested in the declaration
-	hidden   bool   // it is the hidden queue of an exchange
-	mortal   bool   // it could expire under an earlier policy, and still may until its group applies the change
-	incoming edges
+	Table       protocol.Table // Arguments, decoded; identically declared queues share both
+	Policy      *Policy
+	Operator    *Policy
+	Config      *queue.Config // arguments and policies merged; shared by identically configured queues
+	Target      *matching.Target
+	leader      uint64 // the leader node requested in the declaration
+	hidden      bool   // it is the hidden queue of an exchange
+	couldExpire bool   // it could expire under an earlier policy, and still may until its group applies the change
+	incoming    edges
 }
 
 // EndsByItself reports whether the queue may disappear without an explicit deletion.
@@ -144,7 +144,7 @@ func (q *Queue) MayEnd(inCluster bool) bool { return q.EndsByItself() || inClust
 
 // MayExpire reports whether the queue may expire, or may have expired, for being unused. A queue that was deleted right after its creation has no Config.
 func (q *Queue) MayExpire() bool {
-	return q.mortal || q.Config != nil && q.Config.ExpiresMs != queue.None
+	return q.couldExpire || q.Config != nil && q.Config.ExpiresMs != queue.None
 }
 
 // QueueRecord is the stored form of a queue.

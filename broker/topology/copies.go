@@ -89,7 +89,7 @@ func (e *Editor) place(c *Catalog, q *Queue, where string) (uint64, error) {
 
 // retryUntilPlaced runs an edit that places a queue. If there is no group for the queue, it waits for one and retries. It waits outside the
 // edit, so that other edits can proceed.
-func (e *Editor) placed(ctx context.Context, edit func() error) error {
+func (e *Editor) retryUntilPlaced(ctx context.Context, edit func() error) error {
 	err := edit()
 	waiting, cancel := context.WithTimeout(ctx, editTime)
 	defer cancel()

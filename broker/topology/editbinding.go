@@ -41,7 +41,7 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		}
 		edge := w.edge()
 		if have, exists := source.outgoing.Get(edge.key); exists {
-			return there(edge.key, have.Revision), nil
+			return existsPlan(edge.key, have.Revision), nil
 		}
 		if refusal := check.Overlong("routing key", w.Key); refusal != nil {
 			return meta.Txn{}, refusal
@@ -50,25 +50,25 @@ func (e *Editor) Bind(ctx context.Context, w BindingRequest, by Actor, durable f
 		if refusal := source.routing.Prepare(binding); refusal != nil {
 			return meta.Txn{}, refusal
 		}
-		if refusal := source.suits(v, w); refusal != nil {
+		if refusal := source.checkQueueType(v, w); refusal != nil {
 			return meta.Txn{}, refusal
 		}
 		with := guard.Key // a transient binding belongs to the node of one of its ends, whichever node binds
 		if lasting {
 			with = source.key()
 		}
-		op := put(edge.key, e.nextBinding(source), !e.endures(&source.ExchangeRecord) || !lasting)
+		op := put(edge.key, e.nextBinding(source), !e.outlivesNode(&source.ExchangeRecord) || !lasting)
 		op.With, made = with, edge.key
 		return meta.Txn{Guards: []meta.Guard{guard, {Key: source.key(), Revision: source.Revision}, {Key: edge.key}}, Ops: []meta.Op{op}}, nil
 	})
 	if err == nil && made != "" {
-		e.replayed(ctx, e.Catalog().VHost(w.VHost).Exchange(w.Source), made)
+		e.waitForReplay(ctx, e.Catalog().VHost(w.VHost).Exchange(w.Source), made)
 	}
 	return err
 }
 
 // waitForReplay waits until the exchange has replayed its history to a new binding.
-func (e *Editor) replayed(ctx context.Context, source *Exchange, key string) {
+func (e *Editor) waitForReplay(ctx context.Context, source *Exchange, key string) {
 	if e.AwaitReplay == nil || source == nil || source.Remembering() != matching.Remembers {
 		return
 	}
@@ -132,7 +132,7 @@ func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, last
 		if x == nil {
 			return guard, false, protocol.NotFound("no %s", check.ExchangeName(v.Name, w.Destination))
 		}
-		return meta.Guard{Key: x.key(), Revision: x.Revision}, e.endures(&x.ExchangeRecord), nil
+		return meta.Guard{Key: x.key(), Revision: x.Revision}, e.outlivesNode(&x.ExchangeRecord), nil
 	}
 	q := v.Queue(w.Destination)
 	if q == nil {
@@ -145,7 +145,7 @@ func (e *Editor) destination(v *VHost, w BindingRequest) (guard meta.Guard, last
 }
 
 // checkQueueType rejects a binding to a queue of a type that the exchange type does not support.
-func (x *Exchange) suits(v *VHost, w BindingRequest) *protocol.Error {
+func (x *Exchange) checkQueueType(v *VHost, w BindingRequest) *protocol.Error {
 	q := v.Queue(w.Destination)
 	if x.Type != "x-local-random" || w.ToExchange || q == nil || q.Type == "classic" {
 		return nil

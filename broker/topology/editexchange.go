@@ -33,7 +33,7 @@ func DefaultExchange(name string) *protocol.Error {
 // DeclareExchange creates an exchange, or checks that the existing one is equivalent.
 func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by Actor, durable func(error)) error {
 	d.Name = CleanName(d.Name)
-	defer e.foreseeName(d.VHost, d.Name).forget()
+	defer e.precomputeName(d.VHost, d.Name).forget()
 	plan := func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(d.VHost)
 		if v == nil {
@@ -49,8 +49,8 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 		if refusal := by.Authorize(c, v.Name, Configure, "exchange", d.Name); refusal != nil {
 			return meta.Txn{}, refusal
 		}
-		if have := v.Exchange(d.Name); have != nil && !c.leaves(have) {
-			return there(have.key(), have.Revision), orNil(equivalentExchange(have, d))
+		if have := v.Exchange(d.Name); have != nil && !c.doomed(have) {
+			return existsPlan(have.key(), have.Revision), orNil(equivalentExchange(have, d))
 		}
 		if refusal := check.Overlong("exchange name", d.Name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -60,7 +60,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 		}
 		return e.createExchange(c, v, kind, d, by.Name())
 	}
-	return e.placed(ctx, func() error { return e.editInLine(ctx, durable, plan) })
+	return e.retryUntilPlaced(ctx, func() error { return e.editInLine(ctx, durable, plan) })
 }
 
 func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, user string) (meta.Txn, error) {
@@ -80,13 +80,15 @@ func (e *Editor) createExchange(c *Catalog, v *VHost, kind matching.Kind, d Exch
 	}
 	absent := meta.Guard{Key: k}
 	if e.ExchangeLimit > 0 {
-		absent = e.counted(absent, c, e.ExchangeLimit-c.exchangeCount(), sectionExchange)
+		absent = e.guardCount(absent, c, e.ExchangeLimit-c.exchangeCount(), sectionExchange)
 	}
-	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &record, !e.endures(&record))}}, nil
+	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &record, !e.outlivesNode(&record))}}, nil
 }
 
 // outlivesNode reports whether an exchange outlives the node on which it is declared.
-func (e *Editor) endures(x *ExchangeRecord) bool { return x.stored() || e.Shared && x.Behind == nil }
+func (e *Editor) outlivesNode(x *ExchangeRecord) bool {
+	return x.stored() || e.Shared && x.Behind == nil
+}
 
 func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d ExchangeDeclaration, by Actor) *protocol.Error {
 	if strings.HasPrefix(d.Name, reserved) {
@@ -108,7 +110,7 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 		return refusal
 	}
 	x := &Exchange{Name: d.Name}
-	if refusal := v.admits(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits); refusal != nil {
+	if refusal := v.checkNamePolicies(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits); refusal != nil {
 		return refusal
 	}
 	if e.ExchangeLimit > 0 && c.exchangeCount() >= e.ExchangeLimit {

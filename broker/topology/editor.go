@@ -188,7 +188,7 @@ func (e *Editor) edit(ctx context.Context, durable func(error), plan func(*Catal
 	}
 	w := &editing{plan: plan, durable: durable}
 	err := e.inTurn(ctx, w)
-	if w.alone = errors.Is(err, errAlone); w.alone {
+	if w.alone = errors.Is(err, errRetryAlone); w.alone {
 		err = e.inTurn(ctx, w)
 	}
 	return err
@@ -215,7 +215,7 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 		c := e.Catalog()
 		txn, err := w.plan(c)
 		if err == nil {
-			err = e.checkReleased(txn.Ops)
+			err = e.checkOldNodesCanRead(txn.Ops)
 		}
 		switch doubted := e.doubts.first(txn.Guards); {
 		case err != nil:
@@ -227,15 +227,15 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 				return nil
 			}
 		case len(txn.Ops) > 0 && !w.alone && e.batchable(c, txn):
-			again, err = e.ride(member{ctx, c, txn}, w.durable, leave)
+			again, err = e.commitInBatch(batchMember{ctx, c, txn}, w.durable, leave)
 		case len(e.batches) > 0:
 			err = e.batches[len(e.batches)-1].await(ctx)
 		case len(txn.Ops) == 0:
 			err = e.verify(ctx, c, *doubted)
 		default:
-			again, err = e.carryOut(ctx, c, txn, w.durable, leave)
+			again, err = e.commitAlone(ctx, c, txn, w.durable, leave)
 		}
-		if errors.Is(err, errAlone) {
+		if errors.Is(err, errRetryAlone) {
 			return err
 		} else if err != nil {
 			return unavailable(err)
@@ -246,8 +246,8 @@ func (e *Editor) inTurn(ctx context.Context, w *editing) error {
 
 // commitAlone commits a plan based on c outside any batch. again means that the caller must plan again. The turn is released before the
 // wait for the other nodes.
-func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error), leave func()) (again bool, err error) {
-	ctx, cancel := withTime(ctx, len(txn.Ops))
+func (e *Editor) commitAlone(ctx context.Context, c *Catalog, txn meta.Txn, durable func(error), leave func()) (again bool, err error) {
+	ctx, cancel := withOpsTimeout(ctx, len(txn.Ops))
 	defer cancel()
 	ticket := e.commits.begin()
 	done := func(err error) {
@@ -269,9 +269,9 @@ func (e *Editor) carryOut(ctx context.Context, c *Catalog, txn meta.Txn, durable
 	if e.Others == nil {
 		return false, nil
 	}
-	revision = e.sweepBehind(ctx, revision)
+	revision = e.sweepAfterCommit(ctx, revision)
 	leave()
-	if err = e.Others.Spread(ctx, revision, savesMessages(txn.Ops)); err != nil {
+	if err = e.Others.Spread(ctx, revision, needsCertainSpread(txn.Ops)); err != nil {
 		e.commits.end(ticket, nil) // durable is not called
 		return false, err
 	}
@@ -296,7 +296,7 @@ const (
 )
 
 // withOpsTimeout returns a context that allows enough time for a change with this many ops.
-func withTime(ctx context.Context, ops int) (context.Context, context.CancelFunc) {
+func withOpsTimeout(ctx context.Context, ops int) (context.Context, context.CancelFunc) {
 	if ops <= manyOps {
 		return context.WithCancel(ctx)
 	}
@@ -324,7 +324,7 @@ func Unanswered(vhost, name string) *protocol.Error {
 const unansweredText = "failed to perform operation on "
 
 // IsTransient reports whether an error is due to an unavailable metadata store or a missing leader, so that the same request may succeed later.
-func Passes(refusal *protocol.Error) bool {
+func IsTransient(refusal *protocol.Error) bool {
 	return Unavailable(refusal) || refusal.Code == protocol.CodeNotFound && strings.HasPrefix(refusal.Text, unansweredText)
 }
 
@@ -385,10 +385,10 @@ func (e *Editor) deleteKey(ctx context.Context, k string, isThere func(*Catalog)
 		txn := meta.Txn{Ops: []meta.Op{drop(k)}}
 		if existed = isThere(c); existed {
 			return txn, nil
-		} else if savesMessages(txn.Ops) { // it may have been removed a moment ago
-			return missing(c, k), nil
+		} else if needsCertainSpread(txn.Ops) { // it may have been removed a moment ago
+			return absentEverywherePlan(c, k), nil
 		}
-		return notThere(k), nil
+		return absentPlan(k), nil
 	})
 	return existed, err
 }

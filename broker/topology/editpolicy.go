@@ -31,7 +31,7 @@ func (e *Editor) PutPolicy(ctx context.Context, vhost, name string, operator boo
 	if refusal != nil {
 		return false, refusal
 	}
-	foreseen, err := e.foreseePolicy(vhost, name, operator, &record.Pattern)
+	foreseen, err := e.precomputePolicy(vhost, name, operator, &record.Pattern)
 	if err != nil {
 		return false, check.ValidationError(err.Error())
 	}
@@ -59,12 +59,12 @@ func (e *Editor) PlanPolicy(vhost, name string, operator bool, w PolicyWish) (Pl
 	if v == nil {
 		return p, ErrNoVHost
 	}
-	foreseen, err := v.foreseeSlow(nil, pattern.Stored(record.Pattern))
+	foreseen, err := v.precomputeIfSlow(nil, pattern.Stored(record.Pattern))
 	if err != nil {
 		return p, check.ValidationError(err.Error())
 	}
 	foreseen.forget()
-	return p, e.checkReleased([]meta.Op{p.op()})
+	return p, e.checkOldNodesCanRead([]meta.Op{p.op()})
 }
 
 func (p PlannedPolicy) key() string { return key(policySection(p.operator), p.VHost, p.name) }
@@ -93,7 +93,7 @@ func (e *Editor) PutPolicies(ctx context.Context, planned []PlannedPolicy) error
 }
 
 func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []PlannedPolicy) error {
-	defer e.foreseePolicies(vhost, planned).forget()
+	defer e.precomputePolicies(vhost, planned).forget()
 	last := map[string]int{} // index in planned, by key
 	for i, p := range planned {
 		last[p.key()] = i
@@ -107,7 +107,7 @@ func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []Plan
 		for i, p := range planned {
 			switch have := v.policy(p.operator, p.name); {
 			case last[p.key()] != i:
-			case have.says(&p.record) && !e.doubts.has(p.key()):
+			case have.equalsRecord(&p.record) && !e.doubts.has(p.key()):
 				found.Guards = append(found.Guards, meta.Guard{Key: p.key(), Revision: have.Revision})
 			default:
 				txn.Ops = append(txn.Ops, p.op())
@@ -122,7 +122,7 @@ func (e *Editor) putPoliciesOf(ctx context.Context, vhost string, planned []Plan
 
 // DeletePolicy removes a policy. existed reports whether there was one.
 func (e *Editor) DeletePolicy(ctx context.Context, vhost, name string, operator bool) (existed bool, err error) {
-	foreseen, err := e.foreseePolicy(vhost, name, operator, nil)
+	foreseen, err := e.precomputePolicy(vhost, name, operator, nil)
 	if err != nil {
 		return false, err
 	}

@@ -46,7 +46,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 	d.Name = CleanName(d.Name)
 	generated := d.Name == ""
 	name := d.Name
-	defer e.foreseeName(d.VHost, name).forget()
+	defer e.precomputeName(d.VHost, name).forget()
 	var found *Queue
 	plan := func(c *Catalog) (meta.Txn, error) {
 		v := c.VHost(d.VHost)
@@ -70,7 +70,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		}
 		if have := v.Queue(name); have != nil {
 			found = have
-			return there(key(sectionQueue, v.Name, name), have.Revision), orNil(equivalentQueue(have, want))
+			return existsPlan(key(sectionQueue, v.Name, name), have.Revision), orNil(equivalentQueue(have, want))
 		}
 		if refusal := check.Overlong("queue name", name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -78,7 +78,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		found = want
 		return e.createQueue(c, v, want, by)
 	}
-	if err := e.placed(ctx, func() error { return e.editInLine(ctx, durable, plan) }); err != nil {
+	if err := e.retryUntilPlaced(ctx, func() error { return e.editInLine(ctx, durable, plan) }); err != nil {
 		return nil, err
 	}
 	if q := e.Catalog().QueueByID(found.ID); q != nil {
@@ -190,10 +190,10 @@ func (e *Editor) createQueue(c *Catalog, v *VHost, q *Queue, by Actor) (meta.Txn
 	k := key(sectionQueue, v.Name, q.Name)
 	absent := meta.Guard{Key: k}
 	if limit, ok := v.Limit("max-queues"); ok {
-		absent = e.counted(absent, c, limit-int64(v.QueueCount()), key(sectionQueue, v.Name))
+		absent = e.guardCount(absent, c, limit-int64(v.QueueCount()), key(sectionQueue, v.Name))
 	}
 	if e.QueueLimit > 0 {
-		absent = e.counted(absent, c, e.QueueLimit-int64(c.byID.Len()), sectionQueue)
+		absent = e.guardCount(absent, c, e.QueueLimit-int64(c.byID.Len()), sectionQueue)
 	}
 	return meta.Txn{Guards: []meta.Guard{v.guard(), absent}, Ops: []meta.Op{put(k, &q.QueueRecord, !q.Lasting())}}, nil
 }
@@ -221,7 +221,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 	if refusal := cmp.Or(check.QueueArguments(q.Type, where, q.Table), checkProperties(q, where)); refusal != nil {
 		return refusal
 	}
-	if refusal := v.admits(where, q.Name, q.Table, q.fits); refusal != nil {
+	if refusal := v.checkNamePolicies(where, q.Name, q.Table, q.fits); refusal != nil {
 		return refusal
 	}
 	if !q.Durable && !q.Exclusive && e.Forbidden["transient_nonexcl_queues"] {

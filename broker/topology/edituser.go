@@ -39,7 +39,7 @@ func (e *Editor) DeleteUser(ctx context.Context, name string) (existed bool, err
 		u := c.User(name)
 		existed = u != nil
 		if !existed {
-			return notThere(key(sectionUser, name)), nil
+			return absentPlan(key(sectionUser, name)), nil
 		}
 		txn := meta.Txn{Guards: []meta.Guard{u.guard()}, Ops: []meta.Op{drop(key(sectionUser, name))}}
 		for v := range c.VHosts {

@@ -65,7 +65,7 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 		if created {
 			record.Keys = keys
 			txn := e.createVHost(c, name, &record)
-			bring(&txn, c, name, brought, records)
+			addNewcomers(&txn, c, name, brought, records)
 			return txn, nil
 		}
 		return putIf(key(sectionVHost, name), &record, v.guard()), nil

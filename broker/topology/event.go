@@ -48,7 +48,7 @@ type transition struct {
 func (t *transition) events(ops []meta.Op) (list []Event) {
 	for _, op := range ops {
 		section, names := splitKey(op.Key)
-		if tell := tellers[section]; tell != nil {
+		if tell := eventBuilders[section]; tell != nil {
 			list = append(list, tell(t, names, op.Value)...)
 		}
 	}
@@ -73,22 +73,22 @@ func churn(before *Catalog, ops []meta.Op) (created, deleted uint64) {
 }
 
 // eventBuilders build the events for an op, by the section of its key. A nil value is a deletion.
-var tellers = map[string]func(t *transition, names []string, value []byte) []Event{
-	sectionVHost:      tellVHost,
-	sectionUser:       tellUser,
-	sectionPermission: tellPermission,
-	sectionTopic:      tellTopic,
-	sectionPolicy:     tellPolicy,
-	sectionOperator:   tellOperatorPolicy,
+var eventBuilders = map[string]func(t *transition, names []string, value []byte) []Event{
+	sectionVHost:      vhostEvents,
+	sectionUser:       userEvents,
+	sectionPermission: permissionEvents,
+	sectionTopic:      topicPermissionEvents,
+	sectionPolicy:     userPolicyEvents,
+	sectionOperator:   operatorPolicyEvents,
 	sectionParameter: func(_ *transition, names []string, value []byte) []Event {
-		return tellParameter(value, field("component", names[1]), field("name", names[2]), field("vhost", names[0]))
+		return parameterEvents(value, field("component", names[1]), field("name", names[2]), field("vhost", names[0]))
 	},
 	sectionGlobal: func(_ *transition, names []string, value []byte) []Event {
-		return tellParameter(value, field("component", "global"), field("name", names[0]))
+		return parameterEvents(value, field("component", "global"), field("name", names[0]))
 	},
-	sectionExchange: tellExchange,
-	sectionQueue:    tellQueue,
-	sectionBinding:  tellBinding,
+	sectionExchange: exchangeEvents,
+	sectionQueue:    queueEvents,
+	sectionBinding:  bindingEvents,
 }
 
 func field(key string, value any) protocol.Field { return protocol.Field{Key: key, Value: value} }
@@ -103,7 +103,7 @@ func record[R any](value []byte) (r R) {
 	return r
 }
 
-func tellVHost(t *transition, names []string, value []byte) []Event {
+func vhostEvents(t *transition, names []string, value []byte) []Event {
 	name := names[0]
 	if value == nil {
 		return one("vhost.deleted", field("name", name))
@@ -127,7 +127,7 @@ func tellVHost(t *transition, names []string, value []byte) []Event {
 	}
 }
 
-func tellUser(t *transition, names []string, value []byte) []Event {
+func userEvents(t *transition, names []string, value []byte) []Event {
 	name := field("name", names[0])
 	if value == nil {
 		return one("user.deleted", name)
@@ -151,7 +151,7 @@ func tellUser(t *transition, names []string, value []byte) []Event {
 	return []Event{tags}
 }
 
-func tellPermission(_ *transition, names []string, value []byte) []Event {
+func permissionEvents(_ *transition, names []string, value []byte) []Event {
 	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("permission.deleted", whose...)
@@ -160,7 +160,7 @@ func tellPermission(_ *transition, names []string, value []byte) []Event {
 	return one("permission.created", append(whose, field("configure", r.Configure), field("write", r.Write), field("read", r.Read))...)
 }
 
-func tellTopic(_ *transition, names []string, value []byte) []Event {
+func topicPermissionEvents(_ *transition, names []string, value []byte) []Event {
 	whose := protocol.Table{field("user", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("topic.permission.deleted", whose...)
@@ -169,17 +169,17 @@ func tellTopic(_ *transition, names []string, value []byte) []Event {
 	return one("topic.permission.created", append(whose, field("exchange", names[2]), field("write", r.Write), field("read", r.Read))...)
 }
 
-func tellPolicy(t *transition, names []string, value []byte) []Event {
+func userPolicyEvents(t *transition, names []string, value []byte) []Event {
 	return t.policyEvents(false, "policy.cleared", names, value)
 }
 
 // operatorPolicyEvents also emits a parameter event, because an operator policy is a parameter in RabbitMQ.
-func tellOperatorPolicy(t *transition, names []string, value []byte) []Event {
+func operatorPolicyEvents(t *transition, names []string, value []byte) []Event {
 	list := t.policyEvents(true, "operator.policy.cleared", names, value)
 	if list == nil {
 		return nil
 	}
-	return append(tellParameter(value, field("component", ComponentOperator), field("name", names[1]), field("vhost", names[0])), list...)
+	return append(parameterEvents(value, field("component", ComponentOperator), field("name", names[1]), field("vhost", names[0])), list...)
 }
 
 // policyEvents returns the event for a policy, then one for each queue to which it applied or applies. Setting a policy to its current value yields none.
@@ -188,7 +188,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 	ofPolicy, ofQueue, says := cleared, "queue.policy.cleared", protocol.Table{}
 	if value != nil {
 		r := record[PolicyRecord](value)
-		if before != nil && before.policy(operator, names[1]).says(&r) {
+		if before != nil && before.policy(operator, names[1]).equalsRecord(&r) {
 			return nil
 		}
 		ofPolicy, ofQueue, says = "policy.set", "queue.policy.updated", protocol.Table{
@@ -210,7 +210,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 }
 
 // equalsRecord reports whether p is not nil and equals r.
-func (p *Policy) says(r *PolicyRecord) bool {
+func (p *Policy) equalsRecord(r *PolicyRecord) bool {
 	return p != nil && p.Pattern == r.Pattern && p.ApplyTo == r.ApplyTo && p.Priority == r.Priority && bytes.Equal(p.Definition, r.Definition)
 }
 
@@ -223,7 +223,7 @@ func (q *Queue) follows(operator bool, name string) bool {
 	return p != nil && p.Name == name
 }
 
-func tellParameter(value []byte, which ...protocol.Field) []Event {
+func parameterEvents(value []byte, which ...protocol.Field) []Event {
 	if value == nil {
 		return one("parameter.cleared", which...)
 	}
@@ -232,7 +232,7 @@ func tellParameter(value []byte, which ...protocol.Field) []Event {
 	return one("parameter.set", append(which, field("value", fieldOf(shown)))...)
 }
 
-func tellExchange(t *transition, names []string, value []byte) []Event {
+func exchangeEvents(t *transition, names []string, value []byte) []Event {
 	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	if value == nil {
 		return one("exchange.deleted", which...)
@@ -249,7 +249,7 @@ func tellExchange(t *transition, names []string, value []byte) []Event {
 		field("arguments", Terms(r.Arguments.Decode())), field("policy", policy))...)
 }
 
-func tellQueue(t *transition, names []string, value []byte) []Event {
+func queueEvents(t *transition, names []string, value []byte) []Event {
 	which := protocol.Table{field("name", names[1]), field("vhost", names[0])}
 	before := t.before.VHost(names[0]).Queue(names[1])
 	if value == nil {
@@ -273,7 +273,7 @@ func tellQueue(t *transition, names []string, value []byte) []Event {
 	return one("queue.created", which...)
 }
 
-func tellBinding(t *transition, names []string, value []byte) []Event {
+func bindingEvents(t *transition, names []string, value []byte) []Event {
 	kind := "queue"
 	if names[2] == "x" {
 		kind = "exchange"

@@ -14,7 +14,7 @@ func (x *Exchange) Remembering() matching.Memory { return x.kind.Memory }
 func (x *Exchange) Unbound() bool { return x.outgoing.Len() == 0 }
 
 // addMemoryQueue creates the hidden queue of an exchange. Groups treat it like any other queue, but clients cannot address it.
-func (b *builder) remember(v *VHost, x *Exchange) {
+func (b *builder) addMemoryQueue(v *VHost, x *Exchange) {
 	record := x.Behind
 	q := &Queue{Name: x.Name, VHost: x.VHost, Revision: x.Revision, incoming: noEdges, hidden: true}
 	q.ID, q.Group, q.Durable, q.Type = record.ID, record.Group, x.stored(), "classic"

@@ -36,7 +36,7 @@ func (e *Editor) newcomers(vhost string) (list []Newcomer, records map[string]*U
 }
 
 // addNewcomers adds the default users and their permissions to the transaction that creates a vhost.
-func bring(txn *meta.Txn, c *Catalog, vhost string, list []Newcomer, records map[string]*UserRecord) {
+func addNewcomers(txn *meta.Txn, c *Catalog, vhost string, list []Newcomer, records map[string]*UserRecord) {
 	for _, n := range list {
 		k := key(sectionUser, n.Name)
 		u, record := c.User(n.Name), records[n.Name]

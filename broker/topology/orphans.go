@@ -21,7 +21,7 @@ func (b *builder) orphan(key string, revision int64) {
 }
 
 // clearOrphan removes a key from the orphans, if it is one.
-func (b *builder) cleared(key string) {
+func (b *builder) clearOrphan(key string) {
 	if b.next.orphans.Len() > 0 {
 		b.next.orphans = b.next.orphans.Delete(key)
 	}
@@ -41,7 +41,7 @@ func (b *builder) orphanEdges(v *VHost, of ...edges) {
 // orphanEmptied records as orphans the auto-delete exchanges that lost their last binding but still exist. That happens when the binding
 // vanishes with a queue of a dead node, which could not delete the exchange. Until they are swept they stay visible and may be bound again.
 // An exchange of the same name created by this event is not affected.
-func (b *builder) leaveEmptied() {
+func (b *builder) orphanEmptied() {
 	for _, x := range b.emptied {
 		if now := b.vhost(x.VHost).Exchange(x.Name); now != nil && now.Revision == x.Revision && now.outgoing.Len() == 0 {
 			b.orphan(now.key(), now.Revision)
@@ -50,12 +50,12 @@ func (b *builder) leaveEmptied() {
 }
 
 // doomed reports whether an exchange is about to be deleted: as an orphan, or by auto-delete after the exchanges it is bound to.
-func (c *Catalog) leaves(x *Exchange) bool {
-	return c.orphans.Len() > 0 && c.leavesWith(x, map[string]bool{})
+func (c *Catalog) doomed(x *Exchange) bool {
+	return c.orphans.Len() > 0 && c.doomedRecursive(x, map[string]bool{})
 }
 
 // doomedRecursive implements doomed. judged holds the visited exchanges; those in a cycle keep each other alive.
-func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
+func (c *Catalog) doomedRecursive(x *Exchange, judged map[string]bool) bool {
 	if _, is := c.orphans.Get(x.key()); is {
 		return true
 	}
@@ -64,7 +64,7 @@ func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
 	}
 	judged[x.Name] = false
 	for e := range x.Outgoing {
-		if to := c.VHost(x.VHost).Exchange(e.Destination); !e.ToExchange || to == nil || !c.leavesWith(to, judged) {
+		if to := c.VHost(x.VHost).Exchange(e.Destination); !e.ToExchange || to == nil || !c.doomedRecursive(to, judged) {
 			return false
 		}
 	}
@@ -76,7 +76,7 @@ func (c *Catalog) leavesWith(x *Exchange, judged map[string]bool) bool {
 func (x *Exchange) key() string { return key(sectionExchange, x.VHost, x.Name) }
 
 // orphanPermissions removes the permissions of a deleted user and records them as orphans.
-func (b *builder) leaveUser(name string) {
+func (b *builder) orphanPermissions(name string) {
 	for v := range b.next.VHosts {
 		if v.Permission(name) == nil && v.topics.Len() == 0 {
 			continue
@@ -133,7 +133,7 @@ func (e *Editor) sweep(ctx context.Context, c *Catalog) (revision int64, err err
 // sweepAfterCommit removes orphans caused by a change together with a concurrent one on another node: each may have removed one of the last
 // two bindings of an auto-delete exchange. It returns the revision of its last sweep, or revision if there was none. Orphans that it fails
 // to remove are left to the next change.
-func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
+func (e *Editor) sweepAfterCommit(ctx context.Context, revision int64) int64 {
 	for c := e.Catalog(); c.orphans.Len() > 0; c = e.Catalog() {
 		swept, err := e.sweep(ctx, c)
 		if errors.Is(err, meta.ErrConflict) {
@@ -149,7 +149,7 @@ func (e *Editor) sweepBehind(ctx context.Context, revision int64) int64 {
 }
 
 // parentsFirst returns txn with the ops first whose effect turns the remaining keys into orphans.
-func decidingFirst(txn meta.Txn) meta.Txn {
+func parentsFirst(txn meta.Txn) meta.Txn {
 	if len(txn.Ops) > 1 {
 		txn.Ops = slices.Clone(txn.Ops)
 		slices.SortStableFunc(txn.Ops, func(a, b meta.Op) int { return cmp.Compare(weight(a.Key), weight(b.Key)) })
@@ -175,7 +175,7 @@ func (e *Editor) commit(ctx context.Context, c *Catalog, txn meta.Txn, durable f
 			return 0, true, nil
 		}
 	} else {
-		revision, err = e.send(ctx, decidingFirst(txn), durable)
+		revision, err = e.send(ctx, parentsFirst(txn), durable)
 	}
 	if errors.Is(err, meta.ErrConflict) {
 		return 0, true, e.waitBeyond(ctx, c.Revision)

@@ -33,7 +33,7 @@ func (c *Catalog) PassingExchange(vhost, name string, ifUnused bool) []*Queue {
 
 // WaitUntilRouted waits until the hidden queues have routed their current messages. That may take as long as their slowest consumer, so
 // call it before Unbind and DeleteExchange on a goroutine that nothing else waits for. After an error the caller must not remove anything.
-func (e *Editor) LetPass(ctx context.Context, memories []*Queue) error {
+func (e *Editor) WaitUntilRouted(ctx context.Context, memories []*Queue) error {
 	if e.AwaitRouted == nil {
 		return nil
 	}

@@ -140,14 +140,14 @@ func (x *Exchange) setPolicy(p *Policy) {
 	x.Policy, x.Alternate = p, ""
 	if value, ok := x.Table.Get(argAlternate); ok {
 		x.Alternate, _ = value.(string)
-	} else if name, ok := x.Policy.text(argAlternate); ok && !x.tellsOfAllVHosts() {
+	} else if name, ok := x.Policy.text(argAlternate); ok && !x.coversAllVHosts() {
 		x.Alternate = name
 	}
 }
 
 // coversAllVHosts reports whether x is the event or log exchange. Policies cannot give these an alternate exchange: a policymaker of one
 // vhost could otherwise read messages meant only for users who may bind to them.
-func (x *Exchange) tellsOfAllVHosts() bool {
+func (x *Exchange) coversAllVHosts() bool {
 	return x.Name == "amq.rabbitmq.event" || x.Name == "amq.rabbitmq.log"
 }
 
@@ -213,14 +213,14 @@ func reconsider(has *Policy, list []*Policy, changes []policyChange, operator bo
 func (b *builder) repolicy() {
 	for name, changes := range b.stale {
 		v := b.vhosts[name]
-		if v == nil || b.born[name] {
+		if v == nil || b.newVHosts[name] {
 			continue
 		}
 		for q := range v.Queues {
 			policy, operator := reconsider(q.Policy, v.policies, changes, false, q.fits), reconsider(q.Operator, v.operators, changes, true, q.fits)
 			if policy != q.Policy || operator != q.Operator {
 				after := *q
-				after.Policy, after.Operator, after.mortal = policy, operator, q.MayExpire()
+				after.Policy, after.Operator, after.couldExpire = policy, operator, q.MayExpire()
 				after.Config = b.share(after.config(v.consumerTimeoutMs))
 				b.setQueue(v, &after)
 				b.change.Queues = append(b.change.Queues, QueueChange{Before: q, After: &after})

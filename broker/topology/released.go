@@ -8,7 +8,7 @@ import (
 
 // checkOldNodesCanRead rejects, until the upgrade is finalised, records that the first release misreads or cannot load. A pattern that it
 // cannot load terminates its nodes and keeps them from starting.
-func (e *Editor) checkReleased(ops []meta.Op) error {
+func (e *Editor) checkOldNodesCanRead(ops []meta.Op) error {
 	if e.finalised() {
 		return nil
 	}

@@ -54,7 +54,7 @@ func (r *removal) exchange(x *Exchange) {
 	} else {
 		r.guard(k, x.Revision)
 	}
-	r.drop(k, !r.of.endures(&x.ExchangeRecord))
+	r.drop(k, !r.of.outlivesNode(&x.ExchangeRecord))
 	for e := range x.Outgoing {
 		r.edge(e)
 	}
@@ -91,12 +91,12 @@ func (r *removal) edge(e *Edge) {
 // lasting reports whether a binding survives a restart: both its ends do.
 func (r *removal) lasting(e *Edge) bool {
 	source := r.v.Exchange(e.Source)
-	if source == nil || !r.of.endures(&source.ExchangeRecord) {
+	if source == nil || !r.of.outlivesNode(&source.ExchangeRecord) {
 		return false
 	}
 	if e.ToExchange {
 		x := r.v.Exchange(e.Destination)
-		return x != nil && r.of.endures(&x.ExchangeRecord)
+		return x != nil && r.of.outlivesNode(&x.ExchangeRecord)
 	}
 	q := r.v.Queue(e.Destination)
 	return q != nil && q.Lasting()

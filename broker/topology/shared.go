@@ -33,15 +33,15 @@ func (e *Editor) CatchUp(ctx context.Context) error {
 }
 
 // existsPlan is the plan for a request whose object already exists at revision.
-func there(key string, revision int64) meta.Txn {
+func existsPlan(key string, revision int64) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key, Revision: revision}}}
 }
 
 // absentPlan is the plan for deleting a pair that does not exist.
-func notThere(key string) meta.Txn { return there(key, 0) }
+func absentPlan(key string) meta.Txn { return existsPlan(key, 0) }
 
 // absentEverywherePlan is absentPlan for a deletion that all nodes must have seen. The newest change in c may be the one that removed the pair.
-func missing(c *Catalog, key string) meta.Txn {
+func absentEverywherePlan(c *Catalog, key string) meta.Txn {
 	return meta.Txn{Guards: []meta.Guard{{Key: key}, {Revision: c.Newest}}}
 }
 
@@ -72,7 +72,7 @@ func (e *Editor) AwaitSpread(ctx context.Context, q *Queue) error {
 func (e *Editor) HasQueue(ctx context.Context, vhost, name string) (bool, error) {
 	return e.has(ctx, func(c *Catalog) meta.Txn {
 		if q := c.VHost(vhost).Queue(name); q != nil {
-			return there(key(sectionQueue, vhost, name), q.Revision)
+			return existsPlan(key(sectionQueue, vhost, name), q.Revision)
 		}
 		return meta.Txn{}
 	})
@@ -81,8 +81,8 @@ func (e *Editor) HasQueue(ctx context.Context, vhost, name string) (bool, error)
 // HasExchange is HasQueue for an exchange.
 func (e *Editor) HasExchange(ctx context.Context, vhost, name string) (bool, error) {
 	return e.has(ctx, func(c *Catalog) meta.Txn {
-		if x := c.VHost(vhost).Exchange(name); x != nil && !c.leaves(x) {
-			return there(x.key(), x.Revision)
+		if x := c.VHost(vhost).Exchange(name); x != nil && !c.doomed(x) {
+			return existsPlan(x.key(), x.Revision)
 		}
 		return meta.Txn{}
 	})
@@ -103,7 +103,7 @@ func (e *Editor) has(ctx context.Context, find func(*Catalog) meta.Txn) (found b
 
 // needsCertainSpread reports whether a node that has not seen a change may lose messages: those for a new object, or those that a cleared
 // policy would drop. No other removal puts messages at risk.
-func savesMessages(ops []meta.Op) bool {
+func needsCertainSpread(ops []meta.Op) bool {
 	if len(ops) == 1 && isPolicy(ops[0].Key) {
 		return true
 	}
@@ -121,7 +121,7 @@ const nearLimit = 16
 
 // guardCount extends the guard of a new object whose limit allows room more, including this one: no other node may have created one since
 // they were counted. Their keys begin with below and a slash.
-func (e *Editor) counted(g meta.Guard, c *Catalog, room int64, below string) meta.Guard {
+func (e *Editor) guardCount(g meta.Guard, c *Catalog, room int64, below string) meta.Guard {
 	if e.Others != nil && room <= nearLimit {
 		g.Below, g.Read = below+"/", c.Revision
 	}

@@ -35,7 +35,7 @@ const Life = 10 * 365 * 24 * time.Hour
 const NodeLife = 90 * 24 * time.Hour
 
 // clockSkew is how far a certificate is backdated, because clocks differ.
-const early = time.Hour
+const clockSkew = time.Hour
 
 // Authority can sign certificates of nodes.
 type Authority struct {
@@ -58,14 +58,14 @@ func (d Dir) Create(now time.Time) (*Authority, error) {
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "Warren cluster " + serial.Text(36)[:8]},
-		NotBefore: now.Add(-early), NotAfter: now.Add(Life), IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(Life), IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}
-	both, err := pair(key, signed)
+	both, err := encodePEM(key, signed)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (a *Authority) sign(key any, names Names, now time.Time, life time.Duration
 		end = a.certificate.NotAfter
 	}
 	return x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: names.first()}, NotBefore: now.Add(-early), NotAfter: end,
+		SerialNumber: serial, Subject: pkix.Name{CommonName: names.first()}, NotBefore: now.Add(-clockSkew), NotAfter: end,
 		DNSNames: names.DNS, IPAddresses: names.IP, KeyUsage: x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, a.certificate, key, a.key)
@@ -233,7 +233,7 @@ func (n *Names) covered(c *x509.Certificate) bool {
 }
 
 // encodePEM encodes a private key and certificates as one PEM text, so that they are replaced atomically.
-func pair(key crypto.Signer, certificates ...[]byte) (text []byte, err error) {
+func encodePEM(key crypto.Signer, certificates ...[]byte) (text []byte, err error) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err

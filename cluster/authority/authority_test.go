@@ -298,10 +298,10 @@ func TestRequestsThatNoNodeMakes(t *testing.T) {
 		{request(right, many), "has 33 names"},
 		{request(right, Names{DNS: []string{"*.example.com"}}), "is no host"},
 		{request(right, Names{IP: []net.IP{net.IPv4zero}}), "is no host"},
-		{make([]byte, saidMax), "are more than"},
+		{make([]byte, messageMax), "are more than"},
 	} {
 		config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{JoinProtocol}}
-		_, err := talk(t.Context(), s.address, config, (&question{Number: token.number[:], Secret: token.secret[:], Request: c.request}).as)
+		_, err := roundTrip(t.Context(), s.address, config, (&question{Number: token.number[:], Secret: token.secret[:], Request: c.request}).as)
 		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%q: %v", c.says, err)
 		}
@@ -315,7 +315,7 @@ func TestRequestsThatNoNodeMakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r reply
-	if err := hear(conn, &r); err != nil || !strings.Contains(r.Error, "are more than") {
+	if err := readMessage(conn, &r); err != nil || !strings.Contains(r.Error, "are more than") {
 		t.Errorf("a long question: %q %v", r.Error, err)
 	}
 }
@@ -327,7 +327,7 @@ func TestNobodyRenewsWithoutACertificate(t *testing.T) {
 		{InsecureSkipVerify: true, NextProtos: []string{RenewProtocol}},
 		{InsecureSkipVerify: true, NextProtos: []string{RenewProtocol}, GetClientCertificate: other.Identity.TLS().GetClientCertificate},
 	} {
-		if _, err := talk(t.Context(), s.address, config, new(question).as); err == nil || !strings.Contains(err.Error(), "tls: ") {
+		if _, err := roundTrip(t.Context(), s.address, config, new(question).as); err == nil || !strings.Contains(err.Error(), "tls: ") {
 			t.Errorf("%v", err)
 		}
 	}
@@ -349,7 +349,7 @@ func TestNobodyRenewsWithoutACertificate(t *testing.T) {
 	}
 	config := identity.TLS()
 	config.NextProtos = []string{RenewProtocol}
-	r, err := talk(t.Context(), s.address, config, (&question{Request: der}).as)
+	r, err := roundTrip(t.Context(), s.address, config, (&question{Request: der}).as)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ const (
 )
 
 // weakCookieParts are parts of cookies that appear in manuals and examples, or are typed without thought.
-var guessed = []string{
+var weakCookieParts = []string{
 	"cookie", "secret", "password", "changeme", "rabbit", "warren", "erlang", "abcdefgh", "12345678", "qwertyui", "swqokodsqalrpclnmeqg",
 }
 
@@ -37,7 +37,7 @@ func (c Cookie) Check() error {
 	lower := strings.ToLower(string(c))
 	distinct := slices.Compact(slices.Sorted(slices.Values([]rune(lower))))
 	if len(c) < cookieLenLeast || len(distinct) < cookieDistinctLeast ||
-		slices.ContainsFunc(guessed, func(part string) bool { return strings.Contains(lower, part) }) {
+		slices.ContainsFunc(weakCookieParts, func(part string) bool { return strings.Contains(lower, part) }) {
 		return fmt.Errorf("the cookie can be guessed: give all nodes one of %d or more random characters, such as openssl rand -hex 20 prints", cookieLenLeast)
 	}
 	return nil
@@ -128,7 +128,7 @@ func (c Cookie) prove(ctx context.Context, address, protocol string, q question)
 		InsecureSkipVerify: true, //nolint:gosec // the proof in the answer verifies who is at the other end of this connection
 	}
 	var expected []byte
-	conn, r, err := begin(ctx, address, config, func(conn *tls.Conn) (*question, error) {
+	conn, r, err := dialAndAsk(ctx, address, config, func(conn *tls.Conn) (*question, error) {
 		chain := conn.ConnectionState().PeerCertificates
 		key, err := c.key(chain[len(chain)-1].Raw)
 		if err != nil {
@@ -182,7 +182,7 @@ func (s *Server) giveToken(conn *tls.Conn, q *question) (r reply, names Names, e
 		return r, names, err
 	}
 	if q.Signs && s.Shares {
-		if r.Authority, err = pair(a.key, a.certificate.Raw); err != nil {
+		if r.Authority, err = encodePEM(a.key, a.certificate.Raw); err != nil {
 			return r, names, err
 		}
 	}

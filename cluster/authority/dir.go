@@ -99,7 +99,7 @@ func (d Dir) trusted() (authority [sha256.Size]byte, known bool) {
 // keep writes the node's certificate and key, after the authority's certificate. The key of a different authority is renamed, or the node
 // would sign with it.
 func (d Dir) keep(key crypto.Signer, signed, authority []byte) error {
-	both, err := pair(key, signed, authority)
+	both, err := encodePEM(key, signed, authority)
 	if err != nil {
 		return err
 	}

@@ -13,15 +13,15 @@ func netipOf(i int) netip.Addr {
 // FuzzHear: whatever comes, it is read in bounded memory or refused.
 func FuzzHear(f *testing.F) {
 	var b bytes.Buffer
-	if err := say(&b, &question{Number: []byte("12345678"), Secret: []byte("s"), Request: []byte("r")}); err != nil {
+	if err := writeMessage(&b, &question{Number: []byte("12345678"), Secret: []byte("s"), Request: []byte("r")}); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b.Bytes())
 	f.Add([]byte{255, 255, 255, 255})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var q question
-		if hear(bytes.NewReader(data), &q) == nil {
-			if _, _, err := read(q.Request); err == nil && len(q.Request) == 0 {
+		if readMessage(bytes.NewReader(data), &q) == nil {
+			if _, _, err := parseRequest(q.Request); err == nil && len(q.Request) == 0 {
 				t.Error("nothing is a request")
 			}
 		}

@@ -34,7 +34,7 @@ func newGate(cookie Cookie, protocol string, logger zerolog.Logger) (*Gate, erro
 	if err != nil {
 		return nil, err
 	}
-	template := &x509.Certificate{NotBefore: time.Now().Add(-early), NotAfter: time.Now().Add(Life)}
+	template := &x509.Certificate{NotBefore: time.Now().Add(-clockSkew), NotAfter: time.Now().Add(Life)}
 	signed, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -51,11 +51,11 @@ func newGate(cookie Cookie, protocol string, logger zerolog.Logger) (*Gate, erro
 func (g *Gate) TLS() *tls.Config { return g.config }
 
 // Admits reports whether the client has proved the cookie, and was sent this node's proof.
-func (g *Gate) Admits(conn *tls.Conn) bool { return g.tell(conn, "an operator", reply{}) }
+func (g *Gate) Admits(conn *tls.Conn) bool { return g.respond(conn, "an operator", reply{}) }
 
 // respond sends a reply to a client that proves the cookie, and reports whether it did.
-func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
-	over := time.AfterFunc(talkTime, func() { _ = conn.Close() })
+func (g *Gate) respond(conn *tls.Conn, who string, told reply) bool {
+	over := time.AfterFunc(exchangeTime, func() { _ = conn.Close() })
 	defer over.Stop()
 	if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != g.config.NextProtos[0] {
 		return false // not logged: nodes keep dialling a stopped node
@@ -68,7 +68,7 @@ func (g *Gate) tell(conn *tls.Conn, who string, told reply) bool {
 		g.server.Logger.Warn().Err(err).Stringer("from", conn.RemoteAddr()).Msg(who + " who shows a cookie is refused")
 		r = reply{Error: err.Error()}
 	}
-	return say(conn, r) == nil && err == nil
+	return writeMessage(conn, r) == nil && err == nil
 }
 
 // Dial returns a connection to the Gate at an address, on which both ends have proved the cookie.

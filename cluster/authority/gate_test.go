@@ -49,7 +49,7 @@ func TestAGateAdmitsByTheCookie(t *testing.T) {
 	}
 	echoes := func(conn *tls.Conn) bool {
 		var q question
-		return hear(conn, &q) == nil && say(conn, reply{Proof: q.Proof}) == nil
+		return readMessage(conn, &q) == nil && writeMessage(conn, reply{Proof: q.Proof}) == nil
 	}
 	for _, c := range []struct {
 		cookie        Cookie
@@ -73,7 +73,7 @@ func TestWhoIsRefusedAtAGateGetsNoFurther(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := say(conn, question{}); err != nil {
+	if err := writeMessage(conn, question{}); err != nil {
 		t.Fatal(err)
 	}
 	if said, _ := io.ReadAll(conn); strings.Contains(string(said), "inside") || strings.Contains(string(said), "proof") {

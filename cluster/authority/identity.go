@@ -13,7 +13,7 @@ import (
 
 // RenewAt is when a certificate is to be renewed: when two thirds of its life are over.
 func RenewAt(c *x509.Certificate) time.Time {
-	begins := c.NotBefore.Add(early)
+	begins := c.NotBefore.Add(clockSkew)
 	return begins.Add(c.NotAfter.Sub(begins) * 2 / 3)
 }
 

@@ -28,10 +28,10 @@ const (
 )
 
 // messageMax bounds a question and a reply.
-const saidMax = 16 << 10
+const messageMax = 16 << 10
 
 // exchangeTime bounds the whole of a connection for a certificate.
-const talkTime = 10 * time.Second
+const exchangeTime = 10 * time.Second
 
 // question is a node's request.
 type question struct {
@@ -56,26 +56,26 @@ type reply struct {
 	Waiting   *Waiting `json:"waiting,omitempty"`   // instead of a token: the node is in no cluster yet
 }
 
-func say(w io.Writer, what any) error {
+func writeMessage(w io.Writer, what any) error {
 	data, err := json.Marshal(what)
 	if err != nil {
 		return err
 	}
-	if len(data) > saidMax {
-		return fmt.Errorf("%d bytes are more than the %d that there may be", len(data), saidMax)
+	if len(data) > messageMax {
+		return fmt.Errorf("%d bytes are more than the %d that there may be", len(data), messageMax)
 	}
 	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(data))), data...))
 	return err
 }
 
-func hear(r io.Reader, into any) error {
+func readMessage(r io.Reader, into any) error {
 	head := make([]byte, 4)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return err
 	}
 	n := binary.LittleEndian.Uint32(head)
-	if n > saidMax {
-		return fmt.Errorf("%d bytes are more than the %d that there may be", n, saidMax)
+	if n > messageMax {
+		return fmt.Errorf("%d bytes are more than the %d that there may be", n, messageMax)
 	}
 	data := make([]byte, n)
 	if _, err := io.ReadFull(r, data); err != nil {
@@ -147,7 +147,7 @@ func request(ctx context.Context, address string, config *tls.Config, names Name
 	if err != nil {
 		return nil, r, err
 	}
-	r, err = talk(ctx, address, config, q.as)
+	r, err = roundTrip(ctx, address, config, q.as)
 	return key, r, err
 }
 
@@ -160,7 +160,7 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 	if err != nil {
 		return err
 	}
-	if err := fitting(r.Certificate, ca(), key, names); err != nil {
+	if err := checkIssued(r.Certificate, ca(), key, names); err != nil {
 		return fmt.Errorf("%s answers with a certificate that is of no use: %w", address, err)
 	}
 	if err := d.keep(key, r.Certificate, ca()); err != nil {
@@ -170,7 +170,7 @@ func (d Dir) ask(ctx context.Context, address string, config *tls.Config, names 
 }
 
 // checkIssued checks that a certificate is the one that was requested.
-func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
+func checkIssued(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 	c, err := x509.ParseCertificate(signed)
 	if err != nil {
 		return err
@@ -189,8 +189,8 @@ func fitting(signed, ca []byte, key *ecdsa.PrivateKey, names Names) error {
 }
 
 // roundTrip sends a question and returns the reply. ask builds the question once the connection is established.
-func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (reply, error) {
-	conn, r, err := begin(ctx, address, config, ask)
+func roundTrip(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (reply, error) {
+	conn, r, err := dialAndAsk(ctx, address, config, ask)
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -198,8 +198,8 @@ func talk(ctx context.Context, address string, config *tls.Config, ask func(*tls
 }
 
 // dialAndAsk is like roundTrip, but leaves the connection open unless it fails.
-func begin(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (conn net.Conn, r reply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, talkTime)
+func dialAndAsk(ctx context.Context, address string, config *tls.Config, ask func(*tls.Conn) (*question, error)) (conn net.Conn, r reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTime)
 	defer cancel()
 	if config.ServerName, _, err = net.SplitHostPort(address); err != nil {
 		return nil, r, err
@@ -225,8 +225,8 @@ func exchange(conn *tls.Conn, address string, ask func(*tls.Conn) (*question, er
 	if err != nil {
 		return r, err
 	}
-	if err = say(conn, q); err == nil {
-		err = hear(conn, &r)
+	if err = writeMessage(conn, q); err == nil {
+		err = readMessage(conn, &r)
 	}
 	if err != nil {
 		return r, fmt.Errorf("%s gives no answer: %w", address, err)

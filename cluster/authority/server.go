@@ -77,7 +77,7 @@ func (s *Server) ServeJoin(conn *tls.Conn) { s.serve(conn, "joins", s.join) }
 func (s *Server) ServeRenew(conn *tls.Conn) { s.serve(conn, "renews its certificate", s.renew) }
 
 func (s *Server) serve(conn *tls.Conn, what string, answer func(*tls.Conn, *question) (reply, Names, error)) {
-	over := time.AfterFunc(talkTime, func() { _ = conn.Close() })
+	over := time.AfterFunc(exchangeTime, func() { _ = conn.Close() })
 	defer over.Stop()
 	logger := s.Logger.With().Stringer("from", conn.RemoteAddr()).Logger()
 	r, names, err := s.answer(conn, answer)
@@ -87,7 +87,7 @@ func (s *Server) serve(conn *tls.Conn, what string, answer func(*tls.Conn, *ques
 	} else {
 		logger.Info().Strs("names", names.all()).Msgf("a node %s", what)
 	}
-	if err := say(conn, r); err != nil {
+	if err := writeMessage(conn, r); err != nil {
 		logger.Warn().Err(err).Msg("a node that wanted a certificate has gone")
 	}
 }
@@ -100,7 +100,7 @@ func (s *Server) answer(conn *tls.Conn, answer func(*tls.Conn, *question) (reply
 		}
 	}()
 	var q question
-	if err := hear(conn, &q); err != nil {
+	if err := readMessage(conn, &q); err != nil {
 		return r, n, fmt.Errorf("the question cannot be read: %w", err)
 	}
 	select {
@@ -121,11 +121,11 @@ func (s *Server) join(conn *tls.Conn, q *question) (r reply, names Names, err er
 	}
 	var number [8]byte
 	copy(number[:], q.Number)
-	if err := s.Dir.admits(number, q.Secret, now); err != nil {
+	if err := s.Dir.checkToken(number, q.Secret, now); err != nil {
 		s.failures.note(from.Addr(), now)
 		return r, names, err
 	}
-	request, names, err := read(q.Request)
+	request, names, err := parseRequest(q.Request)
 	if err != nil {
 		return r, names, err
 	}
@@ -134,7 +134,7 @@ func (s *Server) join(conn *tls.Conn, q *question) (r reply, names Names, err er
 
 // renew signs for a node that has a certificate, with the names in that certificate: a node cannot obtain others by asking.
 func (s *Server) renew(conn *tls.Conn, q *question) (r reply, names Names, err error) {
-	request, _, err := read(q.Request)
+	request, _, err := parseRequest(q.Request)
 	if err != nil {
 		return r, names, err
 	}
@@ -156,7 +156,7 @@ func (s *Server) sign(key any, names Names, now time.Time) (r reply, _ Names, er
 }
 
 // parseRequest parses a certificate request, and rejects what no genuine node would ask for.
-func read(der []byte) (*x509.CertificateRequest, Names, error) {
+func parseRequest(der []byte) (*x509.CertificateRequest, Names, error) {
 	var names Names
 	request, err := x509.ParseCertificateRequest(der)
 	if err != nil {

@@ -65,7 +65,7 @@ var ErrToken = errors.New("the token is not known here, or has ended: warren clu
 
 // NewToken issues a token, and removes expired ones.
 func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token, err error) {
-	if err := d.forget(now); err != nil {
+	if err := d.removeExpired(now); err != nil {
 		return t, err
 	}
 	t.fingerprint = a.Fingerprint()
@@ -80,7 +80,7 @@ func (d Dir) NewToken(a *Authority, now time.Time, life time.Duration) (t Token,
 }
 
 // removeExpired removes expired tokens, and the leftovers of a crash.
-func (d Dir) forget(now time.Time) error {
+func (d Dir) removeExpired(now time.Time) error {
 	list, err := os.ReadDir(d.tokens())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -110,7 +110,7 @@ func (d Dir) isSpent(file os.DirEntry, now time.Time) bool {
 }
 
 // Revoke revokes all issued tokens.
-func (d Dir) Revoke() error { return d.forget(time.Unix(1<<60, 0)) }
+func (d Dir) Revoke() error { return d.removeExpired(time.Unix(1<<60, 0)) }
 
 func (d Dir) stored(number string) (s stored, err error) {
 	data, err := readFile(filepath.Join(d.tokens(), number))
@@ -121,7 +121,7 @@ func (d Dir) stored(number string) (s stored, err error) {
 }
 
 // checkToken returns ErrToken unless the token was issued here and has not expired.
-func (d Dir) admits(number [8]byte, secret []byte, now time.Time) error {
+func (d Dir) checkToken(number [8]byte, secret []byte, now time.Time) error {
 	s, err := d.stored(hex.EncodeToString(number[:]))
 	if err != nil && !errors.Is(err, ErrNone) {
 		return fmt.Errorf("reading a token: %w", err)

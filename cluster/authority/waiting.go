@@ -28,7 +28,7 @@ func NewNewcomer(cookie Cookie, logger zerolog.Logger) (*Newcomer, error) {
 
 // Answer tells the client that this node is waiting, if the client proves the cookie.
 func (n *Newcomer) Answer(conn net.Conn, w Waiting) {
-	n.gate.tell(tls.Server(conn, n.gate.config), "a peer", reply{Node: w.Node, Waiting: &w})
+	n.gate.respond(tls.Server(conn, n.gate.config), "a peer", reply{Node: w.Node, Waiting: &w})
 }
 
 // Meet asks the node at an address whether it waits; nil: it is in a cluster.

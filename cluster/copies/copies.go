@@ -67,7 +67,7 @@ type Copies struct {
 
 	mu      sync.Mutex // guards what follows, and changes of layout
 	damaged map[uint64]error
-	asked   map[uint64]*asking // release requests for copies that are being given up
+	asked   map[uint64]*releaseRequest // release requests for copies that are being given up
 
 	seen map[uint64]uint64 // the era in which checkLeaving last saw each group. owner: Arrange
 	healing
@@ -75,7 +75,7 @@ type Copies struct {
 
 // New returns the Copies of a node, with this initial layout.
 func New(node uint64, member Member, places map[uint64]Place) *Copies {
-	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*asking{}, seen: map[uint64]uint64{}, healing: newHealing()}
+	c := &Copies{Node: node, Member: member, damaged: map[uint64]error{}, asked: map[uint64]*releaseRequest{}, seen: map[uint64]uint64{}, healing: newHealing()}
 	c.layout.Store(newLayout(places))
 	return c
 }
@@ -87,13 +87,13 @@ func (c *Copies) Layout() *Layout { return c.layout.Load() }
 func (c *Copies) Begin() error {
 	l := c.Layout()
 	for _, id := range l.IDs {
-		if err := c.meet(id, l); err != nil {
+		if err := c.checkLeaving(id, l); err != nil {
 			return err
 		}
 		if !l.Holds(id, c.Node) {
 			continue
 		}
-		if err := c.open(id, l.begins(id, c.Node)); err != nil {
+		if err := c.open(id, l.initialMembers(id, c.Node)); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Copies) Begin() error {
 }
 
 // checkLeaving checks, once in each era of a group, whether the group is moving to other nodes and still needs this one.
-func (c *Copies) meet(id uint64, l *Layout) error {
+func (c *Copies) checkLeaving(id uint64, l *Layout) error {
 	era := l.Of(id).Era
 	if last, met := c.seen[id]; met && last == era || c.Member == nil {
 		return nil
@@ -118,11 +118,11 @@ func (c *Copies) meet(id uint64, l *Layout) error {
 // openLeaving opens the copy of a group that is to leave this node, or bootstraps one that the node has yet to begin. Until the group's own
 // log removes the node, its vote may be needed, and it may hold the only copy of messages.
 func (c *Copies) openLeaving(id uint64, l *Layout) error {
-	first := l.owes(id, c.Node)
+	first := l.leavingMembers(id, c.Node)
 	if first == nil && !c.Member.Has(id) {
 		return nil
 	}
-	_, err := c.enter(id)
+	_, err := c.enterEra(id)
 	switch {
 	case err != nil:
 	case c.Member.Has(id): // otherwise enterEra has dropped it
@@ -151,7 +151,7 @@ func (c *Copies) Arrange(places map[uint64]Place) error {
 	c.mu.Unlock()
 	for _, id := range l.IDs {
 		c.advance(id, l)
-		if err := c.meet(id, l); err != nil {
+		if err := c.checkLeaving(id, l); err != nil {
 			return err
 		}
 		if !l.Holds(id, c.Node) {
@@ -161,7 +161,7 @@ func (c *Copies) Arrange(places map[uint64]Place) error {
 			return err
 		}
 		if !c.serves(id) && c.Refuses(id) == nil && !c.given[id] {
-			if err := c.open(id, l.begins(id, c.Node)); err != nil {
+			if err := c.open(id, l.initialMembers(id, c.Node)); err != nil {
 				return err
 			}
 		}
@@ -197,7 +197,7 @@ func (c *Copies) leave(id uint64, l *Layout) error {
 
 // open starts to serve a group from its copy. Damage is recorded, not returned.
 func (c *Copies) open(id uint64, members []uint64) error {
-	_, err := c.enter(id)
+	_, err := c.enterEra(id)
 	if err == nil {
 		err = c.Groups.Open(id, members)
 	}
@@ -283,7 +283,7 @@ func (l *Layout) Of(id uint64) Place { return l.places[id] }
 func (l *Layout) Holds(id, node uint64) bool { return slices.Contains(l.places[id].Members, node) }
 
 // initialMembers returns the members to open a group with on a node: its initial members, or nil if the node joins it.
-func (l *Layout) begins(id, node uint64) []uint64 {
+func (l *Layout) initialMembers(id, node uint64) []uint64 {
 	if first := l.places[id].First; slices.Contains(first, node) {
 		return first
 	}
@@ -292,11 +292,11 @@ func (l *Layout) begins(id, node uint64) []uint64 {
 
 // leavingMembers is initialMembers for a group that is to leave a node, and may be unable to elect a leader without it. It returns nil for
 // a group that the node was to begin alone and that has arrived elsewhere: that group has already had a leader.
-func (l *Layout) owes(id, node uint64) []uint64 {
+func (l *Layout) leavingMembers(id, node uint64) []uint64 {
 	if of := l.places[id]; len(of.First) == 1 && of.From != node {
 		return nil
 	}
-	return l.begins(id, node)
+	return l.initialMembers(id, node)
 }
 
 // OfSize returns the groups of a size. Groups without a Size have the size usual.

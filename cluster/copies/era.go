@@ -25,17 +25,17 @@ func (c *Copies) advance(id uint64, l *Layout) {
 	case c.Refuses(id) == nil:
 		return
 	}
-	if advanced, err := c.enter(id); err == nil && advanced { // damage is met again, and recorded, when the copy is opened
+	if advanced, err := c.enterEra(id); err == nil && advanced { // damage is met again, and recorded, when the copy is opened
 		c.note(id, nil)
 	}
 }
 
 // enterEra moves the stored copy of a closed group into the group's current era, and reports whether it had to.
-func (c *Copies) enter(id uint64) (advanced bool, err error) {
+func (c *Copies) enterEra(id uint64) (advanced bool, err error) {
 	l := c.Layout()
 	of := l.Of(id)
 	if c.Member == nil || of.Era == 0 {
 		return false, nil
 	}
-	return c.Member.Advance(id, of.Era, of.Kept == c.Node, l.begins(id, c.Node))
+	return c.Member.Advance(id, of.Era, of.Kept == c.Node, l.initialMembers(id, c.Node))
 }

@@ -54,7 +54,7 @@ func (c *Copies) Stuck() error {
 
 // mayGiveUp reports whether all groups can be given up at this point, and takes the steps that lead there.
 func (c *Copies) mayGiveUp(l *Layout) bool {
-	if why := c.stays; c.stuck.Load() == nil {
+	if why := c.permanent; c.stuck.Load() == nil {
 		c.stuck.Store(&why)
 	}
 	if c.needed(l) {
@@ -62,7 +62,7 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 	}
 	if c.round == nil {
 		c.round = &round{refused: true}
-		c.Logger.Error().Err(c.stays).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
+		c.Logger.Error().Err(c.permanent).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
 		c.readAll() // a damaged copy must not count as good while this node waits, or another gives up an intact one
 	}
 	c.Member.Spare() // repeated in case the node was revived; a leader releases a copy only after leading for a while
@@ -71,17 +71,17 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 
 // giveUp begins to give up all groups if the node must, and calls Member.Anew once all are given up.
 func (c *Copies) giveUp(l *Layout) {
-	if c.stays == nil {
-		c.stays = c.Member.Stuck()
+	if c.permanent == nil {
+		c.permanent = c.Member.Stuck()
 	}
-	if c.stays == nil {
+	if c.permanent == nil {
 		return
 	}
 	if c.givesUp == nil {
 		if !c.mayGiveUp(l) {
 			return
 		}
-		c.givesUp = c.stays
+		c.givesUp = c.permanent
 		c.Member.Look()
 	}
 	for _, id := range l.IDs {
@@ -107,7 +107,7 @@ func (c *Copies) needed(l *Layout) (needed bool) {
 		if members > 1 || damage[id] != nil {
 			if !c.said {
 				c.said = true
-				c.Logger.Error().Err(c.stays).Uint64("group", id).
+				c.Logger.Error().Err(c.permanent).Uint64("group", id).
 					Msg("this node cannot be rid of its damage as long as the group has too few other members: add nodes, or delete the queues in it")
 			}
 			return true

@@ -12,16 +12,16 @@ import (
 
 // healing is the state of a node's response to damage on its disk. owner: Arrange
 type healing struct {
-	met     map[uint64]bool      // the groups whose damage is known
-	closed  map[uint64]time.Time // when each copy that is to be dropped was closed
-	spoilt  map[uint64]bool      // the groups whose copies cannot be replaced in this directory
-	stays   error                // damage that the node cannot get rid of
-	givesUp error                // why it gives up all its groups; nil: it does not
-	given   map[uint64]bool      // the groups it has given up
-	said    bool                 // the obstacle to giving them up was logged
-	round   *round               // the poll on whether it may begin; nil: it does not intend to
-	left    bool                 // Member.Anew was called
-	eras    map[uint64]uint64    // by group, as the sessions were last notified
+	met       map[uint64]bool      // the groups whose damage is known
+	closed    map[uint64]time.Time // when each copy that is to be dropped was closed
+	spoilt    map[uint64]bool      // the groups whose copies cannot be replaced in this directory
+	permanent error                // damage that the node cannot get rid of
+	givesUp   error                // why it gives up all its groups; nil: it does not
+	given     map[uint64]bool      // the groups it has given up
+	said      bool                 // the obstacle to giving them up was logged
+	round     *round               // the poll on whether it may begin; nil: it does not intend to
+	left      bool                 // Member.Anew was called
+	eras      map[uint64]uint64    // by group, as the sessions were last notified
 }
 
 func newHealing() healing {
@@ -29,7 +29,7 @@ func newHealing() healing {
 }
 
 // releaseRequest is a request to a group's leader to release the damaged copy here.
-type asking struct {
+type releaseRequest struct {
 	closed bool // the copy is closed
 	answer answer
 	at     time.Time // when the answer arrived
@@ -60,7 +60,7 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 	if damage == nil || len(l.Of(id).Members) < 3 || c.spoilt[id] && c.givesUp == nil {
 		return nil
 	}
-	if !served && c.missed(id) {
+	if !served && c.stillNeeded(id) {
 		c.Logger.Warn().Uint64("group", id).Msg("the group cannot do without this node's copy: another one has gone meanwhile. It is used again")
 		delete(c.closed, id)
 		c.note(id, nil) // so that Arrange reopens it
@@ -83,14 +83,14 @@ func (c *Copies) heal(id uint64, l *Layout) error {
 }
 
 // releaseTimeout is how long a group may take to release a closed copy. It is longer than an ordinary change of leader.
-const missedTime = 3 * time.Second
+const releaseTimeout = 3 * time.Second
 
 // stillNeeded reports whether a group fails to release a copy that was closed in order to be dropped. The group would have stayed
 // available, but another member has gone too, and the remaining ones need this one. It is false while a request is pending, because the
 // leader assumes that the copy is closed.
-func (c *Copies) missed(id uint64) bool {
+func (c *Copies) stillNeeded(id uint64) bool {
 	since, closed := c.closed[id]
-	if !closed || time.Since(since) < missedTime {
+	if !closed || time.Since(since) < releaseTimeout {
 		return false
 	}
 	c.mu.Lock()
@@ -132,7 +132,7 @@ func (c *Copies) replace(id uint64) error {
 
 // cannotReplace leaves a copy closed until the node starts again, empty.
 func (c *Copies) cannotReplace(id uint64, why error) {
-	c.stays, c.spoilt[id] = cmp.Or(c.stays, why), true
+	c.permanent, c.spoilt[id] = cmp.Or(c.permanent, why), true
 }
 
 // released returns the latest answer on whether a group releases the copy here. Unless that is yes or still pending, it asks the leader
@@ -160,7 +160,7 @@ func (c *Copies) released(id uint64, closed bool) answer {
 // ask asks the leader of a group to release the copy here.
 func (c *Copies) ask(id uint64, closed bool) {
 	term, _ := c.Member.Term(id) // if it is unreadable, the copy is dropped only together with the node's id: see replace
-	asked := &asking{closed: closed}
+	asked := &releaseRequest{closed: closed}
 	c.mu.Lock()
 	c.asked[id] = asked
 	c.mu.Unlock()

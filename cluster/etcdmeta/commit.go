@@ -103,7 +103,7 @@ func (s *Store) transact(ctx context.Context, guards []meta.Guard, ops []clientv
 		if response.Succeeded && changed(response.Responses) {
 			least++
 		}
-		err = s.judge(response.Header.Revision, least)
+		err = s.checkRevision(response.Header.Revision, least)
 	}
 	if err != nil {
 		return 0, unavailable(err)

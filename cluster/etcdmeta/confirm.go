@@ -56,7 +56,7 @@ func (s *Store) confirm(ctx context.Context, read *clientv3.GetResponse, took ti
 		one.Endpoints, one.Context = []string{url}, ctx
 		go func() { answers <- s.readAt(ctx, one, read.Header.Revision) }()
 	}
-	return judgeReadings(readingOf(read), len(all.Endpoints), answers)
+	return compareReadings(readingOf(read), len(all.Endpoints), answers)
 }
 
 func (s *Store) readAt(ctx context.Context, member clientv3.Config, revision int64) reading {
@@ -73,7 +73,7 @@ func (s *Store) readAt(ctx context.Context, member clientv3.Config, revision int
 }
 
 // compareReadings compares up to count answers with the first reading.
-func judgeReadings(first reading, count int, answers <-chan reading) (err error) {
+func compareReadings(first reading, count int, answers <-chan reading) (err error) {
 	against := map[[sha256.Size]byte]uint64{}
 	for range count {
 		switch other := <-answers; {

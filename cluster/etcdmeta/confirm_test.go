@@ -24,7 +24,7 @@ func TestWhatOtherMembersRead(t *testing.T) {
 		for _, r := range c.answers {
 			answers <- r
 		}
-		err := judgeReadings(has(1, 'a'), len(c.answers), answers)
+		err := compareReadings(has(1, 'a'), len(c.answers), answers)
 		if errors.Is(err, ErrDiffers) != c.differs || errors.Is(err, ErrOutvoted) != c.outvoted || (err != nil) != c.differs {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -84,7 +84,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	o.MaxBytes, o.OpenTimeout = cmp.Or(o.MaxBytes, 3<<19), cmp.Or(o.OpenTimeout, o.Timeout)
 	s := &Store{Options: o, lease: &lease{}, fence: fence{due: make(chan struct{}, 1)}}
-	s.MaxOps, s.MaxBytes = s.MaxOps-1, s.MaxBytes-octetsOf([]meta.Guard{{Key: s.fenceKey()}}) // the fence counts as one guard
+	s.MaxOps, s.MaxBytes = s.MaxOps-1, s.MaxBytes-guardsSize([]meta.Guard{{Key: s.fenceKey()}}) // the fence counts as one guard
 	s.ctx, s.stop = context.WithCancel(clientv3.WithRequireLeader(context.WithoutCancel(ctx)))
 	s.mirror.init()
 	if o.LeaseOf != nil {
@@ -147,7 +147,7 @@ func (s *Store) ask(ctx context.Context, key string) (revision int64, there bool
 	seen := s.mirror.seen()
 	response, err := s.Client.Get(ctx, key, clientv3.WithKeysOnly())
 	if err == nil {
-		err = s.judge(response.Header.Revision, seen)
+		err = s.checkRevision(response.Header.Revision, seen)
 	}
 	if err != nil {
 		return 0, false, unavailable(err)
@@ -199,7 +199,7 @@ func (s *Store) fill(ctx context.Context, within time.Duration) error {
 	seen, began := s.mirror.seen(), time.Now()
 	response, err := s.Client.Get(reading, s.Prefix, clientv3.WithPrefix())
 	if err == nil {
-		err = s.judge(response.Header.Revision, seen)
+		err = s.checkRevision(response.Header.Revision, seen)
 	}
 	if err == nil {
 		err = s.CheckWitness(ctx)

@@ -32,7 +32,7 @@ func (o *EmbedOptions) Grow(ctx context.Context, client *clientv3.Client) error 
 	}
 	_, peer := o.advertised()
 	absent := absentees{}
-	return again(ctx, growPause, "adding a member to etcd", func(ctx context.Context) (bool, error) {
+	return retry(ctx, growPause, "adding a member to etcd", func(ctx context.Context) (bool, error) {
 		list, err := client.MemberList(ctx)
 		if err != nil {
 			return false, err
@@ -112,7 +112,7 @@ func (o *EmbedOptions) initial(members []*etcdserverpb.Member, peer string) stri
 // Vote promotes the learner as soon as it has caught up, and waits until it has learned of its promotion: until then it serves no clients.
 // It does nothing for a voter.
 func (e *Embedded) Vote(ctx context.Context, client *clientv3.Client) error {
-	return again(ctx, votePause, "giving a member of etcd its vote", func(ctx context.Context) (bool, error) {
+	return retry(ctx, votePause, "giving a member of etcd its vote", func(ctx context.Context) (bool, error) {
 		learner, member := e.Learner()
 		if !learner {
 			return true, nil
@@ -126,7 +126,7 @@ func (e *Embedded) Vote(ctx context.Context, client *clientv3.Client) error {
 // lose contact altogether once they had moved too.
 func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, member uint64) error {
 	_, peer := o.advertised()
-	return again(ctx, growPause, "telling etcd the address of its member", func(ctx context.Context) (bool, error) {
+	return retry(ctx, growPause, "telling etcd the address of its member", func(ctx context.Context) (bool, error) {
 		list, err := client.MemberList(ctx)
 		if err == nil && slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.ID == member && !slices.Contains(m.PeerURLs, peer) }) {
 			_, err = client.MemberUpdate(ctx, member, []string{peer})
@@ -136,7 +136,7 @@ func (o *EmbedOptions) Readdress(ctx context.Context, client *clientv3.Client, m
 }
 
 // retry calls do until it is done or ctx ends.
-func again(ctx context.Context, pause time.Duration, what string, do func(context.Context) (done bool, err error)) error {
+func retry(ctx context.Context, pause time.Duration, what string, do func(context.Context) (done bool, err error)) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, growTime)
 		done, err := do(once)
@@ -182,7 +182,7 @@ func RemoveMember(ctx context.Context, client *clientv3.Client, name string, sto
 		return true, fmt.Errorf("node %s is running: stop it first", name)
 	}
 	began := time.Now()
-	return true, again(ctx, growPause, "removing a member of etcd", func(context.Context) (bool, error) {
+	return true, retry(ctx, growPause, "removing a member of etcd", func(context.Context) (bool, error) {
 		_, err := client.MemberRemove(ctx, list.Members[at].ID)
 		return !errors.Is(err, rpctypes.ErrUnhealthy) || time.Since(began) > settleTime, err
 	})

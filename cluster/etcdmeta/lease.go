@@ -70,10 +70,10 @@ func (s *Store) keepAlive() {
 		answers, err := s.Client.KeepAlive(s.ctx, s.lease.id())
 		if err == nil {
 			for answer := range answers { // until the lease is lost, or the store closed
-				s.suspect(answer.Revision)
+				s.verifyRevision(answer.Revision)
 			}
 		}
-		if s.ctx.Err() != nil || s.lives() {
+		if s.ctx.Err() != nil || s.leaseAlive() {
 			continue
 		}
 		s.lease.set(0)
@@ -89,7 +89,7 @@ func (s *Store) keepAlive() {
 
 // leaseAlive waits until etcd answers, and reports whether the lease still exists. The client considers it lost when etcd is unavailable
 // for a whole TTL, but etcd restarts the TTL when it is back.
-func (s *Store) lives() bool {
+func (s *Store) leaseAlive() bool {
 	for pause := pauseLeast; s.ctx.Err() == nil; pause = min(2*pause, pauseMost) {
 		ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
 		_, err := s.Client.KeepAliveOnce(ctx, s.lease.id())

@@ -69,7 +69,7 @@ func (m *mirror) advance(e meta.Event) {
 			m.digest += digestOf(kv)
 		}
 	}
-	m.tell(e)
+	m.notify(e)
 }
 
 // loses reports whether the mirror has a key that is missing from pairs.
@@ -106,7 +106,7 @@ func (m *mirror) replace(pairs map[string]meta.KV, revision int64) {
 	m.advance(e)
 }
 
-func (m *mirror) tell(e meta.Event) {
+func (m *mirror) notify(e meta.Event) {
 	m.revision = e.Revision
 	for i := range e.Changes {
 		m.changed = max(m.changed, e.Changes[i].Revision)

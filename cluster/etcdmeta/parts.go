@@ -17,9 +17,9 @@ type part struct {
 // of the keys that the transaction does not write, and those of the keys that the part writes. A failure between two parts leaves the rest
 // undone; the caller of such a transaction must define what that means, as topology.Editor does.
 func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
-	octets := octetsOf(guards)
+	octets := guardsSize(guards)
 	for i := range ops {
-		octets += octetsIn(&ops[i])
+		octets += opSize(&ops[i])
 	}
 	if len(ops) <= s.MaxOps && compared(guards) <= s.MaxOps && octets <= s.MaxBytes {
 		return []part{{guards: guards, ops: ops}}
@@ -41,10 +41,10 @@ func (s *Store) divide(guards []meta.Guard, ops []clientv3.Op) []part {
 	var list []part
 	octets, count := 0, 0
 	for i := range ops {
-		more, counts := octetsIn(&ops[i])+octetsOf(own[i]), max(1, compared(own[i]))
+		more, counts := opSize(&ops[i])+guardsSize(own[i]), max(1, compared(own[i]))
 		if len(list) == 0 || count+counts > most || octets+more > s.MaxBytes {
 			list = append(list, part{guards: append([]meta.Guard(nil), whole...)})
-			octets, count = octetsOf(whole), 0
+			octets, count = guardsSize(whole), 0
 		}
 		octets, count = octets+more, count+counts
 		p := &list[len(list)-1]
@@ -65,20 +65,20 @@ func compared(guards []meta.Guard) int {
 }
 
 // fieldOverhead is an upper bound of the encoding overhead of a key or value in a request.
-const around = 64
+const fieldOverhead = 64
 
 // opSize returns an upper bound of an op's size in a request. A delete may be wrapped in a transaction of its own: see since.
-func octetsIn(op *clientv3.Op) int {
+func opSize(op *clientv3.Op) int {
 	if op.IsDelete() {
-		return 3 * (len(op.KeyBytes()) + around)
+		return 3 * (len(op.KeyBytes()) + fieldOverhead)
 	}
-	return len(op.KeyBytes()) + len(op.ValueBytes()) + around
+	return len(op.KeyBytes()) + len(op.ValueBytes()) + fieldOverhead
 }
 
 // guardsSize returns an upper bound of the size of guards in a request: each is compared, and read if the transaction fails.
-func octetsOf(guards []meta.Guard) (octets int) {
+func guardsSize(guards []meta.Guard) (octets int) {
 	for i := range guards {
-		octets += 2 * (len(guards[i].Key) + len(guards[i].Below) + around)
+		octets += 2 * (len(guards[i].Key) + len(guards[i].Below) + fieldOverhead)
 	}
 	return octets
 }

@@ -37,7 +37,7 @@ func listenForPeers(c *embed.Config, guard func(*net.TCPListener) net.Listener) 
 			p.close()
 			return nil, err
 		}
-		p.listeners = append(p.listeners, impatientListener{l})
+		p.listeners = append(p.listeners, timeoutListener{l})
 	}
 	c.ListenPeerUrls = nil
 	return p, nil
@@ -95,25 +95,25 @@ func (p *peerPort) close() {
 
 // timeoutListener returns connections that fail when a read or write blocks for some seconds, as members expect. That also bounds the
 // handshake, which is part of the first Read.
-type impatientListener struct{ net.Listener }
+type timeoutListener struct{ net.Listener }
 
 // Accept implements net.Listener.
-func (l impatientListener) Accept() (net.Conn, error) {
+func (l timeoutListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return impatientConn{conn}, nil
+	return timeoutConn{conn}, nil
 }
 
-type impatientConn struct{ net.Conn }
+type timeoutConn struct{ net.Conn }
 
-func (c impatientConn) Read(into []byte) (int, error) {
+func (c timeoutConn) Read(into []byte) (int, error) {
 	_ = c.SetReadDeadline(time.Now().Add(rafthttp.ConnReadTimeout)) // if it is closed, Read reports that
 	return c.Conn.Read(into)
 }
 
-func (c impatientConn) Write(data []byte) (int, error) {
+func (c timeoutConn) Write(data []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(rafthttp.ConnWriteTimeout))
 	return c.Conn.Write(data)
 }

@@ -38,7 +38,7 @@ const (
 )
 
 // quotaKeeper keeps a member within its quota. owner: the goroutine of keep
-type room struct {
+type quotaKeeper struct {
 	server *etcdserver.EtcdServer
 	quota  float64
 	disk   func() (vfs.DiskUsage, error) // of the disk with the member's file
@@ -49,21 +49,21 @@ type room struct {
 }
 
 // keep calls maintain periodically, until ctx ends.
-func (r *room) keep(ctx context.Context, every time.Duration) {
+func (r *quotaKeeper) keep(ctx context.Context, every time.Duration) {
 	for next := time.Tick(every); ; {
 		select {
 		case <-next:
 		case <-ctx.Done():
 			return
 		}
-		if err := r.look(ctx); err != nil && ctx.Err() == nil {
+		if err := r.maintain(ctx); err != nil && ctx.Err() == nil {
 			r.logger.Warn().Err(err).Msg("no room was made in the embedded etcd; it is tried again")
 		}
 	}
 }
 
 // maintain compacts, defragments and disarms alarms, as needed.
-func (r *room) look(ctx context.Context) error {
+func (r *quotaKeeper) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roomTime)
 	defer cancel()
 	err := r.compact(ctx)
@@ -78,7 +78,7 @@ func (r *room) look(ctx context.Context) error {
 
 // defragment rewrites the member's file alongside the old one. That must not fill the disk: the node's messages are stored there too, and a
 // failed write of those ends the process.
-func (r *room) defragment(file, used uint64) error {
+func (r *quotaKeeper) defragment(file, used uint64) error {
 	if disk, err := r.disk(); err == nil && disk.AvailBytes < used+diskSpare {
 		return fmt.Errorf("its file is nearly as large as its quota; to rewrite it, free %d MB more on its disk", (used+diskSpare-disk.AvailBytes)/1e6+1)
 	}
@@ -87,13 +87,13 @@ func (r *room) defragment(file, used uint64) error {
 }
 
 // sizes returns the size of the member's file, and how many of its bytes are in use.
-func (r *room) sizes() (file, used float64) {
+func (r *quotaKeeper) sizes() (file, used float64) {
 	b := r.server.Backend()
 	return float64(b.Size()), float64(b.SizeInUse())
 }
 
 // compact drops the history up to the last check, on all members, if it may be large or space is short.
-func (r *room) compact(ctx context.Context) error {
+func (r *quotaKeeper) compact(ctx context.Context) error {
 	upTo := r.revision
 	r.revision = r.server.KV().Rev()
 	_, used := r.sizes()
@@ -110,13 +110,13 @@ func (r *room) compact(ctx context.Context) error {
 }
 
 // alarms returns the NOSPACE alarms of all members.
-func (r *room) alarms() []*etcdserverpb.AlarmMember {
+func (r *quotaKeeper) alarms() []*etcdserverpb.AlarmMember {
 	return slices.DeleteFunc(r.server.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.Alarm != etcdserverpb.AlarmType_NOSPACE })
 }
 
 // disarm clears the alarms once this member has space. It also clears those of other members, which may be down: one that is still full
 // raises its alarm again.
-func (r *room) disarm(ctx context.Context) error {
+func (r *quotaKeeper) disarm(ctx context.Context) error {
 	if file, _ := r.sizes(); file > (1-gainLeast)*r.quota {
 		return nil
 	}

@@ -32,16 +32,16 @@ func smallServer(t *testing.T) (s *server, look func()) {
 	r := s.room(1 << 40)
 	return s, func() {
 		t.Helper()
-		if err := r.look(t.Context()); err != nil {
+		if err := r.maintain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 // room keeps the server within the small quota, on a disk that has so many bytes free.
-func (s *server) room(free uint64) *room {
+func (s *server) room(free uint64) *quotaKeeper {
 	disk := func() (vfs.DiskUsage, error) { return vfs.DiskUsage{AvailBytes: free}, nil }
-	return &room{server: s.running.server.Server, quota: smallQuota, disk: disk, logger: zerolog.Nop()}
+	return &quotaKeeper{server: s.running.server.Server, quota: smallQuota, disk: disk, logger: zerolog.Nop()}
 }
 
 // fillUp writes pairs of these keys until etcd is full, and gives how many it has written.
@@ -80,7 +80,7 @@ func TestAMemberThatStartsFullMakesRoom(t *testing.T) {
 	s.start()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := again(ctx, roomEvery, "taking a lease", func(ctx context.Context) (bool, error) {
+	if err := retry(ctx, roomEvery, "taking a lease", func(ctx context.Context) (bool, error) {
 		err := a.grant(ctx, time.Second)
 		return err == nil, err
 	}); err != nil {
@@ -96,7 +96,7 @@ func TestAMemberDoesNotFillItsDiskToMakeRoom(t *testing.T) {
 	a.fillUp(func(int) string { return "same" })
 	r := s.room(diskSpare)
 	before, _ := r.sizes()
-	err := errors.Join(r.look(t.Context()), r.look(t.Context())) // the first only notes how far the history reaches
+	err := errors.Join(r.maintain(t.Context()), r.maintain(t.Context())) // the first only notes how far the history reaches
 	if after, _ := r.sizes(); after < before || err == nil || !strings.Contains(err.Error(), "MB more on its disk") {
 		t.Errorf("the file had %.0f bytes, and has %.0f: %v", before, after, err)
 	}

@@ -71,7 +71,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 	e.keepRoom(context.WithoutCancel(ctx), config.QuotaBackendBytes, o.Logger)
 	hurried, stop := context.WithCancel(ctx)
 	defer stop()
-	go e.hurry(hurried)
+	go e.forceElection(hurried)
 	select {
 	case <-server.Server.ReadyNotify():
 		return e, nil
@@ -94,7 +94,7 @@ func Embed(ctx context.Context, o EmbedOptions) (*Embedded, error) {
 func (e *Embedded) keepRoom(ctx context.Context, quota int64, logger zerolog.Logger) {
 	ctx, e.stop = context.WithCancel(ctx)
 	disk := func() (vfs.DiskUsage, error) { return vfs.Default.GetDiskUsage(e.server.Config().Dir) }
-	r, every := &room{server: e.server.Server, quota: float64(quota), disk: disk, logger: logger}, roomEvery
+	r, every := &quotaKeeper{server: e.server.Server, quota: float64(quota), disk: disk, logger: logger}, roomEvery
 	e.runs.Go(func() { r.keep(ctx, every) })
 }
 
@@ -103,7 +103,7 @@ var hurryEvery = 5 * time.Millisecond
 
 // forceElection makes a sole voter campaign immediately: by itself it waits for up to a second, during which its clients are blocked. It
 // repeats that until the member is ready, since the member may not know its membership yet.
-func (e *Embedded) hurry(ctx context.Context) {
+func (e *Embedded) forceElection(ctx context.Context) {
 	s := e.server.Server
 	ticker := time.NewTicker(hurryEvery)
 	defer ticker.Stop()
@@ -176,7 +176,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 		// A member is identified by its certificate, not by its source address, which may be translated (NAT).
 		c.PeerTLSInfo.SkipClientSANVerify = true
 	}
-	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(lastWords{o})))
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapCore{o.Logger}, zap.WithPanicHook(panicAdvice{o})))
 	return c, c.Validate()
 }
 
@@ -224,10 +224,10 @@ func (e *Embedded) Close() {
 }
 
 // panicAdvice adds advice for the operator to the panic of a member that finds that it has lost entries.
-type lastWords struct{ *EmbedOptions }
+type panicAdvice struct{ *EmbedOptions }
 
 // OnWrite implements zapcore.CheckWriteHook.
-func (w lastWords) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+func (w panicAdvice) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 	if strings.HasPrefix(e.Message, "tocommit(") {
 		e.Message = fmt.Sprintf("%s is an old copy, or has lost its end. If the node has newer data elsewhere, start it with those alone; "+
 			"else run rabbitmqctl forget_cluster_node %s on another node, and join anew. etcd says: %s", w.Dir, w.Name, e.Message)
@@ -251,7 +251,7 @@ func (c zapCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Check
 
 // ignoredWarnings appear at every start and need no action. Those about the storage version come from a member that leads immediately; it
 // checks again every few seconds.
-var chat = []string{
+var ignoredWarnings = []string{
 	"Running http and grpc server on single port", "exceeded recommended request limit", "simple token is not cryptographically signed",
 	"Failed to detect schema version", "failed to update storage version",
 }
@@ -260,7 +260,7 @@ var chat = []string{
 const fieldMax = 1000
 
 func (c zapCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if slices.ContainsFunc(chat, func(known string) bool { return strings.HasPrefix(e.Message, known) }) {
+	if slices.ContainsFunc(ignoredWarnings, func(known string) bool { return strings.HasPrefix(e.Message, known) }) {
 		return nil
 	}
 	event := c.logger.Warn()

@@ -17,7 +17,7 @@ import (
 var ErrSetBack = errors.New("etcd was set back to an earlier state")
 
 // checkRevision returns ErrSetBack if a revision from etcd's leader is lower than least.
-func (s *Store) judge(revision, least int64) error {
+func (s *Store) checkRevision(revision, least int64) error {
 	if revision >= least {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (s *Store) setBack(err error) error {
 }
 
 // verifyRevision asks the leader if a member reports a revision below the mirror's: that member may only be lagging.
-func (s *Store) suspect(revision int64) {
+func (s *Store) verifyRevision(revision int64) {
 	seen := s.mirror.seen()
 	if revision >= seen {
 		return
@@ -72,6 +72,6 @@ func (s *Store) suspect(revision int64) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
 	defer cancel()
 	if response, err := s.Client.Get(ctx, s.Prefix, clientv3.WithKeysOnly()); err == nil {
-		_ = s.judge(response.Header.Revision, seen) // it calls SetBack
+		_ = s.checkRevision(response.Header.Revision, seen) // it calls SetBack
 	}
 }

@@ -66,7 +66,7 @@ func (s *Store) watch(from int64) error {
 		if s.Witness != nil && s.mirror.emptiedBy(response.Events) {
 			return errEmptied
 		}
-		s.takeIn(&response)
+		s.applyResponse(&response)
 	}
 	return s.ctx.Err()
 }
@@ -95,7 +95,7 @@ func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
 }
 
 // applyResponse applies a response of the watch. The changes of one revision form one event.
-func (s *Store) takeIn(r *clientv3.WatchResponse) {
+func (s *Store) applyResponse(r *clientv3.WatchResponse) {
 	list := r.Events
 	for len(list) > 0 {
 		n := 1

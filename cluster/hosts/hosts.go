@@ -20,7 +20,7 @@ const (
 )
 
 // dnsCache caches addresses. It is safe for concurrent use.
-type book struct {
+type dnsCache struct {
 	lookup func(ctx context.Context, host string) ([]string, error)
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -35,14 +35,14 @@ type entry struct {
 	looking   chan struct{} // closed when the running lookup ends; nil: none runs
 }
 
-var system = &book{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
+var system = &dnsCache{lookup: net.DefaultResolver.LookupHost, dial: new(net.Dialer).DialContext, hosts: map[string]*entry{}}
 
 // Dial connects over TCP, as net.Dialer does.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return system.connect(ctx, network, address)
 }
 
-func (b *book) connect(ctx context.Context, network, address string) (net.Conn, error) {
+func (b *dnsCache) connect(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, _ := net.SplitHostPort(address) // the dialer reports a malformed address
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return b.dial(ctx, network, address)
@@ -59,7 +59,7 @@ func (b *book) connect(ctx context.Context, network, address string) (net.Conn, 
 }
 
 // try connects to one address, within its share of the time; left is the number of untried addresses.
-func (b *book) try(ctx context.Context, network, address string, left int) (net.Conn, error) {
+func (b *dnsCache) try(ctx context.Context, network, address string, left int) (net.Conn, error) {
 	if deadline, bounded := ctx.Deadline(); bounded && left > 1 {
 		share, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
 		defer cancel()
@@ -69,8 +69,8 @@ func (b *book) try(ctx context.Context, network, address string, left int) (net.
 }
 
 // resolve returns the addresses of a host, or why there are none.
-func (b *book) resolve(ctx context.Context, host string) ([]string, error) {
-	e, over, late := b.look(ctx, host)
+func (b *dnsCache) resolve(ctx context.Context, host string) ([]string, error) {
+	e, over, late := b.startLookup(ctx, host)
 	select {
 	case <-over:
 	case <-late:
@@ -86,7 +86,7 @@ func (b *book) resolve(ctx context.Context, host string) ([]string, error) {
 }
 
 // startLookup begins a lookup, unless one is running. late is nil if there are no cached addresses to fall back on.
-func (b *book) look(ctx context.Context, host string) (e *entry, over <-chan struct{}, late <-chan time.Time) {
+func (b *dnsCache) startLookup(ctx context.Context, host string) (e *entry, over <-chan struct{}, late <-chan time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if e = b.hosts[host]; e == nil {
@@ -104,7 +104,7 @@ func (b *book) look(ctx context.Context, host string) (e *entry, over <-chan str
 }
 
 // renew looks a host up. Only an answer replaces the cached addresses, including the answer that there is no such host.
-func (b *book) renew(ctx context.Context, host string, e *entry) {
+func (b *dnsCache) renew(ctx context.Context, host string, e *entry) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	addresses, err := b.lookup(ctx, host)

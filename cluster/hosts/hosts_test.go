@@ -30,10 +30,10 @@ type dialled struct {
 }
 
 // dns gives a book whose DNS answers as it was told last. Addresses that end in 9 are silent.
-func dns() (b *book, tell func(answer)) {
+func dns() (b *dnsCache, tell func(answer)) {
 	var mu sync.Mutex
 	var now answer
-	b = &book{hosts: map[string]*entry{}}
+	b = &dnsCache{hosts: map[string]*entry{}}
 	b.lookup = func(ctx context.Context, _ string) ([]string, error) {
 		mu.Lock()
 		a := now
@@ -59,7 +59,7 @@ func dns() (b *book, tell func(answer)) {
 }
 
 // attempt connects in the time that a node has for it, and tells where to, or why not.
-func attempt(t *testing.T, b *book, address string) (string, error) {
+func attempt(t *testing.T, b *dnsCache, address string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()

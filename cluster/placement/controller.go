@@ -46,21 +46,21 @@ type stable struct {
 
 // settleTime is how long a group's voters must be unchanged before its leadership is transferred. A member that was just promoted may not
 // know it yet, and nothing is proposed while a transfer fails.
-const rest = 3 * time.Second
+const settleTime = 3 * time.Second
 
 // transferLag is how many committed entries the next leader may lack when it is asked to lead: under load it always lacks some.
-const near = 16
+const transferLag = 16
 
 // stepEvery is the interval between steps when nothing changes.
-const every = time.Second
+const stepEvery = time.Second
 
 // stepTimeout bounds the requests of one step to the metadata store.
-const attempt = 5 * time.Second
+const stepTimeout = 5 * time.Second
 
 // Run runs the controller until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
 	c.since = map[uint64]stable{}
-	news, tick := make(chan struct{}, 1), time.Tick(every)
+	news, tick := make(chan struct{}, 1), time.Tick(stepEvery)
 	c.Registry.Listen(func(*membership.View) {
 		select {
 		case news <- struct{}{}:
@@ -81,7 +81,7 @@ func (c *Controller) Run(ctx context.Context) {
 
 // Step runs one round of reconciliation.
 func (c *Controller) Step(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	v := c.Registry.View()
 	err := c.decide(ctx, v)
@@ -112,8 +112,8 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 			continue
 		}
 		switch {
-		case len(s.Learners) == 0 && alike(g.Members, s.Voters):
-		case g.From == self && alike(s.Voters, []uint64{self}) && len(g.Members) == 1 && !v.Alive[g.Members[0]]:
+		case len(s.Learners) == 0 && sameNodes(g.Members, s.Voters):
+		case g.From == self && sameNodes(s.Voters, []uint64{self}) && len(g.Members) == 1 && !v.Alive[g.Members[0]]:
 			g.Members = []uint64{self}
 		default:
 			continue
@@ -125,7 +125,7 @@ func arrivals(v *membership.View, self uint64, list []raftlog.Status) map[uint64
 }
 
 // sameNodes reports whether two lists have the same nodes.
-func alike(a, b []uint64) bool {
+func sameNodes(a, b []uint64) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
@@ -153,7 +153,7 @@ func (c *Controller) decide(ctx context.Context, v *membership.View) error {
 // settled reports whether the groups of this node are where they should be, so that one move completes before the next begins.
 func (c *Controller) settled(v *membership.View) bool {
 	for _, s := range c.Host.Status() {
-		if g, ok := v.Groups[s.Group]; ok && (len(s.Learners) > 0 || !alike(g.Members, s.Voters)) {
+		if g, ok := v.Groups[s.Group]; ok && (len(s.Learners) > 0 || !sameNodes(g.Members, s.Voters)) {
 			return false
 		}
 	}
@@ -187,7 +187,7 @@ func NeedsItsLeader(v *membership.View, s *raftlog.Status) bool {
 	prefer := v.Groups[s.Group].Prefer
 	asked := v.Spared(s.Leader) || prefer != 0 && prefer != s.Leader
 	return slices.ContainsFunc(s.Peers, func(p raftlog.Peer) bool {
-		return p.Silent < rest && (p.State == "StateSnapshot" || p.Behind) || p.Behind && p.Silent < restartTime && !asked
+		return p.Silent < settleTime && (p.State == "StateSnapshot" || p.Behind) || p.Behind && p.Silent < restartTime && !asked
 	})
 }
 
@@ -196,14 +196,14 @@ func (c *Controller) handOver(v *membership.View, to uint64, s *raftlog.Status) 
 	if before := c.since[s.Group]; !slices.Equal(before.voters, s.Voters) {
 		c.since[s.Group] = stable{slices.Clone(s.Voters), time.Now()}
 		return false
-	} else if time.Since(before.at) < rest {
+	} else if time.Since(before.at) < settleTime {
 		return false
 	}
 	if to == c.Self.ID || !v.Alive[to] || !slices.Contains(s.Voters, to) || NeedsItsLeader(v, s) {
 		return false
 	}
 	for _, p := range s.Peers {
-		if p.Node == to && !p.Leaves && !p.Starting && !p.Slow && p.State == "StateReplicate" && p.Match+near >= s.Committed {
+		if p.Node == to && !p.Leaves && !p.Starting && !p.Slow && p.State == "StateReplicate" && p.Match+transferLag >= s.Committed {
 			c.Logger.Info().Uint64("group", s.Group).Uint64("to", to).Msg("handing over the leadership")
 			return c.Host.Transfer(s.Group, to) == nil
 		}

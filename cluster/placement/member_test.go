@@ -50,7 +50,7 @@ func TestMembersByHand(t *testing.T) {
 		for _, node := range c.steps {
 			err = errors.Join(err, byHand(t, v, node))
 		}
-		if got := v.Groups[1].Members; !alike(got, c.after) || (err != nil) != c.refused {
+		if got := v.Groups[1].Members; !sameNodes(got, c.after) || (err != nil) != c.refused {
 			t.Errorf("%s: %v, %v", c.what, got, err)
 		}
 	}
@@ -70,7 +70,7 @@ func TestShrinkingDropsWhatIsBeyondTheSize(t *testing.T) {
 		v := nodes(make([]string, len(g.Members))...)
 		v.Groups[1], v.Vacated = g, map[uint64]bool{1: true}
 		settle(t, v)
-		if got := v.Groups[1].Members; !alike(got, g.Members[1:]) {
+		if got := v.Groups[1].Members; !sameNodes(got, g.Members[1:]) {
 			t.Errorf("%v become %v", g.Members, got)
 		}
 	}

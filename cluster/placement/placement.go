@@ -67,7 +67,7 @@ func Anew(v *membership.View, w Wishes, group uint64) []uint64 {
 	g := v.Groups[group]
 	size := a.sizeOf(&g)
 	for _, node := range g.Members {
-		a.take(node, size, -1)
+		a.addLoad(node, size, -1)
 	}
 	members := a.fill(nil, nil, size, size)
 	return members[:max(Reachable(size, len(members)), 0)]
@@ -99,7 +99,7 @@ func newAssignment(v *membership.View, w Wishes) *assignment {
 	for _, g := range v.Groups {
 		a.count[a.sizeOf(&g)]++
 		for _, node := range g.Members {
-			a.take(node, a.sizeOf(&g), 1)
+			a.addLoad(node, a.sizeOf(&g), 1)
 		}
 	}
 	return a
@@ -108,7 +108,7 @@ func newAssignment(v *membership.View, w Wishes) *assignment {
 func (a *assignment) sizeOf(g *membership.Group) int { return cmp.Or(g.Size, a.size) }
 
 // addLoad adds more, which may be negative, to a node's count of members.
-func (a *assignment) take(node uint64, size, more int) {
+func (a *assignment) addLoad(node uint64, size, more int) {
 	if a.sized[size] == nil {
 		a.sized[size] = map[uint64]int{}
 	}
@@ -161,9 +161,9 @@ func (a *assignment) mend(id uint64) {
 	for len(members) > most && len(among(g.Added, members)) == 0 {
 		members = a.without(members, size)
 	}
-	if want == 1 && a.abandons(&g, members) {
+	if want == 1 && a.onlyOnDrained(&g, members) {
 		if others := a.fill(nil, g.Barred, size, 1); len(others) > 0 {
-			a.take(members[0], size, -1)
+			a.addLoad(members[0], size, -1)
 			members = others
 		}
 	}
@@ -193,20 +193,20 @@ func (a *assignment) vacate(g *membership.Group, members []uint64, size, want in
 	}
 	others := slices.Delete(slices.Clone(members), at, at+1)
 	if len(members) == len(g.Members) && a.view.Living(others) >= want {
-		a.take(members[at], size, -1)
+		a.addLoad(members[at], size, -1)
 		return others
 	}
 	next := a.best(others, g.Barred, size)
 	if next == 0 || a.view.Vacated[next] {
 		return members
 	}
-	a.take(members[at], size, -1)
-	a.take(next, size, 1)
+	a.addLoad(members[at], size, -1)
+	a.addLoad(next, size, 1)
 	return append(others, next)
 }
 
 // onlyOnDrained reports whether a group's only copy is on a drained node that can still hand it over.
-func (a *assignment) abandons(g *membership.Group, members []uint64) bool {
+func (a *assignment) onlyOnDrained(g *membership.Group, members []uint64) bool {
 	return len(members) == 1 && g.From == 0 && a.view.Drained[members[0]] && a.view.Alive[members[0]]
 }
 
@@ -234,7 +234,7 @@ func (a *assignment) put(id uint64, size int, members []uint64, added ...uint64)
 // without removes the member on the most loaded node.
 func (a *assignment) without(members []uint64, size int) []uint64 {
 	most := slices.MaxFunc(members, func(x, y uint64) int { return cmp.Or(cmp.Compare(a.load[x], a.load[y]), cmp.Compare(x, y)) })
-	a.take(most, size, -1)
+	a.addLoad(most, size, -1)
 	return slices.DeleteFunc(members, func(node uint64) bool { return node == most })
 }
 
@@ -245,7 +245,7 @@ func (a *assignment) fill(members, barred []uint64, size, count int) []uint64 {
 		if best == 0 {
 			return members
 		}
-		a.take(best, size, 1)
+		a.addLoad(best, size, 1)
 		members = append(members, best)
 	}
 	return members

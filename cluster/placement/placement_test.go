@@ -434,9 +434,9 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 		{"it lacks too much", []raftlog.Peer{{Node: 2, State: "StateProbe"}}, false},
 		{"another is being filled", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot"}}, false},
 		{"another lacks what only this leader has", []raftlog.Peer{near, {Node: 3, State: "StateReplicate", Behind: true}}, false},
-		{"it is being restarted", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: rest}}, false},
+		{"it is being restarted", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: settleTime}}, false},
 		{"it has been gone for long", []raftlog.Peer{near, {Node: 3, State: "StateProbe", Behind: true, Silent: restartTime}}, true},
-		{"another was being filled, and is dead", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot", Silent: rest}}, true},
+		{"another was being filled, and is dead", []raftlog.Peer{near, {Node: 3, State: "StateSnapshot", Silent: settleTime}}, true},
 	} {
 		host := &handed{}
 		controller := &Controller{Self: membership.Node{ID: 1}, Host: host, since: map[uint64]stable{5: {voters: voters}}}
@@ -449,7 +449,7 @@ func TestWhenAGroupIsHandedOver(t *testing.T) {
 
 // TestAnOperatorDoesNotWaitForAMemberThatIsAway, as balance does.
 func TestAnOperatorDoesNotWaitForAMemberThatIsAway(t *testing.T) {
-	s := &raftlog.Status{Group: 5, Leader: 1, Peers: []raftlog.Peer{{Node: 3, State: "StateProbe", Behind: true, Silent: rest}}}
+	s := &raftlog.Status{Group: 5, Leader: 1, Peers: []raftlog.Peer{{Node: 3, State: "StateProbe", Behind: true, Silent: settleTime}}}
 	preferring, draining := nodes("a", "b", "c"), nodes("a", "b", "c")
 	preferring.Groups[5], draining.Drained = membership.Group{Prefer: 2}, map[uint64]bool{1: true}
 	if NeedsItsLeader(preferring, s) || NeedsItsLeader(draining, s) {

@@ -43,7 +43,7 @@ func TestAVacatedNodeThatIsDown(t *testing.T) {
 	v.Groups = map[uint64]membership.Group{1: {Members: []uint64{1}, Size: 1}, 2: {Members: []uint64{1, 2, 3}, Size: 3}}
 	v.Vacated, v.Alive[1] = map[uint64]bool{1: true}, false
 	settle(t, v)
-	if !alike(v.Groups[1].Members, []uint64{1}) || !alike(v.Groups[2].Members, []uint64{2, 3, 4}) {
+	if !sameNodes(v.Groups[1].Members, []uint64{1}) || !sameNodes(v.Groups[2].Members, []uint64{2, 3, 4}) {
 		t.Errorf("%v", v.Groups)
 	}
 }

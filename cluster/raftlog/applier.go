@@ -48,13 +48,13 @@ func newApplier(m *member, machine oplog.Machine) *applier {
 	a.cache, a.reported = newCache(m.host.cacheShare), m.host.heldBy(m.group)
 	a.index, a.base = m.log.compacted.index, m.log.base
 	if head := m.log.head; head != nil {
-		a.stand(head)
+		a.startFrom(head)
 	}
 	return a
 }
 
 // startFrom records that the machine's state is that of a snapshot.
-func (a *applier) stand(head *entries.Head) {
+func (a *applier) startFrom(head *entries.Head) {
 	a.head, a.since = head, 0
 	a.index, a.term, a.time = head.Index, head.Term, head.Time
 	a.progress.committed.Store(max(a.progress.committed.Load(), head.Index))
@@ -63,7 +63,7 @@ func (a *applier) stand(head *entries.Head) {
 }
 
 // recountLive rebuilds the account of live bytes after a snapshot was restored.
-func (a *applier) reckon(head *entries.Head) {
+func (a *applier) recountLive(head *entries.Head) {
 	a.segments.Restore(head.Segments)
 	a.machine.Live(0, ^uint64(0), func(s oplog.Span) { a.segments.Account(s.Index, int64(s.Length)) })
 	a.report()
@@ -147,8 +147,8 @@ func (a *applier) carryOut(t *task) {
 	a.progress.applied.Store(a.index)
 	a.progress.entries.Add(uint64(len(t.entries)))
 	a.progress.bytes.Add(uint64(bytes))
-	a.member.landed(bytes)
-	a.member.worker.answered([]step{{member: a.member, changes: a.changes, messages: t.responses}})
+	a.member.releaseFlight(bytes)
+	a.member.worker.queueSteps([]step{{member: a.member, changes: a.changes, messages: t.responses}})
 	a.since, a.total = a.since+bytes, a.total+bytes
 	a.report()
 	if a.snapshotDue() {

@@ -111,7 +111,7 @@ func TestWhatComesLateDoesNotCountAgain(t *testing.T) {
 	must(t, p.run(3))
 	head, _, err := entries.New(a.store, theGroup).SnapshotHead()
 	if err != nil || head.Generation != 1 || a.machine.state.Count != int(seq) {
-		t.Errorf("space %d, %d of %d batches: %v", head.Generation, a.machine.state.Count, seq, err)
+		t.Errorf("generation %d, %d of %d batches: %v", head.Generation, a.machine.state.Count, seq, err)
 	}
 	must(t, a.machine.read())
 	must(t, s.end())

@@ -41,16 +41,16 @@ const (
 
 // compaction is the applier's state for snapshots and log compaction. owner: the applier's goroutine
 type compaction struct {
-	head    *entries.Head     // newest snapshot
-	since   int64             // bytes applied since
-	state   int64             // size of its state
-	spared  int64             // dead bytes that the last compaction left
-	writing bool              // a snapshot is being written
-	packing bool              // the entries it covers are being packed
-	sparse  []entries.Segment // to be packed, in order
-	short   bool              // the disk is short of space: the next compaction leaves few dead bytes
-	bare    bool              // the last compaction ran with short set, and completed
-	ending  bool
+	head     *entries.Head     // newest snapshot
+	since    int64             // bytes applied since
+	state    int64             // size of its state
+	deadLeft int64             // dead bytes that the last compaction left
+	writing  bool              // a snapshot is being written
+	packing  bool              // the entries it covers are being packed
+	sparse   []entries.Segment // to be packed, in order
+	short    bool              // the disk is short of space: the next compaction leaves few dead bytes
+	bare     bool              // the last compaction ran with short set, and completed
+	ending   bool
 	// installing is set while a snapshot from another member is about to replace this state.
 	installing bool
 	base       uint64 // where the log began
@@ -66,7 +66,7 @@ func (a *applier) snapshotDue() bool {
 		return false
 	}
 	least := a.member.host.SnapshotBytes
-	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.spared+a.slack() || a.cheapDue()
+	return a.since >= min(max(least, stateShare*a.state), sinceMax*least) || a.segments.Dead() >= a.deadLeft+a.slack() || a.cheapDue()
 }
 
 func (a *applier) cheapDue() bool {
@@ -98,7 +98,7 @@ func (h *Host) FreeSpace() {
 func (a *applier) freeSpace() {
 	dead := a.segments.Dead()
 	if a.bare {
-		dead -= a.spared
+		dead -= a.deadLeft
 	}
 	current := a.head != nil && a.head.Index == a.index
 	if a.writing || a.packing || a.installing || a.ending || dead < cheapBytes || !current && dead < a.state {
@@ -106,7 +106,7 @@ func (a *applier) freeSpace() {
 	}
 	a.short = true
 	if current {
-		head, held := a.head, a.holds()
+		head, held := a.head, a.updateRetention()
 		a.writing = true
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 		return
@@ -137,7 +137,7 @@ func (a *applier) snapshot(done func()) {
 		return
 	}
 	a.head, a.since, a.state, a.writing = head, 0, size, true
-	held := a.holds()
+	held := a.updateRetention()
 	a.member.host.Store.Commit(b, func() {
 		a.member.worker.call(func() { a.member.snapshotWritten(head, held) })
 		done()
@@ -150,7 +150,7 @@ func (m *member) renewSnapshot() {
 	m.applier.do(func() { m.applier.since = sinceMax * m.host.SnapshotBytes })
 	m.worker.call(func() {
 		if !m.closed && m.leading && m.raft.Propose(nil) == nil { // otherwise a new leader's first entry will do
-			m.worker.goRoundFor(m)
+			m.worker.runRoundFor(m)
 		}
 	})
 }
@@ -163,17 +163,17 @@ func (a *applier) snapshotWanted() {
 }
 
 // snapshotWritten records that a snapshot is on the disk, and lets the applier compact the entries that no member lacks. owner: worker
-func (m *member) snapshotWritten(head *entries.Head, held hold) {
+func (m *member) snapshotWritten(head *entries.Head, held retention) {
 	if !m.closed && m.raft.BasicStatus().Applied < head.Index { // raft learns that later in this pass; until then a campaign reads these entries
 		m.worker.call(func() { m.snapshotWritten(head, held) })
 		return
 	}
 	a := m.applier
 	upTo := uint64(0)
-	if head.Generation == m.entries.Space() {
+	if head.Generation == m.entries.Generation() {
 		m.log.head, m.trail = head, held.trail
 		a.progress.snapshot.Store(head.Index)
-		upTo = m.lacking(head.Index, held)
+		upTo = m.compactionLimit(head.Index, held)
 		if err := m.log.compact(upTo); err != nil {
 			m.damaged(err)
 			upTo = 0
@@ -222,7 +222,7 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	}
 	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
 		a.segments.Join(index)
-		a.spared = a.segments.Dead()
+		a.deadLeft = a.segments.Dead()
 		a.bare = a.short && len(a.sparse) == 0
 		a.sparse, a.packing, a.short = nil, false, false
 		a.reclaim()

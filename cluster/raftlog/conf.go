@@ -40,7 +40,7 @@ func (a *applier) reconfigure(e *raftpb.Entry) {
 	cc := &raftpb.ConfChange{}
 	err := proto.Unmarshal(e.GetData(), cc)
 	if err == nil {
-		a.conf, err = changed(a.conf, cc, a.index)
+		a.conf, err = confAfter(a.conf, cc, a.index)
 	}
 	if err != nil {
 		a.member.host.Fatal(fmt.Errorf("group %d, entry %d: a change of members: %w", a.member.group, a.index, err))
@@ -50,7 +50,7 @@ func (a *applier) reconfigure(e *raftpb.Entry) {
 }
 
 // confAfter returns the configuration after a change.
-func changed(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*raftpb.ConfState, error) {
+func confAfter(conf *raftpb.ConfState, cc *raftpb.ConfChange, index uint64) (*raftpb.ConfState, error) {
 	c := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: index}
 	var err error
 	if c.Tracker.Config, c.Tracker.Progress, err = confchange.Restore(c, conf); err != nil {
@@ -72,7 +72,7 @@ func (a *applier) confBytes() []byte {
 }
 
 // applyConfChanges passes applied changes to raft, except those that a snapshot already included.
-func (m *member) change(list []confChange) {
+func (m *member) applyConfChanges(list []confChange) {
 	for _, c := range list {
 		if c.index <= m.log.confIndex {
 			continue
@@ -104,7 +104,7 @@ func (h *Host) Reach(group uint64, wish []uint64) error {
 	m, err := h.member(group)
 	if err == nil {
 		wish = slices.Clone(wish)
-		m.worker.call(func() { m.wish = wish })
+		m.worker.call(func() { m.wantVoters = wish })
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (h *Host) Transfer(group, to uint64) error {
 	m.worker.call(func() {
 		if !m.closed && m.leading {
 			m.raft.TransferLeader(to)
-			m.worker.goRoundFor(m)
+			m.worker.runRoundFor(m)
 		}
 	})
 	return nil
@@ -149,13 +149,13 @@ func (h *Host) member(group uint64) (*member, error) {
 }
 
 // reachVoters proposes the leader's next step towards wantVoters, if one is due. owner: worker
-func (m *member) reach() {
+func (m *member) reachVoters() {
 	now := m.worker.ticks
-	if !m.told || m.awaiting > now {
+	if !m.leadAnnounced || m.awaiting > now {
 		return
 	}
 	m.awaiting = 0
-	kind, node, due := m.step()
+	kind, node, due := m.nextConfChange()
 	if !due {
 		return
 	}
@@ -170,9 +170,9 @@ func (m *member) reach() {
 // nextConfChange picks the next membership change, in this order: add a missing node as a learner; promote a learner that has caught up, or
 // remove an unwanted one; and, once all wanted nodes vote, remove an unwanted voter. A learner must have all membership changes before it
 // is promoted: without the one that added it, it may consider itself removed (see removed).
-func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
+func (m *member) nextConfChange() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	conf := m.log.conf
-	for _, id := range m.wish {
+	for _, id := range m.wantVoters {
 		if isMember(conf, id) {
 			continue
 		}
@@ -184,26 +184,26 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 	}
 	known := m.progress()
 	for _, id := range conf.Learners {
-		if pr := known[id]; !slices.Contains(m.wish, id) {
+		if pr := known[id]; !slices.Contains(m.wantVoters, id) {
 			return raftpb.ConfChangeRemoveNode, id, true
-		} else if m.counts(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
+		} else if m.countsAsActive(pr, id) && pr.State == tracker.StateReplicate && pr.Match+promoteLag > m.log.hard.Commit && pr.Match >= m.log.confIndex {
 			if dead, is := m.removableFirst(known); is {
 				return raftpb.ConfChangeRemoveNode, dead, true
 			}
 			return raftpb.ConfChangeAddNode, id, true
 		}
 	}
-	for _, id := range m.wish {
+	for _, id := range m.wantVoters {
 		if !slices.Contains(conf.Voters, id) {
 			return 0, 0, false // still a learner
 		}
 	}
 	for _, id := range conf.Voters {
-		if slices.Contains(m.wish, id) || !m.canDoWithout(id, known) {
+		if slices.Contains(m.wantVoters, id) || !m.canDoWithout(id, known) {
 			continue
 		}
 		if id == m.host.Node {
-			m.yield(m.wish)
+			m.handOver(m.wantVoters)
 			return 0, 0, false
 		}
 		return raftpb.ConfChangeRemoveNode, id, true
@@ -216,7 +216,7 @@ func (m *member) step() (kind raftpb.ConfChangeType, node uint64, due bool) {
 func (m *member) removableFirst(known map[uint64]tracker.Progress) (node uint64, is bool) {
 	voters := m.log.conf.Voters
 	at := slices.IndexFunc(voters, func(id uint64) bool {
-		return id != m.host.Node && !slices.Contains(m.wish, id) && m.silent(id) > electionTicks*tickEvery && m.canDoWithout(id, known)
+		return id != m.host.Node && !slices.Contains(m.wantVoters, id) && m.silent(id) > electionTicks*tickEvery && m.canDoWithout(id, known)
 	})
 	if at < 0 || len(voters)%2 == 0 {
 		return 0, false
@@ -235,7 +235,7 @@ func (m *member) canDoWithout(node uint64, known map[uint64]tracker.Progress) bo
 			continue
 		}
 		others++
-		if id == m.host.Node || m.counts(known[id], id) {
+		if id == m.host.Node || m.countsAsActive(known[id], id) {
 			active++
 		}
 	}
@@ -244,22 +244,22 @@ func (m *member) canDoWithout(node uint64, known map[uint64]tracker.Progress) bo
 
 // transferTicks is how long a leadership transfer may take. Nothing is proposed meanwhile, and a member that was just promoted may not know
 // yet that it votes.
-const handTicks = 4
+const transferTicks = 4
 
 // abortSlowTransfer aborts a leadership transfer that takes too long, so the leader carries on.
-func (m *member) giveUpHanding() {
+func (m *member) abortSlowTransfer() {
 	if m.raft.BasicStatus().LeadTransferee == 0 {
-		m.handing = 0
+		m.transferAge = 0
 		return
 	}
-	if m.handing++; m.handing > handTicks {
+	if m.transferAge++; m.transferAge > transferTicks {
 		m.raft.TransferLeader(m.host.Node) // a transfer to itself aborts the pending one
 	}
 }
 
 // handOver transfers leadership to the most up-to-date voter in among (nil: any), unless a transfer is in progress. A member that is giving
 // up its copy is chosen only by a damaged leader, and only if there is no other.
-func (m *member) yield(among []uint64) {
+func (m *member) handOver(among []uint64) {
 	if m.raft.BasicStatus().LeadTransferee != 0 {
 		return
 	}

@@ -42,7 +42,7 @@ func (d *deferred) setTimer() {
 		for _, m := range d.overdue() {
 			m.makeDue()
 			m.early.overdue.Store(true)
-			m.worker.proposal(m)
+			m.worker.markDirty(m)
 		}
 	})
 }

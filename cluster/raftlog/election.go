@@ -144,7 +144,7 @@ func (m *member) lost(node uint64) {
 		m.raft.ReportUnreachable(node)
 		if m.raft.BasicStatus().LeadTransferee == node {
 			m.raft.TransferLeader(m.host.Node) // aborts the transfer
-			m.worker.goRoundFor(m)
+			m.worker.runRoundFor(m)
 		}
 		return
 	}
@@ -153,7 +153,7 @@ func (m *member) lost(node uint64) {
 	}
 	m.followed.lostUntil = m.worker.ticks + lostTicks
 	m.forgetLost()
-	m.worker.goRoundFor(m)
+	m.worker.runRoundFor(m)
 	if !m.worker.disk.unfit() {
 		m.campaignAfter(lostFirst + lostTurn*time.Duration(m.turn(node)))
 	}
@@ -171,14 +171,14 @@ func (m *member) campaignAfter(wait time.Duration) {
 				return // another member leads, or is being elected
 			}
 			m.campaign()
-			m.worker.goRoundFor(m)
+			m.worker.runRoundFor(m)
 		})
 	})
 }
 
 // onVoteRequest is called before raft receives a vote request. If two members are candidates in the same term, the one with the more
 // up-to-date log, or else the lower id, retries almost immediately.
-func (m *member) meetCandidate(request *raftpb.Message) {
+func (m *member) onVoteRequest(request *raftpb.Message) {
 	now := m.raft.BasicStatus()
 	if now.Lead == request.GetFrom() && request.GetTerm() > now.GetTerm() { // the old leader campaigns, and its own lease would block the vote
 		m.forgetLeader()

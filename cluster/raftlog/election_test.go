@@ -85,7 +85,7 @@ func TestAnElectionThatFailsIsRepeatedSoon(t *testing.T) {
 			p.cut([]uint64{1, 3}, false)
 			late := p.stage.actors[3].member
 			must(p.t, late.raft.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(3))}))
-			late.worker.goRoundFor(late)
+			late.worker.runRoundFor(late)
 			must(p.t, p.stage.settle())
 			p.stage.link(3, 1).messages, p.stage.link(3, 2).messages = nil, nil // the leader learns of the term by the answer to a heartbeat
 			must(p.t, p.run(heartbeatTicks))
@@ -191,7 +191,7 @@ func TestAShortAbsenceNeedsNoSnapshot(t *testing.T) {
 		}
 		p.cut([]uint64{3}, false)
 		must(t, p.run(2*heartbeatTicks))
-		if back := p.stage.actors[3].member; back.log.last != leader.member.log.last || back.entries.Space() != 0 {
+		if back := p.stage.actors[3].member; back.log.last != leader.member.log.last || back.entries.Generation() != 0 {
 			t.Errorf("behind %d batches:\n%s", before, p.status())
 		}
 		must(t, p.stage.end())

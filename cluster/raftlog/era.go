@@ -118,7 +118,7 @@ func (l *raftLog) newestConf() (*raftpb.ConfState, error) {
 		}
 		cc := &raftpb.ConfChange{}
 		if failed = proto.Unmarshal(e.Data, cc); failed == nil {
-			conf, failed = changed(conf, cc, e.Index)
+			conf, failed = confAfter(conf, cc, e.Index)
 		}
 		return failed == nil
 	})

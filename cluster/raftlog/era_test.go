@@ -140,7 +140,7 @@ func TestLearnersAreLeftAloneToo(t *testing.T) {
 	conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}}
 	for i, cc := range toBeAlone(conf, 4) {
 		var err error
-		if conf, err = changed(conf, cc, uint64(i+10)); err != nil {
+		if conf, err = confAfter(conf, cc, uint64(i+10)); err != nil {
 			t.Fatal(err)
 		}
 	}

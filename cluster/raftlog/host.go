@@ -70,7 +70,7 @@ type Host struct {
 	receiving map[uint64]bool      // groups that are receiving a snapshot
 	left      map[uint64]bool      // closed groups that had removed this node when they closed
 	ended     bool
-	many      atomic.Int64 // open groups
+	openCount atomic.Int64 // open groups
 
 	driven func()                      // set if a test drives workers, appliers and ticks: signals pending work
 	soon   func(time.Duration, func()) // runs a function after a delay
@@ -139,7 +139,7 @@ func (h *Host) Open(group uint64, members []uint64, machine oplog.Machine) (oplo
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.open[group] = m
-	h.many.Store(int64(len(h.open)))
+	h.openCount.Store(int64(len(h.open)))
 	if h.driven == nil {
 		h.start("raftlog.applier", group, m.applier.run)
 	}
@@ -183,14 +183,14 @@ func (h *Host) forget(group uint64, left bool) {
 	defer h.mu.Unlock()
 	h.left[group] = left
 	delete(h.open, group)
-	h.many.Store(int64(len(h.open)))
+	h.openCount.Store(int64(len(h.open)))
 }
 
 // garbageShare is how many dead bytes one group may leave on the disk.
-func (h *Host) garbageShare() int64 { return h.GarbageBytes / max(h.many.Load(), 1) }
+func (h *Host) garbageShare() int64 { return h.GarbageBytes / max(h.openCount.Load(), 1) }
 
 // cacheShare is how many bytes of entries one group may keep in memory.
-func (h *Host) cacheShare() int64 { return h.CacheBytes / max(h.many.Load(), 1) }
+func (h *Host) cacheShare() int64 { return h.CacheBytes / max(h.openCount.Load(), 1) }
 
 // Close stops the workers. The logs must be closed first.
 func (h *Host) Close() error {

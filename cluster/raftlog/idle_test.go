@@ -57,7 +57,7 @@ func idle(b *testing.B, groups int) {
 			must(b, err)
 		}
 	}
-	var tray tray
+	var tray inboxBatch
 	var tasks []task
 	settle := func() {
 		for again := true; again; {
@@ -84,7 +84,7 @@ func idle(b *testing.B, groups int) {
 	for g := range uint64(groups) {
 		h := hosts[g%3]
 		h.workers[0].members[g+1].campaign()
-		h.workers[0].goRoundFor(h.workers[0].members[g+1])
+		h.workers[0].runRoundFor(h.workers[0].members[g+1])
 		settle()
 	}
 	pieces = 0

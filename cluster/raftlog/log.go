@@ -138,12 +138,12 @@ func (l *raftLog) check() error {
 func (l *raftLog) blank() bool { return len(l.conf.Voters) == 0 }
 
 // soleVoter reports whether node is the only voter.
-func (l *raftLog) decides(node uint64) bool {
+func (l *raftLog) soleVoter(node uint64) bool {
 	return len(l.conf.Voters) == 1 && l.conf.Voters[0] == node
 }
 
 // alone reports whether node is the only member.
-func (l *raftLog) alone(node uint64) bool { return l.decides(node) && len(l.conf.Learners) == 0 }
+func (l *raftLog) alone(node uint64) bool { return l.soleVoter(node) && len(l.conf.Learners) == 0 }
 
 // append adds entries, replacing those that conflict with them.
 func (l *raftLog) append(list []*raftpb.Entry) {
@@ -226,7 +226,7 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		err := l.entries.Range(lo, min(hi, first), func(e entries.Entry) bool { return add(toRaft(e)) })
 		l.read += size
 		if err != nil {
-			return nil, l.missing(lo+uint64(len(list)), err)
+			return nil, l.readError(lo+uint64(len(list)), err)
 		}
 		if lo+uint64(len(list)) < min(hi, first) {
 			return list, nil
@@ -263,12 +263,12 @@ func (l *raftLog) Term(i uint64) (uint64, error) {
 		return l.recent[i-l.recentFirst()].GetTerm(), nil
 	}
 	e, err := l.entries.Get(i)
-	return e.Term, l.missing(i, err)
+	return e.Term, l.readError(i, err)
 }
 
 // readError returns the error to give raft for an entry that cannot be read. Raft panics on any error but its own. An applied entry is
 // needed only for lagging members, so it is reported as compacted, and they are sent a snapshot.
-func (l *raftLog) missing(index uint64, err error) error {
+func (l *raftLog) readError(index uint64, err error) error {
 	if !errors.Is(err, entries.ErrDamaged) || index > l.handed {
 		return err
 	}

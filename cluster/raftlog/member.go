@@ -44,47 +44,47 @@ type member struct {
 	closed  bool
 	drained chan struct{} // Close waits for it
 
-	early      early
-	followed   followed
-	retry      retry
-	patience   patience
-	leading    bool
-	handing    int    // ticks since the pending leadership transfer began
-	term       uint64 // in which it leads
-	told       bool   // the machine knows that it leads
-	since      uint64 // tick at which it became leader, or stepped down
-	time       logTime
-	probe      probe
-	trail      uint64            // followers may have compacted the entries up to here
-	incoming   *incoming         // the snapshot that was offered to raft
-	wish       []uint64          // target set of voters; nil: not set
-	awaiting   uint64            // tick at which the pending membership change times out; 0: none
-	holds      int               // unsynced commits of membership changes: see holdMessages
-	held       []*raftpb.Message // messages that wait for these
-	changeTold bool              // another member led when the newest membership change was applied
-	dismissed  bool              // other members report that this node was removed
-	forgetful  bool              // it lacks entries that it has acknowledged
-	fullUntil  uint64            // tick until which entries are dropped for lack of disk space; 0: none were
-	heard      map[uint64]uint64 // by node: tick of its last message
-	serves     map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting
-	nextBeat   map[uint64]uint64 // by node: tick from which its next heartbeat response is passed to raft
-	sentFrom   map[uint64]uint64 // by node: first index of the entries last sent to it
-	excused    map[uint64]uint64 // by node: tick until which a released member may close
-	leaves     map[uint64]uint64 // by node: tick until which it counts as giving up its copy
-	changed    bool              // since view was published
-	view       atomic.Pointer[Status]
-	gone       chan struct{} // closed when the member is closed
+	early         early
+	followed      followed
+	retry         retry
+	electionClock electionClock
+	leading       bool
+	transferAge   int    // ticks since the pending leadership transfer began
+	term          uint64 // in which it leads
+	leadAnnounced bool   // the machine knows that it leads
+	since         uint64 // tick at which it became leader, or stepped down
+	time          logTime
+	probe         latencyProbe
+	trail         uint64            // followers may have compacted the entries up to here
+	incoming      *incoming         // the snapshot that was offered to raft
+	wantVoters    []uint64          // target set of voters; nil: not set
+	awaiting      uint64            // tick at which the pending membership change times out; 0: none
+	holds         int               // unsynced commits of membership changes: see holdMessages
+	held          []*raftpb.Message // messages that wait for these
+	changeTold    bool              // another member led when the newest membership change was applied
+	dismissed     bool              // other members report that this node was removed
+	staleCopy     bool              // it lacks entries that it has acknowledged
+	fullUntil     uint64            // tick until which entries are dropped for lack of disk space; 0: none were
+	heard         map[uint64]uint64 // by node: tick of its last message
+	serves        map[uint64]bool   // by node: its heartbeat response showed it as ready, see worker.starting
+	nextBeat      map[uint64]uint64 // by node: tick from which its next heartbeat response is passed to raft
+	sentFrom      map[uint64]uint64 // by node: first index of the entries last sent to it
+	excused       map[uint64]uint64 // by node: tick until which a released member may close
+	leaves        map[uint64]uint64 // by node: tick until which it counts as giving up its copy
+	changed       bool              // since view was published
+	view          atomic.Pointer[Status]
+	gone          chan struct{} // closed when the member is closed
 
-	mu        sync.Mutex // guards what follows
-	waiting   []oplog.Batch
-	due       bool  // some waiting batches must not be deferred (any longer)
-	flight    int64 // bytes proposed and not yet applied
-	closing   bool
-	following bool   // another member leads, or none
-	elected   uint64 // the last term in which it led; 0: none
-	untold    uint64 // term in which it leads, until the machine is notified; then 0
-	refuses   error  // why proposals are rejected
-	flaw      error  // damage despite which the group keeps serving
+	mu              sync.Mutex // guards what follows
+	waiting         []oplog.Batch
+	due             bool  // some waiting batches must not be deferred (any longer)
+	flight          int64 // bytes proposed and not yet applied
+	closing         bool
+	following       bool   // another member leads, or none
+	elected         uint64 // the last term in which it led; 0: none
+	unannouncedTerm uint64 // term in which it leads, until the machine is notified; then 0
+	refuses         error  // why proposals are rejected
+	partialDamage   error  // damage despite which the group keeps serving
 }
 
 // openMember restores a member from the disk.
@@ -109,14 +109,14 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 		if err := machine.Restore(m.entries.SnapshotReader(*head)); err != nil {
 			return nil, err
 		}
-		m.applier.reckon(head)
+		m.applier.recountLive(head)
 	}
 	if err := m.log.check(); err != nil {
 		return nil, err
 	}
 	m.applier.progress.term.Store(m.log.hard.Term)
 	m.applier.progress.written.Store(m.log.last)
-	m.following = !m.log.decides(h.Node)
+	m.following = !m.log.soleVoter(h.Node)
 	m.time.begin(m.log.time)
 	m.raft, err = raft.NewRawNode(&raft.Config{
 		ID: h.Node, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: m.log, Applied: m.log.compacted.index,
@@ -127,7 +127,7 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 	if err != nil {
 		return nil, err
 	}
-	m.look() // damaged needs the voters immediately
+	m.publishStatus() // damaged needs the voters immediately
 	m.changed = true
 	return m, nil
 }
@@ -135,16 +135,16 @@ func openMember(h *Host, w *worker, group uint64, members []uint64, machine oplo
 // begin is the worker's first action for a member. A sole voter elects itself.
 func (m *member) begin() {
 	m.worker.members[m.group] = m
-	if m.log.decides(m.host.Node) {
+	if m.log.soleVoter(m.host.Node) {
 		m.campaign()
 	}
-	m.worker.goRoundFor(m)
+	m.worker.runRoundFor(m)
 }
 
 // leadAlone elects a member that its log has made the only voter, as in a copy of a cluster's directory. Without a network there are no
 // ticks, so no election timeout would fire.
 func (m *member) leadAlone() {
-	if m.host.Network == nil && !m.leading && m.log.decides(m.host.Node) {
+	if m.host.Network == nil && !m.leading && m.log.soleVoter(m.host.Node) {
 		m.campaign()
 	}
 }
@@ -161,8 +161,8 @@ func (m *member) damaged(err error) {
 	first := m.refuses == nil
 	switch {
 	case alone:
-		if first = first && m.flaw == nil; first {
-			m.flaw = fmt.Errorf("%w: %w", oplog.ErrPartly, err)
+		if first = first && m.partialDamage == nil; first {
+			m.partialDamage = fmt.Errorf("%w: %w", oplog.ErrPartly, err)
 		}
 	case first:
 		m.refuses = err
@@ -207,7 +207,7 @@ func (m *member) Damage() error {
 	if errors.Is(m.refuses, oplog.ErrDamaged) {
 		return m.refuses
 	}
-	return m.flaw
+	return m.partialDamage
 }
 
 // unfit reports whether the member must not lead because of damage.
@@ -236,7 +236,7 @@ func (m *member) endIfDrained() {
 	m.mu.Lock()
 	waiting := len(m.waiting) > 0
 	m.mu.Unlock()
-	if m.log.decides(m.host.Node) && (waiting || m.raft.BasicStatus().Applied < m.log.last) {
+	if m.log.soleVoter(m.host.Node) && (waiting || m.raft.BasicStatus().Applied < m.log.last) {
 		return
 	}
 	close(m.drained)
@@ -255,7 +255,7 @@ func (m *member) Close() error {
 	m.makeDue()
 	drained := make(chan struct{})
 	m.worker.call(func() { m.drained = drained })
-	m.worker.proposal(m)
+	m.worker.markDirty(m)
 	<-drained
 	m.applier.lastSnapshot()
 	done := make(chan struct{})

@@ -71,8 +71,8 @@ func TestALaggardIsSentTheState(t *testing.T) {
 			c.start(away)
 			c.readable(away)
 		}
-		if space := c.newestSnapshot(away).Generation; space != before+2 {
-			t.Errorf("it was sent %d states, want 2", space-before)
+		if generation := c.newestSnapshot(away).Generation; generation != before+2 {
+			t.Errorf("it was sent %d states, want 2", generation-before)
 		}
 		c.stop(leader)
 		for id, n := range c.nodes {
@@ -290,7 +290,7 @@ func TestAFarLearnerIsPromotedUnderLoad(t *testing.T) {
 	for seq := range uint64(2 * promoteLag) {
 		must(t, leader.propose(oplog.Batch{From: oplog.Origin{Session: 1, Seq: seq + 1}, Data: []byte("x")}))
 	}
-	if kind, node, due := leader.member.step(); !due || kind != raftpb.ConfChangeAddNode || node != 4 {
+	if kind, node, due := leader.member.nextConfChange(); !due || kind != raftpb.ConfChangeAddNode || node != 4 {
 		t.Errorf("the next step is %v for %d, due: %v\n%s", kind, node, due, p.status())
 	}
 	must(t, s.end())

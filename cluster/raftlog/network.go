@@ -112,7 +112,7 @@ func (h *Host) Receive(from uint64, data []byte) {
 		}
 	}
 	for _, s := range steps {
-		s.member.worker.answered([]step{s})
+		s.member.worker.queueSteps([]step{s})
 	}
 }
 
@@ -147,13 +147,13 @@ func (w *worker) tick(passed uint64) {
 			m.tick()
 			r.touch(m)
 		}
-		if len(m.wish) > 0 && m.leading {
-			m.reach()
+		if len(m.wantVoters) > 0 && m.leading {
+			m.reachVoters()
 			r.touch(m)
 		}
 	}
 	if len(r.touched) > 0 {
-		w.goRound(&r)
+		w.runRound(&r)
 	}
 }
 
@@ -172,9 +172,9 @@ func (m *member) tick() {
 	default:
 		m.watchLeader()
 	}
-	m.giveUpHanding()
+	m.abortSlowTransfer()
 	if m.leading && (m.unfit() || !isMember(m.log.conf, m.host.Node)) { // it may have been elected with its own removal in its log
-		m.yield(nil)
+		m.handOver(nil)
 	} else if m.leading {
 		m.yieldToQuicker()
 		m.yieldIfStuck()

@@ -48,20 +48,20 @@ func (h *Host) Progress() []Progress {
 func (h *Host) HeldBytes() int64 { return h.held.Load() }
 
 // latencyProbe measures the time from writing an entry to its commit, for one entry at a time. owner: worker
-type probe struct {
+type latencyProbe struct {
 	index uint64 // 0: no measurement in progress
 	began time.Time
 }
 
 // begin starts to measure an entry, unless a measurement is in progress.
-func (p *probe) begin(index uint64) {
+func (p *latencyProbe) begin(index uint64) {
 	if p.index == 0 {
 		p.index, p.began = index, time.Now()
 	}
 }
 
 // end completes the measurement if its entry is committed.
-func (p *probe) end(committed uint64, to *progress) {
+func (p *latencyProbe) end(committed uint64, to *progress) {
 	if p.index != 0 && committed >= p.index {
 		to.latency.Store(int64(time.Since(p.began)))
 		p.index = 0

@@ -8,7 +8,7 @@ import (
 // Propose implements oplog.Log.
 func (m *member) Propose(b oplog.Batch) error {
 	m.mu.Lock()
-	if m.refuses != nil || m.following || m.untold != 0 {
+	if m.refuses != nil || m.following || m.unannouncedTerm != 0 {
 		err := m.refuses
 		m.mu.Unlock()
 		if err == nil {
@@ -22,7 +22,7 @@ func (m *member) Propose(b oplog.Batch) error {
 	m.mu.Unlock()
 	switch {
 	case becomesDue:
-		m.worker.proposal(m)
+		m.worker.markDirty(m)
 	case first:
 		m.worker.deferred.add(m)
 	}
@@ -43,7 +43,7 @@ func (m *member) propose() {
 		return
 	}
 	batches, more := m.takeWaiting()
-	m.worker.crowd.note(batches)
+	m.worker.coalescer.note(batches)
 	for len(batches) > 0 {
 		n, size := 1, oplog.BatchSize(&batches[0])
 		for n < len(batches) && size+oplog.BatchSize(&batches[n]) <= entryMax {
@@ -55,11 +55,11 @@ func (m *member) propose() {
 			return
 		}
 		m.noteEarly(batches[:n])
-		giveBack(batches[:n])
+		releaseBatches(batches[:n])
 		batches = batches[n:]
 	}
 	if more {
-		m.worker.proposal(m)
+		m.worker.markDirty(m)
 	}
 }
 
@@ -71,7 +71,7 @@ func (m *member) proposeEntry(batches []oplog.Batch) error {
 }
 
 // releaseBatches releases the memory of batches that were copied into an entry.
-func giveBack(batches []oplog.Batch) {
+func releaseBatches(batches []oplog.Batch) {
 	for i := range batches {
 		if batches[i].Borrowed {
 			scratch.Put(batches[i].Data)
@@ -111,12 +111,12 @@ func (m *member) putBack(batches []oplog.Batch) {
 }
 
 // releaseFlight subtracts applied bytes from those in flight, so that waiting batches can be proposed.
-func (m *member) landed(bytes int64) {
+func (m *member) releaseFlight(bytes int64) {
 	m.mu.Lock()
 	m.flight = max(m.flight-bytes, 0)
 	more := m.due
 	m.mu.Unlock()
 	if more {
-		m.worker.proposal(m)
+		m.worker.markDirty(m)
 	}
 }

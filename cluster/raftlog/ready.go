@@ -13,10 +13,10 @@ func (m *member) ready(r *round) {
 	for m.raft.HasReady() {
 		rd := m.raft.Ready()
 		if m.leading && m.log.hard.Commit < m.log.lastChange && m.log.lastChange <= rd.GetCommit() {
-			m.hold(r)
+			m.holdMessages(r)
 		}
 		if rd.SoftState != nil {
-			m.follow(r, rd.SoftState)
+			m.onSoftState(r, rd.SoftState)
 		}
 		for _, message := range rd.Messages {
 			switch message.GetType() {
@@ -64,7 +64,7 @@ const heldMax = 1024
 
 // holdMessages holds back a leader's messages until the round in which it commits a membership change is on the disk. A member that learns
 // of its removal drops its copy, and a leader that had lost the commit in a crash would wait for that member's vote.
-func (m *member) hold(r *round) {
+func (m *member) holdMessages(r *round) {
 	m.holds++
 	r.answers = append(r.answers, step{member: m, endsHold: true})
 }
@@ -79,7 +79,7 @@ func (m *member) endHold(r *round) {
 }
 
 // onSoftState handles a change of leader. This member's own leadership takes effect only once everything before its term has been applied.
-func (m *member) follow(r *round, s *raft.SoftState) {
+func (m *member) onSoftState(r *round, s *raft.SoftState) {
 	leading := s.RaftState == raft.StateLeader
 	m.changed, m.dismissed = true, m.dismissed && s.Lead == raft.None
 	if !leading && s.Lead != raft.None { // even if it never led: it may have opened as sole voter, before its log added others
@@ -89,14 +89,14 @@ func (m *member) follow(r *round, s *raft.SoftState) {
 		return
 	}
 	m.awaiting = 0
-	m.leading, m.told, m.probe, m.since = leading, false, probe{}, m.worker.ticks
+	m.leading, m.leadAnnounced, m.probe, m.since = leading, false, latencyProbe{}, m.worker.ticks
 	if leading {
-		m.term, m.retry, m.patience = m.noteFollowed().HardState.GetTerm(), retry{}, patience{}
+		m.term, m.retry, m.electionClock = m.noteFollowed().HardState.GetTerm(), retry{}, electionClock{}
 		clear(m.serves)
 		m.mu.Lock()
 		m.elected = m.term
 		if m.following {
-			m.following, m.untold = false, m.term
+			m.following, m.unannouncedTerm = false, m.term
 		}
 		m.mu.Unlock()
 		return
@@ -117,7 +117,7 @@ func (m *member) refuseProposals() {
 
 // dropProposals is refuseProposals with the lock held.
 func (m *member) dropProposals() {
-	m.following, m.untold = true, 0
+	m.following, m.unannouncedTerm = true, 0
 	m.waiting, m.due, m.flight = nil, false, 0
 }
 
@@ -142,8 +142,8 @@ func (m *member) resign(r *round) {
 // lead notifies the machine that it leads. Proposals made until this point were meant for an earlier term, and were rejected.
 func (m *member) lead(term uint64) {
 	m.mu.Lock()
-	if m.untold == term {
-		m.untold = 0
+	if m.unannouncedTerm == term {
+		m.unannouncedTerm = 0
 	}
 	m.mu.Unlock()
 	m.applier.machine.Lead(true)
@@ -165,7 +165,7 @@ func (m *member) append(r *round, message *raftpb.Message) {
 		m.appendEarly(r, message.GetEntries())
 	case promises:
 		r.synced = true
-		placed = m.place(r.write(m), message.Snapshot)
+		placed = m.placeSnapshot(r.write(m), message.Snapshot)
 		m.appendEntries(r.write(m), message.GetEntries())
 	}
 	if m.log.hardOwed && (promises || !m.log.alone(m.host.Node)) { // a sole member commits its whole log at a start
@@ -214,8 +214,8 @@ func (m *member) apply(message *raftpb.Message) {
 	m.log.handed = list[len(list)-1].GetIndex()
 	m.probe.end(m.log.handed, &m.applier.progress)
 	m.applier.push(list, message.GetResponses())
-	if m.leading && !m.told && list[len(list)-1].GetTerm() == m.term {
-		m.told = true
+	if m.leading && !m.leadAnnounced && list[len(list)-1].GetTerm() == m.term {
+		m.leadAnnounced = true
 		term := m.term
 		m.applier.do(func() { m.lead(term) })
 	}

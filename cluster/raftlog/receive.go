@@ -38,7 +38,7 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 		return err
 	}
 	defer h.endReceiving(m.group)
-	into, err := m.spaceFor(message)
+	into, err := m.generationFor(message)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (h *Host) ReceiveStream(from uint64, r io.Reader) error {
 	}
 	m.applier.do(func() { // from here on, only entries are written to the current generation
 		m.applier.installing = true
-		m.worker.answered([]step{{member: m, arrived: in}})
+		m.worker.queueSteps([]step{{member: m, arrived: in}})
 	})
 	if err = m.await(in.done); errors.Is(err, errNotNeeded) {
 		h.discard(into)
@@ -155,7 +155,7 @@ func (m *member) await(said chan error) error {
 }
 
 // generationFor returns the generation to write a snapshot to. If the snapshot is not needed, raft answers the message immediately.
-func (m *member) spaceFor(message *raftpb.Message) (into *entries.Store, err error) {
+func (m *member) generationFor(message *raftpb.Message) (into *entries.Store, err error) {
 	said := make(chan error, 1)
 	m.worker.call(func() {
 		if m.closed {
@@ -164,11 +164,11 @@ func (m *member) spaceFor(message *raftpb.Message) (into *entries.Store, err err
 		}
 		now := m.raft.BasicStatus()
 		if message.GetSnapshot().GetMetadata().GetIndex() <= now.GetCommit() || message.GetTerm() < now.GetTerm() {
-			m.worker.answered([]step{{member: m, messages: []*raftpb.Message{message}}})
+			m.worker.queueSteps([]step{{member: m, messages: []*raftpb.Message{message}}})
 			said <- errNotNeeded
 			return
 		}
-		into = m.entries.InGeneration(m.entries.Space() + 1)
+		into = m.entries.InGeneration(m.entries.Generation() + 1)
 		said <- nil
 	})
 	return into, m.await(said)
@@ -192,7 +192,7 @@ func (m *member) offer(r *round, in *incoming) {
 }
 
 // placeSnapshot adds to a batch the write that makes the offered snapshot replace the member's log, if raft wants a snapshot written.
-func (m *member) place(b *pebble.Batch, snapshot *raftpb.Snapshot) *incoming {
+func (m *member) placeSnapshot(b *pebble.Batch, snapshot *raftpb.Snapshot) *incoming {
 	if snapshot == nil || raft.IsEmptySnap(snapshot) {
 		return nil
 	}
@@ -223,8 +223,8 @@ func (a *applier) install(in *incoming) {
 		return
 	}
 	a.conf = conf
-	a.stand(head)
-	a.reckon(head)
+	a.startFrom(head)
+	a.recountLive(head)
 	a.state, a.sparse, a.marks = 0, nil, nil
 	a.writing, a.packing, a.installing = false, false, false
 	a.member.host.discard(old)

@@ -25,10 +25,10 @@ func (h *Host) Release(group, node, term uint64, closed bool, done func(free boo
 		return
 	}
 	m.worker.call(func() {
-		free := !m.closed && m.leading && m.told && m.raft.BasicStatus().GetTerm() >= term && m.release(node, closed)
+		free := !m.closed && m.leading && m.leadAnnounced && m.raft.BasicStatus().GetTerm() >= term && m.release(node, closed)
 		done(free)
 		if !m.closed {
-			m.worker.goRoundFor(m)
+			m.worker.runRoundFor(m)
 		}
 	})
 }
@@ -40,7 +40,7 @@ func (m *member) release(node uint64, closed bool) bool {
 	m.leaves[node], m.changed = m.worker.ticks+leavesTicks, true
 	switch {
 	case node == m.host.Node:
-		m.yield(nil)
+		m.handOver(nil)
 		return false
 	case !there, closed && pr.IsLearner && pr.Match == 0: // it has acknowledged nothing since it became a learner
 		return true
@@ -68,7 +68,7 @@ func (m *member) release(node uint64, closed bool) bool {
 func (m *member) goesOnWithout(node uint64, known map[uint64]tracker.Progress) bool {
 	active := 0
 	for _, id := range m.log.conf.Voters {
-		if id != node && (id == m.host.Node || m.counts(known[id], id)) {
+		if id != node && (id == m.host.Node || m.countsAsActive(known[id], id)) {
 			active++
 		}
 	}
@@ -84,7 +84,7 @@ const excusedTicks = uint64(3 * time.Second / tickEvery)
 const leavesTicks = uint64(5 * time.Second / tickEvery)
 
 // countsAsActive reports whether a member is active, and not about to close. owner: worker
-func (m *member) counts(pr tracker.Progress, id uint64) bool {
+func (m *member) countsAsActive(pr tracker.Progress, id uint64) bool {
 	return pr.RecentActive && m.excused[id] <= m.worker.ticks
 }
 

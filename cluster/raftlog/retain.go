@@ -23,7 +23,7 @@ const (
 )
 
 // retention holds the indexes from which entries are kept whole, although a snapshot covers them, for members that lack them.
-type hold struct {
+type retention struct {
 	lag    uint64 // for inactive members
 	stream uint64 // for those that are catching up, or are being sent a snapshot
 	trail  uint64 // on a follower, which does not know the others' progress
@@ -35,7 +35,7 @@ type mark struct {
 	total int64
 }
 
-func (a *applier) holds() hold {
+func (a *applier) updateRetention() retention {
 	least, live := a.member.host.SnapshotBytes, a.segments.Live
 	if a.short {
 		live = 0
@@ -44,7 +44,7 @@ func (a *applier) holds() hold {
 	if a.segments.Dead() <= lag {
 		lag = live
 	}
-	h := hold{lag: a.behind(max(least, lag)), stream: a.behind(max(streamShare*least, live)), trail: a.behind(min(least, a.slack()/2))}
+	h := retention{lag: a.oldestWithin(max(least, lag)), stream: a.oldestWithin(max(streamShare*least, live)), trail: a.oldestWithin(min(least, a.slack()/2))}
 	for len(a.marks) > 0 && a.marks[0].index < h.stream {
 		a.marks = a.marks[1:]
 	}
@@ -59,7 +59,7 @@ func (a *applier) markIfDue() {
 }
 
 // oldestWithin returns the oldest marked index after which at most this many bytes were applied.
-func (a *applier) behind(bytes int64) uint64 {
+func (a *applier) oldestWithin(bytes int64) uint64 {
 	if at := sort.Search(len(a.marks), func(i int) bool { return a.total-a.marks[i].total <= bytes }); at < len(a.marks) {
 		return a.marks[at].index
 	}
@@ -68,7 +68,7 @@ func (a *applier) behind(bytes int64) uint64 {
 
 // compactionLimit returns the index up to which the log may be compacted after a snapshot at index. Members that lag a little are then sent
 // entries, not a whole snapshot.
-func (m *member) lacking(index uint64, held hold) uint64 {
+func (m *member) compactionLimit(index uint64, held retention) uint64 {
 	switch {
 	case m.log.alone(m.host.Node):
 		return index
@@ -114,7 +114,7 @@ func (m *member) needsKept(pr *tracker.Progress) bool {
 const readMax = 2 << 20
 
 // needsDiskRead reports whether raft would answer a message with entries from the disk.
-func (m *member) asksForOld(message *raftpb.Message) bool {
+func (m *member) needsDiskRead(message *raftpb.Message) bool {
 	accepts := message.GetType() == raftpb.MsgAppResp && !message.GetReject()
 	return accepts && message.GetFrom() != m.host.Node && message.GetIndex()+1 < m.log.recentFirst()
 }

@@ -52,7 +52,7 @@ func (b *backlog) returns(states uint64) {
 	b.cut([]uint64{3}, false)
 	must(b.t, b.run(3*electionTicks))
 	a := b.stage.actors[3]
-	if got := a.member.entries.Space(); got != states || a.machine.state.Count != int(b.seq) {
+	if got := a.member.entries.Generation(); got != states || a.machine.state.Count != int(b.seq) {
 		b.t.Errorf("it was sent %d states, and has %d of %d batches:\n%s", got, a.machine.state.Count, b.seq, b.status())
 	}
 	must(b.t, a.machine.read())
@@ -153,7 +153,7 @@ func TestCatchingUpLeavesRoomForOthers(t *testing.T) {
 		leader.host.Receive(3, answers)
 	}
 	s.link(3, 1).messages = nil
-	leader.member.worker.pass(&tray{})
+	leader.member.worker.pass(&inboxBatch{})
 	if sent := len(appends(s.link(1, 3).messages)); sent == 0 || sent > 4 {
 		t.Errorf("%d MiB are sent in one round", sent)
 	}

@@ -39,7 +39,7 @@ import (
 //	hang 1, unhang 1                 the disk's syncs wait
 //	lag 1, unlag 1                   its machine applies nothing for a while
 //	status                           what each node applies and knows
-//	spaces 1                         what lies where on its disk
+//	generations 1                    what lies where on its disk
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		seeded(t, 1)
@@ -180,8 +180,8 @@ func (p *play) toOne(d *datadriven.TestData, id uint64) (string, error) {
 	case "lag", "unlag":
 		a.lags = d.Cmd == "lag"
 		return "", p.stage.settle()
-	case "spaces":
-		return p.spaces(a)
+	case "generations":
+		return p.generations(a)
 	case "hang":
 		a.hang.set(true)
 		return "", nil
@@ -282,7 +282,7 @@ func (p *play) status() string {
 			fmt.Fprintf(&b, "%d: down\n", id)
 			continue
 		}
-		a.member.look()
+		a.member.publishStatus()
 		s := a.host.Status()[0]
 		fmt.Fprintf(&b, "%d: term %d, ", id, s.Term)
 		switch {
@@ -299,15 +299,15 @@ func (p *play) status() string {
 			fmt.Fprintf(&b, ", learners %v", learners)
 		}
 		if head, ok, err := entries.New(a.store, theGroup).SnapshotHead(); ok && err == nil {
-			fmt.Fprintf(&b, ", snapshot in space %d", head.Generation)
+			fmt.Fprintf(&b, ", snapshot in generation %d", head.Generation)
 		}
 		b.WriteString("\n")
 	}
 	return b.String()
 }
 
-// spaces prints what there is in each space of a node's group.
-func (p *play) spaces(a *actor) (string, error) {
+// generations prints what there is in each generation of a node's group.
+func (p *play) generations(a *actor) (string, error) {
 	var b strings.Builder
 	for n := range uint64(10) {
 		s := entries.New(a.store, theGroup).InGeneration(n)
@@ -329,7 +329,7 @@ func (p *play) spaces(a *actor) (string, error) {
 			}
 		}
 		if parts+count > 0 {
-			fmt.Fprintf(&b, "space %d: snapshot %v, entries %v\n", s.Space(), parts > 0, count > 0)
+			fmt.Fprintf(&b, "generation %d: snapshot %v, entries %v\n", s.Generation(), parts > 0, count > 0)
 		}
 	}
 	return b.String(), nil

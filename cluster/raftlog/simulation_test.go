@@ -448,7 +448,7 @@ func (s *simulation) agreed() (list []*scribe) {
 func (s *simulation) describe() (text string) {
 	for _, id := range s.ids() {
 		m := s.actors[id].member
-		m.look()
+		m.publishStatus()
 		text += fmt.Sprintf("\nnode %d: %+v applied %d", id, *m.view.Load(), m.applier.index)
 	}
 	return fmt.Sprintf("%v should vote%s", s.voters, text)

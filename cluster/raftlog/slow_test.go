@@ -72,7 +72,7 @@ func (s *slowDisks) leader() *actor {
 
 // isSlow tells what the leader says of a member.
 func (s *slowDisks) isSlow(node uint64) bool {
-	s.leader().member.look()
+	s.leader().member.publishStatus()
 	return slices.ContainsFunc(s.leader().host.Status()[0].Peers, func(p Peer) bool { return p.Node == node && p.Slow })
 }
 

@@ -96,7 +96,7 @@ type actor struct {
 	machine *scribe
 	closing func() error
 	member  *member
-	tray    tray
+	tray    inboxBatch
 	tasks   []task
 	timers  []func()
 	lags    bool // its machine applies nothing

@@ -179,6 +179,6 @@ func (m *member) yieldToQuicker() {
 		return !known || !muchSlower(disk.lag(), peer.recent)
 	})
 	if len(quicker) > len(m.log.conf.Voters)/2 {
-		m.yield(quicker)
+		m.handOver(quicker)
 	}
 }

@@ -65,7 +65,7 @@ func (h *Host) Left(group uint64) bool {
 }
 
 // publishStatus builds the Status that other goroutines read. owner: worker
-func (m *member) look() {
+func (m *member) publishStatus() {
 	m.changed = false
 	b := m.raft.BasicStatus()
 	s := &Status{

@@ -68,7 +68,7 @@ func (h *Host) stream(to uint64) {
 		m.worker.call(func() {
 			if !m.closed {
 				m.raft.ReportSnapshot(to, status)
-				m.worker.goRoundFor(m)
+				m.worker.runRoundFor(m)
 			}
 		})
 	}

@@ -40,5 +40,5 @@ func (m *member) yieldIfStuck() {
 	if reads.ticks == stuckTicks+1 {
 		m.logger.Warn().Msg("a read from the disk has taken two seconds: this node leaves the lead of the group to another that can take it")
 	}
-	m.yield(slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool { return !m.serves[id] }))
+	m.handOver(slices.DeleteFunc(slices.Clone(m.log.conf.Voters), func(id uint64) bool { return !m.serves[id] }))
 }

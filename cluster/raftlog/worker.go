@@ -25,8 +25,8 @@ type worker struct {
 	disk    diskWatch
 	started bool // see starting
 
-	deferred deferred
-	crowd    crowd
+	deferred  deferred
+	coalescer coalescer
 }
 
 // step holds messages for raft: from other nodes, or responses to finished writes. The fields before messages are handled first, in order.
@@ -60,7 +60,7 @@ func (w *worker) call(f func()) {
 }
 
 // markDirty notifies the worker that a member has batches waiting.
-func (w *worker) proposal(m *member) {
+func (w *worker) markDirty(m *member) {
 	w.mu.Lock()
 	w.dirty = append(w.dirty, m)
 	w.mu.Unlock()
@@ -68,7 +68,7 @@ func (w *worker) proposal(m *member) {
 }
 
 // queueSteps adds steps to the worker's inbox, such as the responses to finished writes.
-func (w *worker) answered(steps []step) {
+func (w *worker) queueSteps(steps []step) {
 	w.mu.Lock()
 	w.steps = append(w.steps, steps...)
 	w.mu.Unlock()
@@ -108,7 +108,7 @@ func (r *round) send(m *member, message *raftpb.Message) {
 }
 
 // inboxBatch holds the content of the inbox for one pass.
-type tray struct {
+type inboxBatch struct {
 	calls []func()
 	dirty []*member
 	steps []step
@@ -116,9 +116,9 @@ type tray struct {
 
 // run does a pass whenever there is work.
 func (w *worker) run() {
-	var t tray
+	var t inboxBatch
 	for range w.wake {
-		w.crowd.yield()
+		w.coalescer.yield()
 		if _, stopped := w.pass(&t); stopped {
 			return
 		}
@@ -126,7 +126,7 @@ func (w *worker) run() {
 }
 
 // pass processes the inbox. The slices of t are reused between passes.
-func (w *worker) pass(t *tray) (any, stopped bool) {
+func (w *worker) pass(t *inboxBatch) (any, stopped bool) {
 	w.mu.Lock()
 	t.calls, w.calls = w.calls, t.calls[:0]
 	t.dirty, w.dirty = w.dirty, t.dirty[:0]
@@ -143,17 +143,17 @@ func (w *worker) pass(t *tray) (any, stopped bool) {
 	}
 	clear(t.calls)
 	for i := range t.steps {
-		w.hear(&r, &t.steps[i])
+		w.handleStep(&r, &t.steps[i])
 	}
 	clear(t.steps)
 	for _, m := range t.dirty {
 		r.touch(m)
 	}
-	w.goRound(&r)
+	w.runRound(&r)
 	return any, false
 }
 
-func (w *worker) hear(r *round, s *step) {
+func (w *worker) handleStep(r *round, s *step) {
 	m := s.member
 	if m.closed {
 		return
@@ -164,7 +164,7 @@ func (w *worker) hear(r *round, s *step) {
 	if placed := s.placed; placed != nil {
 		m.applier.do(func() { m.applier.install(placed) })
 	}
-	m.change(s.changes)
+	m.applyConfChanges(s.changes)
 	if s.arrived != nil {
 		m.offer(r, s.arrived)
 	}
@@ -173,11 +173,11 @@ func (w *worker) hear(r *round, s *step) {
 			r.send(m, message)
 			continue
 		}
-		if r.read >= readMax && m.asksForOld(message) {
-			w.answered([]step{{member: m, messages: []*raftpb.Message{message}}})
+		if r.read >= readMax && m.needsDiskRead(message) {
+			w.queueSteps([]step{{member: m, messages: []*raftpb.Message{message}}})
 			continue
 		}
-		if !m.listens(r, message) {
+		if !m.admits(r, message) {
 			continue
 		}
 		before := m.log.read
@@ -204,7 +204,7 @@ func (r *round) touch(m *member) {
 }
 
 // runRound proposes the waiting batches and writes what raft wants written, for all touched groups together.
-func (w *worker) goRound(r *round) {
+func (w *worker) runRound(r *round) {
 	for _, m := range r.touched {
 		m.touched = false
 		m.advance(r)
@@ -231,7 +231,7 @@ func (m *member) advance(r *round) {
 	m.syncEarly(r)
 	m.endIfDrained()
 	if m.changed {
-		m.look()
+		m.publishStatus()
 	}
 }
 
@@ -245,11 +245,11 @@ func (w *worker) commit(r *round) {
 	}
 	answers := r.answers
 	if !r.synced && w.host.Network == nil && w.disk.outstanding() == 0 { // early entries have nothing to wait for
-		w.answered(answers)
+		w.queueSteps(answers)
 		return
 	}
 	done := func() {
-		w.answered(answers)
+		w.queueSteps(answers)
 		w.disk.ended.Add(1)
 		w.host.nudge()
 	}
@@ -262,10 +262,10 @@ func (w *worker) commit(r *round) {
 }
 
 // runRoundFor runs a round for one member.
-func (w *worker) goRoundFor(m *member) {
+func (w *worker) runRoundFor(m *member) {
 	var r round
 	r.touch(m)
-	w.goRound(&r)
+	w.runRound(&r)
 }
 
 func (r *round) write(m *member) *pebble.Batch {

@@ -90,7 +90,7 @@ type change struct {
 }
 
 // anyNode represents all nodes, for a voter that has forgotten its grants.
-const anybody = 0
+const anyNode = 0
 
 // New returns Rights for a node that does not hold the right yet.
 func New(env Env) *Rights {
@@ -119,7 +119,7 @@ func encode(kind byte, numbers ...uint64) []byte {
 func (r *Rights) Ask() {
 	r.mu.Lock()
 	now := r.Now()
-	r.wake(now)
+	r.detectPause(now)
 	r.round = round{number: max(r.round.number+1, uint64(now)), asked: now, yes: map[uint64]bool{}}
 	number, revision := r.round.number, r.Revision()
 	r.newest = max(r.newest, r.Changed())
@@ -200,7 +200,7 @@ func (r *Rights) Holds() bool { return int64(r.Now()) < r.until.Load() }
 func (r *Rights) HoldsFor(d time.Duration) bool { return int64(r.Now()+d) < r.until.Load() }
 
 // detectPause records that the node was frozen if it has not asked for longer than Lasts. That time does not count as being refused.
-func (r *Rights) wake(now time.Duration) {
+func (r *Rights) detectPause(now time.Duration) {
 	if now-r.round.asked > Lasts {
 		r.awake = now
 		if r.round.number > 0 {
@@ -214,7 +214,7 @@ func (r *Rights) Thawed(within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.Now()
-	r.wake(now)
+	r.detectPause(now)
 	return r.thawed != 0 && now-r.thawed < within
 }
 
@@ -223,7 +223,7 @@ func (r *Rights) Wait(stop <-chan struct{}, patience time.Duration) bool {
 	for {
 		r.mu.Lock()
 		held, now := r.held, r.Now()
-		r.wake(now)
+		r.detectPause(now)
 		left := max(time.Duration(r.until.Load()), r.began, r.awake) + patience - now
 		r.mu.Unlock()
 		if r.Holds() {
@@ -266,7 +266,7 @@ func (r *Rights) Receive(from uint64, data []byte) error {
 	case kindNewer: // not recorded: nodes would keep announcing a revision that etcd lacks
 		r.Reached(int64(first), r.Again)
 	case kindChange:
-		r.told(from, int64(first))
+		r.onChange(from, int64(first))
 	case kindNoted, kindHas:
 		r.answered(from, data[0], int64(first), rest)
 	default:
@@ -295,7 +295,7 @@ func (r *Rights) note(revision int64) (older []uint64) {
 	r.newest, r.lately = max(r.newest, revision), max(r.lately, revision)
 	now := r.Now()
 	if left := r.began + Lasts - now; left > 0 { // the grants of the previous life are unknown
-		older = append(older, anybody, uint64(left))
+		older = append(older, anyNode, uint64(left))
 	}
 	for node, g := range r.granted {
 		if g.until <= now {
@@ -308,7 +308,7 @@ func (r *Rights) note(revision int64) (older []uint64) {
 }
 
 // onChange handles the announcement of a change by the node that made it.
-func (r *Rights) told(from uint64, revision int64) {
+func (r *Rights) onChange(from uint64, revision int64) {
 	r.Send(from, encode(kindNoted, slices.Insert(r.note(revision), 0, uint64(revision))...))
 	r.Reached(revision, func() { r.Send(from, encode(kindHas, uint64(revision))) })
 }

@@ -214,9 +214,9 @@ func (w *town) changes(n *resident) {
 		return
 	}
 	if w.random.IntN(10) == 0 {
-		n.tell(n.change, n.others)
+		n.announce(n.change, n.others)
 	}
-	if _, done := n.left(n.change, n.others, n.began); done {
+	if _, done := n.remaining(n.change, n.others, n.began); done {
 		w.done = max(w.done, n.change.revision)
 		w.answered++
 		n.end(n.change)
@@ -326,19 +326,19 @@ func TestANodeThatIsGoneDelaysNoChange(t *testing.T) {
 	n.learn(2)
 	c := n.begin(2)
 	for !c.noted[2] {
-		n.tell(c, n.Nodes())
+		n.announce(c, n.Nodes())
 		w.deliver(1, 2)
 	}
-	if _, done := n.left(c, n.Nodes(), w.now); done {
+	if _, done := n.remaining(c, n.Nodes(), w.now); done {
 		t.Fatal("the change is answered while node 2 may route without it")
 	}
 	w.nodes[2].learn(2)
 	w.deliver(1, 2)
-	if _, done := n.left(c, n.Nodes(), w.now); done {
+	if _, done := n.remaining(c, n.Nodes(), w.now); done {
 		t.Fatal("the change is answered before it is known whether node 3 has asked etcd")
 	}
 	n.hear(2)
-	if wait, done := n.left(c, n.Nodes(), w.now); !done {
+	if wait, done := n.remaining(c, n.Nodes(), w.now); !done {
 		t.Errorf("the change waits for another %v", wait)
 	}
 }
@@ -378,7 +378,7 @@ func TestANodeThatAsksEtcdIsWaitedFor(t *testing.T) {
 	n.learn(3)
 	c := n.begin(3)
 	for done := false; !done; w.now += 10 * time.Millisecond {
-		if _, done = n.left(c, n.Nodes(), began); done && w.nodes[2].Holds() {
+		if _, done = n.remaining(c, n.Nodes(), began); done && w.nodes[2].Holds() {
 			t.Fatal("the change is answered while node 2 may route without it")
 		}
 		n.hear(3)
@@ -414,17 +414,17 @@ func TestANodeThatHasJustJoinedIsWaitedFor(t *testing.T) {
 	for !c.has[2] || !c.has[3] {
 		clear(c.noted) // so that they are told again what was lost
 		c.noted[1] = true
-		n.tell(c, known)
+		n.announce(c, known)
 		w.deliver(1, 2, 3)
 	}
 	if !w.nodes[4].Holds() {
 		t.Fatal("node 4 has no right")
 	}
 	for done := false; !done; w.now += 10 * time.Millisecond {
-		if _, done = n.left(c, known, began); done && w.nodes[4].Holds() {
+		if _, done = n.remaining(c, known, began); done && w.nodes[4].Holds() {
 			t.Fatal("the change is answered while node 4 may route without it")
 		}
-		n.tell(c, known)
+		n.announce(c, known)
 		w.deliver(1, 2, 3)
 		n.hear(2)
 	}

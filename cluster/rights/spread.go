@@ -17,14 +17,14 @@ func (r *Rights) Spread(ctx context.Context, revision int64) error {
 	c := r.begin(revision)
 	defer r.end(c)
 	for {
-		wait, done := r.left(c, nodes, began)
+		wait, done := r.remaining(c, nodes, began)
 		if done {
 			return nil
 		}
 		select {
 		case <-c.news:
-		case <-time.After(min(wait, tellAgain)):
-			r.tell(c, nodes)
+		case <-time.After(min(wait, resendAfter)):
+			r.announce(c, nodes)
 		case <-ctx.Done():
 			return ErrUnknown
 		}
@@ -41,7 +41,7 @@ func (r *Rights) begin(revision int64) *change {
 	c.note(r.Node, older, r.Now())
 	r.changes[c] = true
 	r.mu.Unlock()
-	r.tell(c, r.Nodes())
+	r.announce(c, r.Nodes())
 	return c
 }
 
@@ -54,7 +54,7 @@ func (c *change) note(node uint64, older []uint64, now time.Duration) {
 }
 
 // announce sends a change to those nodes that have not acknowledged it.
-func (r *Rights) tell(c *change, nodes []uint64) {
+func (r *Rights) announce(c *change, nodes []uint64) {
 	for _, node := range nodes {
 		r.mu.Lock()
 		noted := c.noted[node]
@@ -72,14 +72,14 @@ func (r *Rights) end(c *change) {
 }
 
 // resendAfter is how long a node has to answer before the announcement is repeated: it may have been lost.
-const tellAgain = 100 * time.Millisecond
+const resendAfter = 100 * time.Millisecond
 
 // remaining returns how long to wait before checking again; done is true if no node routes by an older view.
-func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time.Duration, done bool) {
+func (r *Rights) remaining(c *change, nodes []uint64, began time.Duration) (wait time.Duration, done bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	behind := slices.AppendSeq(slices.Clone(nodes), maps.Keys(c.granted)) // voters may know of a new node before this one does
-	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anybody || c.has[node] })
+	behind = slices.DeleteFunc(behind, func(node uint64) bool { return node == anyNode || c.has[node] })
 	if len(behind) == 0 {
 		return 0, true
 	}
@@ -91,7 +91,7 @@ func (r *Rights) left(c *change, nodes []uint64, began time.Duration) (wait time
 		}
 	}
 	if silent > len(voters)/2 { // they could grant the right to each other
-		return tellAgain, false
+		return resendAfter, false
 	}
 	for node, at := range c.granted {
 		if !c.has[node] {

@@ -35,14 +35,14 @@ const (
 func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 	opened, wasDirect := p.opened.Swap(nil), p.bypass.Swap(nil) == nil
 	if p.mute.Swap(false) || wasDirect && opened != nil && p.transport.stalled(time.Since(*opened)) {
-		if conn := p.goRound(ctx); conn != nil {
+		if conn := p.connectBypass(ctx); conn != nil {
 			return conn, nil
 		}
 	}
 	conn, err := p.transport.dial(ctx, p.address)
 	if deadline, _ := ctx.Deadline(); err == nil || time.Until(deadline) < bypassTime {
 		p.mute.Store(true) // until a lane opens
-	} else if round := p.goRound(ctx); round != nil {
+	} else if round := p.connectBypass(ctx); round != nil {
 		return round, nil
 	}
 	return conn, err
@@ -61,7 +61,7 @@ type bypass struct {
 }
 
 // connectBypass connects to the peer through another node. It returns nil if none reaches it.
-func (p *peer) goRound(ctx context.Context) net.Conn {
+func (p *peer) connectBypass(ctx context.Context) net.Conn {
 	others := slices.DeleteFunc(p.transport.allPeers(), func(other *peer) bool { return other == p || !other.direct() })
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	for _, other := range others[:min(len(others), bypassesMost)] {
@@ -141,7 +141,7 @@ func (p *peer) answersDirectly() bool {
 
 // serveProbe answers when all of a probe has arrived.
 func (t *Transport) serveProbe(_ any, stream grpc.ServerStream) error {
-	if _, _, err := t.whose(stream); err != nil {
+	if _, _, err := t.identify(stream); err != nil {
 		return err
 	}
 	if err := stream.RecvMsg(new([]byte)); err != nil {

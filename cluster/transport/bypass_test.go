@@ -210,7 +210,7 @@ func TestSilenceEndsAWriteThatIsStuck(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()
-			conn, written := &heard{link(ours), time.Second}, make(chan error, 1)
+			conn, written := &idleTimeoutConn{link(ours), time.Second}, make(chan error, 1)
 			go func() {
 				_, err := conn.Write([]byte("x"))
 				written <- err

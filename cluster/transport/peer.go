@@ -98,11 +98,11 @@ func (p *peer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &heard{conn, p.transport.Silence}, nil
+	return &idleTimeoutConn{conn, p.transport.Silence}, nil
 }
 
 // skipPause ends the pause before the next attempt to connect.
-func (p *peer) hurry() {
+func (p *peer) skipPause() {
 	select {
 	case p.back <- struct{}{}:
 	default:
@@ -127,21 +127,21 @@ const (
 
 // run keeps a lane open until the peer is closed.
 func (p *peer) run(lane Lane) {
-	var said complaint
+	var said lastFailure
 	for p.ctx.Err() == nil {
 		if err := p.send(lane); err != nil && p.ctx.Err() == nil {
 			level := zerolog.DebugLevel
-			if lane == Raft && !p.mended.Swap(false) && said.news(err, time.Now()) {
+			if lane == Raft && !p.mended.Swap(false) && said.shouldLog(err, time.Now()) {
 				level = zerolog.WarnLevel
 			}
 			p.transport.Logger.WithLevel(level).Err(err).Uint64("peer", p.node).Str("address", p.address).Msg("there is no connection to a node")
-			p.rest(err)
+			p.backOff(err)
 		}
 	}
 }
 
 // lastFailure is the last logged reason for which there is no connection.
-type complaint struct {
+type lastFailure struct {
 	why string
 	at  time.Time
 }
@@ -150,7 +150,7 @@ type complaint struct {
 const complainEvery = time.Minute
 
 // shouldLog reports whether an error is to be logged. Only the end of its text is compared: the rest contains ephemeral ports.
-func (c *complaint) news(err error, now time.Time) bool {
+func (c *lastFailure) shouldLog(err error, now time.Time) bool {
 	text := status.Convert(err).Message()
 	why := strings.TrimRight(text[strings.LastIndex(text, ": ")+1:], `"`)
 	if why == c.why && now.Sub(c.at) < complainEvery {
@@ -161,7 +161,7 @@ func (c *complaint) news(err error, now time.Time) bool {
 }
 
 // backOff waits until it is worth retrying. A failing connection has a pause of its own.
-func (p *peer) rest(after error) {
+func (p *peer) backOff(after error) {
 	if p.conn.GetState() == connectivity.TransientFailure {
 		p.conn.WaitForStateChange(p.ctx, connectivity.TransientFailure)
 		return
@@ -191,7 +191,7 @@ func (p *peer) send(lane Lane) error {
 	if taken == nil { // the peer has rejected the stream; RecvMsg returns the reason
 		return stream.RecvMsg(&[]byte{})
 	}
-	if err := p.transport.understands(p.node, taken); err != nil {
+	if err := p.transport.checkProtocol(p.node, taken); err != nil {
 		return err
 	}
 	p.attempts.Store(0)

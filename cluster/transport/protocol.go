@@ -29,13 +29,13 @@ func Protocol() uint64 {
 const headerProtocol = "warren-protocol"
 
 // checkProtocol returns an error, for both ends and their logs, if another node speaks another protocol version or fails checkFormat.
-func (t *Transport) understands(node uint64, headers metadata.MD) error {
+func (t *Transport) checkProtocol(node uint64, headers metadata.MD) error {
 	said := "0"
 	if values := headers.Get(headerProtocol); len(values) > 0 {
 		said = values[0]
 	}
 	if said == t.protocol {
-		return t.knows(node, headers)
+		return t.checkFormat(node, headers)
 	}
 	return status.Errorf(codes.FailedPrecondition, "node %d speaks protocol %s between nodes, and node %d protocol %s: "+
 		"they do not hear each other until their versions go together", node, said, t.Node, t.protocol)
@@ -48,7 +48,7 @@ const headerKnows = "warren-format"
 func (t *Transport) Require(v format.Version) { t.required.Store(uint32(v)) }
 
 // checkFormat returns an error if another node does not know the format in force.
-func (t *Transport) knows(node uint64, headers metadata.MD) error {
+func (t *Transport) checkFormat(node uint64, headers metadata.MD) error {
 	newest := uint64(format.V2)
 	if values := headers.Get(headerKnows); len(values) > 0 {
 		newest, _ = strconv.ParseUint(values[0], 10, 32) // 0 if it is not a number
@@ -66,7 +66,7 @@ func (t *Transport) refuse(node uint64, err error) {
 	t.refusing.Lock()
 	defer t.refusing.Unlock()
 	said := t.refused[node]
-	if said.news(err, time.Now()) {
+	if said.shouldLog(err, time.Now()) {
 		t.Logger.Error().Err(err).Uint64("peer", node).Msg("a node is refused")
 	}
 	t.refused[node] = said

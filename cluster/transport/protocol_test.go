@@ -86,10 +86,10 @@ func TestNodesOfDifferentProtocols(t *testing.T) {
 // TestNodesThatDoNotSayWhatTheySpeak are from before there were numbers: they do not look either, so who dials them does.
 func TestNodesThatDoNotSayWhatTheySpeak(t *testing.T) {
 	a, _ := speaker(t, 1, "1")
-	if err := a.understands(2, metadata.MD{}); err == nil || !strings.Contains(err.Error(), "node 2 speaks protocol 0") {
+	if err := a.checkProtocol(2, metadata.MD{}); err == nil || !strings.Contains(err.Error(), "node 2 speaks protocol 0") {
 		t.Errorf("%v", err)
 	}
-	if err := a.understands(2, metadata.Pairs(headerProtocol, "1")); err != nil {
+	if err := a.checkProtocol(2, metadata.Pairs(headerProtocol, "1")); err != nil {
 		t.Error(err)
 	}
 	if Protocol() == 0 {

@@ -27,7 +27,7 @@ type Door struct {
 const handshakeTime = 10 * time.Second
 
 // messageALPN is the ALPN name of connections for messages.
-const plain = "h2"
+const messageALPN = "h2"
 
 // secured is the listener's TLS: it dispatches connections by ALPN, and logs why one is rejected.
 type secured struct {
@@ -41,7 +41,7 @@ func newSecured(t *Transport) *secured {
 	s := &secured{TransportCredentials: credentials.NewTLS(t.TLS), t: t, config: t.TLS.Clone()}
 	// Port scans must not flood the log.
 	s.logger = t.Logger.Sample(&zerolog.BurstSampler{Burst: 20, Period: time.Minute})
-	s.config.NextProtos = []string{plain}
+	s.config.NextProtos = []string{messageALPN}
 	s.config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if len(hello.SupportedProtos) == 1 {
 			if door, ok := t.Doors[hello.SupportedProtos[0]]; ok {
@@ -68,7 +68,7 @@ func (s *secured) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 		s.t.runs.Go(func() { s.t.enter(door, conn) })
 		return nil, nil, credentials.ErrConnDispatched
 	}
-	if state.NegotiatedProtocol != plain {
+	if state.NegotiatedProtocol != messageALPN {
 		_ = raw.Close()
 		return nil, nil, fmt.Errorf("transport: a connection that does not say what it is for")
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // identify returns the node and lane of a stream, or an error if the stream does not belong here.
-func (t *Transport) whose(stream grpc.ServerStream) (node uint64, lane Lane, err error) {
+func (t *Transport) identify(stream grpc.ServerStream) (node uint64, lane Lane, err error) {
 	headers, _ := metadata.FromIncomingContext(stream.Context())
 	get := func(name string) string {
 		if values := headers.Get(name); len(values) == 1 {
@@ -36,7 +36,7 @@ func (t *Transport) whose(stream grpc.ServerStream) (node uint64, lane Lane, err
 	if node, err = strconv.ParseUint(get(headerNode), 10, 64); err != nil {
 		return 0, 0, status.Error(codes.InvalidArgument, "the stream does not say which node it is of")
 	}
-	if err := t.understands(node, headers); err != nil {
+	if err := t.checkProtocol(node, headers); err != nil {
 		t.refuse(node, err)
 		return 0, 0, err
 	}
@@ -52,7 +52,7 @@ func (t *Transport) whose(stream grpc.ServerStream) (node uint64, lane Lane, err
 
 // serveMessages receives the messages of a peer on one lane.
 func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
-	from, lane, err := t.whose(stream)
+	from, lane, err := t.identify(stream)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (t *Transport) serveMessages(_ any, stream grpc.ServerStream) error {
 		return err
 	}
 	if p, err := t.peer(from); err == nil {
-		p.hurry() // the peer is back, and waits for answers
+		p.skipPause() // the peer is back, and waits for answers
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	var beating sync.WaitGroup
@@ -196,7 +196,7 @@ func (w *streamWriter) flush(last bool) error {
 
 // serveStream receives what a peer sends with Stream.
 func (t *Transport) serveStream(_ any, stream grpc.ServerStream) error {
-	from, _, err := t.whose(stream)
+	from, _, err := t.identify(stream)
 	if err != nil {
 		return err
 	}

@@ -21,13 +21,13 @@ const defaultSilence = 5 * time.Second
 const beats = 4
 
 // idleTimeoutConn is a connection that ends when nothing arrives for too long.
-type heard struct {
+type idleTimeoutConn struct {
 	net.Conn
 	silence time.Duration
 }
 
 // Read implements net.Conn. It closes a connection that is silent, or that the peer has ended: gRPC would first wait five seconds for a stuck write.
-func (h *heard) Read(p []byte) (int, error) {
+func (h *idleTimeoutConn) Read(p []byte) (int, error) {
 	if err := h.SetReadDeadline(time.Now().Add(h.silence)); err != nil {
 		return 0, err
 	}

@@ -66,7 +66,7 @@ func (p *peer) tunnel(ctx context.Context, header, to string) (*tunnel, error) {
 
 // serveThrough connects a peer to another, or to an address that Options.Connect knows.
 func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
-	if _, _, err := t.whose(stream); err != nil {
+	if _, _, err := t.identify(stream); err != nil {
 		return err
 	}
 	ctx := stream.Context()

@@ -88,8 +88,8 @@ type Transport struct {
 
 	incoming sync.Map // of *laneIn, by origin
 
-	refusing sync.Mutex           // guards what follows
-	refused  map[uint64]complaint // nodes that speak another protocol
+	refusing sync.Mutex             // guards what follows
+	refused  map[uint64]lastFailure // nodes that speak another protocol
 }
 
 // ErrUnknownPeer is returned for a node that was not registered with Peer.
@@ -97,7 +97,7 @@ var ErrUnknownPeer = errors.New("transport: no such peer")
 
 // New makes a transport that neither listens nor dials yet.
 func New(o Options) *Transport {
-	t := &Transport{Options: o, protocol: spoken, peers: map[uint64]*peer{}, refused: map[uint64]complaint{}}
+	t := &Transport{Options: o, protocol: spoken, peers: map[uint64]*peer{}, refused: map[uint64]lastFailure{}}
 	t.Silence = cmp.Or(t.Silence, defaultSilence)
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	secure := insecure.NewCredentials()

@@ -84,7 +84,7 @@ func (c *clusterCall) parse(args []string) error {
 	}
 	if plan := discovery.Read(c.values); plan != nil && plan.Obstacle == nil { // whatever the directory holds so far
 		c.values = c.values.WithDefaults(plan.Defaults)
-	} else if there(chosenFile(c.values)) {
+	} else if fileExists(byCookieFile(c.values)) {
 		c.values, err = asMember(c.values)
 	}
 	c.dir = clusterDir(c.values)
@@ -176,7 +176,7 @@ func (c *clusterCall) create() (*authority.Authority, error) {
 	if a, err := c.dir.Signer(); !errors.Is(err, authority.ErrNone) {
 		return a, err
 	}
-	if c.dir.Belongs() || there(c.dir.NodeFile()) || there(c.dir.CAFile()) {
+	if c.dir.Belongs() || fileExists(c.dir.NodeFile()) || fileExists(c.dir.CAFile()) {
 		return nil, fmt.Errorf("%s belongs to a cluster, and lacks the key of its authority: name a copy of authority.pem with --authority, "+
 			"or run warren cluster join with a token of that cluster", c.dir)
 	}

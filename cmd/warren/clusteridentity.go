@@ -36,7 +36,7 @@ func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err e
 	}
 	dir := clusterDir(v)
 	switch i, err = authority.Open(dir.Files()); {
-	case errors.Is(err, authority.ErrNone) && !there(dir.NodeFile()):
+	case errors.Is(err, authority.ErrNone) && !fileExists(dir.NodeFile()):
 		return nil, false, nil
 	case err != nil:
 		return nil, false, fmt.Errorf("%w: put it back, or run warren cluster join with a new token", err)
@@ -73,7 +73,7 @@ func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Co
 }
 
 // exposedPlaintext describes an unencrypted listener or endpoint that is not on loopback; "" if there is none.
-func inTheClear(o *clustered.Options) string {
+func exposedPlaintext(o *clustered.Options) string {
 	if o.TLS == nil && !loopback(o.Listen) {
 		return "cluster_listen " + o.Listen
 	}
@@ -128,7 +128,7 @@ func (s *signing) doors(n *clustered.Node) map[string]transport.Door {
 	s.node = n
 	a := authority.NewServer(authority.Options{
 		Dir: s.dir, Identity: s.identity, Life: s.values.Duration("cluster_tls.lifetime"), Tell: s.tell, Logger: s.journal.Area("default"),
-		Cookie: s.cookie, Shares: discovers(s.values) || there(chosenFile(s.values)), Node: n.Name, Others: n.Addresses,
+		Cookie: s.cookie, Shares: discovers(s.values) || fileExists(byCookieFile(s.values)), Node: n.Name, Others: n.Addresses,
 		Takes: func() error { return s.takesNodes(n.Name) },
 	})
 	doors := map[string]transport.Door{

@@ -38,7 +38,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	if err != nil {
 		s.logger.Warn().Err(err).Msg("no node can join by the cookie")
 	}
-	if err := s.found(cookie); err != nil {
+	if err := s.foundCluster(cookie); err != nil {
 		return err
 	}
 	s.reissue()
@@ -49,7 +49,7 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	if err := checkBegun(s.values, &o); err != nil {
 		return err
 	}
-	o.Stuck, o.Anew = s.damage.stuck, s.damage.anew
+	o.Stuck, o.Anew = s.damage.stuck, s.damage.requestRestart
 	o.Directory, o.AtOnce = s.store, s.values.Text("finalise_upgrade") == finaliseAtOnce
 	o.Local, o.Logs, o.Logger, o.Life = local, logs, s.journal.Area("ra"), config.FirstSession
 	if o.Embed != nil {
@@ -115,7 +115,7 @@ func tryReadyFile(file string) error {
 	if file == "" {
 		return nil
 	}
-	if err := writeWhole(file+".try", ""); err != nil {
+	if err := writeAtomic(file+".try", ""); err != nil {
 		return err
 	}
 	return os.Remove(file + ".try")
@@ -191,7 +191,7 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 	if err := etcdOptions(v, &o); err != nil {
 		return o, nil, err
 	}
-	if what := inTheClear(&o); what != "" && !v.Boolean("cluster_insecure") {
+	if what := exposedPlaintext(&o); what != "" && !v.Boolean("cluster_insecure") {
 		return o, nil, fmt.Errorf("%s can be reached from outside, and would be spoken to in the clear: see warren cluster init, or give cluster_tls, or set cluster_insecure", what)
 	}
 	return o, own, nil

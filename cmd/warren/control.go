@@ -36,7 +36,7 @@ func control(tool string, args []string, from settings.Sources) int {
 		return ctl.Run(i)
 	}
 	i.Socket, i.ClusterAddress = localSocket(values, serviceSocket, serverSocket), clusterAddress(values)
-	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !there(i.Socket) { // RabbitMQ's tools go by the name
+	if values.Said("node_name") || tool != "warren ctl" && i.Socket != "" && !fileExists(i.Socket) { // RabbitMQ's tools go by the name
 		i.Socket = cmp.Or(namedSocket(values, i.Nearby), i.Socket)
 	}
 	i.Cookie = func() (authority.Cookie, error) { return cookieOf(values) }
@@ -79,14 +79,14 @@ const (
 // localSocket returns where the tools find the local broker: at the configured socket or, if that is only the default and does not exist,
 // at one of the usual places. If the socket is disabled, no other is substituted.
 func localSocket(v *settings.Values, usual ...string) string {
-	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, there)
-	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || there(socket) || found < 0 {
+	socket, found := configure.ControlSocket(v), slices.IndexFunc(usual, fileExists)
+	if socket == "" || v.Said("data_dir") || v.Said("control_socket") || fileExists(socket) || found < 0 {
 		return socket
 	}
 	return usual[found]
 }
 
-func there(path string) bool {
+func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }

@@ -48,7 +48,7 @@ func TestARestoreOntoANewDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := write(t, disk, "lost+found/#12", "")
-	if p := launch(t, c.dir, "restore", write(t, c.dir, "cut", string(whole[:len(whole)-1])), disk); p.ends() != 1 || !there(found) {
+	if p := launch(t, c.dir, "restore", write(t, c.dir, "cut", string(whole[:len(whole)-1])), disk); p.ends() != 1 || !fileExists(found) {
 		t.Fatalf("a restore that fails: %s", p.stderr.String())
 	}
 	command(t, "restore", file, disk)

@@ -27,7 +27,7 @@ func loadSettings(from settings.Sources) (*settings.Values, error) {
 		}
 		v = v.WithDefaults(map[string]string{"node_name": plan.Self}) // the name is the same after a reset
 	}
-	if there(chosenFile(v)) && inCluster(v) && !v.Boolean("ephemeral") {
+	if fileExists(byCookieFile(v)) && inCluster(v) && !v.Boolean("ephemeral") {
 		return asMember(v)
 	}
 	return v, nil

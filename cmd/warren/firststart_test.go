@@ -46,7 +46,7 @@ func TestAResetAfterAFailedClusterStart(t *testing.T) {
 	data := filepath.Join(c.dir, "n1")
 	run(t, c.dir, "--data-dir", data, "--metrics-listen", "")
 	member := write(t, data, "etcd/member/snap/db", "")
-	if said := c.must(0, "stop_app", "reset"); there(member) {
+	if said := c.must(0, "stop_app", "reset"); fileExists(member) {
 		t.Errorf("the member is left: %s", strings.TrimSpace(said))
 	}
 }

@@ -51,10 +51,10 @@ func goodCookie(v *settings.Values) (authority.Cookie, error) {
 
 // foundCluster turns a new node with an embedded etcd and a cookie into a cluster of one, as warren cluster init does. Others can then join
 // it, and it can join them.
-func (s *server) found(cookie authority.Cookie) error {
+func (s *server) foundCluster(cookie authority.Cookie) error {
 	v, dir := s.values, clusterDir(s.values)
 	if cookie == "" && !s.founds || !v.Boolean("etcd_embed") || clusterBySettings(v) || v.Boolean("cluster_insecure") ||
-		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || there(dir.NodeFile()) {
+		v.Text("cluster_tls.certfile") != "" || clustered.Known(v.Text("data_dir")) || fileExists(dir.NodeFile()) {
 		return nil
 	}
 	return beginCluster(v)
@@ -68,7 +68,7 @@ func begins(o *clustered.Options) bool { return o.OwnsEtcd() && len(o.Grow) == 0
 
 // checkBegun refuses a first node of which only the certificates are left. The other nodes would mistake its new etcd for their member.
 func checkBegun(v *settings.Values, o *clustered.Options) error {
-	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !there(begunFile(v)) {
+	if !begins(o) || !o.Embed.Fresh() || clustered.Known(o.Dir) || !fileExists(begunFile(v)) {
 		return nil
 	}
 	return fmt.Errorf("%s has the certificates of a cluster's first node without its data, and would begin a second cluster: put the data back; "+
@@ -78,7 +78,7 @@ func checkBegun(v *settings.Values, o *clustered.Options) error {
 
 // noteBegun writes begunFile, if the node needs it. That needs no new format: a version that does not know the file ignores it.
 func (s *server) noteBegun(o *clustered.Options) error {
-	if !begins(o) || !there(clusterDir(s.values).NodeFile()) || there(begunFile(s.values)) {
+	if !begins(o) || !fileExists(clusterDir(s.values).NodeFile()) || fileExists(begunFile(s.values)) {
 		return nil
 	}
 	return authority.WriteFile(begunFile(s.values), nil)
@@ -203,7 +203,7 @@ func (p *program) admission(ctx context.Context, cookie authority.Cookie, addres
 		return nil, fmt.Errorf("joining %s: %w", cmp.Or(o.Node, address), err)
 	}
 	return func() error {
-		if err := noteChosen(v); err != nil {
+		if err := markByCookie(v); err != nil {
 			return err
 		}
 		return clusterDir(v).Enter(ctx, cookie, signer, names, time.Now())

@@ -42,9 +42,9 @@ func call(name string, args []string) int {
 		return entrypoint(args)
 	case "rabbitmq-server":
 		if i := slices.Index(args, "-detached"); i >= 0 {
-			return complain(detach(slices.Delete(args, i, i+1)))
+			return reportError(detach(slices.Delete(args, i, i+1)))
 		}
-		return complain(serve(args, configure.ContainerSources()))
+		return reportError(serve(args, configure.ContainerSources()))
 	case "rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-plugins", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-upgrade", "rabbitmqadmin":
 		return control(name, args, configure.ContainerSources())
 	}
@@ -57,14 +57,14 @@ func call(name string, args []string) int {
 	}
 	switch command {
 	case "", "serve":
-		return complain(serve(args, configure.OwnSources()))
+		return reportError(serve(args, configure.OwnSources()))
 	case "ctl":
 		return control("warren ctl", args, configure.OwnSources())
 	case "doctor":
 		return control("warren ctl", append([]string{"doctor"}, args...), configure.OwnSources())
 	case "lb":
 		if len(args) == 0 || args[0] != "config" {
-			return complain(errors.New("usage: warren lb config haproxy|keepalived [FLAGS]"))
+			return reportError(errors.New("usage: warren lb config haproxy|keepalived [FLAGS]"))
 		}
 		return control("warren ctl", append([]string{"lb_config"}, args[1:]...), configure.OwnSources())
 	case "help":
@@ -75,13 +75,13 @@ func call(name string, args []string) int {
 		return 0
 	}
 	if run := subcommands[command]; run != nil {
-		return complain(run(args))
+		return reportError(run(args))
 	}
-	return complain(fmt.Errorf("unexpected argument %q; see warren --help", command))
+	return reportError(fmt.Errorf("unexpected argument %q; see warren --help", command))
 }
 
 // reportError prints an error to standard error, in one line, and returns the exit code.
-func complain(err error) int {
+func reportError(err error) int {
 	switch {
 	case err == nil, errors.Is(err, pflag.ErrHelp): // pflag has printed the help
 		return 0

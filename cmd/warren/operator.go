@@ -40,12 +40,12 @@ func (o *operator) handler() http.Handler {
 	})
 	mux.Handle("/api/", o.server.broker.API())
 	own := o.authorise(audit.Handler(o.server.journal.Audit, mux))
-	o.server.broker.Operate(atHome(own))
+	o.server.broker.Operate(denyLocalOnly(own))
 	return o.relay(own)
 }
 
 // denyLocalOnly rejects requests that write files, which only operators on the node itself may make.
-func atHome(next http.Handler) http.Handler {
+func denyLocalOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/control/backup" {
 			answer(w, errors.New("a backup is made on the node itself"))

@@ -65,7 +65,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	from.Prompt = sync.OnceValues(askPassphrase) // at the start, and not at each reload
 	p := &program{from: from, hangups: make(chan os.Signal, 1), orders: make(chan func(context.Context))}
 	p.damage.hopeless = make(chan error, 1)
-	if p.values, err = settle(from); err != nil {
+	if p.values, err = loadAndClaim(from); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -85,7 +85,7 @@ func serve(args []string, from settings.Sources) (err error) {
 	p.opened = sync.OnceValue(p.open)
 	err = p.begin(ctx)
 	if errors.Is(err, membership.ErrOldCopy) || errors.Is(err, etcdmeta.ErrSetBack) {
-		return p.again(err)
+		return p.reexec(err)
 	}
 	if errors.Is(err, errNeedsReset) && p.socket != nil { // the reset needs a running process
 		p.logger.Error().Msgf("the broker stays stopped: %v", err)
@@ -113,7 +113,7 @@ func (p *program) begin(ctx context.Context) (err error) {
 	if err := p.opened(); err != nil {
 		return errors.Join(err, p.endSearch())
 	}
-	p.enlist(clusterAddress(p.values))
+	p.register(clusterAddress(p.values))
 	return nil
 }
 
@@ -132,7 +132,7 @@ func (p *program) open() (err error) {
 	if file == "" {
 		return nil
 	}
-	if err := writeWhole(file, fmt.Sprintln(os.Getpid())); err != nil {
+	if err := writeAtomic(file, fmt.Sprintln(os.Getpid())); err != nil {
 		return err
 	}
 	p.undo = append(p.undo, func() error { return removeIfThere(file) })
@@ -153,7 +153,7 @@ func (p *program) run(ctx context.Context) error {
 			}
 		case why := <-p.damage.hopeless:
 			p.stop()
-			return p.again(why)
+			return p.reexec(why)
 		case <-ctx.Done():
 		}
 	}
@@ -173,7 +173,7 @@ func (p *program) startBroker(ctx context.Context) error {
 	s.inTurn = func(ctx context.Context, do func() error) error { return p.inTurn(ctx, s, do) }
 	s.waits = func() error { // probes must be answered, or the other nodes may never be started
 		err := p.opened()
-		p.enlist(clusterAddress(p.values))
+		p.register(clusterAddress(p.values))
 		return err
 	}
 	p.booting.Store(true)
@@ -205,12 +205,12 @@ func (p *program) expose(s *server) (err error) {
 	} else if address, err = p.listenAlone(); err != nil {
 		return err
 	}
-	p.enlist(address)
+	p.register(address)
 	return s.announce(p.socket)
 }
 
 // register lets tools and other nodes on this machine find the node by its name. address is where it listens for nodes, if it does.
-func (p *program) enlist(address string) {
+func (p *program) register(address string) {
 	if p.address = address; p.socket == nil {
 		return
 	}
@@ -237,7 +237,7 @@ func (p *program) startApp(ctx context.Context) error {
 		p.remote.hold()
 	}
 	if errors.Is(err, membership.ErrOldCopy) {
-		p.damage.anew(err)
+		p.damage.requestRestart(err)
 	}
 	return err
 }

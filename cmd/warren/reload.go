@@ -19,7 +19,7 @@ func (s *server) reload(from settings.Sources) error {
 	if err := before.Vanished(values); err != nil {
 		return err
 	}
-	if err := s.take(values); err != nil {
+	if err := s.applySettings(values); err != nil {
 		return err
 	}
 	s.from = from
@@ -31,7 +31,7 @@ func (s *server) reload(from settings.Sources) error {
 }
 
 // applySettings changes nothing until everything that may be rejected has been read.
-func (s *server) take(values *settings.Values) error {
+func (s *server) applySettings(values *settings.Values) error {
 	config, err := configure.Broker(values, nil)
 	if err != nil {
 		return err

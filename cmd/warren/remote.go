@@ -148,7 +148,7 @@ func (r *remote) end() error {
 
 // guardRemote gives network clients no more rights than operators of other nodes have.
 func guardRemote(next http.Handler) http.Handler {
-	limited := atHome(next)
+	limited := denyLocalOnly(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, local := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr); local {
 			next.ServeHTTP(w, r)

@@ -45,7 +45,7 @@ func (p *program) reset(ctx context.Context, o order) (said string, err error) {
 		if names, err = p.depart(ctx, o.Force); err != nil {
 			return "", err
 		}
-	case there(chosenFile(p.values)): // it has joined, and not started since
+	case fileExists(byCookieFile(p.values)): // it has joined, and not started since
 		names = append(names, "cluster")
 	case !store.Used(dir):
 		return "", nil

@@ -181,7 +181,7 @@ func (s *server) announce(socket *controlSocket) error {
 	if file == "" {
 		return nil
 	}
-	if err := writeWhole(file, s.readyText()); err != nil {
+	if err := writeAtomic(file, s.readyText()); err != nil {
 		return err
 	}
 	s.closeAll = append(s.closeAll, func() error { return removeIfThere(file) })
@@ -208,7 +208,7 @@ var readyNames = map[string]string{
 }
 
 // writeAtomic writes a file atomically, by renaming.
-func writeWhole(file, text string) error {
+func writeAtomic(file, text string) error {
 	unfinished := fmt.Sprintf("%s.%d", file, os.Getpid())
 	if err := os.WriteFile(unfinished, []byte(text), 0o644); err != nil { //nolint:gosec // it holds no secret
 		return err
@@ -219,11 +219,11 @@ func writeWhole(file, text string) error {
 func (s *server) close() error { return closeAll(s.closeAll) }
 
 // fatalLogTime bounds logging a fatal error: the log's reader may be stuck.
-const lastWordsTime = 2 * time.Second
+const fatalLogTime = 2 * time.Second
 
 // fatal ends the process: its state can no longer be relied on.
 func (s *server) fatal(err error) {
-	time.AfterFunc(lastWordsTime, func() { os.Exit(1) })
+	time.AfterFunc(fatalLogTime, func() { os.Exit(1) })
 	s.logger.Error().Err(err).Msg("the broker cannot go on")
 	fmt.Fprintln(os.Stderr, "warren:", err)
 	os.Exit(1)
@@ -261,7 +261,7 @@ func (s *server) openStore(ctx context.Context, dir string, memory uint64, confi
 	}
 	metadata, err := s.openData(ctx, dir, &options, config)
 	if errors.Is(err, store.ErrDamaged) && !alone && clustered.Known(dir) {
-		if err = s.beginAnew(dir, err); err == nil {
+		if err = s.setAsideDamaged(dir, err); err == nil {
 			metadata, err = s.openData(ctx, dir, &options, config)
 		}
 	}

@@ -26,15 +26,17 @@ import (
 
 // byCookieFile marks the directory of a node whose cluster addresses are not in any setting. It is kept with the certificates, and holds
 // the interface address: other nodes must find the node there, wherever it listens for clients later.
-func chosenFile(v *settings.Values) string { return filepath.Join(string(clusterDir(v)), "by-cookie") }
+func byCookieFile(v *settings.Values) string {
+	return filepath.Join(string(clusterDir(v)), "by-cookie")
+}
 
 // markByCookie writes byCookieFile, if the node needs it.
-func noteChosen(v *settings.Values) error {
+func markByCookie(v *settings.Values) error {
 	if v.Said("cluster_listen") {
 		return nil
 	}
 	ip, _, _ := net.SplitHostPort(v.Address("cluster_listen")) // a generated address, so it is valid
-	return authority.WriteFile(chosenFile(v), []byte(ip))
+	return authority.WriteFile(byCookieFile(v), []byte(ip))
 }
 
 // asMember returns the settings that a node has in a cluster, and any obstacle to its being in one.
@@ -45,7 +47,7 @@ func asMember(v *settings.Values) (*settings.Values, error) {
 	plan := discovery.Read(v)
 	if plan == nil || plan.Obstacle != nil {
 		ip := configure.Interface(v)
-		if noted, err := os.ReadFile(chosenFile(v)); err == nil && inCluster(v) {
+		if noted, err := os.ReadFile(byCookieFile(v)); err == nil && inCluster(v) {
 			ip = strings.TrimSpace(string(noted))
 		}
 		plan = discovery.ByHand(v, ip)
@@ -89,7 +91,7 @@ func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 		keys = append(keys, "cluster")
 	}
 	for _, key := range keys {
-		if err := try(v.Address(key+"_listen"), v.Text(key+"_address")); err != nil {
+		if err := tryAddress(v.Address(key+"_listen"), v.Text(key+"_address")); err != nil {
 			return nil, fmt.Errorf("%s cannot be in a cluster: %w; its name says the host, and RABBITMQ_DIST_PORT moves the ports", v.Text("node_name"), err)
 		}
 	}
@@ -99,7 +101,7 @@ func (p *program) readyForCluster(far bool) (*settings.Values, error) {
 var errNoEtcd = errors.New("this build has no etcd of its own: use one that has (docs/containers.md), or give cluster_listen and etcd_endpoints")
 
 // tryAddress checks that this process can listen on listen, and reach itself at address.
-func try(listen, address string) error {
+func tryAddress(listen, address string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
 		return err
@@ -135,7 +137,7 @@ func (p *program) becomeFirst(ctx context.Context, o order) (string, error) {
 	if err := beginCluster(v); err != nil {
 		return "", err
 	}
-	if err := noteChosen(v); err != nil {
+	if err := markByCookie(v); err != nil {
 		return "", err
 	}
 	p.logger.Warn().Msg("a node joins: the broker starts again as the first node of a cluster, and its clients have to reconnect")

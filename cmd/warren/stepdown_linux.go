@@ -30,7 +30,7 @@ func stepDown(args []string) error {
 		return err
 	}
 	if args[0] == "rabbitmq-server" {
-		if err := give(dir, uid, gid); err != nil {
+		if err := chownTree(dir, uid, gid); err != nil {
 			fmt.Fprintln(os.Stderr, "warren:", err) // the broker reports what it cannot write
 		}
 	}
@@ -45,7 +45,7 @@ func stepDown(args []string) error {
 }
 
 // chownTree changes the owner of a directory and everything in it, without following links.
-func give(dir string, uid, gid int) error {
+func chownTree(dir string, uid, gid int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func TestAVolumeOfSomebodyElses(t *testing.T) {
 		t.Fatal(err)
 	}
 	const uid, gid = 12345, 12346
-	if err := give(dir, uid, gid); err != nil {
+	if err := chownTree(dir, uid, gid); err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]uint32{dir: uid, file: uid, filepath.Dir(file): uid, link: uid, elsewhere: 0} {

@@ -25,9 +25,9 @@ func (s *Store) Extent(r pebble.Reader) (x Extent, err error) {
 	for _, key := range [][]byte{keys.Beginning(s.group), keys.HardState(s.group), keys.SnapshotHead(s.group)} {
 		x.add(key, append(key[:len(key):len(key)], 0))
 	}
-	space := s.InGeneration(head.Generation).generation
-	x.add(space.Snapshot(head.Index))
-	x.add(space.Entries(0, ^uint64(0)))
+	current := s.InGeneration(head.Generation).generation
+	x.add(current.Snapshot(head.Index))
+	x.add(current.Entries(0, ^uint64(0)))
 	var later bool
 	if x.Index, x.Term, later, err = s.InGeneration(head.Generation).lastIn(r, head.Index+1); !later {
 		x.Index, x.Term = head.Index, head.Term

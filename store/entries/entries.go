@@ -70,9 +70,9 @@ func New(s *store.Store, group uint64) *Store {
 }
 
 // InGeneration returns the entries of the same group in another generation. The current one is that of the newest snapshot: Head.Generation.
-func (s *Store) InGeneration(space uint64) *Store {
+func (s *Store) InGeneration(number uint64) *Store {
 	other := *s
-	other.generation.Number = space
+	other.generation.Number = number
 	return &other
 }
 
@@ -95,7 +95,7 @@ func (s *Store) AppendTo(b *pebble.Batch, e *Entry) {
 	copy(op.Key, k)
 	putHead(op.Value, e)
 	copy(op.Value[entryHead:], e.Data)
-	added(op.Finish())
+	mustAdd(op.Finish())
 }
 
 func putHead(dst []byte, e *Entry) {
@@ -106,7 +106,7 @@ func putHead(dst []byte, e *Entry) {
 // TruncateTo adds the removal of the entries from..to (both included) to a batch, as when a new leader has replaced them.
 func (s *Store) TruncateTo(b *pebble.Batch, from, to uint64) {
 	lower, upper := s.generation.Entries(from, to+1)
-	added(b.DeleteRange(lower, upper, nil))
+	mustAdd(b.DeleteRange(lower, upper, nil))
 }
 
 // SetHardState adds the hard state to a batch.
@@ -114,7 +114,7 @@ func (s *Store) SetHardState(b *pebble.Batch, h HardState) {
 	value := binary.LittleEndian.AppendUint64(nil, h.Term)
 	value = binary.LittleEndian.AppendUint64(value, h.Vote)
 	value = binary.LittleEndian.AppendUint64(value, h.Commit)
-	added(b.Set(keys.HardState(s.group), value, nil))
+	mustAdd(b.Set(keys.HardState(s.group), value, nil))
 }
 
 // HardState reads the hard state; ok is false if there is none yet.
@@ -221,7 +221,7 @@ func (s *Store) Range(from, to uint64, visit func(Entry) bool) error {
 }
 
 // mustAdd panics on an error from adding to a batch in memory, which cannot fail.
-func added(err error) {
+func mustAdd(err error) {
 	if err != nil {
 		bug("%v", err)
 	}

@@ -113,7 +113,7 @@ func (s *Store) removeBetween(b *pebble.Batch, from, to uint64) {
 	}
 	var key [32]byte
 	for index := from; index < to; index++ {
-		added(b.Delete(s.generation.Entry(key[:0], index), nil))
+		mustAdd(b.Delete(s.generation.Entry(key[:0], index), nil))
 	}
 }
 
@@ -158,6 +158,6 @@ func (s *Store) packOne(b *pebble.Batch, e *Entry, spans []oplog.Span) (kept int
 		}
 		data = append(data, part...)
 	}
-	added(b.Set(s.generation.Entry(nil, index), data, nil))
+	mustAdd(b.Set(s.generation.Entry(nil, index), data, nil))
 	return Footprint(len(data) - entryHead), nil
 }

@@ -11,7 +11,7 @@ type Segment struct {
 	First, Last uint64
 	Bytes       int64
 	live        int64
-	left        bool // it cannot be packed
+	unpackable  bool // it cannot be packed
 }
 
 // Live returns how many of the segment's bytes are needed.
@@ -124,7 +124,7 @@ func (s *Segments) Sparse(upTo uint64, slack int64) []Segment {
 	}
 	var list []Segment
 	for _, g := range s.list {
-		if g.Last <= upTo && g.live > 0 && !g.left && g.dead() > g.Bytes/packShare {
+		if g.Last <= upTo && g.live > 0 && !g.unpackable && g.dead() > g.Bytes/packShare {
 			list = append(list, g)
 		}
 	}
@@ -157,7 +157,7 @@ func (s *Segments) Packed(first uint64, bytes int64) {
 // Leave records that the segment that begins at first cannot be packed.
 func (s *Segments) Leave(first uint64) {
 	if g := s.find(first); g != nil {
-		g.left = true
+		g.unpackable = true
 	}
 }
 
@@ -167,7 +167,7 @@ func (s *Segments) Join(upTo uint64) {
 	for _, g := range s.list {
 		if n := len(joined); n > 0 && g.Last <= upTo && joined[n-1].Bytes+g.Bytes <= joinedBytes {
 			last := &joined[n-1]
-			last.Last, last.Bytes, last.live, last.left = g.Last, last.Bytes+g.Bytes, last.live+g.live, last.left || g.left
+			last.Last, last.Bytes, last.live, last.unpackable = g.Last, last.Bytes+g.Bytes, last.live+g.live, last.unpackable || g.unpackable
 			continue
 		}
 		joined = append(joined, g)

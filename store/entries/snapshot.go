@@ -26,8 +26,8 @@ type Head struct {
 }
 
 const (
-	snapshotVersion      = 2 // of a group in its first generation
-	snapshotVersionSpace = 3
+	snapshotVersion           = 2 // of a group in its first generation
+	snapshotVersionGeneration = 3
 	// partSize is the maximum size of one part of a snapshot, unless PartBytes is set.
 	partSize = 1 << 20
 )
@@ -36,7 +36,7 @@ func (h *Head) append(dst []byte) []byte {
 	le := binary.LittleEndian
 	version := uint64(snapshotVersion)
 	if h.Generation != 0 {
-		version = snapshotVersionSpace
+		version = snapshotVersionGeneration
 	}
 	dst = le.AppendUint64(dst, version)
 	dst = le.AppendUint64(dst, h.Index)
@@ -67,8 +67,8 @@ func (h *Head) parse(data []byte) error {
 		return n
 	}
 	version := next()
-	if version < 1 || version > snapshotVersionSpace {
-		return fmt.Errorf("snapshot of version %d, this program knows 1 to %d", version, snapshotVersionSpace)
+	if version < 1 || version > snapshotVersionGeneration {
+		return fmt.Errorf("snapshot of version %d, this program knows 1 to %d", version, snapshotVersionGeneration)
 	}
 	h.Index, h.Term = next(), next()
 	if version > 1 {
@@ -83,7 +83,7 @@ func (h *Head) parse(data []byte) error {
 	for n := next(); n > 0 && !short; n-- {
 		h.Segments = append(h.Segments, Segment{First: next(), Last: next(), Bytes: int64(next())})
 	}
-	if version == snapshotVersionSpace {
+	if version == snapshotVersionGeneration {
 		h.Generation = next()
 	}
 	if short {
@@ -119,7 +119,7 @@ func (s *Store) WriteSnapshot(b *pebble.Batch, h *Head, state func(io.Writer) er
 	h.Generation = s.generation.Number
 	from, _ := s.generation.Snapshot(0)
 	to, _ := s.generation.Snapshot(h.Index)
-	added(b.DeleteRange(from, to, nil))
+	mustAdd(b.DeleteRange(from, to, nil))
 	s.PlaceTo(b, h)
 	return nil
 }
@@ -150,7 +150,7 @@ func (w *partWriter) flush() {
 		return
 	}
 	b := w.store.NewBatch()
-	added(b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data, nil))
+	mustAdd(b.Set(w.store.generation.SnapshotPart(w.index, w.parts), w.data, nil))
 	w.store.store.CommitLazily(b)
 	w.data = w.data[:0]
 	w.parts++

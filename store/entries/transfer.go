@@ -125,7 +125,7 @@ func (s *sender) lengthAnd(p []byte) {
 // the generation, and has the sizes of the entries on this disk. The generation becomes current when the head is passed to PlaceTo. proceed
 // is called before each piece is written, and may abort with an error.
 func (s *Store) Take(r io.Reader, proceed func() error) (Head, error) {
-	t := &taker{r: bufio.NewReaderSize(r, 64<<10), sum: crc32.New(castagnoli), into: s, proceed: proceed}
+	t := &receiver{r: bufio.NewReaderSize(r, 64<<10), sum: crc32.New(castagnoli), into: s, proceed: proceed}
 	err := t.run()
 	if err != nil && t.batch != nil {
 		err = errors.Join(err, t.batch.Close())
@@ -140,7 +140,7 @@ func (s *Store) Take(r io.Reader, proceed func() error) (Head, error) {
 }
 
 // receiver reads records and stores their content.
-type taker struct {
+type receiver struct {
 	r       *bufio.Reader
 	sum     hash.Hash32
 	into    *Store
@@ -155,7 +155,7 @@ type taker struct {
 // takeRound is how many bytes are written at a time.
 const takeRound = 1 << 20
 
-func (t *taker) run() error {
+func (t *receiver) run() error {
 	data, err := t.record()
 	if err == nil {
 		err = t.head.parse(data)
@@ -191,7 +191,7 @@ func (t *taker) run() error {
 	}
 }
 
-func (t *taker) read(n int) ([]byte, error) {
+func (t *receiver) read(n int) ([]byte, error) {
 	data := make([]byte, n)
 	if _, err := io.ReadFull(t.r, data); err != nil {
 		return nil, noEOF(err)
@@ -207,7 +207,7 @@ func noEOF(err error) error {
 	return err
 }
 
-func (t *taker) record() ([]byte, error) {
+func (t *receiver) record() ([]byte, error) {
 	length, err := t.read(4)
 	if err != nil {
 		return nil, err
@@ -219,14 +219,14 @@ func (t *taker) record() ([]byte, error) {
 	return t.read(int(n))
 }
 
-func (t *taker) set(key, value []byte) {
+func (t *receiver) set(key, value []byte) {
 	if t.batch == nil {
 		t.batch = t.into.NewBatch()
 	}
-	added(t.batch.Set(key, value, nil))
+	mustAdd(t.batch.Set(key, value, nil))
 }
 
-func (t *taker) takePart() error {
+func (t *receiver) takePart() error {
 	data, err := t.record()
 	if err == nil {
 		t.set(t.into.generation.SnapshotPart(t.head.Index, t.parts), data)
@@ -235,7 +235,7 @@ func (t *taker) takePart() error {
 	return err
 }
 
-func (t *taker) takeEntry() error {
+func (t *receiver) takeEntry() error {
 	at, err := t.read(8)
 	if err != nil {
 		return err
@@ -258,7 +258,7 @@ func (t *taker) takeEntry() error {
 	return nil
 }
 
-func (t *taker) end() error {
+func (t *receiver) end() error {
 	want := t.sum.Sum32()
 	sum, err := t.read(4)
 	switch {
@@ -273,7 +273,7 @@ func (t *taker) end() error {
 }
 
 // flush writes the pending batch without a sync: nothing refers to it yet.
-func (t *taker) flush() error {
+func (t *receiver) flush() error {
 	if t.batch == nil {
 		return nil
 	}
@@ -286,7 +286,7 @@ func (t *taker) flush() error {
 }
 
 // atEnd reads to the end of the stream, which reports whether the stream was complete.
-func (t *taker) atEnd() error {
+func (t *receiver) atEnd() error {
 	switch _, err := t.r.ReadByte(); {
 	case errors.Is(err, io.EOF):
 		return nil
@@ -298,5 +298,5 @@ func (t *taker) atEnd() error {
 
 // PlaceTo adds to a batch the head that makes a written snapshot the newest. Other generations become obsolete.
 func (s *Store) PlaceTo(b *pebble.Batch, head *Head) {
-	added(b.Set(keys.SnapshotHead(s.group), head.append(nil), nil))
+	mustAdd(b.Set(keys.SnapshotHead(s.group), head.append(nil), nil))
 }

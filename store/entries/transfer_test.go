@@ -65,8 +65,8 @@ func TestAGroupArrivesAsItWasSent(t *testing.T) {
 		t.Fatalf("%+v %v %v", got, ok, err)
 	}
 	here := other.Current()
-	if here.Space() != 1 {
-		t.Error("space", here.Space())
+	if here.Generation() != 1 {
+		t.Error("generation", here.Generation())
 	}
 	state, err := io.ReadAll(here.SnapshotReader(got))
 	if err != nil || string(state) != string(bytes.Repeat([]byte("state"), 50)) {
@@ -161,9 +161,9 @@ func TestADroppedGroupKeepsItsPromises(t *testing.T) {
 	if era, err := other.Era(); era != 0 || err != nil {
 		t.Error(era, err)
 	}
-	for space := range uint64(4) {
-		if _, _, ok, err := s.InGeneration(space).Last(); ok || err != nil {
-			t.Error(space, err)
+	for generation := range uint64(4) {
+		if _, _, ok, err := s.InGeneration(generation).Last(); ok || err != nil {
+			t.Error(generation, err)
 		}
 	}
 	if how, ok, err := s.Beginning(); !ok || len(how.Voters) > 0 || err != nil {
@@ -180,20 +180,20 @@ func TestADroppedGroupKeepsItsPromises(t *testing.T) {
 // TestWhereAGroupLiesIsFoundWithoutItsSnapshot, for those who save what can be saved.
 func TestWhereAGroupLiesIsFoundWithoutItsSnapshot(t *testing.T) {
 	s, _ := open(t)
-	if got := s.Current().Space(); got != 0 {
+	if got := s.Current().Generation(); got != 0 {
 		t.Error(got)
 	}
 	s.InGeneration(6).fill(1, 3, 1, 10)
 	s.write(func(b *pebble.Batch) { s.PlaceTo(b, &Head{Index: 3, Generation: 6}) })
-	if got := s.Current().Space(); got != 6 {
+	if got := s.Current().Generation(); got != 6 {
 		t.Error(got)
 	}
 	s.write(func(b *pebble.Batch) { must(t, b.Set(keys.SnapshotHead(7), []byte("?"), nil)) })
-	if got := s.Current().Space(); got != 6 {
+	if got := s.Current().Generation(); got != 6 {
 		t.Error(got)
 	}
 	s.fill(1, 1, 1, 10)
-	if got := s.Current().Space(); got != 0 {
+	if got := s.Current().Generation(); got != 0 {
 		t.Error(got)
 	}
 }

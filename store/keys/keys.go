@@ -59,10 +59,10 @@ const (
 	entry         = 'e'
 	beginning     = 'c'
 	era           = 'r'
-	space         = 'x'
+	generation    = 'x'
 
-	groupSize = 10
-	spaceSize = 9 // extra key bytes in generations after the first
+	groupSize      = 10
+	generationSize = 9 // extra key bytes in generations after the first
 	// EntrySize is the length of an entry's key.
 	EntrySize = groupSize + 8
 )
@@ -100,7 +100,7 @@ func (s Generation) prefix(dst []byte, kind byte) []byte {
 	if s.Number == 0 {
 		return group(dst, s.Group, kind)
 	}
-	return append(binary.BigEndian.AppendUint64(group(dst, s.Group, space), s.Number), kind)
+	return append(binary.BigEndian.AppendUint64(group(dst, s.Group, generation), s.Number), kind)
 }
 
 // SnapshotPart is the key of one part of a snapshot.
@@ -129,20 +129,20 @@ func (s Generation) Bounds() [][2][]byte {
 	if s.Number == 0 {
 		return [][2][]byte{{s.prefix(nil, snapshotParts), s.prefix(nil, snapshotParts+1)}, {s.prefix(nil, entry), s.prefix(nil, entry+1)}}
 	}
-	return [][2][]byte{{Spaces(s.Group, s.Number), Spaces(s.Group, s.Number+1)}}
+	return [][2][]byte{{Generations(s.Group, s.Number), Generations(s.Group, s.Number+1)}}
 }
 
 // Generations returns the lower bound of a group's generations numbered from and higher. from must not be 0.
-func Spaces(id, from uint64) []byte {
-	return binary.BigEndian.AppendUint64(group(nil, id, space), from)
+func Generations(id, from uint64) []byte {
+	return binary.BigEndian.AppendUint64(group(nil, id, generation), from)
 }
 
 // GenerationsEnd returns the exclusive upper bound of a group's generations.
-func SpacesEnd(id uint64) []byte { return group(nil, id, space+1) }
+func GenerationsEnd(id uint64) []byte { return group(nil, id, generation+1) }
 
 // GenerationNumber returns the generation that a key belongs to. It returns ErrKey for the first generation.
-func SpaceNumber(key []byte) (number uint64, err error) {
-	if len(key) < groupSize+spaceSize || key[0] != groupPrefix || key[groupSize-1] != space {
+func GenerationNumber(key []byte) (number uint64, err error) {
+	if len(key) < groupSize+generationSize || key[0] != groupPrefix || key[groupSize-1] != generation {
 		return 0, ErrKey
 	}
 	return binary.BigEndian.Uint64(key[groupSize:]), nil
@@ -151,8 +151,8 @@ func SpaceNumber(key []byte) (number uint64, err error) {
 // EntryIndex undoes Entry, in any generation.
 func EntryIndex(key []byte) (uint64, error) {
 	at := groupSize - 1
-	if len(key) == EntrySize+spaceSize && key[at] == space {
-		at += spaceSize
+	if len(key) == EntrySize+generationSize && key[at] == generation {
+		at += generationSize
 	} else if len(key) != EntrySize {
 		return 0, ErrKey
 	}

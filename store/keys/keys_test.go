@@ -52,25 +52,25 @@ func TestBoundsHoldWhatTheyNameAndNothingElse(t *testing.T) {
 			t.Errorf("group %d has what is another's", id)
 		}
 	}
-	for _, space := range []Generation{{3, 0}, {3, 7}} {
+	for _, generation := range []Generation{{3, 0}, {3, 7}} {
 		for _, other := range []Generation{{3, 0}, {3, 6}, {3, 7}, {3, 8}} {
 			for _, key := range [][]byte{other.Entry(nil, 1), other.SnapshotPart(1, 1)} {
 				in := false
-				for _, b := range space.Bounds() {
+				for _, b := range generation.Bounds() {
 					in = in || within(key, b[0], b[1])
 				}
-				if in != (space == other) {
-					t.Errorf("%x of %v is in %v: %v", key, other, space, in)
+				if in != (generation == other) {
+					t.Errorf("%x of %v is in %v: %v", key, other, generation, in)
 				}
-				if other.Number != 0 && !within(key, Spaces(3, 1), SpacesEnd(3)) {
-					t.Errorf("%x is in no space", key)
+				if other.Number != 0 && !within(key, Generations(3, 1), GenerationsEnd(3)) {
+					t.Errorf("%x is in no generation", key)
 				}
 			}
 		}
 		for _, key := range [][]byte{HardState(3), SnapshotHead(3), Beginning(3), Era(3)} {
-			for _, b := range space.Bounds() {
-				if within(key, b[0], b[1]) || within(key, Spaces(3, 1), SpacesEnd(3)) {
-					t.Errorf("%x is in a space", key)
+			for _, b := range generation.Bounds() {
+				if within(key, b[0], b[1]) || within(key, Generations(3, 1), GenerationsEnd(3)) {
+					t.Errorf("%x is in a generation", key)
 				}
 			}
 		}

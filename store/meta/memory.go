@@ -87,7 +87,7 @@ func (m *Memory) commit(t Txn, durable func(error)) (revision int64, seen func(e
 	}
 	if m.Persist != nil && len(lasting) > 0 {
 		if durable != nil {
-			durable = both(durable)
+			durable = afterTwoCalls(durable)
 		}
 		m.Persist(m.revision, lasting, durable)
 	}
@@ -109,7 +109,7 @@ func (m *Memory) holds(g Guard) bool {
 }
 
 // afterTwoCalls returns a function that calls done on its second call, with the first error of the two.
-func both(done func(error)) func(error) {
+func afterTwoCalls(done func(error)) func(error) {
 	var mu sync.Mutex
 	var failed error
 	last := false

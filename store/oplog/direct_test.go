@@ -237,8 +237,8 @@ func TestBytesAreFreedWhenNothingLives(t *testing.T) {
 		}
 	}
 	s.wait(func(r *retained) {
-		if r.held > 2*segmentEntries*keptSize || len(r.segments) > 1 || r.worth != 0 {
-			t.Errorf("%d bytes are held in %d segments though nothing lives, %d worth packing", r.held, len(r.segments), r.worth)
+		if r.held > 2*segmentEntries*keptSize || len(r.segments) > 1 || r.reclaimable != 0 {
+			t.Errorf("%d bytes are held in %d segments though nothing lives, %d worth packing", r.held, len(r.segments), r.reclaimable)
 		}
 		if _, err := s.log.Read(Span{Index: 1, Offset: 5, Length: 4}); !errors.Is(err, ErrGone) {
 			t.Errorf("what is gone can be read: %v", err)

@@ -21,22 +21,22 @@ const (
 )
 
 // reclaimable returns the memory that packing the entry would free.
-func (k *kept) worth() int64 { return max(k.size()-2*k.live-packSlack, 0) }
+func (k *keptEntry) reclaimable() int64 { return max(k.size()-2*k.live-packSlack, 0) }
 
 // pack does a round of packing, if one is due.
 func (r *retained) pack(m Machine) {
 	if len(r.round) == 0 {
-		if r.worth < packLeast+r.held/4 {
+		if r.reclaimable < packLeast+r.held/4 {
 			return
 		}
 		for _, s := range r.segments {
-			if s.worth > 0 {
+			if s.reclaimable > 0 {
 				r.round = append(r.round, s)
 			}
 		}
 		slices.SortFunc(r.round, func(a, b *segment) int { return cmp.Compare(a.number, b.number) })
 	}
-	for len(r.round) > 0 && r.round[0].worth == 0 { // freed meanwhile
+	for len(r.round) > 0 && r.round[0].reclaimable == 0 { // freed meanwhile
 		r.round = r.round[1:]
 	}
 	if len(r.round) == 0 {
@@ -47,17 +47,17 @@ func (r *retained) pack(m Machine) {
 	r.round = r.round[n:]
 	found := map[uint64][]Span{}
 	m.Live(first*segmentEntries, (last+1)*segmentEntries, func(span Span) {
-		if _, k := r.find(span.Index); k != nil && k.worth() > 0 {
+		if _, k := r.find(span.Index); k != nil && k.reclaimable() > 0 {
 			found[span.Index] = append(found[span.Index], span)
 		}
 	})
 	for index, spans := range found {
 		s, k := r.find(index)
-		r.addWorth(s, -k.worth())
+		r.addReclaimable(s, -k.reclaimable())
 		r.held -= k.size()
 		k.pack(spans)
 		r.held += k.size()
-		r.addWorth(s, k.worth())
+		r.addReclaimable(s, k.reclaimable())
 	}
 }
 
@@ -68,7 +68,7 @@ func (r *retained) roundSize() int {
 		if i > 0 && (freed >= packRound || copied >= packRound || s.number-r.round[0].number >= packReach) {
 			return i
 		}
-		freed += s.worth
+		freed += s.reclaimable
 		for j := range s.kept {
 			copied += s.kept[j].live
 		}
@@ -77,7 +77,7 @@ func (r *retained) roundSize() int {
 }
 
 // pack keeps only the bytes of spans.
-func (k *kept) pack(spans []Span) {
+func (k *keptEntry) pack(spans []Span) {
 	merged, size := Merge(spans), 0
 	for _, s := range merged {
 		size += int(s.Length)

@@ -14,7 +14,7 @@ func (r *retained) size() (held, worth int64, alive int) {
 			if k := &s.kept[i]; !k.gone() {
 				alive++
 				held += k.size()
-				worth += k.worth()
+				worth += k.reclaimable()
 			}
 		}
 	}
@@ -24,8 +24,8 @@ func (r *retained) size() (held, worth int64, alive int) {
 // check compares what the retained says with what it has, and reads everything that lives.
 func (s *shelf) check(r *retained) (live int64) {
 	held, worth, _ := r.size()
-	if held != r.held || worth != r.worth {
-		s.t.Errorf("%d bytes are held, %d worth packing; said to be %d and %d", held, worth, r.held, r.worth)
+	if held != r.held || worth != r.reclaimable {
+		s.t.Errorf("%d bytes are held, %d worth packing; said to be %d and %d", held, worth, r.held, r.reclaimable)
 	}
 	for number, span := range s.kept {
 		if span.Length > 0 {
@@ -164,8 +164,8 @@ func TestSmallEntriesAreNotWorthPacking(t *testing.T) {
 		s.propose(noise(50), keep(filled(i, 8)))
 	}
 	s.wait(func(r *retained) {
-		if r.worth != 0 || s.asked != 0 {
-			t.Errorf("%d bytes are said to be worth packing, the machine was asked %d times", r.worth, s.asked)
+		if r.reclaimable != 0 || s.asked != 0 {
+			t.Errorf("%d bytes are said to be worth packing, the machine was asked %d times", r.reclaimable, s.asked)
 		}
 	})
 }
@@ -175,7 +175,7 @@ func TestPackedSpansThatTouchAreReadAsOne(t *testing.T) {
 	for i := range data {
 		data[i] = byte(i)
 	}
-	k := kept{Bytes: Whole(data), live: 60}
+	k := keptEntry{Bytes: Whole(data), live: 60}
 	k.pack([]Span{{Offset: 100, Length: 20}, {Offset: 10, Length: 10}, {Offset: 20, Length: 10}, {Offset: 15, Length: 5}, {Offset: 20, Length: 5}})
 	for _, c := range []struct {
 		offset, length uint32
@@ -207,7 +207,7 @@ func TestPackRefusesWhatIsNotThere(t *testing.T) {
 			t.Error("bytes behind the end were packed")
 		}
 	}()
-	k := kept{Bytes: Whole(make([]byte, 10)), live: 1}
+	k := keptEntry{Bytes: Whole(make([]byte, 10)), live: 1}
 	k.pack([]Span{{Offset: 5, Length: 6}})
 }
 

@@ -15,9 +15,9 @@ type retained struct {
 	recent   *segment // cache of the last lookup
 	dying    []uint64 // entries whose last bytes may have died since the last sweep
 
-	held  int64 // bytes of memory
-	worth int64 // of these, what packing would free
-	round []*segment
+	held        int64 // bytes of memory
+	reclaimable int64 // of these, what packing would free
+	round       []*segment
 }
 
 // segmentEntries is how many entries a segment has.
@@ -25,15 +25,15 @@ const segmentEntries = 256
 
 // segment holds the entries from index number*segmentEntries on.
 type segment struct {
-	number uint64
-	kept   []kept
-	places []uint8 // position of each of kept in the segment; nil: its index in kept
-	alive  int     // entries that are not dropped
-	worth  int64
+	number      uint64
+	kept        []keptEntry
+	places      []uint8 // position of each of kept in the segment; nil: its index in kept
+	alive       int     // entries that are not dropped
+	reclaimable int64
 }
 
 // keptEntry is one entry: whole, or packed to the spans that were live when it was packed.
-type kept struct {
+type keptEntry struct {
 	Bytes
 	live int64
 }
@@ -49,7 +49,7 @@ func (r *retained) add(data []byte) uint64 {
 	s := r.recent
 	if number := index / segmentEntries; s == nil || s.number != number {
 		if s = r.segments[number]; s == nil {
-			s = &segment{number: number, kept: make([]kept, index%segmentEntries, segmentEntries)}
+			s = &segment{number: number, kept: make([]keptEntry, index%segmentEntries, segmentEntries)}
 			r.segments[number] = s
 			r.held += s.size()
 		}
@@ -58,14 +58,14 @@ func (r *retained) add(data []byte) uint64 {
 	if data == nil {
 		data = []byte{}
 	}
-	s.kept = append(s.kept, kept{Bytes: Whole(data)})
+	s.kept = append(s.kept, keptEntry{Bytes: Whole(data)})
 	s.alive++
 	r.held += int64(len(data))
 	return index
 }
 
 // find returns an entry that is not dropped, and its segment.
-func (r *retained) find(index uint64) (*segment, *kept) {
+func (r *retained) find(index uint64) (*segment, *keptEntry) {
 	s := r.recent
 	if number := index / segmentEntries; s == nil || s.number != number {
 		if s = r.segments[number]; s == nil {
@@ -80,7 +80,7 @@ func (r *retained) find(index uint64) (*segment, *kept) {
 	return s, k
 }
 
-func (s *segment) at(place uint8) *kept {
+func (s *segment) at(place uint8) *keptEntry {
 	if s.places == nil {
 		if int(place) >= len(s.kept) {
 			return nil
@@ -97,16 +97,16 @@ func (s *segment) at(place uint8) *kept {
 func (s *segment) size() int64 { return keptSize * int64(cap(s.kept)) }
 
 // gone reports whether the entry was dropped.
-func (k *kept) gone() bool { return k.data == nil }
+func (k *keptEntry) gone() bool { return k.data == nil }
 
-func (k *kept) size() int64 { return int64(k.Size()) }
+func (k *keptEntry) size() int64 { return int64(k.Size()) }
 
 func (r *retained) account(index uint64, bytes int64) {
 	s, k := r.find(index)
 	if k == nil {
 		bug("entry %d is gone, and %d bytes of it are said to be live", index, bytes)
 	}
-	before := k.worth()
+	before := k.reclaimable()
 	k.live += bytes
 	if k.live < 0 {
 		bug("entry %d: %d more bytes released than were live", index, -k.live)
@@ -114,15 +114,15 @@ func (r *retained) account(index uint64, bytes int64) {
 	if index > r.applied {
 		return
 	}
-	r.addWorth(s, k.worth()-before)
+	r.addReclaimable(s, k.reclaimable()-before)
 	if k.live == 0 {
 		r.dying = append(r.dying, index)
 	}
 }
 
-func (r *retained) addWorth(s *segment, bytes int64) {
-	s.worth += bytes
-	r.worth += bytes
+func (r *retained) addReclaimable(s *segment, bytes int64) {
+	s.reclaimable += bytes
+	r.reclaimable += bytes
 }
 
 // settle is called once the entries up to index have been applied. Dead entries, new or old, are dropped only here, because the machine's
@@ -131,7 +131,7 @@ func (r *retained) settle(index uint64) {
 	for r.applied < index {
 		r.applied++
 		if s, k := r.find(r.applied); k != nil {
-			r.addWorth(s, k.worth())
+			r.addReclaimable(s, k.reclaimable())
 			r.drop(r.applied)
 		}
 	}
@@ -147,9 +147,9 @@ func (r *retained) drop(index uint64) {
 	if k == nil || k.live > 0 {
 		return
 	}
-	r.addWorth(s, -k.worth())
+	r.addReclaimable(s, -k.reclaimable())
 	r.held -= k.size()
-	*k = kept{}
+	*k = keptEntry{}
 	s.alive--
 	if r.next < (s.number+1)*segmentEntries {
 		return // the segment is still being filled
@@ -170,7 +170,7 @@ func (r *retained) drop(index uint64) {
 
 // thin removes the slots of dropped entries.
 func (s *segment) thin() {
-	kept, places := make([]kept, 0, s.alive), make([]uint8, 0, s.alive)
+	kept, places := make([]keptEntry, 0, s.alive), make([]uint8, 0, s.alive)
 	for i := range s.kept {
 		if s.kept[i].gone() {
 			continue

@@ -211,13 +211,13 @@ func (p *person) as(ctx context.Context, who Bind, do func(*ldap.Conn) error) er
 }
 
 // refusalCodes are the result codes that deny a login; all others count as no answer.
-var noes = []uint16{
+var refusalCodes = []uint16{
 	ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultNoSuchObject,
 	ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultConstraintViolation, ldap.LDAPResultInsufficientAccessRights,
 }
 
 func refusal(err error) error {
-	if ldap.IsErrorAnyOf(err, noes...) {
+	if ldap.IsErrorAnyOf(err, refusalCodes...) {
 		return auth.Refused(err.Error())
 	}
 	return err

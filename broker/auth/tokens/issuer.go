@@ -85,7 +85,7 @@ const (
 	answerMax     = 1 << 20         // bytes of an answer
 )
 
-var errSilent = errors.New("the issuer of tokens gives no answer")
+var errNoAnswer = errors.New("the issuer of tokens gives no answer")
 
 // NewIssuer returns an Issuer. files are PEM key files by key id. It does not connect yet.
 func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
@@ -208,7 +208,7 @@ func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 	select {
 	case i.turn <- struct{}{}:
 	case <-ctx.Done():
-		return nil, errSilent
+		return nil, errNoAnswer
 	}
 	defer func() { <-i.turn }()
 	have := cmp.Or(i.fetched.Load(), &keys{})
@@ -219,7 +219,7 @@ func (i *Issuer) fetch(ctx context.Context, since time.Time) (*keys, error) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, errSilent
+			return nil, errNoAnswer
 		}
 	}
 	fresh, err := i.load(ctx)
@@ -291,7 +291,7 @@ func (i *Issuer) introspect(ctx context.Context, token string) (jwt.MapClaims, e
 		select {
 		case i.turn <- struct{}{}:
 		case <-ctx.Done():
-			return nil, errSilent
+			return nil, errNoAnswer
 		}
 		e, err := i.discover(ctx)
 		<-i.turn

@@ -33,12 +33,12 @@ const (
 )
 
 // umaScopesPath is the claim path of the scopes in User-Managed Access tokens.
-const requesting = "authorization.permissions.scopes"
+const umaScopesPath = "authorization.permissions.scopes"
 
 // grants collects a token's scopes from all claims that may hold them.
 func (s *Server) grants(claims jwt.MapClaims) (*grants, error) {
 	all := textsOf(claims["scope"])
-	for _, path := range append([]string{requesting}, s.MoreScopes...) {
+	for _, path := range append([]string{umaScopesPath}, s.MoreScopes...) {
 		steps := strings.Split(path, ".")
 		if _, whole := claims[path]; whole { // claims are often named by URLs
 			steps = []string{path}

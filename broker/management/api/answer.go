@@ -90,14 +90,14 @@ func (f *Failure) Error() string { return f.Kind }
 
 // Common failures.
 var (
-	ErrNotFound  = &Failure{Status: http.StatusNotFound, Kind: "Object Not Found", Reason: "Not Found"}
-	errHidden    = Missing("Not Found")
-	ErrNoVHost   = Missing("vhost_not_found")
-	ErrRefused   = Unauthorised("Access refused.")
-	ErrSilent    = &Failure{Status: http.StatusServiceUnavailable, Kind: "unavailable", Reason: "a node of the cluster does not answer"}
-	ErrInternal  = &Failure{Status: http.StatusInternalServerError, Kind: "internal_server_error", Reason: "Internal Server Error"}
-	errTooLarge  = &Failure{Status: http.StatusRequestEntityTooLarge, Kind: "payload_too_large", Reason: "the request's body is too large"}
-	errIrregular = BadRequest("not_json")
+	ErrNotFound = &Failure{Status: http.StatusNotFound, Kind: "Object Not Found", Reason: "Not Found"}
+	errHidden   = Missing("Not Found")
+	ErrNoVHost  = Missing("vhost_not_found")
+	ErrRefused  = Unauthorised("Access refused.")
+	ErrSilent   = &Failure{Status: http.StatusServiceUnavailable, Kind: "unavailable", Reason: "a node of the cluster does not answer"}
+	ErrInternal = &Failure{Status: http.StatusInternalServerError, Kind: "internal_server_error", Reason: "Internal Server Error"}
+	errTooLarge = &Failure{Status: http.StatusRequestEntityTooLarge, Kind: "payload_too_large", Reason: "the request's body is too large"}
+	errNotJSON  = BadRequest("not_json")
 )
 
 // BadRequest returns a 400 failure.
@@ -150,7 +150,7 @@ func AsFailure(err error) *Failure {
 
 // Refused converts an AMQP error to a failure. The reason does not include the name of the reply code.
 func Refused(refusal *protocol.Error) *Failure {
-	if topology.Passes(refusal) {
+	if topology.IsTransient(refusal) {
 		return Unavailable(refusal.Text)
 	}
 	switch refusal.Code {

@@ -296,7 +296,7 @@ func (l *List) stream(w io.Writer, indexes []int, columns [][]string) {
 }
 
 // buildSlots limits how many lists build objects concurrently, so that they do not delay messages.
-var making = make(chan struct{}, runtime.GOMAXPROCS(0))
+var buildSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // streams is the number of lists being sent.
 var streams atomic.Int64
@@ -328,8 +328,8 @@ func (l *List) parts(indexes []int, size int) iter.Seq[[]int] {
 
 // text builds objects and returns them as comma-separated JSON, with a leading comma unless first is set.
 func (l *List) text(part []int, columns [][]string, first bool) []byte {
-	making <- struct{}{}
-	defer func() { <-making }()
+	buildSlots <- struct{}{}
+	defer func() { <-buildSlots }()
 	var out []byte
 	for _, o := range l.Show(part) {
 		if !first {

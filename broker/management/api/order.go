@@ -39,8 +39,8 @@ func (l *List) order(indexes []int, field []string, from, to int) {
 	for i := range places {
 		places[i] = i
 	}
-	split(places, from, c.compare)
-	split(places[from:], to-from, c.compare)
+	quickselect(places, from, c.compare)
+	quickselect(places[from:], to-from, c.compare)
 	slices.SortFunc(places[from:to], c.compare)
 	for i, was := range places {
 		places[i] = indexes[was]
@@ -69,7 +69,7 @@ func (l *List) column(indexes []int, field []string) Column {
 
 // quickselect moves the smallest elements to list[:first]. No two elements may compare equal. It takes linear time, so fetching a page is
 // cheaper than a full sort.
-func split(list []int, first int, compare func(a, b int) int) {
+func quickselect(list []int, first int, compare func(a, b int) int) {
 	for low, high := 0, len(list); low < first && first < high; {
 		part := list[low:high]
 		last, below := len(part)-1, 0

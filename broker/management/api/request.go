@@ -123,7 +123,7 @@ func (q *Request) Body(needed ...string) (Object, error) {
 	var value any
 	if len(bytes.TrimSpace(data)) > 0 {
 		if value, err = Decode(data); err != nil {
-			return nil, errIrregular
+			return nil, errNotJSON
 		}
 	}
 	body, isObject := value.(Object)
@@ -133,7 +133,7 @@ func (q *Request) Body(needed ...string) (Object, error) {
 	case value == nil:
 		body = Object{}
 	case !isObject:
-		return nil, errIrregular
+		return nil, errNotJSON
 	}
 	var absent []string
 	for _, key := range needed {

@@ -23,7 +23,7 @@ type API struct {
 	*cluster.Self
 	history *history.Sampler
 
-	askPlaces    *cluster.Question[sessionsAsked, []objectRef]
+	askRefs      *cluster.Question[sessionsAsked, []objectRef]
 	askObjects   *cluster.Question[objectsAsked, []api.Object]
 	askClose     *cluster.Question[closeAsked, int]
 	askOwners    *cluster.Question[[]uint64, map[uint64]owner]
@@ -33,7 +33,7 @@ type API struct {
 // New creates the API of a node.
 func New(self *cluster.Self, h *history.Sampler) *API {
 	s := &API{Self: self, history: h}
-	s.askPlaces = cluster.NewQuestion(self, "places", 0, s.placesHere)
+	s.askRefs = cluster.NewQuestion(self, "places", 0, s.refsHere)
 	s.askObjects = cluster.NewQuestion(self, "objects", 0, s.objectsHere)
 	s.askClose = cluster.NewQuestion(self, "close", 0, s.closeHere)
 	s.askOwners = cluster.NewQuestion(self, "owners", 0, s.ownersHere)
@@ -88,7 +88,7 @@ func (s *API) matching(asked *sessionsAsked) (list []*session.Session) {
 }
 
 // refsHere returns references to this node's matching connections, or to their channels.
-func (s *API) placesHere(_ context.Context, asked sessionsAsked) ([]objectRef, error) {
+func (s *API) refsHere(_ context.Context, asked sessionsAsked) ([]objectRef, error) {
 	list := []objectRef{}
 	for _, c := range s.matching(&asked) {
 		i := c.Info()
@@ -153,7 +153,7 @@ func (q *request) conditions() sessionsAsked {
 
 // gather returns the matching connections or channels of all nodes, sorted by name.
 func (q *request) gather(asked sessionsAsked) (all []objectRef) {
-	for node, list := range q.askPlaces.All(q.Context(), asked) {
+	for node, list := range q.askRefs.All(q.Context(), asked) {
 		for _, p := range list {
 			p.node = node
 			all = append(all, p)
@@ -166,11 +166,11 @@ func (q *request) gather(asked sessionsAsked) (all []objectRef) {
 }
 
 // refList returns a list whose objects are fetched in chunks, with one question per node and chunk.
-func (q *request) placeList(all []objectRef) *api.List {
-	return api.NewList(all, func(p objectRef) string { return p.Name }, q.placeObjects).Pages()
+func (q *request) refList(all []objectRef) *api.List {
+	return api.NewList(all, func(p objectRef) string { return p.Name }, q.refObjects).Pages()
 }
 
-func (q *request) placeObjects(part []objectRef) []api.Object {
+func (q *request) refObjects(part []objectRef) []api.Object {
 	out := make([]api.Object, len(part))
 	at := map[uint64][]int{} // indexes into part, by node
 	questions := map[uint64]objectsAsked{}

@@ -53,11 +53,11 @@ func (q *request) owns(name string) bool {
 }
 
 func (q *request) listConnections() (*api.Answer, error) {
-	return api.OK(q.placeList(q.gather(q.conditions())))
+	return api.OK(q.refList(q.gather(q.conditions())))
 }
 
 func (q *request) getConnection(p objectRef) (*api.Answer, error) {
-	return api.OK(q.placeObjects([]objectRef{p})[0])
+	return api.OK(q.refObjects([]objectRef{p})[0])
 }
 
 func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
@@ -139,7 +139,7 @@ func Garbage() api.Object {
 const closedBy = "Closed via management plugin"
 
 // closeOnNode gracefully closes the matching connections of a node.
-func (q *request) end(node uint64, of sessionsAsked) error {
+func (q *request) closeOnNode(node uint64, of sessionsAsked) error {
 	if _, err := q.askClose.Of(q.Context(), node, closeAsked{of, q.HTTP.Header.Get("X-Reason")}); err != nil {
 		return api.ErrSilent
 	}
@@ -150,13 +150,13 @@ func (q *request) closeConnection(p objectRef) (*api.Answer, error) {
 	if !q.Administrates() && !q.owns(p.Name) {
 		return nil, api.ErrObject
 	}
-	return api.Done(q.end(p.node, sessionsAsked{Name: p.Name}))
+	return api.Done(q.closeOnNode(p.node, sessionsAsked{Name: p.Name}))
 }
 
 func (q *request) closeConnections() (*api.Answer, error) {
 	asked := q.conditions()
 	for _, node := range append(q.Others(), q.Nodes.Self) {
-		if err := q.end(node, asked); err != nil {
+		if err := q.closeOnNode(node, asked); err != nil {
 			return nil, err
 		}
 	}
@@ -168,11 +168,11 @@ func (q *request) listConnectionSessions(objectRef) (*api.Answer, error) { retur
 func (q *request) listChannels() (*api.Answer, error) {
 	asked := q.conditions()
 	asked.Channels = true
-	return api.OK(q.placeList(q.gather(asked)))
+	return api.OK(q.refList(q.gather(asked)))
 }
 
 func (q *request) listConnectionChannels(p objectRef) (*api.Answer, error) {
-	return api.OK(q.placeList(q.gather(sessionsAsked{Name: p.Name, Channels: true})))
+	return api.OK(q.refList(q.gather(sessionsAsked{Name: p.Name, Channels: true})))
 }
 
 func (s *API) channelObject(of session.Info, ch *session.ChannelInfo, a history.Ages) api.Object {
@@ -206,7 +206,7 @@ func (q *request) getChannel() (*api.Answer, error) {
 	}
 	for _, one := range q.gather(sessionsAsked{Name: p.Name, Channels: true}) {
 		if int(one.Channel) == number {
-			o := q.placeObjects([]objectRef{one})[0]
+			o := q.refObjects([]objectRef{one})[0]
 			o["consumer_details"] = q.consumersOn(o)
 			o["publishes"], o["deliveries"] = []any{}, []any{}
 			return api.OK(o)

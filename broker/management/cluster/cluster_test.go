@@ -62,12 +62,12 @@ func TestNodesAskEachOther(t *testing.T) {
 	hangs[3] = true
 	soon, cancel := context.WithCancel(ctx)
 	cancel()
-	if all := fmt.Sprint(echo.Each(soon, map[uint64]int{3: 1})); all != "map[]" || s.peers.rests(3, time.Now()) {
+	if all := fmt.Sprint(echo.Each(soon, map[uint64]int{3: 1})); all != "map[]" || s.peers.inBackoff(3, time.Now()) {
 		t.Errorf("a node that hangs says %s", all)
 	}
 	hangs[3] = false
 	asked[3].Store(0)
-	s.peers.silent(3, time.Now())
+	s.peers.startBackoff(3, time.Now())
 	if all := fmt.Sprint(echo.Each(ctx, map[uint64]int{2: 1, 3: 1})); all != "map[2:[2 1]]" || asked[3].Load() != 0 {
 		t.Errorf("after it has not answered: %s, asked %d times", all, asked[3].Load())
 	}

@@ -23,9 +23,9 @@ var ErrNoAnswer = errors.New("a node does not answer")
 
 // Limits on questions between nodes.
 const (
-	NodeTime  = 3 * time.Second // timeout for an answer
-	restTime  = 5 * time.Second // how long a node is skipped after a timeout, so that no list waits for it twice
-	answerMax = 64 << 20        // maximum size of an answer, in bytes
+	NodeTime    = 3 * time.Second // timeout for an answer
+	backoffTime = 5 * time.Second // how long a node is skipped after a timeout, so that no list waits for it twice
+	answerMax   = 64 << 20        // maximum size of an answer, in bytes
 )
 
 // peers tracks the nodes that are temporarily skipped after a timeout. It is safe for concurrent use.
@@ -34,19 +34,19 @@ type peers struct {
 	until map[uint64]time.Time
 }
 
-func (p *peers) rests(node uint64, now time.Time) bool {
+func (p *peers) inBackoff(node uint64, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return now.Before(p.until[node])
 }
 
-func (p *peers) silent(node uint64, now time.Time) {
+func (p *peers) startBackoff(node uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.until == nil {
 		p.until = map[uint64]time.Time{}
 	}
-	p.until[node] = now.Add(restTime)
+	p.until[node] = now.Add(backoffTime)
 }
 
 // Question is a remote call between nodes. Its argument (A) and result (R) are sent as JSON.
@@ -121,7 +121,7 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	if node == s.Nodes.Self {
 		return q.answer(ctx, args)
 	}
-	if s.peers.rests(node, time.Now()) {
+	if s.peers.inBackoff(node, time.Now()) {
 		return said, ErrNoAnswer
 	}
 	asked, err := json.Marshal(envelope[any]{q.name, args})
@@ -133,7 +133,7 @@ func (q *Question[A, R]) Of(ctx context.Context, node uint64, args A) (said R, e
 	data, err := s.Nodes.Ask(bounded, node, asked)
 	if err != nil {
 		if bounded.Err() != nil && ctx.Err() == nil { // a timeout, not a cancellation by the caller
-			s.peers.silent(node, time.Now())
+			s.peers.startBackoff(node, time.Now())
 		}
 		s.Logger.Debug().Err(err).Uint64("node", node).Str("question", q.name).Msg("a node does not answer")
 		return said, err

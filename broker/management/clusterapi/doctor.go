@@ -57,13 +57,13 @@ type condition struct {
 
 // Thresholds for the doctor's findings.
 const (
-	reachTime   = 2 * time.Second      // timeout for etcd's answer
-	clocksApart = time.Second          // tolerated clock skew
-	expiresSoon = 14 * 24 * time.Hour  // warn this long before a certificate expires
-	caEndsSoon  = 180 * 24 * time.Hour // the same for the CA: replacing it requires stopping all nodes
-	diskStalls  = 2 * time.Second      // a write that takes this long is reported
-	diskHangs   = 10 * time.Second     // after this long, clients should use another node
-	nearAlarm   = 1.2                  // safety factor between memory or disk use and its alarm
+	reachTime    = 2 * time.Second      // timeout for etcd's answer
+	clockSkewMax = time.Second          // tolerated clock skew
+	expiresSoon  = 14 * 24 * time.Hour  // warn this long before a certificate expires
+	caEndsSoon   = 180 * 24 * time.Hour // the same for the CA: replacing it requires stopping all nodes
+	diskStalls   = 2 * time.Second      // a write that takes this long is reported
+	diskHangs    = 10 * time.Second     // after this long, clients should use another node
+	nearAlarm    = 1.2                  // safety factor between memory or disk use and its alarm
 )
 
 // conditionHere reports this node's state.
@@ -193,7 +193,7 @@ func (q *request) examine() (*api.Answer, error) {
 	nodes := s.Nodes.Nodes()
 	for _, n := range nodes {
 		c := all[n.ID]
-		if of := strange(n, nodes, s.Nodes.Self); len(of) > 0 {
+		if of := protocolMismatch(n, nodes, s.Nodes.Self); len(of) > 0 {
 			list = append(list, of...)
 			continue
 		}
@@ -223,7 +223,7 @@ func (q *request) examine() (*api.Answer, error) {
 		list = append(list, stranded(n, groups)...)
 	}
 	list = append(append(list, spread(nodes, groups)...), s.unreadable()...)
-	list = append(append(list, s.filled()...), s.unfinished()...) // never nil: scripts iterate over it
+	list = append(append(list, s.fullQuotas()...), s.unfinished()...) // never nil: scripts iterate over it
 	slices.SortStableFunc(list, func(a, b complaint) int { return strings.Compare(a.Severity, b.Severity) })
 	status := "ok"
 	if len(list) > 0 {
@@ -233,7 +233,7 @@ func (q *request) examine() (*api.Answer, error) {
 }
 
 // fullQuotas reports the quotas that are exhausted, or nearly so. Quotas are cluster-wide, so every node has the same figures.
-func (s *API) filled() (list []complaint) {
+func (s *API) fullQuotas() (list []complaint) {
 	for _, quota := range s.Registry.Rates.Quotas() {
 		if quota.Near {
 			list = append(list, complaint{isWarning, "", fmt.Sprintf("%s: %s stored", quota.With(quota.Limit), english.Count(quota.Kept, "is", "are")),
@@ -255,7 +255,7 @@ func (s *API) unreadable() []complaint {
 }
 
 // protocolMismatch reports a node that cannot communicate with this one, because their inter-node protocols differ.
-func strange(n cluster.Node, nodes []cluster.Node, self uint64) (list []complaint) {
+func protocolMismatch(n cluster.Node, nodes []cluster.Node, self uint64) (list []complaint) {
 	for _, own := range nodes {
 		if own.ID == self && n.Alive && n.Protocol != own.Protocol {
 			list = append(list, complaint{isError, n.Name, fmt.Sprintf("node %s speaks protocol %d between nodes, and node %s protocol %d: they do not hear each other",
@@ -316,7 +316,7 @@ func complaintsOf(n cluster.Node, c *condition) (list []complaint) {
 	for _, held := range c.Held {
 		say(isWarning, "node "+n.Name+": "+held, remedyOf(held))
 	}
-	if c.apartMs > clocksApart.Milliseconds() {
+	if c.apartMs > clockSkewMax.Milliseconds() {
 		say(isWarning, fmt.Sprintf("the clock of node %s is %d ms apart from the clock of the node that was asked", n.Name, c.apartMs),
 			"let both follow the same time server; messages do not suffer, timestamps and certificates do")
 	}
@@ -370,14 +370,14 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
 	of := fmt.Sprintf("group %d (%s)", g.id, english.Count(queues, "queue"))
 	refused := strings.Join(named(names, g.refused), ", ")
-	hopeless, lost := g.hopeless(of, refused, names)
+	hopeless, lost := g.lossComplaint(of, refused, names)
 	switch {
 	case lost:
 		list = append(list, hopeless)
 	case g.leader == 0 && refused != "":
-		list = append(list, complaint{isError, "", of + " has no leader: what is new for its queues is refused on " + refused, g.wayToLeader(names)})
+		list = append(list, complaint{isError, "", of + " has no leader: what is new for its queues is refused on " + refused, g.leaderAdvice(names)})
 	case g.leader == 0:
-		list = append(list, complaint{isError, "", of + " has no leader: its queues wait", g.wayToLeader(names)})
+		list = append(list, complaint{isError, "", of + " has no leader: its queues wait", g.leaderAdvice(names)})
 	case refused != "":
 		list = append(list, complaint{isError, "", of + " is led by " + names(g.leader) + ", which does not answer " + refused + ": what is new for its queues is refused there", "look at the network between these nodes"})
 	}
@@ -411,7 +411,7 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 }
 
 // leaderAdvice returns the advice for a group that has no leader but can still elect one.
-func (g *groupView) wayToLeader(names func(uint64) string) string {
+func (g *groupView) leaderAdvice(names func(uint64) string) string {
 	away := slices.DeleteFunc(slices.Clone(g.wanted.Members), func(node uint64) bool { m := g.members[node]; return m != nil && m.answers })
 	if len(away) == 0 {
 		return "all its members run: wait for the election, then look at the network between " + strings.Join(named(names, g.wanted.Members), ", ")

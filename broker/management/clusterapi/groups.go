@@ -83,14 +83,14 @@ func (s *API) groupViews(ctx context.Context) []*groupView {
 		for node, m := range g.members {
 			m.drained = drained[node]
 		}
-		g.miss(said, alive)
+		g.recordMute(said, alive)
 		list = append(list, g)
 	}
 	return list
 }
 
 // recordMute records the members whose nodes are alive but did not answer.
-func (g *groupView) miss(said map[uint64][]cluster.GroupMember, alive map[uint64]bool) {
+func (g *groupView) recordMute(said map[uint64][]cluster.GroupMember, alive map[uint64]bool) {
 	for node := range g.members {
 		if _, answers := said[node]; alive[node] && !answers {
 			g.mute = append(g.mute, node)
@@ -120,12 +120,12 @@ func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.Gr
 		}
 	}
 	g.term = max(g.term, best.Term)
-	g.judge(&best, alive)
+	g.classify(&best, alive)
 	return g
 }
 
 // classify sets the state of each member.
-func (g *groupView) judge(best *cluster.GroupMember, alive map[uint64]bool) {
+func (g *groupView) classify(best *cluster.GroupMember, alive map[uint64]bool) {
 	for _, node := range slices.Concat(best.Voters, best.Learners) {
 		if g.members[node] == nil {
 			g.members[node] = &memberView{state: "absent"}

@@ -47,7 +47,7 @@ func (s *API) operateHere(ctx context.Context, what string) (outcome, error) {
 }
 
 // runningNode finds the node in the path, and fails if it is down.
-func (q *request) runs() (cluster.Node, error) {
+func (q *request) runningNode() (cluster.Node, error) {
 	n, err := q.NodeOf(q.Request)
 	if err == nil && !n.Alive {
 		return n, failed("the node does not run", api.Object{"node": n.Name})
@@ -58,7 +58,7 @@ func (q *request) runs() (cluster.Node, error) {
 // operate returns a handler that runs an operation on the node in the path.
 func operate(what string) func(*request) (*api.Answer, error) {
 	return func(q *request) (*api.Answer, error) {
-		n, err := q.runs()
+		n, err := q.runningNode()
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +117,7 @@ func (q *request) moveLeader() (*api.Answer, error) {
 	if q.Nodes.Single() {
 		return nil, cluster.ErrAlone
 	}
-	n, err := q.runs()
+	n, err := q.runningNode()
 	if err != nil {
 		return nil, err
 	}

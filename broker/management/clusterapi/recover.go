@@ -58,7 +58,7 @@ func (m *memberView) holds() bool { return m.answers && len(m.Voters) > 0 }
 
 // lossComplaint returns the finding for a leaderless group, with advice in case the members that are down never return. lost is false if
 // the group may still elect a leader.
-func (g *groupView) hopeless(of, refused string, names func(uint64) string) (c complaint, lost bool) {
+func (g *groupView) lossComplaint(of, refused string, names func(uint64) string) (c complaint, lost bool) {
 	l, err := g.loss(names)
 	if err != nil {
 		return c, false

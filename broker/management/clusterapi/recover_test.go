@@ -62,7 +62,7 @@ func TestWhatAGroupHasLost(t *testing.T) {
 			c.wish.Members = voters
 		}
 		g := viewGroup(7, c.wish, said, alive)
-		g.miss(said, alive)
+		g.recordMute(said, alive)
 		l, err := g.loss(names)
 		switch {
 		case c.err != "":
@@ -87,7 +87,7 @@ func TestWhatTheDoctorSaysOfAStranger(t *testing.T) {
 	nodes := []cluster.Node{{ID: 1, Name: "a", Alive: true, Protocol: 3}, {ID: 2, Name: "b", Alive: true, Protocol: 4}, {ID: 3, Name: "c", Protocol: 4}, {ID: 4, Name: "d", Alive: true, Protocol: 3}}
 	says := ""
 	for _, n := range nodes {
-		for _, one := range strange(n, nodes, 1) {
+		for _, one := range protocolMismatch(n, nodes, 1) {
 			says += one.Node + ": " + one.What + "; "
 		}
 	}

@@ -104,7 +104,7 @@ var errRejected = api.BadRequest("rejected Unable to publish message. Check queu
 
 // onChannel converts a channel error to a bad request that includes the reply code, as RabbitMQ does.
 func onChannel(err error) error {
-	if refusal, is := errors.AsType[*protocol.Error](err); is && !topology.Passes(refusal) {
+	if refusal, is := errors.AsType[*protocol.Error](err); is && !topology.IsTransient(refusal) {
 		return api.BadRequest(refusal.Error())
 	}
 	return err

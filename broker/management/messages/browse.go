@@ -27,7 +27,7 @@ const (
 )
 
 // browseAsked asks a node with a copy of a queue for its messages.
-type browsed struct {
+type browseAsked struct {
 	Queue    uint64 `json:"queue"`
 	From     string `json:"from,omitempty"`
 	Offset   int64  `json:"offset"`          // matching messages to skip; in a stream without Since, the offset to start at
@@ -40,16 +40,16 @@ type browsed struct {
 }
 
 // OfQueue implements cluster.Private.
-func (b browsed) OfQueue() uint64 { return b.Queue }
+func (b browseAsked) OfQueue() uint64 { return b.Queue }
 
 // Knowing implements cluster.Search.
-func (b browsed) Knowing(entry uint64) browsed {
+func (b browseAsked) Knowing(entry uint64) browseAsked {
 	b.Entry = entry
 	return b
 }
 
 // browseResult is the answer to browseAsked. Next is where to continue, "" at the end.
-type glimpse struct {
+type browseResult struct {
 	Messages []api.Object       `json:"messages"`
 	Node     string             `json:"node"`    // the node that searched
 	Holders  []clients.Consumer `json:"holders"` // of the unacknowledged messages; Queue is the index in Messages
@@ -65,7 +65,7 @@ func (q *request) browse(one *topology.Queue) (*api.Answer, error) {
 		return nil, err
 	}
 	q.record("queue.browse", one, asked.Match)
-	look := cluster.AtLeader[browsed, glimpse]
+	look := cluster.AtLeader[browseAsked, browseResult]
 	if asked.Match != "" {
 		look = cluster.AtFollower
 	}
@@ -88,8 +88,8 @@ func (q *request) browse(one *topology.Queue) (*api.Answer, error) {
 	return api.OK(o)
 }
 
-func readBrowsed(one *topology.Queue, query url.Values) (asked browsed, err error) {
-	asked = browsed{Queue: one.ID, From: query.Get("from"), Match: query.Get("match"), Encoding: query.Get("encoding"), Count: browseDefault, Truncate: -1}
+func readBrowsed(one *topology.Queue, query url.Values) (asked browseAsked, err error) {
+	asked = browseAsked{Queue: one.ID, From: query.Get("from"), Match: query.Get("match"), Encoding: query.Get("encoding"), Count: browseDefault, Truncate: -1}
 	for _, n := range []struct {
 		name        string
 		into        *int64
@@ -121,7 +121,7 @@ func readBrowsed(one *topology.Queue, query url.Values) (asked browsed, err erro
 }
 
 // browseHere browses this node's copy of a queue.
-func (s *API) browseHere(ctx context.Context, asked browsed) (seen glimpse, err error) {
+func (s *API) browseHere(ctx context.Context, asked browseAsked) (seen browseResult, err error) {
 	seen.Messages, seen.Holders, seen.Node = []api.Object{}, []clients.Consumer{}, s.Node
 	bytes := 0
 	search, err := s.look(ctx, &asked, func(m *browse.Message) bool {
@@ -150,7 +150,7 @@ func (s *API) browseHere(ctx context.Context, asked browsed) (seen glimpse, err 
 }
 
 // look visits messages in this node's copy of a queue.
-func (s *API) look(ctx context.Context, asked *browsed, visit func(*browse.Message) bool) (*browse.Search, error) {
+func (s *API) look(ctx context.Context, asked *browseAsked, visit func(*browse.Message) bool) (*browse.Search, error) {
 	search, err := s.searchFrom(ctx, asked)
 	if err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func next(search *browse.Search) string {
 }
 
 // searchFrom creates a search in this node's copy of a queue, and seeks to its start. If skipping requires reading messages, the offset is left in asked.
-func (s *API) searchFrom(ctx context.Context, asked *browsed) (search *browse.Search, err error) {
+func (s *API) searchFrom(ctx context.Context, asked *browseAsked) (search *browse.Search, err error) {
 	one := s.Editor.Catalog().QueueByID(asked.Queue)
 	if one == nil {
 		return nil, api.ErrNotFound
@@ -246,7 +246,7 @@ type deaths struct {
 }
 
 // deathsResult is the result of scanning a queue for dead letters.
-type toll struct {
+type deathsResult struct {
 	Deaths  []deaths `json:"deaths"`
 	Matched int64    `json:"matched"` // dead letters or not
 	Looked  int64    `json:"looked_at"`
@@ -267,7 +267,7 @@ func (q *request) countDeaths(one *topology.Queue) (*api.Answer, error) {
 	return api.OK(found)
 }
 
-func (s *API) deathsHere(ctx context.Context, asked browsed) (found toll, err error) {
+func (s *API) deathsHere(ctx context.Context, asked browseAsked) (found deathsResult, err error) {
 	kinds := map[[2]string]*deaths{}
 	search, err := s.look(ctx, &asked, func(m *browse.Message) bool {
 		found.Matched++

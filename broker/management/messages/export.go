@@ -26,7 +26,7 @@ const exportBytes = 4 << 20
 
 // exportAsked asks a node for some messages of a queue, as lines of JSON.
 type exportAsked struct {
-	browsed
+	browseAsked
 	Messages []string `json:"messages,omitempty"` // only these, in queue order
 	Last     uint64   `json:"last,omitempty"`     // newest entry to export; 0: the current newest, which the answer reports
 }
@@ -47,7 +47,7 @@ func (e exportAsked) Knowing(entry uint64) exportAsked {
 // exportMessages sends the messages currently in a queue as lines of JSON, without removing them.
 func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	query := q.HTTP.URL.Query()
-	asked := exportAsked{browsed: browsed{Queue: one.ID, Match: query.Get("match")}}
+	asked := exportAsked{browseAsked: browseAsked{Queue: one.ID, Match: query.Get("match")}}
 	if names := query.Get("messages"); names != "" {
 		asked.Messages = strings.Split(names, ",")
 	}
@@ -60,7 +60,7 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	era := q.Nodes.Era(one.Group)
 	body := &exportBody{more: func(ctx context.Context) (part exportPart, err error) {
 		if part, err = cluster.AtFollower(ctx, q.askExport, one.Group, asked); q.Nodes.Era(one.Group) != era {
-			return part, errBegunAnew
+			return part, errNewEra
 		} else if err == nil {
 			asked.From, asked.Last = part.Next, part.Last
 		}
@@ -75,7 +75,7 @@ func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 
 // exportHere exports one part from this node's copy of a queue.
 func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPart, err error) {
-	search, err := s.searchFrom(ctx, &asked.browsed)
+	search, err := s.searchFrom(ctx, &asked.browseAsked)
 	if err != nil {
 		return part, err
 	}
@@ -118,7 +118,7 @@ var errUnexported = &api.Failure{
 	Reason: "a message of the queue cannot be read; the log has more, and warren store export writes those that can be read",
 }
 
-var errBegunAnew = &api.Failure{
+var errNewEra = &api.Failure{
 	Status: http.StatusConflict, Kind: "conflict", Reason: "the queue's group was recovered or given up meanwhile, and may have lost messages: export it again",
 }
 

@@ -64,7 +64,7 @@ func (q *request) getMessages() (*api.Answer, error) {
 		return nil, err
 	}
 	defer c.Close()
-	t := taking{request: q, conn: c, mode: mode, count: min(count, messagesMax), truncate: truncate}
+	t := getBatch{request: q, conn: c, mode: mode, count: min(count, messagesMax), truncate: truncate}
 	if err := t.take(one.Name); err != nil {
 		return nil, mayNotRead(err)
 	}
@@ -103,7 +103,7 @@ func truncated(body []byte, most int64) []byte {
 var errGone = api.BadRequest("the client has closed its connection")
 
 // getBatch is the state of one request that fetches messages.
-type taking struct {
+type getBatch struct {
 	*request
 	conn     *client.Conn
 	mode     string
@@ -116,7 +116,7 @@ type taking struct {
 
 // take fetches messages and then settles all of them according to the mode. They are requeued if the client has disconnected by then, or if
 // there is no memory.
-func (t *taking) take(queue string) error {
+func (t *getBatch) take(queue string) error {
 	ctx := t.HTTP.Context()
 	var failure error
 	for failure == nil && int64(len(t.all)) < t.count && t.bytes < messageBytesMax && ctx.Err() == nil {
@@ -132,7 +132,7 @@ func (t *taking) take(queue string) error {
 		if one.props, one.size, err = t.conn.Header(); err != nil {
 			return err
 		}
-		failure = t.makeRoom(one.size + uint64(len(one.props)))
+		failure = t.claimMemory(one.size + uint64(len(one.props)))
 		if one.body, err = t.conn.Body(one.size); err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func (t *taking) take(queue string) error {
 }
 
 // claimMemory accounts for the next message. Once the response exceeds api.Small, it claims the memory that the rest may need.
-func (t *taking) makeRoom(size uint64) error {
+func (t *getBatch) claimMemory(size uint64) error {
 	if t.bytes += size; t.claimed || t.bytes <= api.Small {
 		return nil
 	}

@@ -54,7 +54,7 @@ type messageImport struct {
 // importMessages puts messages into queues, from lines of JSON as exportMessages writes them. Invalid lines are reported, and the others are imported.
 func (q *request) importMessages() (*api.Answer, error) {
 	in := &messageImport{request: q, refused: []refusedLine{}}
-	if err := in.aim(); err != nil {
+	if err := in.chooseTarget(); err != nil {
 		return nil, err
 	}
 	err := in.run()
@@ -76,7 +76,7 @@ func (q *request) importMessages() (*api.Answer, error) {
 }
 
 // chooseTarget determines where messages go: to the queue in the path, to the queues in which they died, or to the queues they were exported from.
-func (in *messageImport) aim() error {
+func (in *messageImport) chooseTarget() error {
 	to := in.HTTP.URL.Query().Get("to")
 	switch _, named := in.Values["name"]; {
 	case named && to != "":
@@ -183,7 +183,7 @@ func (in *messageImport) mayPut(m *jsonline.Message) error {
 	if m.Held {
 		kind = "exchange"
 	}
-	if refusal := cmp.Or(in.authorize(m.VHost, topology.Write, kind, m.Queue), in.shutOut(m.VHost)); refusal != nil {
+	if refusal := cmp.Or(in.authorize(m.VHost, topology.Write, kind, m.Queue), in.checkLockout(m.VHost)); refusal != nil {
 		return errors.New(refusal.Text)
 	}
 	v := in.Catalog.VHost(m.VHost)
@@ -220,14 +220,14 @@ func (in *messageImport) deposit() error {
 	for _, i := range refused {
 		in.refuse(in.lines[i], fmt.Errorf("the queue %q in vhost %q takes no more: it is full, or its nodes do not answer", in.part[i].Queue, in.part[i].VHost))
 	}
-	in.pay(refused)
+	in.countUsage(refused)
 	in.done += len(in.part) - len(refused)
 	in.part, in.lines, in.bytes = in.part[:0], in.lines[:0], 0
 	return nil
 }
 
 // countUsage bills the batch's accepted messages as published. The local operator is not billed.
-func (in *messageImport) pay(refused []int) {
+func (in *messageImport) countUsage(refused []int) {
 	if in.Usage == nil || !in.Usage.Tally.Counts() || in.Principal.IsOperator() {
 		return
 	}

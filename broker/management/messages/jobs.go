@@ -109,13 +109,13 @@ func (q *request) mayMove(from *topology.Queue, task *jobs.Task) error {
 	case to.Word == jobs.Nowhere:
 		return nil
 	case to.Word != "":
-		return q.askForEach(task, `where messages are to go: "to": {"queue": "..."}`)
+		return q.checkPerMessageTargets(task, `where messages are to go: "to": {"queue": "..."}`)
 	case v == nil:
 		return api.BadRequest("there is no vhost " + vhost)
 	case !q.Principal.MayEnter(q.Catalog, vhost): // first, so that errors reveal nothing of its contents
 		return unauthorised(q.Principal.Outside(vhost))
-	case q.shutOut(vhost) != nil:
-		return unauthorised(q.shutOut(vhost))
+	case q.checkLockout(vhost) != nil:
+		return unauthorised(q.checkLockout(vhost))
 	case to.ByExchange && v.Exchange(to.Exchange) == nil:
 		return api.BadRequest("there is no exchange " + to.Exchange)
 	case to.ByExchange:
@@ -138,7 +138,7 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 		return api.Unauthorised(fmt.Sprintf("cannot publish to internal exchange '%s' in vhost '%s'", x.Name, x.VHost))
 	}
 	if x.Type == "topic" && key == nil {
-		return q.askForEach(task, `with which routing key messages are to go: "to": {"exchange": "...", "routing_key": "..."}`)
+		return q.checkPerMessageTargets(task, `with which routing key messages are to go: "to": {"exchange": "...", "routing_key": "..."}`)
 	}
 	if x.Type != "topic" {
 		return nil
@@ -148,7 +148,7 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 
 // checkPerMessageTargets handles a task whose targets depend on the messages. The job can check permissions only against the Catalog, so a
 // user who is not in it must be an administrator, or specify the missing part of the target.
-func (q *request) askForEach(task *jobs.Task, missing string) error {
+func (q *request) checkPerMessageTargets(task *jobs.Task, missing string) error {
 	if task.Checked && !q.Principal.HasTag(q.Catalog, api.TagAdministrator) {
 		return api.BadRequest("whose rights are not kept by this broker says " + missing)
 	}

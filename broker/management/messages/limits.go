@@ -23,7 +23,7 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 	}
 	sizes := limits.SizesOf(in.Catalog, user, m.VHost)
 	if v := in.Catalog.VHost(m.VHost); m.Held {
-		sizes = sizes.With(limitedBehind(v, m)...)
+		sizes = sizes.With(limitedTargets(v, m)...)
 	} else {
 		sizes = sizes.With(v.Queue(m.Queue))
 	}
@@ -34,7 +34,7 @@ func (in *messageImport) withinLimits(m *jsonline.Message) error {
 }
 
 // limitedTargets returns the queues with limits that a message will be routed to when its exchange releases it.
-func limitedBehind(v *topology.VHost, m *jsonline.Message) []*topology.Queue {
+func limitedTargets(v *topology.VHost, m *jsonline.Message) []*topology.Queue {
 	if !v.Paces() {
 		return nil
 	}

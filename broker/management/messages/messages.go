@@ -23,8 +23,8 @@ type API struct {
 	*cluster.Self
 	clients *clients.API
 
-	askBrowse *cluster.Question[browsed, glimpse]
-	askDeaths *cluster.Question[browsed, toll]
+	askBrowse *cluster.Question[browseAsked, browseResult]
+	askDeaths *cluster.Question[browseAsked, deathsResult]
 	askExport *cluster.Question[exportAsked, exportPart]
 	askJob    *cluster.Question[jobOrder, jobView]
 	askJobs   *cluster.Question[struct{}, []jobView]
@@ -90,7 +90,7 @@ func (q *request) mayTake(one *topology.Queue) error {
 	if err := q.mayRead(one); err != nil {
 		return err
 	}
-	return unauthorised(q.shutOut(one.VHost))
+	return unauthorised(q.checkLockout(one.VHost))
 }
 
 // administers reports whether the user is the operator or an administrator.
@@ -106,7 +106,7 @@ func (q *request) locked(vhost string) bool {
 }
 
 // checkLockout rejects a user who is locked out of a vhost. Administrators are exempt: they lock a vhost to move its messages undisturbed.
-func (q *request) shutOut(vhost string) *protocol.Error {
+func (q *request) checkLockout(vhost string) *protocol.Error {
 	if !q.locked(vhost) || q.administers() {
 		return nil
 	}

@@ -111,7 +111,7 @@ func (s *API) queueKeys(ctx context.Context, queues []*topology.Queue, field []s
 		}
 	}
 	if len(field) == 1 {
-		damage, places := s.Damaged(), s.places()
+		damage, places := s.Damaged(), s.locations()
 		switch field[0] {
 		case "state":
 			return api.ColumnOf(queues, func(q *topology.Queue) any { return stateOf(q, damage, places(q.Group)) }), true

@@ -173,7 +173,7 @@ type groupLocation struct {
 }
 
 // locations returns a function that looks up a group's location, and caches the results.
-func (s *API) places() func(group uint64) *groupLocation {
+func (s *API) locations() func(group uint64) *groupLocation {
 	kept := map[uint64]*groupLocation{}
 	nodes := map[uint64]cluster.Node{}
 	for _, n := range s.Nodes.Nodes() {

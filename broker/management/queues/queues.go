@@ -71,14 +71,14 @@ func (q *request) listQueues(vhosts []*topology.VHost) (*api.Answer, error) {
 	for _, f := range plainFields {
 		wanted := q.HTTP.URL.Query().Get(f.name)
 		if wanted != "" && (f.name == "type" || f.name == "policy" || f.name == "operator_policy") {
-			queues, names = some(queues, func(one *topology.Queue) bool { return f.of(one) == any(wanted) })
+			queues, names = filterQueues(queues, func(one *topology.Queue) bool { return f.of(one) == any(wanted) })
 		}
 	}
 	return api.OK(q.List(q.Request, queues, names))
 }
 
 // filterQueues returns the wanted queues and their names.
-func some(queues []*topology.Queue, wanted func(*topology.Queue) bool) (list []*topology.Queue, names []string) {
+func filterQueues(queues []*topology.Queue, wanted func(*topology.Queue) bool) (list []*topology.Queue, names []string) {
 	for _, one := range queues {
 		if wanted(one) {
 			list, names = append(list, one), append(names, one.Name)
@@ -89,7 +89,7 @@ func some(queues []*topology.Queue, wanted func(*topology.Queue) bool) (list []*
 
 func (q *request) listQueuesOfUser() (*api.Answer, error) {
 	all, _ := q.QueueList(q.Visible(api.VHostUser))
-	own, names := some(all, func(one *topology.Queue) bool { return one.User == q.Values["user"] })
+	own, names := filterQueues(all, func(one *topology.Queue) bool { return one.User == q.Values["user"] })
 	return api.OK(q.List(q.Request, own, names))
 }
 
@@ -99,7 +99,7 @@ func (s *API) List(asked *api.Request, queues []*topology.Queue, names []string)
 	l := &api.List{Names: names, Paged: true}
 	bare := q.Asked("disable_stats")
 	totals := q.Asked("enable_queue_totals")
-	places := q.places()
+	places := q.locations()
 	if !bare {
 		l.Keys = func(indexes []int, field []string) (api.Column, bool) {
 			return q.queueKeys(q.Context(), api.Pick(queues, indexes), field)
@@ -294,7 +294,7 @@ func addOwner(o api.Object, q *topology.Queue, sessions map[uint64]session.Info)
 }
 
 func (q *request) getQueue(one *topology.Queue) (*api.Answer, error) {
-	o := q.queueBasics(one, q.places())
+	o := q.queueBasics(one, q.locations())
 	if q.Asked("disable_stats") {
 		if q.Asked("enable_queue_totals") {
 			q.describeAll([]api.Object{o}, []*topology.Queue{one}, onlyCounts, nil)

@@ -101,4 +101,4 @@ var shovelKeys = []string{
 
 // IsInertComponent reports whether a component is a feature that Warren does not implement. Its parameters are kept when definitions
 // contain them, but have no effect.
-func Moves(component string) bool { _, is := parameterChecks[component]; return is }
+func IsInertComponent(component string) bool { _, is := parameterChecks[component]; return is }

@@ -23,7 +23,7 @@ type stored struct {
 func (w *world) backup(r *rand.Rand) error {
 	c := w.cluster
 	file, dir := filepath.Join(c.dir, "backup"), filepath.Join(c.dir, "restored")
-	if err := errors.Join(os.RemoveAll(file), os.RemoveAll(dir), c.strong()); err != nil {
+	if err := errors.Join(os.RemoveAll(file), os.RemoveAll(dir), c.awaitFullGroups()); err != nil {
 		return err
 	}
 	before := w.owed()

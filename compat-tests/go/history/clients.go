@@ -20,7 +20,7 @@ const (
 )
 
 // dial connects to a random node.
-func (c *course) dial(properties amqp.Table) (*amqp.Connection, error) {
+func (c *loadRun) dial(properties amqp.Table) (*amqp.Connection, error) {
 	return amqp.DialConfig("amqp://guest:guest@"+c.where(), amqp.Config{
 		Vhost: c.vhost, Heartbeat: heartbeat, Properties: properties,
 		Dial: func(network, addr string) (net.Conn, error) {
@@ -34,7 +34,7 @@ func (c *course) dial(properties amqp.Table) (*amqp.Connection, error) {
 }
 
 // declare declares what the load needs.
-func (c *course) declare() error {
+func (c *loadRun) declare() error {
 	var err error
 	for range 200 { // a node may not be ready yet
 		if err = c.declareOnce(); err == nil {
@@ -45,7 +45,7 @@ func (c *course) declare() error {
 	return err
 }
 
-func (c *course) declareOnce() error {
+func (c *loadRun) declareOnce() error {
 	if c.vhost != "" {
 		if _, err := c.cluster.nodes[0].call("PUT", "vhosts/"+c.vhost, `{"encrypted": true}`); err != nil {
 			return err
@@ -82,20 +82,20 @@ func (c *course) declareOnce() error {
 }
 
 // clients returns the load's clients. Each runs until its Go channel is closed.
-func (c *course) clients() (list []func(<-chan struct{})) {
+func (c *loadRun) clients() (list []func(<-chan struct{})) {
 	if c.script != nil {
 		return append(list, func(over <-chan struct{}) { c.script(c, over) })
 	}
-	list = append(list, func(over <-chan struct{}) { c.again(over, c.produce) })
+	list = append(list, func(over <-chan struct{}) { c.reconnecting(over, c.produce) })
 	if c.beside != nil {
 		list = append(list, func(over <-chan struct{}) { c.beside(c, over) })
 	}
 	if use := map[consuming]use{fromOffsets: c.reading, restlessly: c.work, seldom: c.visit}[c.consume]; use != nil {
-		return append(list, func(over <-chan struct{}) { c.again(over, use) })
+		return append(list, func(over <-chan struct{}) { c.reconnecting(over, use) })
 	}
 	for i := range c.queues {
 		list = append(list, func(over <-chan struct{}) {
-			c.again(over, func(conn *amqp.Connection, over <-chan struct{}) error { return c.take(i, conn, over) })
+			c.reconnecting(over, func(conn *amqp.Connection, over <-chan struct{}) error { return c.take(i, conn, over) })
 		})
 	}
 	return list
@@ -108,7 +108,7 @@ var errEnding = errors.New("the load ends")
 type use func(*amqp.Connection, <-chan struct{}) error
 
 // reconnecting runs use on one connection after another.
-func (c *course) again(over <-chan struct{}, use use) {
+func (c *loadRun) reconnecting(over <-chan struct{}, use use) {
 	properties := amqp.Table{"x-producer-id": c.name}
 	for {
 		select {
@@ -129,19 +129,19 @@ func (c *course) again(over <-chan struct{}, use use) {
 }
 
 // produce publishes until the connection breaks or the load ends.
-func (c *course) produce(conn *amqp.Connection, over <-chan struct{}) error {
+func (c *loadRun) produce(conn *amqp.Connection, over <-chan struct{}) error {
 	ch, err := conn.Channel()
 	if err != nil {
 		return err
 	}
-	c.live(conn.RemoteAddr().String())
+	c.noteConnection(conn.RemoteAddr().String())
 	if c.publish == inTransactions {
 		return c.commit(ch, over)
 	}
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
-	p := &producer{course: c, ch: ch, flying: map[uint64]uint64{}}
+	p := &producer{loadRun: c, ch: ch, flying: map[uint64]uint64{}}
 	if c.publish == numbered {
 		p.retry = c.unanswered()
 		p.first = len(p.retry)
@@ -150,7 +150,7 @@ func (c *course) produce(conn *amqp.Connection, over <-chan struct{}) error {
 }
 
 // unanswered returns, in order, the messages that were not confirmed.
-func (c *course) unanswered() (list []uint64) {
+func (c *loadRun) unanswered() (list []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n, m := range c.sent {
@@ -166,7 +166,7 @@ func (c *course) unanswered() (list []uint64) {
 
 // producer publishes on one channel with confirms.
 type producer struct {
-	*course
+	*loadRun
 	ch     *amqp.Channel
 	tag    uint64
 	flying map[uint64]uint64 // messages that wait for their answer, by delivery tag
@@ -244,7 +244,7 @@ func (p *producer) next() error {
 	return p.ch.Publish(exchange, key, false, false, p.message(n))
 }
 
-func (c *course) target() (exchange, key string) {
+func (c *loadRun) target() (exchange, key string) {
 	if c.to == [2]string{} {
 		return "", c.queues[0].name
 	}
@@ -252,7 +252,7 @@ func (c *course) target() (exchange, key string) {
 }
 
 // commit publishes in transactions.
-func (c *course) commit(ch *amqp.Channel, over <-chan struct{}) error {
+func (c *loadRun) commit(ch *amqp.Channel, over <-chan struct{}) error {
 	if err := ch.Tx(); err != nil {
 		return err
 	}
@@ -282,7 +282,7 @@ func (c *course) commit(ch *amqp.Channel, over <-chan struct{}) error {
 }
 
 // take consumes from a queue until the connection breaks.
-func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) error {
+func (c *loadRun) take(queue int, conn *amqp.Connection, over <-chan struct{}) error {
 	ch, err := conn.Channel()
 	if err != nil {
 		return err
@@ -299,7 +299,7 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 	if err != nil {
 		return err
 	}
-	t := &taker{course: c, queue: queue, ch: ch}
+	t := &acker{loadRun: c, queue: queue, ch: ch}
 	for {
 		select {
 		case d, open := <-deliveries:
@@ -324,8 +324,8 @@ func (c *course) take(queue int, conn *amqp.Connection, over <-chan struct{}) er
 }
 
 // visit lets a backlog build up, which stays on the disk across faults, and then consumes for a moment.
-func (c *course) visit(conn *amqp.Connection, over <-chan struct{}) error {
-	for late := time.Now().Add(some(c.choices, 15*time.Second)); time.Now().Before(late) && !c.ending.Load(); {
+func (c *loadRun) visit(conn *amqp.Connection, over <-chan struct{}) error {
+	for late := time.Now().Add(randomTime(c.choices, 15*time.Second)); time.Now().Before(late) && !c.ending.Load(); {
 		time.Sleep(pauseTime)
 	}
 	defer time.AfterFunc(2*time.Second, func() { _ = conn.Close() }).Stop()
@@ -333,8 +333,8 @@ func (c *course) visit(conn *amqp.Connection, over <-chan struct{}) error {
 }
 
 // acker acknowledges the deliveries of a channel.
-type taker struct {
-	*course
+type acker struct {
+	*loadRun
 	queue int
 	ch    *amqp.Channel
 	last  *amqp.Delivery
@@ -342,9 +342,9 @@ type taker struct {
 	sent  []uint64 // acknowledged, with no reply from the broker since
 }
 
-func (t *taker) got(d *amqp.Delivery) error {
+func (t *acker) got(d *amqp.Delivery) error {
 	a := t.read(t.queue, d)
-	t.arrives(a)
+	t.checkDelivery(a)
 	t.open, t.last = append(t.open, a.n), d
 	if len(t.open) < ackEvery {
 		return nil
@@ -353,7 +353,7 @@ func (t *taker) got(d *amqp.Delivery) error {
 }
 
 // acknowledge acks the open deliveries, and occasionally makes a round trip to learn that the broker has processed the acks.
-func (t *taker) acknowledge() error {
+func (t *acker) acknowledge() error {
 	if len(t.open) == 0 {
 		return nil
 	}

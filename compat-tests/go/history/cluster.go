@@ -53,7 +53,7 @@ const readyTime = 60 * time.Second
 
 func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
 	c := &cluster{binary: binary, dir: dir, drives: drives}
-	c.hits()
+	c.setBroken()
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(c.keyFile(), octets[:32], 0o600)); err != nil {
 		return c, err
 	}
@@ -77,7 +77,7 @@ func startCluster(binary, dir, drives string, nodes int) (*cluster, error) {
 			return c, err
 		}
 	}
-	return c, c.strong()
+	return c, c.awaitFullGroups()
 }
 
 // keyFile returns the file with the master key of encrypted vhosts.
@@ -251,7 +251,7 @@ func (n *node) call(method, path, body string) (string, error) {
 }
 
 // awaitFullGroups waits until every group has all its members.
-func (c *cluster) strong() error {
+func (c *cluster) awaitFullGroups() error {
 	if c.etcd == nil {
 		return nil
 	}

@@ -16,7 +16,7 @@ var octets = func() []byte {
 }()
 
 // size returns the length of a message's body: mostly small, occasionally up to 10 MB.
-func (c *course) size(n uint64) int {
+func (c *loadRun) size(n uint64) int {
 	r := rand.New(rand.NewPCG(c.seed, n))
 	switch {
 	case c.small || r.IntN(100) > 0:
@@ -27,13 +27,13 @@ func (c *course) size(n uint64) int {
 	return 1 + r.IntN(10_000_000)
 }
 
-func (c *course) body(n uint64) []byte {
+func (c *loadRun) body(n uint64) []byte {
 	from := int(n * 7919 % (1 << 20))
 	return octets[from : from+c.size(n)]
 }
 
 // message returns the message with this number.
-func (c *course) message(n uint64) amqp.Publishing {
+func (c *loadRun) message(n uint64) amqp.Publishing {
 	m := amqp.Publishing{
 		DeliveryMode: amqp.Persistent, MessageId: c.name, ContentType: "application/octet-stream", Body: c.body(n),
 		Headers: amqp.Table{"n": int64(n), "text": "čau", "list": []any{int32(1), "two"}},
@@ -54,7 +54,7 @@ func (c *course) message(n uint64) amqp.Publishing {
 }
 
 // read checks the content of a delivery, and returns it with its number; 0 if it has none.
-func (c *course) read(queue int, d *amqp.Delivery) arrival {
+func (c *loadRun) read(queue int, d *amqp.Delivery) arrival {
 	a := arrival{queue: queue, flag: d.Redelivered}
 	n, _ := d.Headers["n"].(int64)
 	if n <= 0 || d.MessageId != c.name {

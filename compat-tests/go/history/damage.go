@@ -25,13 +25,13 @@ func (c *cluster) oneDisk(r *rand.Rand) *node {
 			n = other
 		}
 	}
-	c.hits(n)
+	c.setBroken(n)
 	return n
 }
 
 // damagedFile flips a bit in one of the tables of a node: while it runs, or between a stop and a start.
 func damagedFile(c *cluster, r *rand.Rand) error {
-	if err := c.strong(); err != nil {
+	if err := c.awaitFullGroups(); err != nil {
 		return err
 	}
 	n := c.oneDisk(r)
@@ -39,7 +39,7 @@ func damagedFile(c *cluster, r *rand.Rand) error {
 		return n.rot(r)
 	}
 	n.signal(syscall.SIGTERM)
-	return errors.Join(n.rot(r), c.back(n), c.strong())
+	return errors.Join(n.rot(r), c.startAgain(n), c.awaitFullGroups())
 }
 
 // rot flips a bit of a table or blob file, in place.

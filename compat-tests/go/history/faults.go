@@ -50,17 +50,17 @@ var faults = []fault{
 // one picks the target node of the current fault.
 func (c *cluster) one(r *rand.Rand) *node {
 	n := c.nodes[r.IntN(len(c.nodes))]
-	c.hits(n)
+	c.setBroken(n)
 	return n
 }
 
 // randomTime returns a random duration below bound.
-func some(r *rand.Rand, bound time.Duration) time.Duration {
+func randomTime(r *rand.Rand, bound time.Duration) time.Duration {
 	return time.Duration(r.Int64N(int64(bound)))
 }
 
 // startAgain starts a node again, and waits until it is ready.
-func (c *cluster) back(n *node) error {
+func (c *cluster) startAgain(n *node) error {
 	if err := n.start(c.binary); err != nil {
 		return err
 	}
@@ -69,21 +69,21 @@ func (c *cluster) back(n *node) error {
 
 // none injects no fault. It shows the waits that the machine and the loads cause by themselves.
 func none(_ *cluster, r *rand.Rand) error {
-	time.Sleep(some(r, 6*time.Second))
+	time.Sleep(randomTime(r, 6*time.Second))
 	return nil
 }
 
 func killOne(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	n.signal(syscall.SIGKILL)
-	time.Sleep(some(r, 3*time.Second))
-	return c.back(n)
+	time.Sleep(randomTime(r, 3*time.Second))
+	return c.startAgain(n)
 }
 
 func freeze(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	n.signal(syscall.SIGSTOP)
-	time.Sleep(some(r, 8*time.Second))
+	time.Sleep(randomTime(r, 8*time.Second))
 	n.signal(syscall.SIGCONT)
 	return n.ready()
 }
@@ -91,17 +91,17 @@ func freeze(c *cluster, r *rand.Rand) error {
 func restart(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	n.signal(syscall.SIGTERM)
-	return c.back(n)
+	return c.startAgain(n)
 }
 
 func killTwo(c *cluster, r *rand.Rand) error {
 	first := r.IntN(len(c.nodes))
 	two := []*node{c.nodes[first], c.nodes[(first+1)%len(c.nodes)]}
-	c.hits(two...)
+	c.setBroken(two...)
 	for _, n := range two {
 		n.signal(syscall.SIGKILL)
 	}
-	time.Sleep(some(r, 2*time.Second))
+	time.Sleep(randomTime(r, 2*time.Second))
 	for _, n := range two {
 		if err := n.start(c.binary); err != nil {
 			return err
@@ -112,12 +112,12 @@ func killTwo(c *cluster, r *rand.Rand) error {
 
 func rolling(c *cluster, _ *rand.Rand) error {
 	for _, n := range c.nodes {
-		c.hits(n)
+		c.setBroken(n)
 		n.signal(syscall.SIGTERM)
-		if err := c.back(n); err != nil {
+		if err := c.startAgain(n); err != nil {
 			return err
 		}
-		if err := c.strong(); err != nil {
+		if err := c.awaitFullGroups(); err != nil {
 			return err
 		}
 	}
@@ -129,7 +129,7 @@ func drain(c *cluster, r *rand.Rand) error {
 	if err := n.order("drain"); err != nil {
 		return err
 	}
-	time.Sleep(some(r, 2*time.Second))
+	time.Sleep(randomTime(r, 2*time.Second))
 	if err := n.order("revive"); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (n *node) order(what string) error {
 
 func etcdAway(c *cluster, r *rand.Rand) error {
 	c.etcd.signal(syscall.SIGSTOP)
-	time.Sleep(2*time.Second + some(r, 10*time.Second))
+	time.Sleep(2*time.Second + randomTime(r, 10*time.Second))
 	c.etcd.signal(syscall.SIGCONT)
 	return nil
 }
@@ -158,25 +158,25 @@ func etcdTellsSome(c *cluster, r *rand.Rand) error {
 	n := c.nodes[r.IntN(len(c.nodes))] // not marked as broken: its clients must be served
 	n.metadata.set(held)
 	defer n.metadata.set(open)
-	time.Sleep(200*time.Millisecond + some(r, 200*time.Millisecond))
+	time.Sleep(200*time.Millisecond + randomTime(r, 200*time.Millisecond))
 	c.etcd.signal(syscall.SIGSTOP)
 	defer c.etcd.signal(syscall.SIGCONT)
-	time.Sleep(2*time.Second + some(r, 4*time.Second))
+	time.Sleep(2*time.Second + randomTime(r, 4*time.Second))
 	return c.served()
 }
 
 func cutFromEtcd(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
-	n.metadata.set([]way{held, cut}[r.IntN(2)])
-	time.Sleep(time.Second + some(r, 8*time.Second))
+	n.metadata.set([]proxyMode{held, cut}[r.IntN(2)])
+	time.Sleep(time.Second + randomTime(r, 8*time.Second))
 	n.metadata.set(open)
 	return nil
 }
 
 func hearsNobody(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
-	n.inbound.set([]way{held, cut}[r.IntN(2)])
-	time.Sleep(some(r, 8*time.Second))
+	n.inbound.set([]proxyMode{held, cut}[r.IntN(2)])
+	time.Sleep(randomTime(r, 8*time.Second))
 	n.inbound.set(open)
 	return nil
 }
@@ -184,12 +184,12 @@ func hearsNobody(c *cluster, r *rand.Rand) error {
 // brokenLink partitions two nodes that both still reach the third. The link stays broken until all clients are served.
 func brokenLink(c *cluster, r *rand.Rand) error {
 	first := r.IntN(len(c.nodes))
-	a, b, how := c.nodes[first], c.nodes[(first+1)%len(c.nodes)], []way{held, cut}[r.IntN(2)]
+	a, b, how := c.nodes[first], c.nodes[(first+1)%len(c.nodes)], []proxyMode{held, cut}[r.IntN(2)]
 	a.inbound.setFor(how, b.owns)
 	b.inbound.setFor(how, a.owns)
 	defer a.inbound.set(open)
 	defer b.inbound.set(open)
-	time.Sleep(time.Second + some(r, 8*time.Second))
+	time.Sleep(time.Second + randomTime(r, 8*time.Second))
 	return c.served()
 }
 
@@ -197,9 +197,9 @@ func flapping(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	for range 10 {
 		n.inbound.set(cut)
-		time.Sleep(some(r, 300*time.Millisecond))
+		time.Sleep(randomTime(r, 300*time.Millisecond))
 		n.inbound.set(open)
-		time.Sleep(some(r, 300*time.Millisecond))
+		time.Sleep(randomTime(r, 300*time.Millisecond))
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func lostDirectory(c *cluster, r *rand.Rand) error {
 			return err
 		}
 	}
-	return errors.Join(c.back(n), c.strong())
+	return errors.Join(c.startAgain(n), c.awaitFullGroups())
 }
 
 // oldDirectory replaces a node's directory with a copy that was made a while before.
@@ -225,16 +225,16 @@ func oldDirectory(c *cluster, r *rand.Rand) error {
 	if n.drive != nil {
 		syscall.Sync() // otherwise a power cut would leave a partial copy
 	}
-	if err := errors.Join(c.back(n), c.strong()); err != nil {
+	if err := errors.Join(c.startAgain(n), c.awaitFullGroups()); err != nil {
 		return err
 	}
-	time.Sleep(2*time.Second + some(r, 5*time.Second))
+	time.Sleep(2*time.Second + randomTime(r, 5*time.Second))
 	if c.killToLose(n) {
 		if err := errors.Join(os.RemoveAll(n.dir), os.Rename(copied, n.dir)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(os.RemoveAll(copied), c.back(n), c.strong())
+	return errors.Join(os.RemoveAll(copied), c.startAgain(n), c.awaitFullGroups())
 }
 
 // fullDisk keeps a node's files from growing for a while, as on a full disk. The node may end by itself; either way it is restarted.
@@ -243,18 +243,18 @@ func fullDisk(c *cluster, r *rand.Rand) error {
 	if err := n.fileLimit(1 << 12); err != nil {
 		return err
 	}
-	time.Sleep(some(r, 3*time.Second))
+	time.Sleep(randomTime(r, 3*time.Second))
 	if n.runs() {
 		if err := n.fileLimit(1 << 62); err != nil {
 			return err
 		}
 		n.signal(syscall.SIGKILL)
 	}
-	return c.back(n)
+	return c.startAgain(n)
 }
 
 // injectFaults injects one fault after another for a while.
-func (w *world) breakThings(names string, lasts time.Duration) error {
+func (w *world) injectFaults(names string, lasts time.Duration) error {
 	chosen := strings.Split(names, ",")
 	var list []fault
 	for _, f := range faults {
@@ -267,9 +267,9 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 		return fmt.Errorf("there is no fault %q for so many nodes, or without -drives", names)
 	}
 	for until := time.Now().Add(lasts); time.Now().Before(until); {
-		time.Sleep(some(w.random, 2*time.Second))
+		time.Sleep(randomTime(w.random, 2*time.Second))
 		f := list[w.random.IntN(len(list))]
-		if err := w.breakOne(f); err != nil {
+		if err := w.injectFault(f); err != nil {
 			return fmt.Errorf("after %s: %w", f.name, err)
 		}
 	}
@@ -277,14 +277,14 @@ func (w *world) breakThings(names string, lasts time.Duration) error {
 }
 
 // injectFault injects a fault, waits until all clients are served again, and reports to the judge how long that took.
-func (w *world) breakOne(f fault) error {
+func (w *world) injectFault(f fault) error {
 	w.cluster.second = w.cluster.lacksCopies()
 	made := madeFault{kind: f.name, began: time.Now()}
 	w.disk.take()
 	watch := w.watch()
 	err := f.make(w.cluster, w.random)
 	hit := w.cluster.broken.Load().nodes
-	w.cluster.hits() // no node is broken any more
+	w.cluster.setBroken() // no node is broken any more
 	if err == nil {
 		err = w.served()
 	}
@@ -301,7 +301,7 @@ func (w *world) breakOne(f fault) error {
 }
 
 // setBroken records which nodes are broken.
-func (c *cluster) hits(nodes ...*node) {
+func (c *cluster) setBroken(nodes ...*node) {
 	now := broken{since: time.Now()}
 	for _, n := range nodes {
 		now.nodes = append(now.nodes, n.amqp)

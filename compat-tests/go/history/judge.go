@@ -81,7 +81,7 @@ func (j *judge) fault(f madeFault) {
 }
 
 // report runs the final checks, and prints the results.
-func (j *judge) report(out io.Writer, courses []*course) (broken int) {
+func (j *judge) report(out io.Writer, courses []*loadRun) (broken int) {
 	fmt.Fprintf(out, "\n%-14s %10s %10s %10s %10s\n", "load", "sent", "confirmed", "refused", "came again")
 	for _, c := range courses {
 		c.close()

@@ -26,10 +26,10 @@ type load struct {
 	delay     int32
 	unordered bool
 	small     bool
-	buries    bool                           // workers reject some messages without requeue
-	copies    bool                           // a worker may duplicate a message
-	beside    func(*course, <-chan struct{}) // runs concurrently
-	script    func(*course, <-chan struct{})
+	buries    bool                            // workers reject some messages without requeue
+	copies    bool                            // a worker may duplicate a message
+	beside    func(*loadRun, <-chan struct{}) // runs concurrently
+	script    func(*loadRun, <-chan struct{})
 }
 
 // lighten makes a load five times slower, drops large bodies, and makes its script pause between rounds.

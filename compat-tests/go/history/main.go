@@ -90,7 +90,7 @@ func run(o *options) (broken int, err error) {
 			fmt.Println("history: the disk is not measured:", err)
 		}
 	})
-	err = w.breakThings(o.faults, o.lasts)
+	err = w.injectFaults(o.faults, o.lasts)
 	if err != nil {
 		j.breaks("service", "%v", err)
 	}
@@ -113,7 +113,7 @@ type world struct {
 	judge   *judge
 	random  *rand.Rand
 	disk    diskProbe
-	courses []*course
+	courses []*loadRun
 	over    chan struct{}
 	clients sync.WaitGroup
 }
@@ -128,7 +128,7 @@ func (w *world) begin(names string, light bool) error {
 		if light {
 			l.lighten()
 		}
-		c := newCourse(l, w.judge, uint64(i))
+		c := newLoadRun(l, w.judge, uint64(i))
 		c.cluster = w.cluster
 		c.where = w.cluster.anywhere(w.random.Uint64())
 		w.courses = append(w.courses, c)

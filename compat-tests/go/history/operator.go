@@ -31,7 +31,7 @@ func alarm(c *cluster, r *rand.Rand) error {
 	if err := c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0"); err != nil {
 		return c.unlessDamaged(err)
 	}
-	time.Sleep(some(r, 3*time.Second))
+	time.Sleep(randomTime(r, 3*time.Second))
 	return c.unlessDamaged(c.run("ctl", "--data-dir", n.dir, "set_vm_memory_high_watermark", "0.4"))
 }
 
@@ -62,7 +62,7 @@ func handovers(c *cluster, r *rand.Rand) error {
 		if _, err := to.call("POST", fmt.Sprintf("warren/groups/%d/leader/%s", groups[r.IntN(len(groups))].Group, to.name), ""); err != nil {
 			refusals = append(refusals, err) // a lagging member cannot become leader
 		}
-		time.Sleep(some(r, 200*time.Millisecond))
+		time.Sleep(randomTime(r, 200*time.Millisecond))
 	}
 	if len(refusals) == times {
 		return c.unlessDamaged(errors.Join(refusals...))
@@ -72,7 +72,7 @@ func handovers(c *cluster, r *rand.Rand) error {
 
 // replicaRemoved removes a node's replica of a queue, kills a node, and adds the replica back.
 func replicaRemoved(c *cluster, r *rand.Rand) error {
-	if err := c.strong(); err != nil {
+	if err := c.awaitFullGroups(); err != nil {
 		return err
 	}
 	n := c.oneDisk(r)
@@ -86,7 +86,7 @@ func replicaRemoved(c *cluster, r *rand.Rand) error {
 	for late := time.Now().Add(readyTime); ; time.Sleep(100 * time.Millisecond) {
 		said, err := n.call("POST", replicas+"add", who)
 		if err == nil || strings.Contains(said, "already_a_member") { // a node that restarted empty because of damage gets replicas automatically
-			return c.strong()
+			return c.awaitFullGroups()
 		}
 		if time.Now().After(late) { // until then the killed node may not be known to be back
 			return err
@@ -96,14 +96,14 @@ func replicaRemoved(c *cluster, r *rand.Rand) error {
 
 // moving starts one job after another that moves the messages of a queue. It runs until the very end, because consumers wait for these
 // messages. It pauses or cancels some jobs.
-func moving(from, to string) func(*course, <-chan struct{}) {
-	return func(c *course, over <-chan struct{}) {
+func moving(from, to string) func(*loadRun, <-chan struct{}) {
+	return func(c *loadRun, over <-chan struct{}) {
 		random := rand.New(rand.NewPCG(c.seed, 3))
 		for {
 			select {
 			case <-over:
 				return
-			case <-time.After(c.pause + some(random, 500*time.Millisecond)):
+			case <-time.After(c.pause + randomTime(random, 500*time.Millisecond)):
 			}
 			n := c.cluster.nodes[random.IntN(len(c.cluster.nodes))]
 			_, _ = n.call("POST", "queues/%2F/"+from+"/moves", `{"to": `+to+`}`) // a node may be down, or the last job not done
@@ -131,7 +131,7 @@ func (n *node) meddleWithJobs(queue string, random *rand.Rand) {
 }
 
 // renewKey gives the load's vhost a new key, so that stored messages are resealed, and browses the queue meanwhile.
-var renewKey = scripted(func(c *course, round int) error {
+var renewKey = scripted(func(c *loadRun, round int) error {
 	time.Sleep(2 * time.Second)
 	n := c.cluster.nodes[round%len(c.cluster.nodes)]
 	if _, err := n.call("POST", "vhosts/"+c.vhost+"/key", ""); err != nil {
@@ -142,7 +142,7 @@ var renewKey = scripted(func(c *course, round int) error {
 })
 
 // throttle sets limits on the rates of the load's queue, and lifts them.
-var throttle = scripted(func(c *course, round int) error {
+var throttle = scripted(func(c *loadRun, round int) error {
 	n, path := c.cluster.nodes[round%len(c.cluster.nodes)], "policies/%2F/h.throttle"
 	policy := fmt.Sprintf(`{"pattern": "^%s$", "apply-to": "queues", "definition": {"max-publish-rate": 150, "max-deliver-rate": 200, "publish-limit-action": %q}}`,
 		c.queues[0].name, []string{"delay", "block", "reject"}[round%3])

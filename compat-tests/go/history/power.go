@@ -13,7 +13,7 @@ func powerCut(c *cluster, r *rand.Rand) error { return c.cutPower(r, c.one(r)) }
 
 // blackout cuts the power of all nodes, so that none can give another what it has lost.
 func blackout(c *cluster, r *rand.Rand) error {
-	c.hits(c.nodes...)
+	c.setBroken(c.nodes...)
 	return c.cutPower(r, c.all()...)
 }
 
@@ -27,7 +27,7 @@ func (c *cluster) cutPower(r *rand.Rand, nodes ...*node) error {
 		if again == 0 {
 			break
 		}
-		time.Sleep(some(r, time.Duration(50<<r.IntN(6))*time.Millisecond))
+		time.Sleep(randomTime(r, time.Duration(50<<r.IntN(6))*time.Millisecond))
 	}
 	var errs []error
 	for _, n := range nodes {

@@ -11,12 +11,12 @@ import (
 )
 
 // proxyMode is how a proxy treats connections.
-type way uint8
+type proxyMode uint8
 
 const (
-	open way = iota
-	held     // it accepts connections and bytes, and forwards nothing
-	cut      // it closes existing and new connections
+	open proxyMode = iota
+	held           // it accepts connections and bytes, and forwards nothing
+	cut            // it closes existing and new connections
 )
 
 // proxy forwards connections to an address, and can hold or cut them.
@@ -25,10 +25,10 @@ type proxy struct {
 	target   string
 
 	mu    sync.Mutex // guards what follows
-	now   way
-	whose func(net.Conn) bool // selects the incoming connections that the mode applies to; nil: all
-	again *sync.Cond          // with mu: signals a change
-	conns map[net.Conn]way    // incoming connections, with their modes
+	now   proxyMode
+	whose func(net.Conn) bool    // selects the incoming connections that the mode applies to; nil: all
+	again *sync.Cond             // with mu: signals a change
+	conns map[net.Conn]proxyMode // incoming connections, with their modes
 }
 
 func newProxy(target string) (*proxy, error) {
@@ -36,7 +36,7 @@ func newProxy(target string) (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &proxy{listener: l, target: target, conns: map[net.Conn]way{}}
+	p := &proxy{listener: l, target: target, conns: map[net.Conn]proxyMode{}}
 	p.again = sync.NewCond(&p.mu)
 	go p.accept()
 	return p, nil
@@ -44,9 +44,9 @@ func newProxy(target string) (*proxy, error) {
 
 func (p *proxy) addr() string { return p.listener.Addr().String() }
 
-func (p *proxy) set(w way) { p.setFor(w, nil) }
+func (p *proxy) set(w proxyMode) { p.setFor(w, nil) }
 
-func (p *proxy) setFor(w way, whose func(net.Conn) bool) {
+func (p *proxy) setFor(w proxyMode, whose func(net.Conn) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now, p.whose = w, whose

@@ -12,9 +12,9 @@ const relayQueue = "h.inbox"
 
 // relaying is a worker that acknowledges a message and publishes its copy in one transaction. Whatever the outcome of a commit, at least
 // one of the two remains.
-func relaying(c *course, over <-chan struct{}) { c.again(over, c.relay) }
+func relaying(c *loadRun, over <-chan struct{}) { c.reconnecting(over, c.relay) }
 
-func (c *course) relay(conn *amqp.Connection, over <-chan struct{}) error {
+func (c *loadRun) relay(conn *amqp.Connection, over <-chan struct{}) error {
 	ch, err := conn.Channel()
 	if err != nil {
 		return err

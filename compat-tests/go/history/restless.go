@@ -9,7 +9,7 @@ import (
 
 // worker is a channel with a consumer that does everything that clients do: it acks, rejects, holds, cancels, gets and closes.
 type worker struct {
-	*course
+	*loadRun
 	conn       *amqp.Connection
 	random     *rand.Rand
 	ch         *amqp.Channel
@@ -26,10 +26,10 @@ const (
 )
 
 // work consumes with two workers until the connection breaks. One goroutine drives both, so that it sees events in order.
-func (c *course) work(conn *amqp.Connection, over <-chan struct{}) (err error) {
+func (c *loadRun) work(conn *amqp.Connection, over <-chan struct{}) (err error) {
 	var workers [2]*worker
 	for i := range workers {
-		workers[i] = &worker{course: c, conn: conn, random: c.choices}
+		workers[i] = &worker{loadRun: c, conn: conn, random: c.choices}
 		if err := workers[i].open(); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (w *worker) next(d *amqp.Delivery, open bool) error {
 // answer checks a delivery, and acks, rejects or holds it.
 func (w *worker) answer(d *amqp.Delivery) error {
 	a := w.read(0, d)
-	w.arrives(a)
+	w.checkDelivery(a)
 	switch choice := w.random.IntN(20); {
 	case choice == 0:
 		w.kept = append(w.kept, *d)

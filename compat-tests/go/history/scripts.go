@@ -9,7 +9,7 @@ import (
 )
 
 // reading consumes a stream from after the last offset received, and checks that there is no gap and no duplicate.
-func (c *course) reading(conn *amqp.Connection, over <-chan struct{}) error {
+func (c *loadRun) reading(conn *amqp.Connection, over <-chan struct{}) error {
 	ch, err := conn.Channel()
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c *course) reading(conn *amqp.Connection, over <-chan struct{}) error {
 			}
 			c.offset = offset + 1
 			a := c.read(0, &d)
-			c.arrives(a)
+			c.checkDelivery(a)
 			c.mark(0, []uint64{a.n}, acked)
 			if err := d.Ack(false); err != nil {
 				return err
@@ -48,8 +48,8 @@ func (c *course) reading(conn *amqp.Connection, over <-chan struct{}) error {
 }
 
 // scripted runs a script repeatedly, each time on new connections.
-func scripted(round func(*course, int) error) func(*course, <-chan struct{}) {
-	return func(c *course, over <-chan struct{}) {
+func scripted(round func(*loadRun, int) error) func(*loadRun, <-chan struct{}) {
+	return func(c *loadRun, over <-chan struct{}) {
 		for i := 1; !c.ending.Load(); i++ {
 			select {
 			case <-over:
@@ -62,7 +62,7 @@ func scripted(round func(*course, int) error) func(*course, <-chan struct{}) {
 }
 
 // checkFreshQueue publishes a few messages to a queue that was just declared, and gets them back. The queue must hold no others.
-func (c *course) generation(name string, publisher, reader *amqp.Channel) error {
+func (c *loadRun) checkFreshQueue(name string, publisher, reader *amqp.Channel) error {
 	if err := publisher.Confirm(false); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (c *course) generation(name string, publisher, reader *amqp.Channel) error 
 }
 
 // channels opens connections to random nodes, with one channel each.
-func (c *course) channels(count int) (list []*amqp.Channel, end func(), err error) {
+func (c *loadRun) channels(count int) (list []*amqp.Channel, end func(), err error) {
 	var conns []*amqp.Connection
 	end = func() {
 		for _, conn := range conns {
@@ -136,7 +136,7 @@ func (c *course) channels(count int) (list []*amqp.Channel, end func(), err erro
 }
 
 // remade deletes a queue and declares it again, under the same name.
-var remade = scripted(func(c *course, _ int) error {
+var remade = scripted(func(c *loadRun, _ int) error {
 	ch, end, err := c.channels(1)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ var remade = scripted(func(c *course, _ int) error {
 		if _, err := ch[0].QueueDeclare(name, true, false, false, false, nil); err != nil {
 			return err
 		}
-		if err := c.generation(name, ch[0], ch[0]); err != nil {
+		if err := c.checkFreshQueue(name, ch[0], ch[0]); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ var remade = scripted(func(c *course, _ int) error {
 })
 
 // elsewhere declares a queue through one node, and publishes to it through another.
-var elsewhere = scripted(func(c *course, round int) error {
+var elsewhere = scripted(func(c *loadRun, round int) error {
 	ch, end, err := c.channels(2)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ var elsewhere = scripted(func(c *course, round int) error {
 		if _, err := ch[0].QueueDeclare(name, true, false, false, false, nil); err != nil {
 			return err
 		}
-		if err := c.generation(name, ch[1], ch[0]); err != nil {
+		if err := c.checkFreshQueue(name, ch[1], ch[0]); err != nil {
 			return err
 		}
 		if _, err := ch[0].QueueDelete(name, false, false, false); err != nil {
@@ -185,14 +185,14 @@ var elsewhere = scripted(func(c *course, round int) error {
 const goneTime = 30 * time.Second
 
 // exclusive uses an exclusive queue, and checks that it disappears with its connection.
-var exclusive = scripted(func(c *course, round int) error {
+var exclusive = scripted(func(c *loadRun, round int) error {
 	ch, end, err := c.channels(1)
 	if err != nil {
 		return err
 	}
 	name := fmt.Sprint(c.queues[0].name, ".", round)
 	if _, err = ch[0].QueueDeclare(name, false, false, true, false, nil); err == nil {
-		err = c.generation(name, ch[0], ch[0])
+		err = c.checkFreshQueue(name, ch[0], ch[0])
 	}
 	end()
 	if err != nil {
@@ -215,7 +215,7 @@ var exclusive = scripted(func(c *course, round int) error {
 })
 
 // meddle changes policies and imports definitions in ways that must not affect the messages of a queue.
-var meddle = scripted(func(c *course, round int) error {
+var meddle = scripted(func(c *loadRun, round int) error {
 	n := c.cluster.nodes[round%len(c.cluster.nodes)]
 	policy := fmt.Sprintf(`{"pattern": "^h\\.policies$", "apply-to": "queues", "definition": {"max-length": %d, "overflow": "reject-publish"}}`, 1_000_000+round)
 	if _, err := n.call("PUT", "policies/%2F/h.policy", policy); err != nil {

@@ -41,7 +41,7 @@ func (n *node) slowDown(calls string, by time.Duration) (end func()) {
 func hungDisk(c *cluster, r *rand.Rand) error {
 	n := c.one(r)
 	end := n.slowDown(syncs+",pwrite64", time.Minute)
-	time.Sleep(some(r, 12*time.Second))
+	time.Sleep(randomTime(r, 12*time.Second))
 	if r.IntN(2) == 0 {
 		end()
 		return n.ready()
@@ -49,14 +49,14 @@ func hungDisk(c *cluster, r *rand.Rand) error {
 	n.kill()
 	end()
 	n.signal(syscall.SIGKILL) // waits for its exit, which is reported only after strace has detached
-	return c.back(n)
+	return c.startAgain(n)
 }
 
 // slowDisks makes all disks slow at the same time. Clients must be served before that is over.
 func slowDisks(c *cluster, r *rand.Rand) error {
 	for _, n := range c.nodes {
-		defer n.slowDown(syncs, 100*time.Millisecond+some(r, 700*time.Millisecond))()
+		defer n.slowDown(syncs, 100*time.Millisecond+randomTime(r, 700*time.Millisecond))()
 	}
-	time.Sleep(2*time.Second + some(r, 4*time.Second))
+	time.Sleep(2*time.Second + randomTime(r, 4*time.Second))
 	return c.served()
 }

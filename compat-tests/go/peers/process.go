@@ -29,7 +29,7 @@ const samplePause = 40 * time.Millisecond
 
 // watch takes samples until stop is called.
 func watch(broker []int, client int) (stop func() samples) {
-	list, done, ended := samples{look(broker, client)}, make(chan struct{}), make(chan struct{})
+	list, done, ended := samples{takeSample(broker, client)}, make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for running := true; running; {
@@ -38,7 +38,7 @@ func watch(broker []int, client int) (stop func() samples) {
 			case <-done:
 				running = false
 			}
-			s := look(broker, client)
+			s := takeSample(broker, client)
 			s.client = max(s.client, list[len(list)-1].client) // it may have ended
 			list = append(list, s)
 		}
@@ -82,7 +82,7 @@ func (list samples) at(moment time.Time, of func(s *sample) float64) float64 {
 }
 
 // takeSample reads the counters. Processes that have ended, or may not be read, count as 0.
-func look(broker []int, client int) sample {
+func takeSample(broker []int, client int) sample {
 	s := sample{at: time.Now(), client: processorTime(client)}
 	for _, pid := range broker {
 		s.cpu += processorTime(pid)

@@ -74,7 +74,7 @@ func (all results) summary() string {
 	rest := table{{"state", "ms to the first connection", "CPU, % of a core", "MiB"}}
 	least := 0.0
 	for _, r := range all.rows() {
-		rates, cpus, memory := r.each(amount, rate), r.each(short, cpu), r.beside(amount, r.memory)
+		rates, cpus, memory := r.each(amount, rate), r.each(short, cpu), r.perBroker(amount, r.memory)
 		misses := strings.Join(append(r.misses(), r.failures()...), ", ")
 		line := []string{
 			strings.TrimPrefix(r.name, threeNodes), rates, ratio(r.own(rate), r.fastest(false)), ratio(r.own(rate), r.fastest(true)),
@@ -131,11 +131,11 @@ func (all results) details() string {
 
 // each returns one figure of all brokers.
 func (r *row) each(write func(float64) string, figure func(*figures) float64) string {
-	return r.beside(write, func(broker string) float64 { return r.of(broker, figure) })
+	return r.perBroker(write, func(broker string) float64 { return r.of(broker, figure) })
 }
 
 // perBroker formats one value for each broker in one cell.
-func (r *row) beside(write func(float64) string, value func(broker string) float64) string {
+func (r *row) perBroker(write func(float64) string, value func(broker string) float64) string {
 	var cells []string
 	for _, b := range r.brokers {
 		cells = append(cells, write(value(b)))

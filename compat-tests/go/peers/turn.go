@@ -216,7 +216,7 @@ func (t *turn) start() (f figures, err error) {
 	}
 	began := time.Now()
 	err = cmp.Or(err, t.startWarren(t.ctx))
-	return figures{Start: time.Since(began).Seconds() * 1000, Memory: look(t.peer.pids, os.Getpid()).memory}, err
+	return figures{Start: time.Since(began).Seconds() * 1000, Memory: takeSample(t.peer.pids, os.Getpid()).memory}, err
 }
 
 // diskTime is how long each way of writing is measured.

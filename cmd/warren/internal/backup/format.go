@@ -142,7 +142,7 @@ func (r *reader) next() (b block, err error) {
 	}
 	r.blocks++
 	if b.data = r.data; binary.LittleEndian.Uint32(head[13:]) != crc32.Checksum(b.data, castagnoli) {
-		return b, &spot{from, b.kind, b.group}
+		return b, &damagedBlock{from, b.kind, b.group}
 	}
 	if b.group != r.group {
 		r.group, r.place = b.group, r.place+1
@@ -182,14 +182,14 @@ func (r *reader) read(length int) error {
 }
 
 // damagedBlock is a block whose data are damaged. The blocks after it can be read.
-type spot struct {
+type damagedBlock struct {
 	at    int64
 	kind  byte
 	group uint64
 }
 
 // Error implements error.
-func (s *spot) Error() string {
+func (s *damagedBlock) Error() string {
 	switch s.kind {
 	case kindGroup:
 		return fmt.Sprintf("%v: group %d, from byte %d on", ErrDamaged, s.group, s.at)
@@ -200,4 +200,4 @@ func (s *spot) Error() string {
 }
 
 // Unwrap lets errors.Is find ErrDamaged.
-func (s *spot) Unwrap() error { return ErrDamaged }
+func (s *damagedBlock) Unwrap() error { return ErrDamaged }

@@ -44,7 +44,7 @@ var errLetGo = errors.New("the nodes do not answer fast enough to be held at the
 // Gather writes a backup of the nodes, which are all live nodes that hold groups. The metadata come from the first.
 func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 	defer end(nodes)
-	nodes, shown, absent, err := together(nodes)
+	nodes, shown, absent, err := snapshotAll(nodes)
 	if err != nil {
 		return r, err
 	}
@@ -76,13 +76,13 @@ func Gather(nodes []Node, to io.Writer, tell Progress) (r Result, err error) {
 }
 
 // snapshotAll has the nodes take snapshots at one moment. Those that do not answer are left out, with the reasons in absent; the first node must answer.
-func together(nodes []Node) (there []Node, shown []Shown, absent, err error) {
+func snapshotAll(nodes []Node) (there []Node, shown []Shown, absent, err error) {
 	tries := holds
 	if len(nodes) == 1 {
 		tries = []time.Duration{0} // a single snapshot is consistent without a hold
 	}
 	for _, most := range tries {
-		shown, failed, held := moment(nodes, most)
+		shown, failed, held := trySnapshot(nodes, most)
 		if failed[0] != nil {
 			return nil, nil, nil, failed[0]
 		}
@@ -121,7 +121,7 @@ func each(nodes []Node, do func(i int, n Node) error) (failed []error) {
 }
 
 // trySnapshot has all nodes take snapshots while none of them writes to the logs of its groups. held reports whether none did.
-func moment(nodes []Node, most time.Duration) (shown []Shown, failed []error, held bool) {
+func trySnapshot(nodes []Node, most time.Duration) (shown []Shown, failed []error, held bool) {
 	shown, held = make([]Shown, len(nodes)), true
 	failed = hold(nodes, most)
 	if errors.Join(failed...) != nil {

@@ -180,7 +180,7 @@ func (f *filler) run() error {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if damaged, is := errors.AsType[*spot](err); is && f.partly {
+		if damaged, is := errors.AsType[*damagedBlock](err); is && f.partly {
 			f.result.Missing = append(f.result.Missing, damaged.Error())
 			continue
 		}
@@ -201,7 +201,7 @@ func (f *filler) run() error {
 			f.result.Missing = append(f.result.Missing, err.Error())
 		}
 	}
-	return f.become()
+	return f.resetIdentity()
 }
 
 // take writes the pairs of a block.
@@ -238,7 +238,7 @@ func (f *filler) take(b *block) error {
 }
 
 // resetIdentity gives the broker a new cluster ID, and a life after all sessions of the broker that was copied.
-func (f *filler) become() error {
+func (f *filler) resetIdentity() error {
 	b := f.store.DB.NewBatch()
 	err := errors.Join(b.Set(keys.Life, binary.LittleEndian.AppendUint64(nil, f.result.Mark), nil),
 		b.Set(keys.MetaRevision, binary.LittleEndian.AppendUint64(nil, f.revision), nil))

@@ -27,12 +27,12 @@ type Source struct {
 	Cluster func() (groups []uint64, metadata []meta.KV, err error)
 
 	mu     sync.Mutex // guards what follows
-	taking map[string]*taking
+	taking map[string]*activeBackup
 	closed bool
 }
 
 // activeBackup is a backup in progress.
-type taking struct {
+type activeBackup struct {
 	mu      sync.Mutex // guards what follows
 	letGo   func() bool
 	at      *pebble.Snapshot
@@ -69,7 +69,7 @@ var errOver = errors.New("the backup was given up: nothing was read for too long
 
 // Hold begins a backup, and suspends writes to the logs of the node's groups until LetGo, or for most. With 0, writes continue.
 func (s *Source) Hold(name string, most time.Duration) error {
-	t := &taking{letGo: func() bool { return true }}
+	t := &activeBackup{letGo: func() bool { return true }}
 	t.mu.Lock() // calls for this backup wait until the node is held; others do not
 	defer t.mu.Unlock()
 	if err := s.begin(name, t); err != nil {
@@ -82,7 +82,7 @@ func (s *Source) Hold(name string, most time.Duration) error {
 	return nil
 }
 
-func (s *Source) begin(name string, t *taking) error {
+func (s *Source) begin(name string, t *activeBackup) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -95,14 +95,14 @@ func (s *Source) begin(name string, t *taking) error {
 			len(s.taking), idleTime.Minutes())
 	}
 	if s.taking == nil {
-		s.taking = map[string]*taking{}
+		s.taking = map[string]*activeBackup{}
 	}
 	s.taking[name] = t
 	return nil
 }
 
 // use calls do with a backup locked, and resets its idle timer.
-func (s *Source) use(name string, do func(*taking) error) error {
+func (s *Source) use(name string, do func(*activeBackup) error) error {
 	s.mu.Lock()
 	t := s.taking[name]
 	s.mu.Unlock()
@@ -120,7 +120,7 @@ func (s *Source) use(name string, do func(*taking) error) error {
 
 // Take takes a snapshot of the store, and describes it.
 func (s *Source) Take(name string) (shown Shown, err error) {
-	err = s.use(name, func(t *taking) error {
+	err = s.use(name, func(t *activeBackup) error {
 		if t.at != nil {
 			return errors.New("it was taken before")
 		}
@@ -150,7 +150,7 @@ func (s *Source) Take(name string) (shown Shown, err error) {
 }
 
 // showAll describes all groups in the directory of a single broker, including those that could not be opened.
-func (s *Source) showAll(t *taking, shown *Shown) (err error) {
+func (s *Source) showAll(t *activeBackup, shown *Shown) (err error) {
 	if shown.Known, err = entries.Groups(t.at); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (s *Source) showAll(t *taking, shown *Shown) (err error) {
 
 // LetGo resumes writes. It returns false if the hold had already ended.
 func (s *Source) LetGo(name string) (held bool, err error) {
-	err = s.use(name, func(t *taking) error {
+	err = s.use(name, func(t *activeBackup) error {
 		held = t.letGo()
 		return nil
 	})
@@ -184,7 +184,7 @@ func (s *Source) End(name string) {
 	}
 }
 
-func (t *taking) end() {
+func (t *activeBackup) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
@@ -216,7 +216,7 @@ const (
 
 // Read returns the next blocks of a group, or of the metadata if group is 0; none at the end.
 func (s *Source) Read(name string, group uint64) (blocks []byte, err error) {
-	err = s.use(name, func(t *taking) error {
+	err = s.use(name, func(t *activeBackup) error {
 		if t.at == nil {
 			return errors.New("it was not taken yet")
 		}
@@ -241,7 +241,7 @@ type reading struct {
 	pairs  []meta.KV // used instead of key ranges
 }
 
-func (s *Source) read(t *taking, group uint64) (*reading, error) {
+func (s *Source) read(t *activeBackup, group uint64) (*reading, error) {
 	r := &reading{group: group, at: t.at}
 	switch {
 	case group != 0:

@@ -21,7 +21,7 @@ func Verify(from io.Reader, tell Progress) (r Result, err error) {
 	for {
 		b, err := in.next()
 		r.Bytes = in.at
-		switch damaged, isSpot := errors.AsType[*spot](err); {
+		switch damaged, isSpot := errors.AsType[*damagedBlock](err); {
 		case errors.Is(err, io.EOF):
 			return r, nil
 		case isSpot:

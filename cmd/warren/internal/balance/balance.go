@@ -8,7 +8,7 @@ import "regexp"
 var unusual = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
 // safeName turns a name that a user gave into one that balancers accept.
-func word(name string) string { return unusual.ReplaceAllString(name, "-") }
+func safeName(name string) string { return unusual.ReplaceAllString(name, "-") }
 
 // HealthPort is where a balancer reports, on its own machine, whether it can serve.
 const HealthPort = 15670

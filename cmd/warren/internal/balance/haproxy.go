@@ -103,7 +103,7 @@ func (h *HAProxy) Config() (string, error) {
 		return "", errors.New("no node of the cluster listens for clients")
 	}
 	var out strings.Builder
-	fmt.Fprintf(&out, proxyHead, line(h.Cluster), HealthPort, services[0].name)
+	fmt.Fprintf(&out, proxyHead, quoted(h.Cluster), HealthPort, services[0].name)
 	for i := range services {
 		h.listen(&out, &services[i])
 	}
@@ -111,7 +111,7 @@ func (h *HAProxy) Config() (string, error) {
 }
 
 // quoted quotes a name that a user gave, for use in a comment.
-func line(name string) string { return fmt.Sprintf("%.200q", name) }
+func quoted(name string) string { return fmt.Sprintf("%.200q", name) }
 
 // listen writes a service. Nodes outside the preferred zone are its backup servers.
 func (h *HAProxy) listen(out *strings.Builder, s *service) {
@@ -123,13 +123,13 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 		if port == 0 {
 			continue
 		}
-		fmt.Fprintf(&servers, "    server %s %s", word(n.Name), net.JoinHostPort(n.Host, strconv.Itoa(port)))
+		fmt.Fprintf(&servers, "    server %s %s", safeName(n.Name), net.JoinHostPort(n.Host, strconv.Itoa(port)))
 		if h.Zone != "" && n.Zone != h.Zone {
 			servers.WriteString(" backup")
 			reserve = true
 		}
 		if s.follows && n.AMQP != 0 {
-			servers.WriteString(" no-check track amqp/" + word(n.Name))
+			servers.WriteString(" no-check track amqp/" + safeName(n.Name))
 		}
 		servers.WriteString("\n")
 	}
@@ -139,7 +139,7 @@ func (h *HAProxy) listen(out *strings.Builder, s *service) {
 	}
 	out.WriteString(balancing)
 	if reserve {
-		fmt.Fprintf(out, "    # Nodes outside the zone %s serve only if none inside does.\n    option allbackups\n", line(h.Zone))
+		fmt.Fprintf(out, "    # Nodes outside the zone %s serve only if none inside does.\n    option allbackups\n", quoted(h.Zone))
 	}
 	if s.greeted {
 		out.WriteString(greeting)

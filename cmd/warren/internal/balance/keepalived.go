@@ -8,7 +8,7 @@ import (
 )
 
 // keepalivedHead begins a configuration. Its argument is HealthPort.
-const moverHead = `# keepalived beside HAProxy, made by warren lb config keepalived: the addresses below are where a balancer is that can serve.
+const keepalivedHead = `# keepalived beside HAProxy, made by warren lb config keepalived: the addresses below are where a balancer is that can serve.
 
 global_defs {
     vrrp_version 3
@@ -46,7 +46,7 @@ func (k *Keepalived) Config() (string, error) {
 		return "", errors.New("--number: two balancers are partners, this one is 1 or 2")
 	}
 	var out strings.Builder
-	fmt.Fprintf(&out, moverHead, HealthPort)
+	fmt.Fprintf(&out, keepalivedHead, HealthPort)
 	routers := map[int]bool{}
 	for i, address := range k.Addresses {
 		ip, _, err := net.ParseCIDR(address)
@@ -87,7 +87,7 @@ vrrp_instance clients%d {
         serves
     }
 }
-`, number, word(k.Interface), router, priority, peers, address)
+`, number, safeName(k.Interface), router, priority, peers, address)
 }
 
 // mostRouters is the highest VRRP router ID. The lowest is 1.

@@ -92,7 +92,7 @@ type Node struct {
 	network   *transport.Transport
 	host      *raftlog.Host
 	broker    atomic.Pointer[broker.Broker]
-	living    *living
+	living    *liveness
 	upgrade   upgrade
 	current   *current
 	ways      *detour.Ways
@@ -153,7 +153,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.register(ctx, uuid); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	n.living = newLiving(n.Self.ID)
+	n.living = newLiveness(n.Self.ID)
 	network := transport.Options{Node: n.Self.ID, Cluster: n.Prefix, Handler: handler{n}, TLS: n.TLS, Connect: n.connect, LaneBytes: 4 * n.Backlog, Logger: n.Logger}
 	if n.Doors != nil {
 		network.Doors = n.Doors(n)
@@ -168,7 +168,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.network.Require(n.registry.View().Format)
 	n.network.Listen(sparing(l.(*net.TCPListener)))
 	n.ways.Help(helpers{n})
-	n.registry.Listen(n.meet)
+	n.registry.Listen(n.applyView)
 	return n.control(ctx)
 }
 
@@ -201,7 +201,7 @@ func (n *Node) enter(ctx context.Context, uuid string) error {
 		return err
 	}
 	if n.registry.View().Drained[n.Self.ID] { // it was drained before its restart
-		if err := n.patiently(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
+		if err := n.retryEtcd(ctx, func() error { return n.registry.Drain(ctx, n.Self.ID, false) }); err != nil {
 			return fmt.Errorf("ending maintenance mode: %w", err)
 		}
 	}
@@ -218,7 +218,7 @@ const joinLeases = 3
 func (n *Node) join(ctx context.Context, self membership.Node) (membership.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinLeases*cmp.Or(n.Lease, etcdmeta.DefaultTTL))
 	defer cancel()
-	err := n.patiently(ctx, func() (err error) {
+	err := n.retryEtcd(ctx, func() (err error) {
 		self, err = n.registry.Join(ctx, self)
 		return err
 	})
@@ -233,7 +233,7 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
 	var s *etcdmeta.Store
-	err := n.patiently(ctx, func() (err error) {
+	err := n.retryEtcd(ctx, func() (err error) {
 		o.OpenTimeout = min(max(2*o.OpenTimeout, openLeast), openMost)
 		s, err = etcdmeta.Open(ctx, o)
 		return err
@@ -248,7 +248,7 @@ const (
 )
 
 // retryEtcd calls do, and retries while etcd does not answer, until ctx ends.
-func (n *Node) patiently(ctx context.Context, do func() error) error {
+func (n *Node) retryEtcd(ctx context.Context, do func() error) error {
 	for {
 		err := do()
 		switch {
@@ -302,7 +302,7 @@ func (n *Node) control(ctx context.Context) error {
 }
 
 // applyView connects to the nodes of a view, and passes the view on to those that track liveness, rights and the format.
-func (n *Node) meet(v *membership.View) {
+func (n *Node) applyView(v *membership.View) {
 	for id, node := range v.Nodes {
 		if id != n.Self.ID {
 			n.network.Peer(id, node.Address)
@@ -343,7 +343,7 @@ func (n *Node) Configure(c *broker.Config) {
 		c.ClusterName = first(n.registry.View())
 	}
 	c.Cluster = &broker.Cluster{
-		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.shown(), Groups: layout(n.registry.View()), FirstSession: n.Self.Life,
+		Peers: lane{n.network, transport.Calls}, Aside: lane{n.network, transport.Asks}, Nodes: n.clusterAPI(), Groups: layout(n.registry.View()), FirstSession: n.Self.Life,
 		Size: n.size, Want: n.want, Picture: n.current, Others: n.metadata, CaughtUp: n.current.caughtUp, Member: member{n.host, n}, Release: n.host.Release,
 		Leader: func(group uint64) uint64 { _, _, leader := n.host.Members(group); return leader }, Reachable: n.living.reachable,
 	}

@@ -10,7 +10,7 @@ import (
 
 // liveness tracks which nodes this one considers alive: those that are registered as alive in etcd, and those that were and are still
 // connected. A lease that expires while etcd is unavailable or slow says nothing about the node, which still receives what is sent to it.
-type living struct {
+type liveness struct {
 	mu       sync.Mutex
 	broker   *broker.Broker // nil: no broker to notify
 	view     *membership.View
@@ -20,22 +20,22 @@ type living struct {
 	announce func(*broker.Broker, map[uint64]uint64)
 }
 
-func newLiving(self uint64) *living {
-	return &living{self: self, answers: map[uint64]int{}, announce: (*broker.Broker).Alive}
+func newLiveness(self uint64) *liveness {
+	return &liveness{self: self, answers: map[uint64]int{}, announce: (*broker.Broker).Alive}
 }
 
 // serve sets the broker to notify; nil: none.
-func (l *living) serve(b *broker.Broker) {
+func (l *liveness) serve(b *broker.Broker) {
 	l.change(true, func() { l.broker = b })
 }
 
 // seen receives a view from etcd.
-func (l *living) seen(v *membership.View) {
+func (l *liveness) seen(v *membership.View) {
 	l.change(true, func() { l.view = v })
 }
 
 // reached records that a lane to a node has opened or closed.
-func (l *living) reached(node uint64, answers bool) {
+func (l *liveness) reached(node uint64, answers bool) {
 	l.change(false, func() {
 		if answers {
 			l.answers[node]++
@@ -46,14 +46,14 @@ func (l *living) reached(node uint64, answers bool) {
 }
 
 // reachable reports whether there is a connection to a node.
-func (l *living) reachable(node uint64) bool {
+func (l *liveness) reachable(node uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.answers[node] > 0
 }
 
 // change applies what, and tells the broker which nodes are alive, in the order of events: if always is set, or if they have changed.
-func (l *living) change(always bool, what func()) {
+func (l *liveness) change(always bool, what func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	what()

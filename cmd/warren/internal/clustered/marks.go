@@ -28,7 +28,7 @@ func (n *Node) checkCopy(uuid string) error {
 	if id == 0 {
 		return nil
 	}
-	if at := v.Nodes[id].Address; v.Alive[id] && at != n.Advertise && answers(at) {
+	if at := v.Nodes[id].Address; v.Alive[id] && at != n.Advertise && listens(at) {
 		return fmt.Errorf("%w: it answers at %s; if that is another node by now, wait until the lease of this one is over", membership.ErrTwice, at)
 	}
 	err := v.CheckCopy(uuid, n.Directory.Mark())
@@ -62,7 +62,7 @@ func (n *Node) forgot(old error) {
 }
 
 // listens reports whether an address accepts TCP connections.
-func answers(address string) bool {
+func listens(address string) bool {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
 		return false

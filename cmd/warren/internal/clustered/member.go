@@ -20,13 +20,13 @@ func (m member) Stuck() error { return m.node.Stuck() }
 func (m member) Anew(why error) { m.node.Anew(why) }
 
 // Look implements copies.Member.
-func (m member) Look() { m.node.look() }
+func (m member) Look() { m.node.wakeController() }
 
 // Spare implements copies.Member.
-func (m member) Spare() { m.node.giveWay() }
+func (m member) Spare() { m.node.markDrained() }
 
 // wakeController has the placement controller run immediately.
-func (n *Node) look() {
+func (n *Node) wakeController() {
 	select {
 	case n.again <- struct{}{}:
 	default: // already requested

@@ -23,7 +23,7 @@ import (
 )
 
 // clusterAPI returns the cluster's interface for the broker's HTTP API.
-func (n *Node) shown() cluster.Cluster {
+func (n *Node) clusterAPI() cluster.Cluster {
 	return cluster.Cluster{
 		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Unreadable: n.registry.Unreadable, Expiry: n.expiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
@@ -116,7 +116,7 @@ func (n *Node) forgetRest(ctx context.Context, name string) (found bool, err err
 }
 
 // markDrained marks this node as drained, but leaves its clients connected.
-func (n *Node) giveWay() {
+func (n *Node) markDrained() {
 	if n.registry.View().Drained[n.Self.ID] || !n.givingWay.CompareAndSwap(false, true) {
 		return
 	}
@@ -139,7 +139,7 @@ func (n *Node) drain(ctx context.Context, on bool) error {
 		return err
 	}
 	if on {
-		err := errors.Join(n.spare(ctx), n.giveAway(ctx))
+		err := errors.Join(n.evacuate(ctx), n.giveAway(ctx))
 		n.handOver(ctx) // including groups just given away, and those from a node that did not know yet
 		return err
 	}
@@ -185,7 +185,7 @@ func (n *Node) giveAway(ctx context.Context) error {
 		if len(alone) == 0 {
 			return nil
 		}
-		if !n.helped(v) {
+		if !n.hasTaker(v) {
 			n.Logger.Warn().Uints64("groups", alone).Msg("nobody can take what this node alone has: it must not be lost")
 			return nil
 		}
@@ -198,7 +198,7 @@ func (n *Node) giveAway(ctx context.Context) error {
 }
 
 // hasTaker reports whether another node can take this node's groups.
-func (n *Node) helped(v *membership.View) bool {
+func (n *Node) hasTaker(v *membership.View) bool {
 	for id, other := range v.Nodes {
 		if id != n.Self.ID && other.Backend && v.Alive[id] && !v.Spared(id) {
 			return true
@@ -209,7 +209,7 @@ func (n *Node) helped(v *membership.View) bool {
 
 // evacuate hands over this node's leaderships, and closes its client connections. New clients are accepted until the last moment: balancers
 // cut all connections to a node that refuses new ones, and clients would not learn the reason.
-func (n *Node) spare(ctx context.Context) error {
+func (n *Node) evacuate(ctx context.Context) error {
 	b := n.broker.Load()
 	if b == nil {
 		return errNotServing

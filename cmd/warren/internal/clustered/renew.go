@@ -30,6 +30,6 @@ func (n *Node) renew(ctx context.Context, group, survivor uint64, lost []uint64)
 		what = "a group of which nothing is left is to begin anew with nothing: its messages are lost"
 	}
 	n.Logger.Warn().Uint64("group", group).Uint64("kept", survivor).Uints64("lost", lost).Uints64("first", first).Msg(what)
-	n.look()
+	n.wakeController()
 	return nil
 }

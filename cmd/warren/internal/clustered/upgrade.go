@@ -35,7 +35,7 @@ func (u *upgrade) Format() format.Version { return u.node.Directory.Format() }
 // Raised implements format.Upgrade.
 func (u *upgrade) Raised(to format.Version) {
 	if to > u.Format() {
-		u.node.runs.Go(func() { u.goOver(to) })
+		u.node.runs.Go(func() { u.switchTo(to) })
 	}
 }
 
@@ -52,7 +52,7 @@ func (u *upgrade) Finalise(ctx context.Context) error {
 	if err := u.node.registry.Finalise(ctx, format.Newest); err != nil {
 		return err
 	}
-	u.goOver(format.Newest)
+	u.switchTo(format.Newest)
 	return nil
 }
 
@@ -71,7 +71,7 @@ func (u *upgrade) seen(v *membership.View) {
 }
 
 // switchTo switches the node to a format that is in force.
-func (u *upgrade) goOver(to format.Version) {
+func (u *upgrade) switchTo(to format.Version) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if to <= u.Format() {

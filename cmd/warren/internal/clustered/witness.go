@@ -22,7 +22,7 @@ import (
 const witnessFile = "etcd-revision"
 
 // exportHint ends an error message, for an operator who has lost etcd for good.
-const anewHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
+const exportHint = "warren store export writes the messages, and with an empty data directory the node begins anew"
 
 // clusterGroups returns the groups that are stored here, unless they are those of a single broker that has yet to found a cluster.
 func (n *Node) clusterGroups(ctx context.Context) ([]uint64, error) {
@@ -46,7 +46,7 @@ func (n *Node) checkMember(ctx context.Context) error {
 		return err
 	}
 	return fmt.Errorf("%s holds queues of a cluster, and %s has no data of etcd: put them back, or name the cluster's etcd in etcd_endpoints, "+
-		"without etcd_embed. If they are lost, %s", n.Dir, n.Embed.Dir, anewHint)
+		"without etcd_embed. If they are lost, %s", n.Dir, n.Embed.Dir, exportHint)
 }
 
 // checkEtcd refuses an etcd that does not know this node, if the node holds groups. If etcd was set back, it keeps a copy of them.
@@ -62,7 +62,7 @@ func (n *Node) checkEtcd(ctx context.Context, uuid string) error {
 	if key == "" {
 		return fmt.Errorf("%s holds queues of a cluster, and etcd at %s has never heard of this node under %s: the node would take them all for deleted. "+
 			"Check etcd_endpoints and etcd_prefix, or restore etcd from a snapshot that was taken after the node joined. If there is none, %s",
-			n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix, anewHint)
+			n.Dir, strings.Join(n.Endpoints, ", "), n.Prefix, exportHint)
 	}
 	return n.keepStored(stored)
 }

@@ -38,7 +38,7 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	case !identity.Verify && (v.Boolean(own+".fail_if_no_peer_cert") || v.Text(own+".crl_check") != "false"):
 		return nil, fmt.Errorf("%[1]s.fail_if_no_peer_cert and %[1]s.crl_check want %[1]s.verify = verify_peer: without it no client is asked for a certificate", own)
 	}
-	spoken, err := spokenTLS(v, own, "ssl_options")
+	spoken, err := readTLSParams(v, own, "ssl_options")
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func OpenMaster(ctx context.Context, v *settings.Values) (sealing.Service, error
 	case file != "":
 		return readMaster(ctx, file, func(context.Context) ([]byte, error) { return os.ReadFile(file) })
 	case command != "":
-		return readMaster(ctx, "the output of "+command, func(ctx context.Context) ([]byte, error) { return say(ctx, command) })
+		return readMaster(ctx, "the output of "+command, func(ctx context.Context) ([]byte, error) { return commandOutput(ctx, command) })
 	case transit != "":
 		return openTransit(v, transit)
 	case v.Boolean("encryption.new_vhosts"):
@@ -81,7 +81,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 }
 
 // commandOutput runs a command with the shell, and returns its output.
-func say(ctx context.Context, command string) ([]byte, error) {
+func commandOutput(ctx context.Context, command string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
 	run := exec.CommandContext(ctx, "/bin/sh", "-c", command) //nolint:gosec // an operator says which

@@ -151,10 +151,10 @@ func (l *logins) backend(name, half string) (b auth.Backend, err error) {
 
 // unconfigured is a back end whose settings are incomplete. It knows no users. It is not an error: RabbitMQ starts with it, and there may
 // be other back ends.
-type lacking struct{ name, why string }
+type unconfigured struct{ name, why string }
 
-func (l *logins) lacking(name, why string) auth.Backend {
-	b := lacking{name, why}
+func (l *logins) newUnconfigured(name, why string) auth.Backend {
+	b := unconfigured{name, why}
 	if l.failed != nil {
 		l.failed(fmt.Errorf("the back end %s lets nobody in: %s", name, why))
 	}
@@ -162,10 +162,10 @@ func (l *logins) lacking(name, why string) auth.Backend {
 }
 
 // Name implements auth.Backend.
-func (b lacking) Name() string { return b.name }
+func (b unconfigured) Name() string { return b.name }
 
 // Login implements auth.Backend.
-func (b lacking) Login(context.Context, *auth.Credentials) (*auth.Account, error) {
+func (b unconfigured) Login(context.Context, *auth.Credentials) (*auth.Account, error) {
 	return nil, auth.Refused(b.why)
 }
 
@@ -205,7 +205,7 @@ func (l *logins) directory() (auth.Backend, error) {
 		LookupBind: l.bind("auth_ldap.dn_lookup_bind"), OtherBind: l.bind("auth_ldap.other_bind"), GroupBase: orNone(v.Text("auth_ldap.group_lookup_base")),
 	}
 	if c.Servers = ordered(v, "auth_ldap.servers"); len(c.Servers) == 0 {
-		return l.lacking("ldap", "it wants a server: auth_ldap.servers.1"), nil
+		return l.newUnconfigured("ldap", "it wants a server: auth_ldap.servers.1"), nil
 	}
 	var err error
 	if c.TLS, err = clientTLS(v, "auth_ldap.ssl_options"); err != nil {
@@ -254,7 +254,7 @@ func clientTLS(v *settings.Values, prefix string) (*tls.Config, error) {
 	if key, err := loadFiles(v, prefix, config); err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	spoken, err := spokenTLS(v, prefix)
+	spoken, err := readTLSParams(v, prefix)
 	if err != nil {
 		return nil, err
 	}

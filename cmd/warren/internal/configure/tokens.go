@@ -57,11 +57,11 @@ func (l *logins) tokens() (auth.Backend, error) {
 		t.Servers = append(t.Servers, &s)
 	}
 	if len(t.Servers) == 0 {
-		return l.lacking("oauth2", "it wants auth_oauth2.resource_server_id: what tokens call this broker"), nil
+		return l.newUnconfigured("oauth2", "it wants auth_oauth2.resource_server_id: what tokens call this broker"), nil
 	}
 	for _, s := range t.Servers {
 		if i := s.Issuer; i.URL == "" && i.Keys == "" && i.Introspection == "" && !i.HasKeys() {
-			return l.lacking("oauth2", "nobody could check a token for "+s.ID+": there is no issuer, jwks_uri or signing_keys"), nil
+			return l.newUnconfigured("oauth2", "nobody could check a token for "+s.ID+": there is no issuer, jwks_uri or signing_keys"), nil
 		}
 	}
 	return t, nil

@@ -65,7 +65,7 @@ health_check local_alarms, feature_flags enable_all, users permissions
 
 func runAdmin(i Invocation) int {
 	a := &admin{Invocation: i, values: map[string]string{}, format: "table"}
-	flags, rest, err := adminOptions(asFirst(i.Args))
+	flags, rest, err := adminOptions(toV1(i.Args))
 	if err == nil && flags["help"] == "" && flags["version"] == "" && len(rest) > 0 {
 		if err = a.connect(flags); err == nil {
 			err = a.run(rest)

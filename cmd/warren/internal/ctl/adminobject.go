@@ -35,7 +35,7 @@ var kinds = map[string]kind{
 }
 
 // jsonKeys are the keys whose values are JSON instead of plain strings.
-var decoders = map[string]bool{
+var jsonKeys = map[string]bool{
 	"auto_delete": true, "durable": true, "internal": true, "arguments": true, "tracing": true, "value": true, "definition": true, "priority": true,
 }
 
@@ -49,7 +49,7 @@ func decoded(text string) (any, error) {
 }
 
 // objectPath returns the API path of the object that the noun and the given values identify.
-func (a *admin) place(noun string) (string, error) {
+func (a *admin) objectPath(noun string) (string, error) {
 	k, known := kinds[noun]
 	if !known {
 		return "", usage("Type %s not recognised", noun)
@@ -72,7 +72,7 @@ func (a *admin) declare(noun string) error {
 	if noun == "binding" {
 		return a.bind()
 	}
-	path, err := a.place(noun)
+	path, err := a.objectPath(noun)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (a *admin) declare(noun string) error {
 		if value == "" && !given {
 			continue
 		}
-		if body[key] = value; decoders[key] {
+		if body[key] = value; jsonKeys[key] {
 			if body[key], err = decoded(value); err != nil {
 				return err
 			}
@@ -181,7 +181,7 @@ func (a *admin) toRemove(noun string) (string, error) {
 	if noun == "binding" {
 		return a.boundAt()
 	}
-	path, err := a.place(noun)
+	path, err := a.objectPath(noun)
 	if err != nil {
 		return "", err
 	}

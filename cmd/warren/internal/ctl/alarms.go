@@ -7,11 +7,11 @@ import (
 
 var alarmCommands = []*command{
 	{name: "check_local_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics, run: checkLocalAlarms,
-		banner: says("Asking node {node} to report any local resource alarms ...")},
+		banner: bannerOf("Asking node {node} to report any local resource alarms ...")},
 	{name: "check_alarms", group: healthGroup, help: "Checks that no resource alarm is in effect", tools: "!" + diagnostics, run: checkAlarms,
-		banner: says("Asking node {node} to report any local resource alarms ...")},
+		banner: bannerOf("Asking node {node} to report any local resource alarms ...")},
 	{name: "alarms", group: healthGroup, help: "Lists resource alarms", tools: "!" + diagnostics, run: listAlarms,
-		banner: says("Asking node {node} to report any known resource alarms ...")},
+		banner: bannerOf("Asking node {node} to report any known resource alarms ...")},
 }
 
 // alarm is a resource that a node is short of.

@@ -9,16 +9,16 @@ import (
 
 // Commands that stop and start the broker within its process, and those that are used while it is stopped.
 var appCommands = []*command{
-	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: says("Stopping rabbit application on node {process} ..."),
+	{name: "stop_app", direct: true, group: nodesGroup, help: "Stops the broker, and leaves its process running", banner: bannerOf("Stopping rabbit application on node {process} ..."),
 		run: func(c *call) (output, error) { return c.order("stop-app", object{}) }},
-	{name: "start_app", direct: true, group: nodesGroup, help: "Starts the broker again", banner: says("Starting node {process} ..."), run: startApp},
-	{name: "reset", direct: true, group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: says("Resetting node {process} ..."),
+	{name: "start_app", direct: true, group: nodesGroup, help: "Starts the broker again", banner: bannerOf("Starting node {process} ..."), run: startApp},
+	{name: "reset", direct: true, group: nodesGroup, help: "Takes a stopped node out of its cluster, and sets its data aside", banner: bannerOf("Resetting node {process} ..."),
 		run: func(c *call) (output, error) { return reset(c, false) }},
-	{name: "force_reset", direct: true, group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: says("Forcefully resetting node {process} ..."),
+	{name: "force_reset", direct: true, group: nodesGroup, help: "Sets the data of a stopped node aside without asking its cluster", banner: bannerOf("Forcefully resetting node {process} ..."),
 		run: func(c *call) (output, error) { return reset(c, true) }},
 	{name: "join_cluster", direct: true, group: clusterGroup, args: "<existing_cluster_member>[:<port>]", least: 1, most: 1, run: joinCluster,
 		help:   "Resets the node, and makes it one of the cluster of a node that has the same cookie",
-		banner: says("Clustering node {process} with {1}")},
+		banner: bannerOf("Clustering node {process} with {1}")},
 }
 
 // stopped is the error response of a process whose broker is stopped, or still starting.
@@ -69,7 +69,7 @@ func (c *call) order(what string, wish object) (output, error) {
 	var answer struct{ Said string }
 	err := c.client.do(http.MethodPost, "/control/"+what, wish, &answer)
 	if err != nil || answer.Said == "" || c.quiet {
-		return output{}, as(exitUnavailable, localOnly(err))
+		return output{}, withExitCode(exitUnavailable, localOnly(err))
 	}
 	return message("%s", answer.Said), nil
 }
@@ -94,7 +94,7 @@ func joinCluster(c *call) (output, error) {
 		return output{}, err
 	}
 	if name, _, _ := strings.Cut(c.args[0], ":"); runs && name != self {
-		known, err := only(c, api("nodes"), func(n object) bool { return n["name"] == name })
+		known, err := fetchMatching(c, api("nodes"), func(n object) bool { return n["name"] == name })
 		if err != nil || len(known) > 0 {
 			return message("The node is already a member of this cluster"), err
 		}

@@ -7,16 +7,16 @@ import (
 )
 
 // bannerOf returns a banner whose placeholders are expanded by fill.
-func says(text string) func(*call) string { return func(c *call) string { return c.fill(text) } }
+func bannerOf(text string) func(*call) string { return func(c *call) string { return c.fill(text) } }
 
-var place = regexp.MustCompile(`\{\w+(:q)?\}`)
+var placeholder = regexp.MustCompile(`\{\w+(:q)?\}`)
 
 // fill expands the placeholders in a text: {1} is the first argument, {last} the last, {rest} all after the first, {vhost} the selected
 // vhost; {1:q} is quoted. {node} is the node's name, and so is {process}, which needs no running broker. If the node cannot be reached,
 // fill returns "": the command itself reports the error.
 func (c *call) fill(text string) string {
 	var err error
-	text = place.ReplaceAllStringFunc(text, func(found string) (value string) {
+	text = placeholder.ReplaceAllStringFunc(text, func(found string) (value string) {
 		name, quoted := strings.CutSuffix(strings.Trim(found, "{}"), ":q")
 		switch name {
 		case "node":

@@ -13,19 +13,19 @@ import (
 
 var clusterCommands = []*command{
 	{name: "cluster_status", group: clusterGroup, help: "Displays all the nodes in the cluster, together with the currently running nodes",
-		tools: diagnostics, run: clusterStatus, banner: says("Cluster status of node {node} ...")},
+		tools: diagnostics, run: clusterStatus, banner: bannerOf("Cluster status of node {node} ...")},
 	{name: "forget_cluster_node", group: clusterGroup, args: "<existing_cluster_member_node>", least: 1, most: 1,
 		help:   "Takes a node that does not run out of the cluster, for good",
-		banner: says("Removing node {1} from the cluster"),
+		banner: bannerOf("Removing node {1} from the cluster"),
 		run:    request(http.MethodDelete, "warren/nodes/{1}", exitUnavailable)},
 	{name: "drain", group: operationsGroup, help: "Puts the node in maintenance mode: it leads nothing, and takes no clients", tools: "!" + upgrade,
-		banner: says("Will put node {node} into maintenance mode. The node will no longer serve any client traffic!"),
+		banner: bannerOf("Will put node {node} into maintenance mode. The node will no longer serve any client traffic!"),
 		run:    drain},
 	{name: "revive", group: operationsGroup, help: "Ends maintenance mode", tools: "!" + upgrade,
-		banner: says("Will put node {node} back into regular operating mode. The node will again serve client traffic."),
+		banner: bannerOf("Will put node {node} back into regular operating mode. The node will again serve client traffic."),
 		needs:  answering, run: request(http.MethodPost, "warren/nodes/{node}/revive", exitData)},
 	{name: "await_online_quorum_plus_one", group: operationsGroup, help: "Waits until the node can be stopped and every group goes on", tools: "!" + upgrade,
-		banner: says("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node {node} ..."), needs: answering, run: awaitQuorum},
+		banner: bannerOf("Will wait for a quorum + 1 of nodes to be online for all quorum queues on node {node} ..."), needs: answering, run: awaitQuorum},
 	{name: "rebalance", group: operationsGroup, args: "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]", least: 1, most: 1,
 		help: "Spreads the leaders of the groups that hold such queues", tools: "!" + queues, run: rebalance,
 		banner: func(c *call) string {
@@ -33,18 +33,18 @@ var clusterCommands = []*command{
 		}},
 	{name: "quorum_status", group: healthGroup, args: "[--vhost <vhost>] <queue>", least: 1, most: 1, help: "Displays the members of a quorum queue",
 		tools: "!" + diagnostics + " " + queues, run: members("queues/quorum/{vhost}/{1}/status"),
-		banner: says("Status of queue {1} on node {node} ...")},
+		banner: bannerOf("Status of queue {1} on node {node} ...")},
 	{name: "stream_status", group: healthGroup, args: "[--vhost <vhost>] [--tracking] <stream>", least: 1, most: 1, help: "Displays the members of a stream",
 		tools: "!" + diagnostics + " " + queues + " " + streams, run: members("warren/streams/{vhost}/{1}/status"),
-		banner: says("Status of stream {1} on node {node} ...")},
+		banner: bannerOf("Status of stream {1} on node {node} ...")},
 	{name: "peek", group: messagesGroup, args: "[--vhost <vhost>] <queue> <position>", least: 2, most: 2, help: "Shows the message at a position of a queue; the first is 1",
 		tools: "!" + queues, run: peek,
-		banner: says("Peeking at queue {1} at position {2} ...")},
+		banner: bannerOf("Peeking at queue {1} at position {2} ...")},
 	{name: "transfer_leadership", group: clusterGroup, args: "<group> <node>", least: 2, most: 2, help: "Makes a member the leader of a group, for good",
-		tools: queues, banner: says("Group {1} goes to {2} ..."),
+		tools: queues, banner: bannerOf("Group {1} goes to {2} ..."),
 		run: request(http.MethodPost, "warren/groups/{1}/leader/{2}", exitData)},
 	{name: "list_groups", group: healthGroup, help: "Lists the groups of queues: who leads, and how far the members are", tools: diagnostics + " " + queues,
-		banner: says("Listing groups ..."), run: listGroups},
+		banner: bannerOf("Listing groups ..."), run: listGroups},
 	{name: "doctor", group: healthGroup, help: "Says what is wrong, and what to do; exits with 1 if anything is", tools: diagnostics, run: doctor},
 }
 
@@ -120,7 +120,7 @@ type groupOf struct {
 }
 
 // statusText returns a group's status, and the nodes that reject new work for it.
-func (g *groupOf) stands() string {
+func (g *groupOf) statusText() string {
 	if len(g.RefusedOn) == 0 {
 		return g.Status
 	}
@@ -152,7 +152,7 @@ func listGroups(c *call) (output, error) {
 	out := output{columns: []string{"group", "leader", "size", "members", "term", "queues", "status"}}
 	for i := range groups {
 		g := &groups[i]
-		out.rows = append(out.rows, []any{g.Group, g.Leader, g.Size, g.shown(), g.Term, g.Queues, g.stands()})
+		out.rows = append(out.rows, []any{g.Group, g.Leader, g.Size, g.shown(), g.Term, g.Queues, g.statusText()})
 	}
 	return out, err
 }

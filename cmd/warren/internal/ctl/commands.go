@@ -71,7 +71,7 @@ func (cmd *command) in(tool string) bool {
 
 // check returns what is wrong with the arguments, or "".
 func (cmd *command) check(c *call) string {
-	switch foreign := cmd.foreign(c); {
+	switch foreign := cmd.unsupportedOptions(c); {
 	case len(foreign) > 0:
 		return "Invalid options for this command:\n" + strings.Join(foreign, ", ")
 	case len(c.args) < cmd.least:
@@ -93,7 +93,7 @@ func (cmd *command) check(c *call) string {
 var narrowing = strings.Fields("match count limit offset since if-empty if-unused pattern queue-pattern vhost-pattern user exchange routing-key to-vhost encrypted")
 
 // unsupportedOptions returns the narrowing options that were given but are not in the command's usage.
-func (cmd *command) foreign(c *call) (list []string) {
+func (cmd *command) unsupportedOptions(c *call) (list []string) {
 	if cmd.idle || cmd.offline {
 		return nil
 	}
@@ -122,7 +122,9 @@ func (cmd *command) perform(c *call) error {
 
 // request returns a command that sends one request to a path (call.path) and prints nothing. A refusal exits with code.
 func request(method, path string, code int) func(*call) (output, error) {
-	return func(c *call) (output, error) { return output{}, as(code, c.client.do(method, c.path(path), nil, nil)) }
+	return func(c *call) (output, error) {
+		return output{}, withExitCode(code, c.client.do(method, c.path(path), nil, nil))
+	}
 }
 
 // Parts of a usage string.
@@ -191,7 +193,7 @@ func namesOf(tool string) []string {
 }
 
 // unsupportedCommands maps the RabbitMQ commands that Warren does not need to the reason.
-var elsewhere = map[string]string{
+var unsupportedCommands = map[string]string{
 	"erlang_version": "there is no Erlang in it",
 	"eval":           "there is no Erlang in it", "eval_file": "there is no Erlang in it", "exec": "there is no Elixir in it",
 	"force_standalone_khepri_boot": "see warren cluster recover",

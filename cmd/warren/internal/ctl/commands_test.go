@@ -24,7 +24,7 @@ func TestCommandsOfRabbitMQ(t *testing.T) {
 		}
 		for name := range strings.FieldsSeq(line) {
 			seen++
-			if find(tool, name) == nil && elsewhere[name] == "" {
+			if find(tool, name) == nil && unsupportedCommands[name] == "" {
 				t.Errorf("%s %s is not known", tool, name)
 			}
 		}
@@ -62,7 +62,7 @@ func TestEncryptedValues(t *testing.T) {
 
 // TestAdminsSecondVersion: what only its second version has is done by the commands of the other tools.
 func TestAdminsSecondVersion(t *testing.T) {
-	for said, line := range asOwn {
+	for said, line := range v2Aliases {
 		if name := strings.Fields(line)[0]; find(ownTool, name) == nil {
 			t.Errorf("%s: there is no %s", said, name)
 		}

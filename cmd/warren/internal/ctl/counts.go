@@ -8,12 +8,12 @@ import (
 // Commands that show or reset a node's counters.
 var countCommands = []*command{
 	{name: "list_node_auth_attempt_stats", group: healthGroup, args: "[--by-source]", help: "Lists how often clients have tried to log in to the node", tools: diagnostics,
-		banner: says("Listing authentication attempts for node \"{node}\" ..."), needs: answering, run: loginAttempts},
+		banner: bannerOf("Listing authentication attempts for node \"{node}\" ..."), needs: answering, run: loginAttempts},
 	{name: "reset_node_auth_attempt_metrics", group: configGroup, help: "Resets the counters of login attempts", tools: "!" + diagnostics,
-		banner: says("Reset auth attempt metrics on node {node} ..."),
+		banner: bannerOf("Reset auth attempt metrics on node {node} ..."),
 		needs:  answering, run: request(http.MethodDelete, "auth/attempts/{node}", exitSoftware)},
 	{name: "message_size_stats", group: healthGroup, help: "Displays how large the messages are that were published on the node", tools: "!" + diagnostics,
-		banner: says("Gathering message size statistics using node {node} ..."), run: messageSizes},
+		banner: bannerOf("Gathering message size statistics using node {node} ..."), run: messageSizes},
 }
 
 func loginAttempts(c *call) (output, error) {

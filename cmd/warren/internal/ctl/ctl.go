@@ -181,7 +181,7 @@ func (c *call) complain(err error) int {
 
 // unknown reports an unknown command, and suggests alternatives.
 func unknown(i Invocation, name string) int {
-	if there := elsewhere[name]; there != "" {
+	if there := unsupportedCommands[name]; there != "" {
 		fmt.Fprintf(i.Stderr, "Error:\nWarren has no '%s': %s\n", name, there)
 		return exitUnavailable
 	}

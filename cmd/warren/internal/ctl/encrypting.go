@@ -16,25 +16,25 @@ const howEncrypted = " [--cipher <cipher>] [--hash <hash>] [--iterations <iterat
 var encryptCommands = []*command{
 	{name: "encrypt_conf_value", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
 		help:   "Encrypts a value of a configuration file; without a passphrase the first line of the standard input is it",
-		banner: says("Encrypting value to be used in rabbitmq.conf..."),
+		banner: bannerOf("Encrypting value to be used in rabbitmq.conf..."),
 		run: func(c *call) (output, error) {
 			text, err := c.encrypt(c.args[0])
 			return output{text: "encrypted:" + text}, err
 		}},
 	{name: "decrypt_conf_value", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Decrypts an encrypted value of a configuration file", banner: says("Decrypting a rabbitmq.conf string value..."), run: (*call).decrypt},
+		help: "Decrypts an encrypted value of a configuration file", banner: bannerOf("Decrypting a rabbitmq.conf string value..."), run: (*call).decrypt},
 	{name: "encode", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Encrypts a value, in the form of an advanced.config", banner: says("Encrypting value to be used in advanced.config..."),
+		help: "Encrypts a value, in the form of an advanced.config", banner: bannerOf("Encrypting value to be used in advanced.config..."),
 		run: func(c *call) (output, error) {
 			text, err := c.encrypt(erlangText(c.args[0]))
 			return output{text: fmt.Sprintf("{encrypted,<<%q>>}", text)}, err
 		}},
 	{name: "decode", group: configGroup, args: "<value> [<passphrase>]" + howEncrypted, least: 1, most: 2, offline: true,
-		help: "Decrypts an encrypted value of an advanced.config", banner: says("Decrypting an advanced.config (Erlang term) value..."), run: (*call).decrypt},
+		help: "Decrypts an encrypted value of an advanced.config", banner: bannerOf("Decrypting an advanced.config (Erlang term) value..."), run: (*call).decrypt},
 	{name: "list_ciphers", group: configGroup, tools: diagnostics, offline: true, help: "Lists the ciphers that values may be encrypted with",
-		banner: says("Listing supported ciphers ..."), run: func(*call) (output, error) { return names(settings.Ciphers()), nil }},
+		banner: bannerOf("Listing supported ciphers ..."), run: func(*call) (output, error) { return names(settings.Ciphers()), nil }},
 	{name: "list_hashes", group: configGroup, tools: diagnostics, offline: true, help: "Lists the hashes that keys for encrypted values may be made with",
-		banner: says("Listing supported hash algorithms ..."), run: func(*call) (output, error) { return names(settings.Hashes()), nil }},
+		banner: bannerOf("Listing supported hash algorithms ..."), run: func(*call) (output, error) { return names(settings.Hashes()), nil }},
 }
 
 func names(list []string) output {

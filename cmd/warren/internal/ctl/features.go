@@ -15,7 +15,7 @@ var featureCommands = []*command{
 			return fmt.Sprintf("Enabling feature flag %q ...", c.args[0])
 		},
 		run: func(c *call) (output, error) {
-			return output{}, as(exitUsage, c.client.put(api("feature-flags", c.args[0], "enable"), object{"name": c.args[0]}))
+			return output{}, withExitCode(exitUsage, c.client.put(api("feature-flags", c.args[0], "enable"), object{"name": c.args[0]}))
 		}},
 }
 

@@ -20,12 +20,12 @@ var followCommands = []*command{
 		}},
 	{name: "log_tail_stream", group: healthGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
 		run: func(c *call) (output, error) {
-			return output{}, c.follow("amq.rabbitmq.log", "#", func(m *told) (string, error) { return m.Payload, nil })
+			return output{}, c.follow("amq.rabbitmq.log", "#", func(m *streamedMessage) (string, error) { return m.Payload, nil })
 		}},
 }
 
 // streamedMessage is an event or a log line that the broker has published.
-type told struct {
+type streamedMessage struct {
 	Key        string `json:"routing_key"`
 	Payload    string `json:"payload"`
 	Properties any    `json:"properties"`
@@ -39,7 +39,7 @@ func headersOf(properties any) object {
 }
 
 // eventLine formats an event as one JSON object: its name and its headers.
-func eventLine(m *told) (string, error) {
+func eventLine(m *streamedMessage) (string, error) {
 	event := object{"event": m.Key}
 	maps.Copy(event, headersOf(m.Properties))
 	return marshal(event)
@@ -52,7 +52,7 @@ const (
 )
 
 // follow prints the messages published to an exchange, for --duration seconds or until it is interrupted.
-func (c *call) follow(exchange, pattern string, line func(*told) (string, error)) error {
+func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (string, error)) error {
 	over := time.Duration(0)
 	if text := c.more["duration"]; text != "" && text != "infinity" {
 		seconds, err := strconv.ParseFloat(text, 64)
@@ -73,7 +73,7 @@ func (c *call) follow(exchange, pattern string, line func(*told) (string, error)
 		return err
 	}
 	for began := time.Now(); over == 0 || time.Since(began) < over; {
-		var list []told
+		var list []streamedMessage
 		wish := object{"count": followCount, "ackmode": "ack_requeue_false", "encoding": "auto"}
 		if err := c.client.do(http.MethodPost, queue+"/get", wish, &list); err != nil {
 			return err

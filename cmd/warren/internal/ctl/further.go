@@ -16,9 +16,9 @@ import (
 // Commands for upgrades and scripts. If there is nothing to do, they say so and succeed, so that the caller continues.
 var furtherCommands = slices.Concat([]*command{
 	{name: "await_online_nodes", group: clusterGroup, args: "<count>", least: 1, most: 1, help: "Waits for <count> nodes to join the cluster",
-		banner: says("Will wait for at least {1} nodes to join the cluster of {node}."), run: awaitNodes},
+		banner: bannerOf("Will wait for at least {1} nodes to join the cluster of {node}."), run: awaitNodes},
 	{name: "post_upgrade", group: operationsGroup, help: "Runs post-upgrade tasks: leaders are spread evenly", tools: "!" + upgrade,
-		banner: says("Executing post upgrade tasks...\nRebalancing queue masters..."),
+		banner: bannerOf("Executing post upgrade tasks...\nRebalancing queue masters..."),
 		run:    request(http.MethodPost, "rebalance/queues", exitSoftware)},
 	{name: "list_policies_that_match", group: policiesGroup, args: "[--object-type <type>] <name>", least: 1, most: 1,
 		help: "Lists all policies matching a queue/exchange (only the highest priority policy is active)", tools: "!" + diagnostics,
@@ -35,20 +35,20 @@ var furtherCommands = slices.Concat([]*command{
 			return checkAPI(strings.TrimPrefix(api(path...), "/api/health/checks/"), "Node %s reported all quorum queues as having responsive leader replicas")(c)
 		}},
 	{name: "tls_versions", group: healthGroup, help: "Lists TLS versions supported (but not necessarily allowed) on the target node", tools: "!" + diagnostics, offline: true,
-		banner: says("Listing all TLS versions supported by the runtime..."),
+		banner: bannerOf("Listing all TLS versions supported by the runtime..."),
 		run: func(*call) (output, error) {
 			return output{text: "tlsv1.3\ntlsv1.2", value: object{"versions": []string{"tlsv1.3", "tlsv1.2"}}}, nil
 		}},
 	{name: "refresh_trust_store", group: operationsGroup, help: "Reads the certificates of the trust store anew",
-		banner: says("Refreshing trust store certificates on node {node}..."),
+		banner: bannerOf("Refreshing trust store certificates on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("trust-store", nil) }},
 	{name: "clear_auth_backend_cache", group: accessGroup, help: "Clears the cached answers of login back ends, on all nodes",
-		banner: says("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), needs: answering, run: forgetLogins},
+		banner: bannerOf("Will clear rabbitmq_auth_backend_cache plugin's cache on the target node..."), needs: answering, run: forgetLogins},
 	{name: "list_trust_store_certificates", group: healthGroup, help: "Lists the certificates of the trust store", tools: diagnostics,
-		banner: says("Listing trust store certificates on node {node}..."), needs: answering, run: trustedCertificates},
+		banner: bannerOf("Listing trust store certificates on node {node}..."), needs: answering, run: trustedCertificates},
 	{name: "log_tail", group: healthGroup, args: "[--number|-N <number>]", help: "Prints the last N lines of the log on the node", tools: "!" + diagnostics, run: logTail},
 	{name: "restart_vhost", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Does nothing: a vhost runs as long as the node does",
-		banner: says("Trying to restart vhost '{vhost}' on node '{node}' ..."),
+		banner: bannerOf("Trying to restart vhost '{vhost}' on node '{node}' ..."),
 		run: func(c *call) (output, error) {
 			if c.vhostExists(c.host()) != nil {
 				return output{}, fail(exitSoftware, "Failed to start vhost '%s': there is none", c.host())
@@ -103,7 +103,7 @@ func awaitNodes(c *call) (output, error) {
 		return output{}, fail(exitData, "%q is no number of nodes", c.args[0])
 	}
 	err = c.await(func() bool {
-		running, _ := only(c, api("nodes"), func(n object) bool { return n["running"] == true }) // retried on error
+		running, _ := fetchMatching(c, api("nodes"), func(n object) bool { return n["running"] == true }) // retried on error
 		return len(running) >= count
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func matchingPolicies(c *call) (output, error) {
 	if err := c.client.get(api(kind+"s", c.host(), c.args[0]), &of); err != nil {
 		return output{}, ifMissing(err, errNoObject)
 	}
-	rows, err := only(c, api("policies", c.host()), func(p object) bool {
+	rows, err := fetchMatching(c, api("policies", c.host()), func(p object) bool {
 		text, _ := p["pattern"].(string)
 		to, _ := p["apply-to"].(string)
 		fits := to == "all" || to == kind+"s" || kind == "queue" && (to == of.Type+"s" || to == of.Type+"_queues")

@@ -26,10 +26,10 @@ var healthCommands = []*command{
 			return message("Ping succeeded"), nil
 		}},
 	{name: "check_running", group: healthGroup, help: "Checks that the broker is running", tools: "!" + diagnostics, run: checkRunning,
-		banner: says("Checking if RabbitMQ is running on node {node} ...")},
+		banner: bannerOf("Checking if RabbitMQ is running on node {node} ...")},
 	{name: "is_running", group: healthGroup, help: "Tells whether the broker is running", tools: "!" + diagnostics, run: checkRunning,
-		banner: says("Asking node {node} for its status ...")},
-	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: says("Asking node {node} for its boot status ..."),
+		banner: bannerOf("Asking node {node} for its status ...")},
+	{name: "is_booting", group: healthGroup, help: "Tells whether the broker is starting", tools: "!" + diagnostics, banner: bannerOf("Asking node {node} for its boot status ..."),
 		run: func(c *call) (output, error) {
 			if _, err := c.node(); asStopped(err) != nil && asStopped(err).Booting {
 				return verdict(true, "RabbitMQ on node %s is booting", asStopped(err).Node), nil
@@ -40,22 +40,22 @@ var healthCommands = []*command{
 	{name: "node_health_check", group: healthGroup, help: "DEPRECATED. This command is a no-op.", tools: diagnostics,
 		needs: answering, run: func(*call) (output, error) { return message("This command is DEPRECATED and is a no-op."), nil }},
 	{name: "check_port_connectivity", group: healthGroup, args: "[--address <address>]", help: "Connects to all listeners", tools: "!" + diagnostics, run: checkConnectivity,
-		banner: says("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
+		banner: bannerOf("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
 	{name: "check_port_listener", group: healthGroup, args: "<port>", least: 1, most: 1, help: "Checks that somebody listens on a port", tools: "!" + diagnostics, run: checkPort,
-		banner: says("Asking node {node} if there's an active listener on port {1} ...")},
+		banner: bannerOf("Asking node {node} if there's an active listener on port {1} ...")},
 	{name: "check_protocol_listener", group: healthGroup, args: "<protocol>", least: 1, most: 1, help: "Checks that a protocol is listened for", tools: "!" + diagnostics, run: checkProtocol,
-		banner: says("Asking node {node} if there's an active listener for protocol {1} ...")},
-	{name: "listeners", group: healthGroup, help: "Lists listeners", tools: diagnostics, run: listListeners, banner: says("Asking node {node} to report its protocol listeners ...")},
+		banner: bannerOf("Asking node {node} if there's an active listener for protocol {1} ...")},
+	{name: "listeners", group: healthGroup, help: "Lists listeners", tools: diagnostics, run: listListeners, banner: bannerOf("Asking node {node} to report its protocol listeners ...")},
 	{name: "check_virtual_hosts", group: healthGroup, help: "Checks that all vhosts are running", tools: "!" + diagnostics,
-		banner: says("Checking if all vhosts are running on node {node} ..."), run: checkAPI("virtual-hosts", "Node %s reported all vhosts as running")},
+		banner: bannerOf("Checking if all vhosts are running on node {node} ..."), run: checkAPI("virtual-hosts", "Node %s reported all vhosts as running")},
 	{name: "check_if_node_is_quorum_critical", group: healthGroup, help: "Checks whether queues would lose their quorum without the node",
-		tools: "!" + diagnostics + " " + queues, banner: says("Checking if node {node} is critical for quorum of any queues/streams ..."),
+		tools: "!" + diagnostics + " " + queues, banner: bannerOf("Checking if node {node} is critical for quorum of any queues/streams ..."),
 		run: checkAPI("node-is-quorum-critical", "Node %s reported no queues, streams with minimum quorum")},
 	{name: "check_if_new_quorum_queue_replicas_have_finished_initial_sync", group: healthGroup, help: "Checks that new members of groups have caught up",
-		tools: "!" + diagnostics + " " + queues, banner: says("Checking if node {node} runs promotable replicas of any queues ..."),
+		tools: "!" + diagnostics + " " + queues, banner: bannerOf("Checking if node {node} runs promotable replicas of any queues ..."),
 		run: checkAPI("reached-target-cluster-size", "Node %s reported no queues with promotable replicas")},
 	{name: "has_reached_target_cluster_size", group: healthGroup, help: "Checks that the cluster has its target size, and that groups are fully replicated",
-		tools: diagnostics + " " + upgrade, banner: says("Checking if target cluster size has been reached on node {node} ..."),
+		tools: diagnostics + " " + upgrade, banner: bannerOf("Checking if target cluster size has been reached on node {node} ..."),
 		run: checkAPI("reached-target-cluster-size", "Target cluster size has been reached on node %s")},
 	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate ends soon", tools: "!" + diagnostics,
 		run: func(c *call) (output, error) {
@@ -63,9 +63,9 @@ var healthCommands = []*command{
 			return checkAPI("certificate-expiration/"+within+"/"+unit, "No certificates are expiring within "+within+" "+unit+".")(c)
 		}},
 	{name: "memory_breakdown", group: healthGroup, args: "[--unit <unit>]", help: "Shows what memory is used for", tools: "!" + diagnostics,
-		banner: says("Reporting memory breakdown on node {node}..."), run: memoryBreakdown},
+		banner: bannerOf("Reporting memory breakdown on node {node}..."), run: memoryBreakdown},
 	{name: "server_version", group: healthGroup, help: "Displays the version of RabbitMQ whose behaviour the broker shows", tools: "!" + diagnostics,
-		banner: says("Asking node {node} for its RabbitMQ version..."),
+		banner: bannerOf("Asking node {node} for its RabbitMQ version..."),
 		run: func(c *call) (output, error) {
 			o, err := c.overview()
 			return result(o.Version, object{"value": o.Version}), err

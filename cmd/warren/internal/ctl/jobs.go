@@ -11,16 +11,16 @@ import (
 var jobCommands = []*command{
 	{name: "retry_dead_letters", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--match <conditions>] [--no-wait]", least: 1, most: 1, tools: "!",
 		help:   "Sends dead letters back to the queues in which they died",
-		banner: says("Sending dead letters from queue '{1}' in vhost '{vhost}' back to where they died ..."),
+		banner: bannerOf("Sending dead letters from queue '{1}' in vhost '{vhost}' back to where they died ..."),
 		run:    func(c *call) (output, error) { return c.move(c.more["match"], "origin") }},
 	{name: "move_messages", group: messagesGroup, least: 1, most: 2, tools: "!",
 		args:   "<queue> (<new queue> [--to-vhost <vhost>] | --exchange <exchange> [--routing-key <key>]) [--vhost <vhost>] [--match <conditions>] [--no-wait]",
 		help:   "Moves messages to another queue, or publishes them again",
-		banner: says("Moving messages out of queue '{1}' in vhost '{vhost}' ..."),
+		banner: bannerOf("Moving messages out of queue '{1}' in vhost '{vhost}' ..."),
 		run:    (*call).moveElsewhere},
 	{name: "delete_messages", group: messagesGroup, args: "<queue> <conditions> [--vhost <vhost>] [--no-wait]", least: 2, most: 2, tools: "!",
 		help:   "Deletes the messages of a queue that match; purge_queue deletes all",
-		banner: says("Deleting messages of queue '{1}' in vhost '{vhost}' that match {2} ..."),
+		banner: bannerOf("Deleting messages of queue '{1}' in vhost '{vhost}' that match {2} ..."),
 		run: func(c *call) (output, error) {
 			if strings.TrimSpace(c.args[1]) == "" {
 				return output{}, fail(exitUsage, "there are no conditions: purge_queue deletes all messages")
@@ -28,7 +28,7 @@ var jobCommands = []*command{
 			return c.move(c.args[1], "nowhere")
 		}},
 	{name: "list_jobs", group: messagesGroup, most: 0, tools: "!", help: "Lists the jobs that move messages, and their progress",
-		banner: says("Listing jobs ..."),
+		banner: bannerOf("Listing jobs ..."),
 		run: func(c *call) (output, error) {
 			var list []jobOf
 			err := c.client.get(api("jobs"), &list)

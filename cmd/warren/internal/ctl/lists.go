@@ -47,85 +47,85 @@ var listings = []listing{
 		banner: func(c *call) string {
 			return fmt.Sprintf("Timeout: %.1f seconds ...\nListing queues for vhost %s ...", c.seconds(), c.host())
 		},
-		base: "name messages", more: queueColumns, absent: nothing, rows: queuesListed},
+		base: "name messages", more: queueColumns, absent: noError, rows: queuesListed},
 	{name: "list_unresponsive_queues", group: healthGroup, args: "[--local] [--queue-timeout <seconds>] [<column> ...] [--no-table-headers]",
-		help: "Lists queues that do not answer", banner: says("Listing unresponsive queues for vhost {vhost} ..."),
-		base: "name", more: "durable auto_delete arguments={} pid=node", absent: nothing, rows: queuesAway},
+		help: "Lists queues that do not answer", banner: bannerOf("Listing unresponsive queues for vhost {vhost} ..."),
+		base: "name", more: "durable auto_delete arguments={} pid=node", absent: noError, rows: offlineQueues},
 	{name: "list_exchanges", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists exchanges",
 		path:   "exchanges/{vhost}",
-		banner: says("Listing exchanges for vhost {vhost} ..."),
+		banner: bannerOf("Listing exchanges for vhost {vhost} ..."),
 		base:   "name type", more: "name type durable auto_delete internal arguments={} policy user_who_performed_action vhost",
-		absent: nothing},
+		absent: noError},
 	{name: "list_bindings", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all bindings on a vhost",
 		path:   "bindings/{vhost}",
-		banner: says("Listing bindings for vhost {vhost}..."),
+		banner: bannerOf("Listing bindings for vhost {vhost}..."),
 		base:   "source_name=source source_kind=~exchange destination_name=destination destination_kind=destination_type routing_key arguments={}",
-		absent: nothing},
+		absent: noError},
 	{name: "list_connections", group: healthGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists AMQP connections for the node",
-		path: "connections", banner: says("Listing connections ..."),
+		path: "connections", banner: bannerOf("Listing connections ..."),
 		base: "user peer_host peer_port state", more: connectionColumns},
 	{name: "list_channels", group: healthGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists all channels in the node",
-		path: "channels", banner: says("Listing channels ..."),
+		path: "channels", banner: bannerOf("Listing channels ..."),
 		base: "pid=name user consumer_count messages_unacknowledged",
 		more: "connection=connection_details.name name number vhost transactional confirm messages_uncommitted acks_uncommitted messages_unconfirmed " +
 			"prefetch_count global_prefetch_count state"},
 	{name: "list_consumers", group: healthGroup, args: "[--vhost <vhost>] [--no-table-headers] [<column> ...]", help: "Lists all consumers for a vhost",
 		path:   "consumers/{vhost}",
-		banner: says("Listing consumers in vhost {vhost} ..."),
+		banner: bannerOf("Listing consumers in vhost {vhost} ..."),
 		base:   "queue_name=queue.name channel_pid=channel_details.name consumer_tag ack_required prefetch_count active arguments={}",
-		more:   "activity_status exclusive", absent: nothing},
+		more:   "activity_status exclusive", absent: noError},
 	{name: "list_users", group: usersGroup, args: "[--no-table-headers]", help: "List user names and tags", fixed: true,
-		path: "users", banner: says("Listing users ..."), base: "user=name tags"},
+		path: "users", banner: bannerOf("Listing users ..."), base: "user=name tags"},
 	{name: "list_vhosts", group: accessGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists virtual hosts",
-		path: "vhosts", banner: says("Listing vhosts ..."), base: "name",
+		path: "vhosts", banner: bannerOf("Listing vhosts ..."), base: "name",
 		more: "description tags default_queue_type tracing cluster_state={} metadata={} protected_from_deletion"},
 	{name: "list_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists user permissions in a virtual host", fixed: true,
 		path:   "vhosts/{vhost}/permissions",
-		banner: says("Listing permissions for vhost {vhost:q} ..."),
+		banner: bannerOf("Listing permissions for vhost {vhost:q} ..."),
 		base:   "user configure write read", absent: noVHost},
 	{name: "list_user_permissions", group: accessGroup, args: "[--no-table-headers] <username>", help: "Lists permissions of a user across all virtual hosts", fixed: true,
 		path:   "users/{1}/permissions",
-		banner: says("Listing permissions for user {1:q} ..."),
+		banner: bannerOf("Listing permissions for user {1:q} ..."),
 		base:   "vhost configure write read", absent: noUser},
 	{name: "list_topic_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists topic permissions in a virtual host", fixed: true,
 		path:   "vhosts/{vhost}/topic-permissions",
-		banner: says("Listing topic permissions for vhost {vhost:q} ..."),
+		banner: bannerOf("Listing topic permissions for vhost {vhost:q} ..."),
 		base:   "user exchange write read", absent: noVHost},
 	{name: "list_user_topic_permissions", group: accessGroup, args: "[--no-table-headers] <username>", help: "Lists user topic permissions", fixed: true,
 		path:   "users/{1}/topic-permissions",
-		banner: says("Listing topic permissions for user {1:q} ..."),
+		banner: bannerOf("Listing topic permissions for user {1:q} ..."),
 		base:   "vhost exchange write read", absent: noUser},
 	{name: "list_policies", group: policiesGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists all policies in a virtual host", fixed: true,
 		path:   "policies/{vhost}",
-		banner: says("Listing policies for vhost {vhost:q} ..."),
+		banner: bannerOf("Listing policies for vhost {vhost:q} ..."),
 		base:   "vhost name pattern apply-to definition=$ priority", absent: noVHost},
 	{name: "list_operator_policies", group: policiesGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists operator policy overrides for a virtual host", fixed: true,
 		path:   "operator-policies/{vhost}",
-		banner: says("Listing operator policy overrides for vhost {vhost:q} ..."),
+		banner: bannerOf("Listing operator policy overrides for vhost {vhost:q} ..."),
 		base:   "vhost name pattern apply-to definition=$ priority", absent: noVHost},
 	{name: "list_parameters", group: parametersGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists runtime parameters for a virtual host", fixed: true,
 		rows: func(c *call) ([]object, error) {
 			if err := c.noSuchVHost(); err != nil {
 				return nil, err
 			}
-			return only(c, api("parameters"), func(o object) bool { return o["vhost"] == c.host() })
+			return fetchMatching(c, api("parameters"), func(o object) bool { return o["vhost"] == c.host() })
 		},
-		banner: says("Listing runtime parameters for vhost {vhost:q} ..."),
+		banner: bannerOf("Listing runtime parameters for vhost {vhost:q} ..."),
 		base:   "component name value=$"},
 	{name: "list_global_parameters", group: parametersGroup, args: "[--no-table-headers]", help: "Lists global runtime parameters", fixed: true,
-		path: "global-parameters", banner: says("Listing global runtime parameters ..."), base: "name value=$"},
+		path: "global-parameters", banner: bannerOf("Listing global runtime parameters ..."), base: "name value=$"},
 	{name: "list_feature_flags", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists feature flags",
-		path: "feature-flags", banner: says("Listing feature flags ..."), base: "name state",
+		path: "feature-flags", banner: bannerOf("Listing feature flags ..."), base: "name state",
 		more: "stability provided_by desc doc_url"},
 	{name: "list_deprecated_features", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists deprecated features",
-		path: "deprecated-features", banner: says("Listing deprecated features ..."), base: "name deprecation_phase state",
+		path: "deprecated-features", banner: bannerOf("Listing deprecated features ..."), base: "name deprecation_phase state",
 		more: "provided_by desc doc_url"},
 }
 
 // queuesListed returns the queues of the vhost: with --online only the available ones, with --offline only the unavailable ones.
 func queuesListed(c *call) ([]object, error) {
 	online, offline := c.has("online"), c.has("offline")
-	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == away(q) })
+	rows, err := queuesThat(c, func(q object) bool { return online == offline || offline == isOffline(q) })
 	if err == nil && slices.ContainsFunc(wanted(c.args), func(name string) bool { return strings.Contains(name, "_consumer_") }) {
 		err = addSoleConsumers(c, rows)
 	}
@@ -134,7 +134,7 @@ func queuesListed(c *call) ([]object, error) {
 
 // addSoleConsumers adds the exclusive or single active consumer to each queue, because the API's queue list omits them.
 func addSoleConsumers(c *call, rows []object) error {
-	sole, err := only(c, api("consumers", c.host()), func(o object) bool { return o["exclusive"] == true || o["activity_status"] == "single_active" })
+	sole, err := fetchMatching(c, api("consumers", c.host()), func(o object) bool { return o["exclusive"] == true || o["activity_status"] == "single_active" })
 	byQueue := map[any]object{}
 	for _, one := range sole {
 		byQueue[column{field: "queue.name"}.of(one)] = one
@@ -149,27 +149,27 @@ func addSoleConsumers(c *call, rows []object) error {
 	return err
 }
 
-func queuesAway(c *call) ([]object, error) { return queuesThat(c, away) }
+func offlineQueues(c *call) ([]object, error) { return queuesThat(c, isOffline) }
 
 // queuesThat returns the wanted queues of the vhost; with --local, only those that the node leads.
 func queuesThat(c *call, wanted func(object) bool) ([]object, error) {
 	if !c.has("local") {
-		return only(c, api("queues", c.host()), wanted)
+		return fetchMatching(c, api("queues", c.host()), wanted)
 	}
 	node, err := c.node()
 	if err != nil {
 		return nil, err
 	}
-	return only(c, api("queues", c.host()), func(q object) bool { return q["node"] == node && wanted(q) })
+	return fetchMatching(c, api("queues", c.host()), func(q object) bool { return q["node"] == node && wanted(q) })
 }
 
 // isOffline reports whether the broker considers a queue unavailable.
-func away(q object) bool {
+func isOffline(q object) bool {
 	return q["state"] == "down" || q["state"] == "minority" || q["state"] == "stopped"
 }
 
 // noError treats a missing vhost as an empty list, as RabbitMQ's tools do.
-func nothing(*call) error { return nil }
+func noError(*call) error { return nil }
 
 func noVHost(c *call) error { return unknownVHost(c.host()) }
 func noUser(c *call) error  { return fail(exitUnavailable, "User %q does not exist", c.args[0]) } // RabbitMQ: 69 here, 67 elsewhere
@@ -264,7 +264,7 @@ func (l *listing) objects(c *call) (rows []object, err error) {
 }
 
 // fetchMatching returns the objects at an API path that wanted selects.
-func only(c *call, path string, wanted func(object) bool) (rows []object, err error) {
+func fetchMatching(c *call, path string, wanted func(object) bool) (rows []object, err error) {
 	if err := c.client.get(path, &rows); err != nil {
 		return nil, err
 	}

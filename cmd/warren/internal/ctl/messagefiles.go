@@ -30,7 +30,7 @@ var messageFileCommands = []*command{
 		run: exportMessages},
 	{name: "import_messages", group: messagesGroup, args: "<file_path | \"-\"> [<queue> [--vhost <vhost>] | --home]", least: 1, most: 2, tools: "!",
 		help:   "Puts exported messages back into the queues that they were in, into another, or with --home into those in which they died",
-		banner: says("Importing messages from {1:q} ..."),
+		banner: bannerOf("Importing messages from {1:q} ..."),
 		run:    importMessages},
 }
 

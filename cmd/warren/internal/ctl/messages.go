@@ -19,15 +19,15 @@ const messagesGroup = "Messages"
 var messageCommands = []*command{
 	{name: "browse_queue", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--offset <n>] [--since <time>] [--count <n>] [--match <conditions>]", least: 1, most: 1, tools: "!",
 		help:   "Shows messages of a queue and takes none",
-		banner: says("Messages of queue '{1}' in vhost '{vhost}' ..."),
+		banner: bannerOf("Messages of queue '{1}' in vhost '{vhost}' ..."),
 		run:    func(c *call) (output, error) { return c.browse(c.more["match"], "50") }},
 	{name: "list_deaths", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--match <conditions>]", least: 1, most: 1, tools: "!",
 		help:   "Tells where the dead letters of a queue died, why and when",
-		banner: says("Deaths of the messages in queue '{1}' in vhost '{vhost}' ..."),
+		banner: bannerOf("Deaths of the messages in queue '{1}' in vhost '{vhost}' ..."),
 		run:    (*call).listDeaths},
 	{name: "search_queue", group: messagesGroup, args: "<queue> <conditions> [--vhost <vhost>] [--count <n>]", least: 2, most: 2, tools: "!",
 		help:   "Finds messages in a queue, such as: search_queue orders 'headers.customer = 42 and age > 1h'",
-		banner: says("Searching queue '{1}' in vhost '{vhost}' for {2} ..."),
+		banner: bannerOf("Searching queue '{1}' in vhost '{vhost}' for {2} ..."),
 		run:    func(c *call) (output, error) { return c.browse(c.args[1], "1000") }},
 }
 
@@ -74,13 +74,13 @@ func (c *call) listDeaths() (output, error) {
 	})
 	out := output{columns: []string{"died_in", "reason", "messages", "first", "last"}}
 	for _, d := range list {
-		out.rows = append(out.rows, []any{d.Queue, d.Reason, d.Count, second(d.First), second(d.Last)})
+		out.rows = append(out.rows, []any{d.Queue, d.Reason, d.Count, formatMs(d.First), formatMs(d.Last)})
 	}
 	return out, nil
 }
 
 // formatMs formats a time given in milliseconds as RFC 3339.
-func second(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+func formatMs(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // messageOf is a message as the API shows it.
 type messageOf struct {
@@ -105,7 +105,7 @@ func (c *call) browse(match, count string) (output, error) {
 	}
 	query := url.Values{"match": {match}, "offset": {c.more["offset"]}}
 	if since := c.more["since"]; since != "" {
-		from, err := moment(since)
+		from, err := parseSince(since)
 		if err != nil {
 			return output{}, err
 		}
@@ -151,7 +151,7 @@ func (c *call) browse(match, count string) (output, error) {
 }
 
 // parseSince parses a time, or a duration before the present.
-func moment(text string) (time.Time, error) {
+func parseSince(text string) (time.Time, error) {
 	if at, err := time.Parse(time.RFC3339, text); err == nil {
 		return at, nil
 	}

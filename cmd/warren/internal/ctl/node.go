@@ -18,16 +18,16 @@ const nodesGroup, clusterGroup, configGroup = "Nodes", "Cluster", "Configuration
 
 var nodeCommands = []*command{
 	{name: "status", group: healthGroup, help: "Displays status of a node", tools: diagnostics, run: nodeStatus,
-		banner: says("Status of node {process} ...")},
+		banner: bannerOf("Status of node {process} ...")},
 	{name: "environment", group: configGroup, help: "Displays the settings in force", tools: diagnostics, run: environment,
-		banner: says("Application environment of node {node} ...")},
+		banner: bannerOf("Application environment of node {node} ...")},
 	{name: "set_cluster_name", group: configGroup, args: "<name>", least: 1, most: 1, help: "Sets the cluster name",
-		banner: says("Setting cluster name to {1} ..."),
+		banner: bannerOf("Setting cluster name to {1} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.client.put(api("cluster-name"), object{"name": c.args[0]})
 		}},
 	{name: "set_log_level", group: configGroup, args: "<log_level> | <category> <log_level>", least: 1, most: 2, help: "Sets log level in the running node",
-		banner: says("Setting log level to {last:q} ..."),
+		banner: bannerOf("Setting log level to {last:q} ..."),
 		run: func(c *call) (output, error) {
 			wish := object{"level": c.args[len(c.args)-1], "area": "default"}
 			if len(c.args) == 2 {
@@ -43,33 +43,33 @@ var nodeCommands = []*command{
 		}},
 	{name: "set_vm_memory_high_watermark", group: configGroup, args: "<fraction> | absolute <value>", least: 1, most: 2,
 		help:   "Sets the memory from which on publishers are blocked, until the broker ends",
-		banner: says("Setting memory threshold on {node} to {last} ..."),
+		banner: bannerOf("Setting memory threshold on {node} to {last} ..."),
 		run: func(c *call) (output, error) {
 			return limit(c, "absolute", "vm_memory_high_watermark.relative", "vm_memory_high_watermark.absolute")
 		}},
 	{name: "set_disk_free_limit", group: configGroup, args: "<disk_limit> | mem_relative <fraction>", least: 1, most: 2,
 		help:   "Sets the free disk space below which publishers are blocked, until the broker ends",
-		banner: says("Setting disk free limit on {node} to {last} ..."),
+		banner: bannerOf("Setting disk free limit on {node} to {last} ..."),
 		run: func(c *call) (output, error) {
 			return limit(c, "mem_relative", diskLimit, "disk_free_limit.relative")
 		}},
 	{name: "deactivate_free_disk_space_monitoring", group: operationsGroup, help: "Lets publishers go on however little disk is free, until the broker ends", tools: diagnostics,
-		banner: says("Deactivating free disk space monitoring on node {node}..."),
+		banner: bannerOf("Deactivating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: "0"}) }},
 	{name: "activate_free_disk_space_monitoring", group: operationsGroup, help: "Heeds the limit of free disk space again that the settings have", tools: diagnostics,
-		banner: says("[Re-]activating free disk space monitoring on node {node}..."),
+		banner: bannerOf("[Re-]activating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: nil}) }},
-	{name: "rotate_logs", group: nodesGroup, help: "Opens log files anew, and reads the settings again", banner: says("Rotating logs for node {node} ..."),
+	{name: "rotate_logs", group: nodesGroup, help: "Opens log files anew, and reads the settings again", banner: bannerOf("Rotating logs for node {node} ..."),
 		run: func(c *call) (output, error) { return output{}, c.control("reload", nil) }},
 	{name: "suspend_listeners", group: operationsGroup, help: "Lets no new connections in, on no listener, until resume_listeners",
-		banner: says("Will suspend client connection listeners on node {node}. The node will no longer accept client connections!"),
+		banner: bannerOf("Will suspend client connection listeners on node {node}. The node will no longer accept client connections!"),
 		run:    func(c *call) (output, error) { return output{}, c.control("suspend-listeners", nil) }},
 	{name: "resume_listeners", group: operationsGroup, help: "Lets new connections in again",
-		banner: says("Will resume client connection listeners on node {node}. The node will now accept client connections"),
+		banner: bannerOf("Will resume client connection listeners on node {node}. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
 	{name: "stop", direct: true, group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
-		banner: says("Stopping and halting node {process} ...")},
-	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: says("Shutting down node {process} ...")},
+		banner: bannerOf("Stopping and halting node {process} ...")},
+	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: bannerOf("Shutting down node {process} ...")},
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
@@ -77,13 +77,13 @@ var nodeCommands = []*command{
 			version := cmp.Or(c.Compatible, c.Version)
 			return result(version, object{"value": object{"version": version}}), nil
 		}},
-	{name: "log_location", group: healthGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: says("Log file location(s) on node {node} ..."),
+	{name: "log_location", group: healthGroup, help: "Shows log file locations", tools: "!" + diagnostics, banner: bannerOf("Log file location(s) on node {node} ..."),
 		run: func(c *call) (output, error) {
 			_, n, err := c.self()
 			return result(strings.Join(n.LogFiles, "\n"), object{"paths": n.LogFiles, "node_name": n.Name}), err
 		}},
 	{name: "report", group: healthGroup, help: "A server status report, for support", tools: diagnostics, run: report,
-		banner: says("Reporting server status of node {node} ...")},
+		banner: bannerOf("Reporting server status of node {node} ...")},
 }
 
 // diskLimit is the setting for the minimum free disk space.

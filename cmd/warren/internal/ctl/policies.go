@@ -17,27 +17,27 @@ var policyCommands = []*command{
 		least: 3, most: 3, help: "Sets an operator policy that overrides a subset of arguments in user policies", banner: policyBanner("operator policy override"),
 		run: func(c *call) (output, error) { return output{}, c.setPolicy("operator-policies") }},
 	{name: "clear_policy", group: policiesGroup, args: "[--vhost <vhost>] <name>", least: 1, most: 1, help: "Clears (removes) a policy",
-		banner: says("Clearing policy {1:q} on vhost {vhost:q} ..."),
+		banner: bannerOf("Clearing policy {1:q} on vhost {vhost:q} ..."),
 		run:    clearParameter("policies/{vhost}/{1}")},
 	{name: "clear_operator_policy", group: policiesGroup, args: "[--vhost <vhost>] <name>", least: 1, most: 1, help: "Clears an operator policy",
-		banner: says("Clearing operator policy {1:q} on vhost {vhost:q} ..."),
+		banner: bannerOf("Clearing operator policy {1:q} on vhost {vhost:q} ..."),
 		run:    clearParameter("operator-policies/{vhost}/{1}")},
 	{name: "set_parameter", group: parametersGroup, args: "[--vhost <vhost>] <component_name> <name> <value>", least: 3, most: 3, help: "Sets a runtime parameter.",
-		banner: says("Setting runtime parameter {2:q} for component {1:q} to \"{3}\" in vhost {vhost:q} ..."),
+		banner: bannerOf("Setting runtime parameter {2:q} for component {1:q} to \"{3}\" in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.setParameter(c.args[2], api("parameters", c.args[0], c.host(), c.args[1]),
 				object{"component": c.args[0], "vhost": c.host(), "name": c.args[1]})
 		}},
 	{name: "clear_parameter", group: parametersGroup, args: "[--vhost <vhost>] <component_name> <name>", least: 2, most: 2, help: "Clears a runtime parameter.",
-		banner: says("Clearing runtime parameter {2:q} for component {1:q} on vhost {vhost:q} ..."),
+		banner: bannerOf("Clearing runtime parameter {2:q} for component {1:q} on vhost {vhost:q} ..."),
 		run:    clearParameter("parameters/{1}/{vhost}/{2}")},
 	{name: "set_global_parameter", group: parametersGroup, args: "<name> <value>", least: 2, most: 2, help: "Sets a runtime parameter.",
-		banner: says("Setting global runtime parameter {1:q} to \"{2}\" ..."),
+		banner: bannerOf("Setting global runtime parameter {1:q} to \"{2}\" ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.setParameter(c.args[1], api("global-parameters", c.args[0]), object{"name": c.args[0]})
 		}},
 	{name: "clear_global_parameter", group: parametersGroup, args: "<name>", least: 1, most: 1, help: "Clears a global runtime parameter",
-		banner: says("Clearing global runtime parameter {1:q} ..."),
+		banner: bannerOf("Clearing global runtime parameter {1:q} ..."),
 		run:    clearParameter("global-parameters/{1}")},
 }
 

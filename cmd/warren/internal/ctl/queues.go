@@ -13,9 +13,9 @@ const queuesGroup, operationsGroup = "Queues", "Operations"
 
 var queueCommands = []*command{
 	{name: "purge_queue", group: queuesGroup, args: "<queue> [--vhost <vhost>]", least: 1, most: 1, help: "Purges a queue (removes all messages in it)",
-		banner: says("Purging queue '{1}' in vhost '{vhost}' ..."),
+		banner: bannerOf("Purging queue '{1}' in vhost '{vhost}' ..."),
 		run: func(c *call) (output, error) {
-			return output{}, as(exitUnavailable, ifMissing(c.client.remove(api("queues", c.host(), c.args[0], "contents")), errNoObject))
+			return output{}, withExitCode(exitUnavailable, ifMissing(c.client.remove(api("queues", c.host(), c.args[0], "contents")), errNoObject))
 		}},
 	{name: "delete_queue", group: queuesGroup, args: "[--vhost <vhost>] <queue_name> [--if-empty|-e] [--if-unused|-u]", least: 1, most: 1, help: "Deletes a queue",
 		banner: func(c *call) string {
@@ -28,7 +28,7 @@ var queueCommands = []*command{
 			return fmt.Sprintf("Deleting queue '%s' on vhost '%s' %s...", c.args[0], c.host(), strings.Join(only, "and "))
 		}, run: deleteQueue},
 	{name: "close_connection", group: operationsGroup, args: "<connection name> <explanation>", least: 2, most: 2, help: "Closes a connection, by its name",
-		banner: says("Closing connection {1}, reason: {2}..."),
+		banner: bannerOf("Closing connection {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
 			err := c.client.remove(api("connections", c.args[0]), "X-Reason", c.args[1])
 			return output{}, ifMissing(err, fail(exitUnavailable, "there is no connection %q", c.args[0]))
@@ -42,7 +42,7 @@ var queueCommands = []*command{
 			return fmt.Sprintf("Closing all connections in vhost %s, reason: %s...", c.host(), c.args[0])
 		}, run: closeAll},
 	{name: "close_all_user_connections", group: operationsGroup, args: "<username> <explanation>", least: 2, most: 2, help: "Closes all connections of a user",
-		banner: says("Closing connections of user {1}, reason: {2}..."),
+		banner: bannerOf("Closing connections of user {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
 			_, err := c.closeConnections(c.args[1], "user", c.args[0])
 			return output{}, err
@@ -67,7 +67,7 @@ func deleteQueue(c *call) (output, error) {
 		err = c.client.remove(path + "?" + strings.Join(query, "&"))
 	}
 	if err != nil || q.Messages == nil {
-		return output{}, as(exitUnavailable, ifMissing(err, fail(exitUsage, "No such queue was found")))
+		return output{}, withExitCode(exitUnavailable, ifMissing(err, fail(exitUsage, "No such queue was found")))
 	}
 	return message("Queue was successfully deleted with %v ready messages", q.Messages), nil
 }
@@ -93,7 +93,7 @@ func (c *call) closeConnections(reason, field, value string) (n int, err error) 
 	if err := cmp.Or(wrong, wrong2); err != nil {
 		return 0, err
 	}
-	rows, err := only(c, api("connections"), func(o object) bool { return o[field] == value })
+	rows, err := fetchMatching(c, api("connections"), func(o object) bool { return o[field] == value })
 	if limit > 0 {
 		rows = rows[:min(limit, len(rows))]
 	}

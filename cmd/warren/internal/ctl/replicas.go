@@ -13,10 +13,10 @@ import (
 var replicaCommands = []*command{
 	{name: "grow", group: clusterGroup, args: "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--errors-only]", least: 2, most: 2, tools: "!" + queues + " " + streams,
 		help: "Gives quorum queues a replica on a node, with all queues of their groups", run: grow,
-		banner: says("Growing {2} quorum queues on {1}...")},
+		banner: bannerOf("Growing {2} quorum queues on {1}...")},
 	{name: "shrink", group: clusterGroup, args: "<node> [--errors-only]", least: 1, most: 1, tools: "!" + queues + " " + streams,
 		help: "Moves a node's replicas to other nodes, until grow", run: shrink,
-		banner: says("Shrinking quorum queues on {1}...")},
+		banner: bannerOf("Shrinking quorum queues on {1}...")},
 	memberCommand("add_member", queues, true), memberCommand("delete_member", queues, false),
 	memberCommand("add_replica", streams, true), memberCommand("delete_replica", streams, false),
 	{name: "force_boot", group: clusterGroup, help: "Does nothing: nodes start in any order", offline: true,
@@ -122,7 +122,7 @@ func setMember(c *call, wanted bool) (output, error) {
 	}
 	err := c.client.do(method, path+"/replicas/"+verb, object{"node": c.args[1]}, nil)
 	if err != nil && err.Error() != done {
-		return output{}, as(exitUnavailable, err)
+		return output{}, withExitCode(exitUnavailable, err)
 	}
 	if late := c.awaitMoves(); late != nil || err != nil || c.quiet {
 		return output{}, late

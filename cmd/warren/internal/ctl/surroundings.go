@@ -20,7 +20,7 @@ import (
 var surroundingCommands = []*command{
 	{name: "resolve_hostname", group: healthGroup, args: "<hostname> [--address-family <ipv4 | ipv6>]", least: 1, most: 1, help: "Resolves a hostname to a set of addresses",
 		tools: "!" + diagnostics, offline: true, run: resolveHostname},
-	{name: "discover_peers", group: healthGroup, help: "Lists the nodes of the cluster", tools: "!" + diagnostics, banner: says("Discovering peers nodes ..."),
+	{name: "discover_peers", group: healthGroup, help: "Lists the nodes of the cluster", tools: "!" + diagnostics, banner: bannerOf("Discovering peers nodes ..."),
 		run: func(c *call) (output, error) {
 			var nodes []nodeOf
 			err := c.client.get(api("nodes"), &nodes)
@@ -30,17 +30,17 @@ var surroundingCommands = []*command{
 	{name: "list_network_interfaces", group: healthGroup, help: "Lists the network interfaces of this machine", tools: "!" + diagnostics, offline: true,
 		run: networkInterfaces},
 	{name: "cipher_suites", group: healthGroup, args: "[--format <openssl | go>] [--all]", help: "Lists the cipher suites that TLS connections may have; with --all the weak ones too",
-		tools: "!" + diagnostics, offline: true, banner: says("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
+		tools: "!" + diagnostics, offline: true, banner: bannerOf("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
 	{name: "certificates", group: configGroup, help: "Displays the certificates that the listeners show", tools: "!" + diagnostics,
-		banner: says("Certificates of node {node} ..."), run: ownCertificates},
+		banner: bannerOf("Certificates of node {node} ..."), run: ownCertificates},
 	{name: "os_env", group: configGroup, help: "Lists the variables of the broker's environment that it heeds", tools: "!" + diagnostics,
-		banner: says("Listing RabbitMQ-specific environment variables defined on node {node}..."), run: brokerEnvironment},
+		banner: bannerOf("Listing RabbitMQ-specific environment variables defined on node {node}..."), run: brokerEnvironment},
 	{name: "metadata_store_status", group: clusterGroup, help: "Displays who holds the metadata", tools: "!" + diagnostics + " " + queues,
-		banner: says("Status of metadata store on node {node} ..."), run: metadataStore},
+		banner: bannerOf("Status of metadata store on node {node} ..."), run: metadataStore},
 	{name: "autocomplete", group: "Help", args: "<prefix>", most: 1, help: "Provides command name autocomplete variants",
 		tools: strings.Join([]string{diagnostics, plugins, queues}, " "), offline: true, run: autocomplete},
 	{name: "check_if_any_deprecated_features_are_used", group: healthGroup, help: "Checks that no deprecated feature is in use", tools: diagnostics,
-		banner: says("Checking if any deprecated features are used ..."),
+		banner: bannerOf("Checking if any deprecated features are used ..."),
 		run: func(c *call) (output, error) {
 			type feature struct{ Name string }
 			var used []feature

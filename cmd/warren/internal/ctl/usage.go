@@ -6,7 +6,7 @@ import (
 
 var usageCommands = []*command{
 	{name: "usage", group: accessGroup, args: "[--from <time>] [--to <time>] [--group-by vhost,user,hour]", tools: "!",
-		help: "Shows what users have used of vhosts: messages, bytes, connections, requests", banner: says("Listing usage ..."), run: listUsage},
+		help: "Shows what users have used of vhosts: messages, bytes, connections, requests", banner: bannerOf("Listing usage ..."), run: listUsage},
 }
 
 // usageColumns are the columns of the usage report.

@@ -19,14 +19,14 @@ const usersGroup, accessGroup = "Users", "Access Control"
 var userCommands = []*command{
 	{name: "add_user", group: usersGroup, args: "<username> [<password>] [<password_hash> --pre-hashed-password]", least: 1, most: 2,
 		help: "Creates a new user. This user will have no permissions for any virtual hosts by default.", run: addUser,
-		banner: says("Adding user {1:q} ...")},
+		banner: bannerOf("Adding user {1:q} ...")},
 	{name: "delete_user", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Removes a user",
-		banner: says("Deleting user {1:q} ..."),
+		banner: bannerOf("Deleting user {1:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, ignoreMissing(c.client.remove(api("users", c.args[0]))) // as in RabbitMQ's tool, deleting a missing user succeeds
 		}},
 	{name: "change_password", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2, help: "Changes the user password",
-		banner: says("Changing password for user {1:q} ..."),
+		banner: bannerOf("Changing password for user {1:q} ..."),
 		run: func(c *call) (output, error) {
 			password, err := c.password()
 			if err != nil {
@@ -35,20 +35,20 @@ var userCommands = []*command{
 			return output{}, c.changeUser(func(u object) { delete(u, "password_hash"); delete(u, "hashing_algorithm"); u["password"] = password })
 		}},
 	{name: "clear_password", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Clears (resets) password and disables password login for a user",
-		banner: says("Clearing password for user {1:q} ..."),
+		banner: bannerOf("Clearing password for user {1:q} ..."),
 		needs:  namedUser, run: func(c *call) (output, error) {
 			return output{}, c.changeUser(func(u object) { u["password_hash"] = "" })
 		}},
 	{name: "set_user_tags", group: usersGroup, args: "<username> <tag> [...]", least: 1, most: -1, help: "Sets user tags",
-		banner: says("Setting tags for user {1:q} to [{rest}] ..."),
+		banner: bannerOf("Setting tags for user {1:q} to [{rest}] ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.changeUser(func(u object) { u["tags"] = strings.Join(c.args[1:], ",") })
 		}},
 	{name: "authenticate_user", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2,
 		help: "Attempts to authenticate a user. Exits with a non-zero code if authentication fails.", run: authenticate,
-		banner: says("Authenticating user {1:q} ...")},
+		banner: bannerOf("Authenticating user {1:q} ...")},
 	{name: "set_user_limits", group: usersGroup, args: "<username> <definition>", least: 2, most: 2, help: "Sets user limits",
-		banner: says("Setting user limits to \"{2}\" for user {1:q} ..."),
+		banner: bannerOf("Setting user limits to \"{2}\" for user {1:q} ..."),
 		needs:  namedUser, run: func(c *call) (output, error) {
 			return output{}, c.setLimits("user-limits", c.args[0], c.args[1])
 		}},
@@ -81,13 +81,13 @@ var userCommands = []*command{
 		}},
 	{name: "set_permissions", group: accessGroup, args: "[--vhost <vhost>] <username> <conf> <write> <read>", least: 4, most: 4,
 		help:   "Sets user permissions for a vhost",
-		banner: says("Setting permissions for user {1:q} in vhost {vhost:q} ..."),
+		banner: bannerOf("Setting permissions for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.permit(api("permissions", c.host(), c.args[0]), object{"configure": c.args[1], "write": c.args[2], "read": c.args[3]})
 		}},
 	{name: "set_permissions_globally", group: accessGroup, args: "<username> <conf> <write> <read>", least: 4, most: 4,
 		help:   "Sets user permissions for all virtual hosts.",
-		banner: says("Setting permissions for user {1:q} in all virtual hosts ..."),
+		banner: bannerOf("Setting permissions for user {1:q} in all virtual hosts ..."),
 		run: func(c *call) (output, error) {
 			var vhosts []object
 			if err := c.client.get(api("vhosts"), &vhosts); err != nil {
@@ -101,13 +101,13 @@ var userCommands = []*command{
 			return output{}, nil
 		}},
 	{name: "clear_permissions", group: accessGroup, args: "[--vhost <vhost>] <username>", least: 1, most: 1, help: "Revokes user permissions for a vhost",
-		banner: says("Clearing permissions for user {1:q} in vhost {vhost:q} ..."),
+		banner: bannerOf("Clearing permissions for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, ignoreMissing(c.client.remove(api("permissions", c.host(), c.args[0])))
 		}},
 	{name: "set_topic_permissions", group: accessGroup, args: "[--vhost <vhost>] <username> <exchange> <write> <read>", least: 4, most: 4,
 		help:   "Sets user topic permissions for an exchange",
-		banner: says("Setting topic permissions on {2:q} for user {1:q} in vhost {vhost:q} ..."),
+		banner: bannerOf("Setting topic permissions on {2:q} for user {1:q} in vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.permit(api("topic-permissions", c.host(), c.args[0]), object{"exchange": c.args[1], "write": c.args[2], "read": c.args[3]})
 		}},
@@ -282,10 +282,10 @@ func (c *call) clearLimits(name, which string) error {
 }
 
 // asData assigns the exit code exitData to a refusal.
-func asData(err error) error { return as(exitData, err) }
+func asData(err error) error { return withExitCode(exitData, err) }
 
 // withExitCode assigns to a refusal the exit code that RabbitMQ's tools use for it, unless the broker is merely unavailable.
-func as(code int, err error) error {
+func withExitCode(code int, err error) error {
 	if r, is := errors.AsType[*refusal](err); is && r.status != http.StatusServiceUnavailable {
 		return fail(code, "%s", r.Error())
 	}

@@ -14,34 +14,34 @@ const vhostsGroup = "Virtual hosts"
 var vhostCommands = []*command{
 	{name: "add_vhost", group: vhostsGroup, args: "<vhost> [--description <description> --tags \"<tag1>,<tag2>,<...>\" --default-queue-type <quorum|classic|stream>] [--encrypted]",
 		least: 1, most: 1, help: "Creates a virtual host", run: addVHost,
-		banner: says("Adding vhost {1:q} ...")},
+		banner: bannerOf("Adding vhost {1:q} ...")},
 	{name: "update_vhost_metadata", group: vhostsGroup, args: "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type <quorum|classic|stream>] [--protected-from-deletion <true|false>]",
 		least: 1, most: 1, help: "Updates metadata (tags, description, default queue type) of a virtual host",
-		banner: says("Updating metadata of vhost {1:q} ..."),
+		banner: bannerOf("Updating metadata of vhost {1:q} ..."),
 		needs:  namedVHost, run: addVHost},
 	{name: "set_vhost_tags", group: vhostsGroup, args: "<vhost> <tag> [...]", least: 1, most: -1, help: "Sets virtual host tags",
-		banner: says("Setting tags for vhost {1:q} to [{rest}] ..."),
+		banner: bannerOf("Setting tags for vhost {1:q} to [{rest}] ..."),
 		needs:  namedVHost, run: func(c *call) (output, error) {
 			return output{}, c.changeVHost(c.args[0], object{"tags": strings.Join(c.args[1:], ",")})
 		}},
 	{name: "delete_vhost", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, help: "Deletes a virtual host",
-		banner: says("Deleting vhost {1:q} ..."),
+		banner: bannerOf("Deleting vhost {1:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, asData(ifMissing(c.client.remove(api("vhosts", c.args[0])), unknownVHost(c.args[0])))
 		}},
 	{name: "enable_vhost_deletion_protection", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, help: "Protects a virtual host from deletion",
-		banner: says("Protecting virtual host {1:q} from removal by updating its metadata..."),
+		banner: bannerOf("Protecting virtual host {1:q} from removal by updating its metadata..."),
 		run:    request(http.MethodPost, "vhosts/{1}/deletion/protection", exitData)},
 	{name: "disable_vhost_deletion_protection", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, help: "Removes deletion protection from a virtual host",
-		banner: says("Removing deletion protection from virtual host {1:q} by updating its metadata..."),
+		banner: bannerOf("Removing deletion protection from virtual host {1:q} by updating its metadata..."),
 		run:    request(http.MethodDelete, "vhosts/{1}/deletion/protection", exitData)},
 	{name: "renew_vhost_key", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Gives an encrypted virtual host a new key",
-		banner: says("Giving vhost {1:q} a new key ..."),
+		banner: bannerOf("Giving vhost {1:q} a new key ..."),
 		run:    request(http.MethodPost, "vhosts/{1}/key", exitData)},
 	{name: "vhost_key_status", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Shows how far messages are sealed with the newest key of an encrypted virtual host",
-		banner: says("How far messages of vhost {1:q} are sealed anew ..."), run: vhostKeyStatus},
+		banner: bannerOf("How far messages of vhost {1:q} are sealed anew ..."), run: vhostKeyStatus},
 	{name: "set_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>] <definition>", least: 1, most: 1, help: "Sets virtual host limits",
-		banner: says("Setting vhost limits to \"{1}\" for vhost {vhost:q} ..."),
+		banner: bannerOf("Setting vhost limits to \"{1}\" for vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
 			return output{}, c.inVHost(c.setLimits("vhost-limits", c.host(), c.args[0]))
 		}},
@@ -62,16 +62,16 @@ var vhostCommands = []*command{
 			return c.listLimits("vhost-limits", "vhost", c.host())
 		}},
 	{name: "clear_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Clears virtual host limits",
-		banner: says("Clearing vhost {vhost:q} limits ..."),
+		banner: bannerOf("Clearing vhost {vhost:q} limits ..."),
 		run: func(c *call) (output, error) {
 			err := c.client.remove(api("parameters", topology.ComponentLimits, c.host(), "limits"))
 			return output{}, ifMissing(err, errNoParameter)
 		}},
 	{name: "trace_on", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Starts tracing: messages are copied to amq.rabbitmq.trace",
-		banner: says("Starting tracing for vhost {vhost:q} ..."),
+		banner: bannerOf("Starting tracing for vhost {vhost:q} ..."),
 		run:    func(c *call) (output, error) { return c.trace(true, "Trace enabled for vhost %s") }},
 	{name: "trace_off", group: vhostsGroup, args: "[--vhost <vhost>]", help: "Stops tracing",
-		banner: says("Stopping tracing for vhost {vhost:q} ..."),
+		banner: bannerOf("Stopping tracing for vhost {vhost:q} ..."),
 		run:    func(c *call) (output, error) { return c.trace(false, "Trace disabled for vhost %s") }},
 }
 

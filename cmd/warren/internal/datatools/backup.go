@@ -33,7 +33,7 @@ func Backup(args []string) error {
 	if len(args) == 2 && args[0] == "verify" {
 		return verifyBackup(args[1])
 	}
-	values, file, err := ofRunning(args, errBackupUsage)
+	values, file, err := settingsAndPath(args, errBackupUsage)
 	if err != nil || file == "verify" {
 		return cmp.Or(err, errBackupUsage)
 	}
@@ -46,7 +46,7 @@ func Backup(args []string) error {
 	if err == nil {
 		err = errors.Join(writeBackup(ctx, nodes, file, leaveFree(values, file)), end())
 	}
-	return plainly(ctx, err, "there is no backup")
+	return orInterrupted(ctx, err, "there is no backup")
 }
 
 func wantsHelp(args []string) bool {
@@ -73,7 +73,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	began, shown := time.Now(), newProgress(0)
 	if file == "-" {
 		signal.Ignore(syscall.SIGPIPE) // the reader may exit, and the nodes must still be told
-		r, err := backup.Gather(nodes, &careful{ctx: ctx, w: os.Stdout}, shown.tell)
+		r, err := backup.Gather(nodes, &guardedIO{ctx: ctx, w: os.Stdout}, shown.tell)
 		shown.end()
 		return errors.Join(err, incomplete(&r))
 	}
@@ -81,7 +81,7 @@ func writeBackup(ctx context.Context, nodes []backup.Node, file string, leave ui
 	if err != nil {
 		return err
 	}
-	r, err := backup.Gather(nodes, &careful{ctx: ctx, w: store.Steady(to), dir: filepath.Dir(file), leave: leave}, shown.tell)
+	r, err := backup.Gather(nodes, &guardedIO{ctx: ctx, w: store.Steady(to), dir: filepath.Dir(file), leave: leave}, shown.tell)
 	shown.end()
 	if err == nil {
 		err = to.Sync()
@@ -200,10 +200,10 @@ func Restore(args []string) error {
 		return err
 	}
 	began, shown := time.Now(), newProgress(size)
-	r, err := backup.Restore(&careful{ctx: ctx, r: from, dir: dir, leave: restoreLeaves}, dir, partly, shown.tell)
+	r, err := backup.Restore(&guardedIO{ctx: ctx, r: from, dir: dir, leave: restoreLeaves}, dir, partly, shown.tell)
 	shown.end()
 	if err != nil {
-		return plainly(ctx, fmt.Errorf("nothing was restored: %s: %w", inputName(file), err), "nothing was restored")
+		return orInterrupted(ctx, fmt.Errorf("nothing was restored: %s: %w", inputName(file), err), "nothing was restored")
 	}
 	fmt.Printf("%s: restored in %.1f s from %s\nStart it with: warren serve --data-dir %s\n", dir, time.Since(began).Seconds(), describeBackup(&r), dir)
 	return incomplete(&r)

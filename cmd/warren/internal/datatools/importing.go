@@ -21,7 +21,7 @@ const (
 
 // importStore puts exported messages into the queues of a running broker.
 func importStore(args []string) error {
-	values, file, err := ofRunning(args, errStoreUsage)
+	values, file, err := settingsAndPath(args, errStoreUsage)
 	if err != nil {
 		return err
 	}

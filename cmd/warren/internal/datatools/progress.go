@@ -48,14 +48,14 @@ func (p *progress) end() {
 }
 
 // progressWriter passes writes through, and shows how many bytes were written.
-type told struct {
+type progressWriter struct {
 	io.Writer
 	shown *progress
 	bytes int64
 }
 
 // Write implements io.Writer.
-func (t *told) Write(b []byte) (int, error) {
+func (t *progressWriter) Write(b []byte) (int, error) {
 	t.bytes += int64(len(b))
 	t.shown.say("%s written", megabytes(t.bytes))
 	return t.Writer.Write(b)

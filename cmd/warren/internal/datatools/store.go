@@ -84,7 +84,7 @@ func verdict(dir string, r *archive.Result) error {
 
 // exportStore writes what is readable, and reports what is not.
 func exportStore(args []string, out io.Writer) error {
-	values, dir, err := ofRunning(args, errStoreUsage)
+	values, dir, err := settingsAndPath(args, errStoreUsage)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func exportStore(args []string, out io.Writer) error {
 	}
 	shown := newProgress(0)
 	shown.terminal = shown.terminal && !isatty.IsTerminal(os.Stdout.Fd()) // otherwise the line would be mixed with the messages
-	r, err := archive.Export(dir, master, &told{Writer: out, shown: shown})
+	r, err := archive.Export(dir, master, &progressWriter{Writer: out, shown: shown})
 	shown.end()
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 
 // backupStore asks the running broker to copy its data directory.
 func backupStore(args []string) error {
-	values, path, err := ofRunning(args, errStoreUsage)
+	values, path, err := settingsAndPath(args, errStoreUsage)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func backupStore(args []string) error {
 }
 
 // settingsAndPath reads a broker's settings from flags and files, and returns the one other argument; usage unless there is exactly one.
-func ofRunning(args []string, usage error) (values *settings.Values, path string, err error) {
+func settingsAndPath(args []string, usage error) (values *settings.Values, path string, err error) {
 	from := configure.OwnSources()
 	from.Partial = true
 	if from.Flags, args, err = settings.ReadFlags(args); err == nil {

@@ -116,7 +116,7 @@ func TestWhoBeginsACluster(t *testing.T) {
 		"an address does not answer":  {Plan{Self: "a", Hostname: "h", Size: 3}, []answer{b, c, away}, "wait"},
 		"the DNS knows only some yet": {Plan{Self: "a", Hostname: "h", Size: 3}, []answer{b}, "wait"},
 	} {
-		v := one.plan.judge(authority.Waiting{Node: one.plan.Self, Process: "this", Seed: one.plan.seed(one.answers)}, one.answers)
+		v := one.plan.decide(authority.Waiting{Node: one.plan.Self, Process: "this", Seed: one.plan.seed(one.answers)}, one.answers)
 		if v.Begin != (one.want == "begin") || (v.Wait != "") != (one.want == "wait") || (v.Join != nil) != (one.want == "join") {
 			t.Errorf("%s: %+v", what, v)
 		}
@@ -166,7 +166,7 @@ func TestNodesInTheDNS(t *testing.T) {
 // TestANodeSaysWhatWouldEndItsWait where waiting alone never does.
 func TestANodeSaysWhatWouldEndItsWait(t *testing.T) {
 	says := func(p *Plan, answers ...answer) string {
-		return p.judge(authority.Waiting{Node: p.Self, Process: "this", Seed: p.Seed}, answers).Wait
+		return p.decide(authority.Waiting{Node: p.Self, Process: "this", Seed: p.Seed}, answers).Wait
 	}
 	if said := says(planOf(t, three, "RABBITMQ_NODENAME=rabbit@a.test")); !strings.Contains(said, "rabbit@a.test is not in the list") {
 		t.Errorf("a node with another name than the list has: %s", said)

@@ -93,7 +93,7 @@ func (s *Search) Ask(ctx context.Context) Verdict {
 	self := *s.self.Load()
 	self.Seed = s.plan.seed(answers)
 	s.self.Store(&self)
-	return s.plan.judge(self, answers)
+	return s.plan.decide(self, answers)
 }
 
 // Close frees the port.
@@ -177,7 +177,7 @@ func (p *Plan) seed(answers []answer) string {
 }
 
 // decide lets the seed found a cluster only if there is no sign that one exists, or that another node might found one.
-func (p *Plan) judge(self authority.Waiting, answers []answer) (v Verdict) {
+func (p *Plan) decide(self authority.Waiting, answers []answer) (v Verdict) {
 	var reasons []string
 	waiting, doubt := map[string]string{self.Node: self.Process}, false
 	for _, a := range answers {

@@ -83,9 +83,9 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.file(w, r, strings.TrimPrefix(path, below))
 	default:
 		if r.Header.Get(Asked) != "" {
-			p.lend(r)
+			p.addCredentials(r)
 			unmark(r.URL)
-			w = quiet{w}
+			w = noChallenge{w}
 		}
 		p.api.ServeHTTP(w, r)
 	}
@@ -164,7 +164,7 @@ func (p *Page) logIn(w http.ResponseWriter, r *http.Request) {
 	ask := r.Clone(r.Context())
 	ask.Method, ask.Body, ask.ContentLength, ask.Header = http.MethodGet, http.NoBody, 0, http.Header{}
 	ask.URL.Path, ask.URL.RawPath, ask.URL.RawQuery = "/api/whoami", "", ""
-	c.show(ask)
+	c.setOn(ask)
 	var said api.Recorder
 	p.api.ServeHTTP(&said, ask)
 	if said.Status == http.StatusOK {
@@ -187,13 +187,13 @@ func refuse(w http.ResponseWriter, status int, kind, reason string) {
 func bug(format string, values ...any) { panic("page: " + fmt.Sprintf(format, values...)) }
 
 // noChallenge removes the WWW-Authenticate header, for which the browser would show its password dialogue over the page.
-type quiet struct{ http.ResponseWriter }
+type noChallenge struct{ http.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
-func (q quiet) WriteHeader(status int) {
+func (q noChallenge) WriteHeader(status int) {
 	q.Header().Del("Www-Authenticate")
 	q.ResponseWriter.WriteHeader(status)
 }
 
 // Unwrap is for http.ResponseController.
-func (q quiet) Unwrap() http.ResponseWriter { return q.ResponseWriter }
+func (q noChallenge) Unwrap() http.ResponseWriter { return q.ResponseWriter }

@@ -20,7 +20,7 @@ type credentials struct {
 }
 
 // setOn puts the credentials into a request for the API.
-func (c *credentials) show(r *http.Request) {
+func (c *credentials) setOn(r *http.Request) {
 	if c.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.Token)
 		return
@@ -106,7 +106,7 @@ func (p *Page) keep(w http.ResponseWriter, r *http.Request, sealed string) {
 }
 
 // addCredentials puts the credentials of the session, if there is one, into a request for the API.
-func (p *Page) lend(r *http.Request) {
+func (p *Page) addCredentials(r *http.Request) {
 	var sealed strings.Builder
 	for part := range cookiesMax {
 		c, err := r.Cookie(cookie(r, part))
@@ -119,6 +119,6 @@ func (p *Page) lend(r *http.Request) {
 		return
 	}
 	if c, ok := p.open(sealed.String()); ok { // otherwise the API rejects the request as unauthenticated
-		c.show(r)
+		c.setOn(r)
 	}
 }

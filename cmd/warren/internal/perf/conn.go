@@ -33,7 +33,7 @@ const channel = client.Channel
 const dialTime = 10 * time.Second
 
 // redacted returns a URI without its password.
-func where(uri string) string {
+func redacted(uri string) string {
 	u, err := url.Parse(uri)
 	if err != nil {
 		return "the URI"
@@ -46,11 +46,11 @@ func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	uri := o.uris[i%len(o.uris)]
 	u, err := amqp.ParseURI(uri)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", where(uri), err)
+		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
 	}
 	socket, err := reach(&u)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", where(uri), err)
+		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
 	}
 	mechanism, response := "PLAIN", "\x00"+u.Username+"\x00"+u.Password
 	if len(u.AuthMechanism) > 0 && strings.EqualFold(u.AuthMechanism[0], "EXTERNAL") {
@@ -58,7 +58,7 @@ func (o *options) dial(i int, begin func(*client.Conn) error) (*conn, error) {
 	}
 	opened, err := client.Open(socket, mechanism, response, u.Vhost)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", where(uri), err)
+		return nil, fmt.Errorf("%s: %w", redacted(uri), err)
 	}
 	if err := begin(opened); err != nil {
 		opened.Close()
@@ -143,12 +143,12 @@ func (c *conn) flush(out *[]byte) error {
 
 // hangUp closes the connection. Its unacknowledged messages are requeued.
 func (c *conn) hangUp() {
-	c.sayClose()
+	c.sendClose()
 	_ = c.Close()
 }
 
 // sendClose asks the broker to close the connection, and gives it a second.
-func (c *conn) sayClose() {
+func (c *conn) sendClose() {
 	_ = c.SetDeadline(time.Now().Add(time.Second))
 	_, _ = c.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionClose{ReplyCode: protocol.CodeReplySuccess})) // closing the socket has the same effect
 }

@@ -43,7 +43,7 @@ type options struct {
 }
 
 // longForms maps PerfTest's short flags of more than one letter to long flags.
-var longer = map[string]string{
+var longForms = map[string]string{
 	"-ad": "--auto-delete", "-ca": "--consumer-args", "-mp": "--message-properties", "-qa": "--queue-args", "-qp": "--queue-pattern",
 	"-qpf": "--queue-pattern-from", "-qpt": "--queue-pattern-to", "-qq": "--quorum-queue", "-sq": "--stream-queue", "-vr": "--variable-rate",
 	"-vs": "--variable-size", "-prsd": "--producer-random-start-delay", "-?": "--help",
@@ -106,7 +106,7 @@ func parse(args []string) (*options, error) {
 	f.StringVarP(&o.csv, "output-file", "o", "", "write each interval to this file as CSV")
 	f.StringVar(&o.json, "json", "", "write the result to this file; -: to standard output, in place of the lines")
 	f.StringVar(&o.html, "html", "", "write a report with charts to this file")
-	if err := f.Parse(spelled(args)); err != nil {
+	if err := f.Parse(expandFlags(args)); err != nil {
 		return nil, err
 	}
 	if len(o.uris) == 0 {
@@ -128,11 +128,11 @@ func duration(seconds float64) time.Duration { return time.Duration(seconds * fl
 
 // expandFlags returns the arguments with PerfTest's short forms spelled out. One that is not known here, such as -pi, becomes an unknown
 // long flag rather than -p and -i.
-func spelled(args []string) []string {
+func expandFlags(args []string) []string {
 	list := make([]string, 0, len(args))
 	for _, a := range args {
 		name, value, has := strings.Cut(a, "=")
-		if long, is := longer[name]; is {
+		if long, is := longForms[name]; is {
 			if a = long; has {
 				a += "=" + value
 			}

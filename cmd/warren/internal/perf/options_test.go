@@ -17,7 +17,7 @@ func TestShortForms(t *testing.T) {
 		"-vr=100:10 -q 5":            "--variable-rate=100:10 -q 5",
 		"-u true -a":                 "-u true -a",
 	} {
-		if got := spelled(strings.Fields(typed)); !slices.Equal(got, strings.Fields(want)) {
+		if got := expandFlags(strings.Fields(typed)); !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("%s is %q", typed, got)
 		}
 	}

@@ -122,7 +122,7 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 			stop(errOver)
 		}
 		sending.Wait()
-		if t.enough() {
+		if t.endsWithProducers() {
 			t.drain(ctx)
 			stop(errOver)
 		}
@@ -139,7 +139,7 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 var errOver = errors.New("the time is over")
 
 // endsWithProducers reports whether consumers have nothing to wait for once the producers are done.
-func (t *test) enough() bool { return len(t.producers) > 0 && t.cmessages == 0 }
+func (t *test) endsWithProducers() bool { return len(t.producers) > 0 && t.cmessages == 0 }
 
 // drainPause is how long consumers keep waiting when no more messages arrive.
 const drainPause = time.Second

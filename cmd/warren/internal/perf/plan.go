@@ -105,7 +105,7 @@ func (t *test) clean() error {
 func (t *test) administer(do func(ch *amqp.Channel) error) error {
 	conn, err := amqp.Dial(t.uris[0])
 	if err != nil {
-		return fmt.Errorf("%s: %w", where(t.uris[0]), err)
+		return fmt.Errorf("%s: %w", redacted(t.uris[0]), err)
 	}
 	ch, err := conn.Channel()
 	if err == nil {

@@ -94,7 +94,7 @@ func (p *producer) run(ctx context.Context) error {
 	if err == nil {
 		p.settle()
 	}
-	p.sayClose() // returned messages arrive before close-ok
+	p.sendClose() // returned messages arrive before close-ok
 	<-listening
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -97,7 +97,7 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 func (t *test) command() (words []string) {
 	for _, word := range os.Args {
 		for _, uri := range t.uris {
-			word = strings.ReplaceAll(word, uri, where(uri))
+			word = strings.ReplaceAll(word, uri, redacted(uri))
 		}
 		words = append(words, word)
 	}

@@ -24,7 +24,7 @@ func claimOf(v *settings.Values) (file, claim string) {
 }
 
 // loadAndClaim reads the settings of a node that is about to start, and creates a directory of its own for it if it needs one.
-func settle(from settings.Sources) (*settings.Values, error) {
+func loadAndClaim(from settings.Sources) (*settings.Values, error) {
 	v, err := loadSettings(from)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 var adminVerbs = []string{"declare", "delete", "list", "show", "close", "purge", "publish", "get", "export", "import"}
 
 // v2Aliases maps two-word v2 commands to the equivalent commands of the other tools. <name> stands for the value of an option.
-var asOwn = map[string]string{
+var v2Aliases = map[string]string{
 	"health_check local_alarms": "check_local_alarms", "health_check cluster_wide_alarms": "check_alarms", "health_check node_is_quorum_critical": "check_if_node_is_quorum_critical",
 	"health_check deprecated_features_in_use": "check_if_any_deprecated_features_are_used", "health_check port_listener": "check_port_listener <port>",
 	"health_check protocol_listener": "check_protocol_listener <protocol>",
@@ -30,11 +30,11 @@ var asOwn = map[string]string{
 }
 
 // v2Verbs maps v2 commands to v1 verbs, where the two differ.
-var secondNames = map[string]string{"definitions export_from_vhost": "export", "definitions import_into_vhost": "import"}
+var v2Verbs = map[string]string{"definitions export_from_vhost": "export", "definitions import_into_vhost": "import"}
 
 // asCommand translates a v2 command line to one of the other tools. It returns nil if there is no equivalent.
 func asCommand(args []string) []string {
-	if len(args) < 2 || asOwn[args[0]+" "+args[1]] == "" {
+	if len(args) < 2 || v2Aliases[args[0]+" "+args[1]] == "" {
 		return nil
 	}
 	said := map[string]string{}
@@ -42,7 +42,7 @@ func asCommand(args []string) []string {
 		key, value, _ := strings.Cut(pair, "=")
 		said[key] = value
 	}
-	line := strings.Fields(asOwn[args[0]+" "+args[1]])
+	line := strings.Fields(v2Aliases[args[0]+" "+args[1]])
 	for i, word := range line {
 		if name, is := strings.CutPrefix(word, "<"); is {
 			line[i] = said[strings.TrimSuffix(name, ">")]
@@ -62,35 +62,35 @@ func (a *admin) command(line []string) error {
 }
 
 // v1Keys maps v2 option names to v1 keys, where the two differ.
-var firstKeys = map[string]string{
+var v1Keys = map[string]string{
 	"ack-mode": "ackmode", "apply-to": "apply-to", "k": "routing_key", "e": "exchange", "m": "payload", "p": "properties", "q": "queue", "c": "count", "a": "ackmode", "n": "name",
 }
 
 // v2Defaults are v2's default values, where v1 has another default or none.
-var secondDefaults = map[string][]string{
+var v2Defaults = map[string][]string{
 	"publish": {"routing_key=", "payload=test"}, "get": {"ackmode=ack_requeue_false"}, "declare user": {"tags="}, "declare stream": {"queue_type=stream"},
 }
 
 // toV1 translates a v2 command line to the v1 grammar. A v1 command line is returned unchanged.
-func asFirst(args []string) []string {
+func toV1(args []string) []string {
 	at := adminCommand(args)
 	if len(args) < at+2 {
 		return args
 	}
 	verb, noun, options := args[at], args[at+1], args[at+2:]
-	if asOwn[verb+" "+noun] != "" { // handled by admin.run
+	if v2Aliases[verb+" "+noun] != "" { // handled by admin.run
 		return slices.Concat(args[:at], []string{verb, noun}, pairs("", options))
 	}
 	if does, is := map[string]string{"bind": "declare", "unbind": "delete"}[noun]; is && verb == "exchanges" {
 		verb, noun = "bindings", does
 	}
-	noun = cmp.Or(secondNames[verb+" "+noun], noun)
+	noun = cmp.Or(v2Verbs[verb+" "+noun], noun)
 	swapped := !slices.Contains(adminVerbs, verb) && slices.Contains(adminVerbs, noun)
 	if swapped {
 		verb, noun = noun, verb
 	}
 	alone := slices.Contains([]string{"message", "messages", "definitions"}, noun)
-	if !swapped && !alone && !slices.ContainsFunc(options, ofSecond) {
+	if !swapped && !alone && !slices.ContainsFunc(options, isV2Option) {
 		return args
 	}
 	command := []string{verb}
@@ -100,9 +100,9 @@ func asFirst(args []string) []string {
 	if noun == "definition" && !slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "--file") }) {
 		options = append(options, "--file=-")
 	}
-	defaults := secondDefaults[verb+" "+noun]
+	defaults := v2Defaults[verb+" "+noun]
 	if alone {
-		defaults = secondDefaults[verb]
+		defaults = v2Defaults[verb]
 	} else {
 		command = append(command, strings.Replace(noun, "stream", "queue", 1))
 	}
@@ -122,7 +122,7 @@ func adminCommand(args []string) int {
 }
 
 // isV2Option reports whether text is a long option that v1 does not have.
-func ofSecond(text string) bool {
+func isV2Option(text string) bool {
 	name, _, _ := strings.Cut(text, "=")
 	return strings.HasPrefix(text, "--") && adminFlags[name] == "" && adminSwitches[name] == ""
 }
@@ -154,7 +154,7 @@ func pairs(noun string, options []string) (list []string) {
 		default:
 			value, options = options[0], options[1:]
 		}
-		key := cmp.Or(firstKeys[name], strings.ReplaceAll(name, "-", "_"))
+		key := cmp.Or(v1Keys[name], strings.ReplaceAll(name, "-", "_"))
 		switch {
 		case key == "file":
 			list = append(list, value)

@@ -9,7 +9,7 @@ import (
 // driver drives a core. The goroutine that calls the core also carries out the resulting actions, in order and without holding the lock. A
 // concurrent caller leaves its actions to the goroutine that is already doing so. Nothing is therefore sent, encoded or proposed under a
 // lock, and no extra goroutine is needed.
-type turn struct {
+type driver struct {
 	core core
 	do   func(a *attach.Action) bool // false: it failed, and the actions that depend on it must be skipped
 	mu   sync.Mutex                  // guards the core, and what follows
@@ -24,13 +24,13 @@ type core interface {
 	Failed(node, epoch uint64)
 }
 
-func (t *turn) init(c core, do func(a *attach.Action) bool) {
+func (t *driver) init(c core, do func(a *attach.Action) bool) {
 	t.core, t.do = c, do
 	t.idle.L = &t.mu
 }
 
 // finish releases the lock and carries out the core's actions, unless another goroutine is already doing so.
-func (t *turn) finish() {
+func (t *driver) finish() {
 	if t.busy {
 		t.mu.Unlock()
 		return
@@ -46,7 +46,7 @@ func (t *turn) finish() {
 	t.mu.Unlock()
 }
 
-func (t *turn) carryOut() {
+func (t *driver) carryOut() {
 	for i := range t.todo {
 		a := &t.todo[i]
 		if a.Kind == 0 || t.do(a) {
@@ -61,7 +61,7 @@ func (t *turn) carryOut() {
 }
 
 // rest waits until no goroutine is carrying out actions.
-func (t *turn) rest() {
+func (t *driver) rest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for t.busy {

@@ -10,7 +10,7 @@ import (
 
 // awaitQueueOwner waits until it is known whether a queue has ended with its node or with another connection. While all nodes are
 // reachable, redeclare does this for a non-exclusive queue that can end by itself, without blocking other channels.
-func (r *reader) outwaitQueue(name string) {
+func (r *reader) awaitQueueOwner(name string) {
 	q := r.queue(topology.CleanName(name))
 	if q == nil || q.Lasting() || q.Owner == r.owner() {
 		return
@@ -22,7 +22,7 @@ func (r *reader) outwaitQueue(name string) {
 
 // awaitExchangeOwners waits until it is known whether an auto-delete exchange is about to be deleted with its queues. Otherwise it could be
 // declared and then vanish before it is bound.
-func (r *reader) outwaitExchange(name string) {
+func (r *reader) awaitExchangeOwners(name string) {
 	v := r.catalog().VHost(r.vhost)
 	x := v.Exchange(topology.CleanName(name))
 	if x == nil || !x.AutoDelete {
@@ -59,12 +59,12 @@ func keepers(v *topology.VHost, x *topology.Exchange, seen map[string]bool, visi
 
 // retryExclusiveUse retries a basic.consume that conflicts with another consumer, and reports whether it does. It retries if a node is
 // unreachable: the other consumer may be this client's own, which is removed when that node is declared dead.
-func (w *writer) outwaitConsumer(wish *consumerWish, outcome queue.Outcome, since time.Time, ask func(w *writer)) bool {
-	if outcome != queue.ExclusiveUse || time.Since(since) > unheardTime {
+func (w *writer) retryExclusiveUse(wish *consumeRequest, outcome queue.Outcome, since time.Time, ask func(w *writer)) bool {
+	if outcome != queue.ExclusiveUse || time.Since(since) > retryTimeout {
 		return false
 	}
 	if wish.outwaits = wish.outwaits || w.env.Groups.Silent(); wish.outwaits {
-		time.AfterFunc(unheardPauseMax, func() { w.box.order(ask) })
+		time.AfterFunc(retryPauseMax, func() { w.box.order(ask) })
 	}
 	return wish.outwaits
 }

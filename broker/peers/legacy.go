@@ -10,7 +10,7 @@ package peers
 const countsSize, releaseSize = 8, 17
 
 // encodeLegacy encodes a request in the previous format.
-func formerly(number uint64, r *Request) []byte {
+func encodeLegacy(number uint64, r *Request) []byte {
 	switch r.Kind {
 	case Counts, Release:
 		return AppendBytes(AppendNumbers([]byte{sayCall}, number, r.Group), r.Body)

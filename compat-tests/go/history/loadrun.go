@@ -21,7 +21,7 @@ const (
 )
 
 // loadRun is the history of a load: its messages, by number, and what became of them in each of its queues.
-type course struct {
+type loadRun struct {
 	load
 	judge   *judge
 	seed    uint64
@@ -31,35 +31,35 @@ type course struct {
 	choices *rand.Rand    // owner: the workers
 	cluster *cluster
 
-	mu      sync.Mutex // guards what follows
-	sent    []mark     // the answers to the publisher; number 0 is unused
-	times   []int64    // when each was sent, microseconds since the start; for loads with a delay
-	lives   []uint64   // the first number of each connection of the producer
-	seen    []*shelf   // one for each queue
-	repeats int        // messages that were delivered again
-	sure    int        // messages that were confirmed,
-	taken   int        // and acknowledgements, in all queues
-	last    time.Time  // of the latest confirm
-	node    string     // that the producer is connected to,
-	since   time.Time  // and since when
+	mu      sync.Mutex  // guards what follows
+	sent    []mark      // the answers to the publisher; number 0 is unused
+	times   []int64     // when each was sent, microseconds since the start; for loads with a delay
+	lives   []uint64    // the first number of each connection of the producer
+	seen    []*queueLog // one for each queue
+	repeats int         // messages that were delivered again
+	sure    int         // messages that were confirmed,
+	taken   int         // and acknowledgements, in all queues
+	last    time.Time   // of the latest confirm
+	node    string      // that the producer is connected to,
+	since   time.Time   // and since when
 }
 
 // queueLog records the deliveries from a queue.
-type shelf struct {
+type queueLog struct {
 	marks []mark
 	high  map[int]uint64 // highest first-time delivery, by producer connection and rank
 }
 
-func newCourse(l load, j *judge, seed uint64) *course {
-	c := &course{load: l, judge: j, seed: seed, choices: rand.New(rand.NewPCG(seed, 4)), sent: make([]mark, 1), times: make([]int64, 1)}
+func newLoadRun(l load, j *judge, seed uint64) *loadRun {
+	c := &loadRun{load: l, judge: j, seed: seed, choices: rand.New(rand.NewPCG(seed, 4)), sent: make([]mark, 1), times: make([]int64, 1)}
 	for range l.queues {
-		c.seen = append(c.seen, &shelf{marks: make([]mark, 1), high: map[int]uint64{}})
+		c.seen = append(c.seen, &queueLog{marks: make([]mark, 1), high: map[int]uint64{}})
 	}
 	return c
 }
 
 // noteConnection records a new connection of the producer.
-func (c *course) live(node string) {
+func (c *loadRun) noteConnection(node string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.node, c.since = node, time.Now()
@@ -67,7 +67,7 @@ func (c *course) live(node string) {
 }
 
 // send returns the number of the next message.
-func (c *course) send() uint64 {
+func (c *loadRun) send() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sent, c.times = append(c.sent, 0), append(c.times, time.Since(c.judge.began).Microseconds())
@@ -75,7 +75,7 @@ func (c *course) send() uint64 {
 }
 
 // answered records the broker's answer to a publish.
-func (c *course) answered(n uint64, m mark) {
+func (c *loadRun) answered(n uint64, m mark) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, full := c.queues[0].args["x-max-length"]; full || m == confirmed {
@@ -86,19 +86,19 @@ func (c *course) answered(n uint64, m mark) {
 	}
 	c.sent[n] |= m
 	if m == refused {
-		c.unwanted(0, n)
+		c.checkRefused(0, n)
 	}
 }
 
 // resend records that a nacked or unanswered message is sent again.
-func (c *course) resend(n uint64) {
+func (c *loadRun) resend(n uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sent[n] &^= refused
 }
 
 // checkRefused reports a violation if a nacked message was delivered from the only queue that could have rejected it.
-func (c *course) unwanted(queue int, n uint64) {
+func (c *loadRun) checkRefused(queue int, n uint64) {
 	marks := c.seen[queue].marks
 	if len(c.queues) == 1 && c.sent[n]&(refused|astray) == refused && n < uint64(len(marks)) && marks[n]&delivered != 0 {
 		c.judge.breaks(ruleRefused, "%s: message %d", c.queues[queue].name, n)
@@ -114,7 +114,7 @@ type arrival struct {
 }
 
 // checkDelivery checks a delivery against the rules.
-func (c *course) arrives(a arrival) {
+func (c *loadRun) checkDelivery(a arrival) {
 	name := c.queues[a.queue].name
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,8 +139,8 @@ func (c *course) arrives(a arrival) {
 	}
 	s.marks[a.n] |= delivered
 	if before&delivered == 0 {
-		c.unwanted(a.queue, a.n)
-		c.order(s, name, a)
+		c.checkRefused(a.queue, a.n)
+		c.checkOrder(s, name, a)
 	}
 	if at := time.Duration(c.times[a.n]) * time.Microsecond; time.Since(c.judge.began) < at+c.wait-time.Millisecond {
 		c.judge.breaks(ruleEarly, "%s: message %d after %v, not %v", name, a.n, time.Since(c.judge.began)-at, c.wait)
@@ -148,7 +148,7 @@ func (c *course) arrives(a arrival) {
 }
 
 // checkOrder checks the order of first-time deliveries.
-func (c *course) order(s *shelf, name string, a arrival) {
+func (c *loadRun) checkOrder(s *queueLog, name string, a arrival) {
 	if a.flag || c.unordered {
 		return
 	}
@@ -165,7 +165,7 @@ func (c *course) order(s *shelf, name string, a arrival) {
 const ranks = 256
 
 // mark records what was done with deliveries.
-func (c *course) mark(queue int, list []uint64, m mark) {
+func (c *loadRun) mark(queue int, list []uint64, m mark) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range list {
@@ -179,7 +179,7 @@ func (c *course) mark(queue int, list []uint64, m mark) {
 }
 
 // forget records that a message was rejected without requeue: it may come again as a new one.
-func (c *course) forget(a arrival) {
+func (c *loadRun) forget(a arrival) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if marks := c.seen[a.queue].marks; a.n < uint64(len(marks)) {
@@ -191,7 +191,7 @@ func (c *course) forget(a arrival) {
 const behindMost = 20_000
 
 // behind reports whether the producer must pause for the consumers to catch up. The pause does not count as waiting for a confirm.
-func (c *course) behind() bool {
+func (c *loadRun) behind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sure*len(c.seen)-c.taken <= behindMost {
@@ -202,7 +202,7 @@ func (c *course) behind() bool {
 }
 
 // missing visits the messages that are confirmed but not acknowledged, and so must still be delivered.
-func (c *course) missing(visit func(queue int, n uint64)) {
+func (c *loadRun) missing(visit func(queue int, n uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, s := range c.seen {
@@ -215,7 +215,7 @@ func (c *course) missing(visit func(queue int, n uint64)) {
 }
 
 // rest returns how many messages must still be delivered.
-func (c *course) rest() (sum int) {
+func (c *loadRun) rest() (sum int) {
 	if c.script != nil {
 		return 0
 	}
@@ -224,7 +224,7 @@ func (c *course) rest() (sum int) {
 }
 
 // close reports the undelivered messages as lost.
-func (c *course) close() {
+func (c *loadRun) close() {
 	if c.script != nil {
 		return
 	}
@@ -233,7 +233,7 @@ func (c *course) close() {
 	})
 }
 
-func (c *course) sums() (sent, ok, no, again int) {
+func (c *loadRun) sums() (sent, ok, no, again int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.sent[1:] {
@@ -248,7 +248,7 @@ func (c *course) sums() (sent, ok, no, again int) {
 }
 
 // waits returns how long the producer has had no confirm although it could be served, and whether it has stayed connected to a broken node.
-func (c *course) waits(b *broken) (d time.Duration, stays bool) {
+func (c *loadRun) waits(b *broken) (d time.Duration, stays bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	from := c.last
@@ -262,14 +262,14 @@ func (c *course) waits(b *broken) (d time.Duration, stays bool) {
 }
 
 // served returns the time of the latest confirm.
-func (c *course) served() time.Time {
+func (c *loadRun) served() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last
 }
 
 // connected returns the address that the producer last connected to.
-func (c *course) connected() string {
+func (c *loadRun) connected() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.node

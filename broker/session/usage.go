@@ -16,14 +16,14 @@ func (s *Session) account() queue.Account {
 }
 
 // billTime starts (more = 1) or stops (more = -1) billing the connection time.
-func (s *Session) payTime(more int64) {
+func (s *Session) billTime(more int64) {
 	if !s.local {
 		s.env.Usage.Connect(s.account(), more, time.Now())
 	}
 }
 
 // setBilling sets the account that is billed for the traffic through a door.
-func (s *Session) pays(door *dispatch.Door) {
+func (s *Session) setBilling(door *dispatch.Door) {
 	if s.env.Usage != nil {
 		door.Pays(s.account(), s.env.Usage.Counts)
 	}

@@ -8,7 +8,7 @@ import (
 
 // TestOnlyACrowdIsWaitedFor: a few sessions pay nothing for it, also behind a crowd.
 func TestOnlyACrowdIsWaitedFor(t *testing.T) {
-	var c crowd
+	var c coalescer
 	yields := func(sessions uint64) (times int) {
 		for round := range uint64(1000) {
 			c.note([]oplog.Batch{{From: oplog.Origin{Session: 1 + round%sessions}}})

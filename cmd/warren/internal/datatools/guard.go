@@ -18,7 +18,7 @@ import (
 )
 
 // guardedIO passes the bytes of a backup through until the command is interrupted, or the target disk would have too little space left.
-type careful struct {
+type guardedIO struct {
 	ctx   context.Context //nolint:containedctx // of the command: readers and writers have none
 	r     io.Reader
 	w     io.Writer
@@ -34,7 +34,7 @@ const lookEvery = 16 << 20
 var errNoRoom = errors.New("there is too little room")
 
 // Read implements io.Reader.
-func (c *careful) Read(b []byte) (int, error) {
+func (c *guardedIO) Read(b []byte) (int, error) {
 	if err := c.goOn(len(b)); err != nil {
 		return 0, err
 	}
@@ -42,14 +42,14 @@ func (c *careful) Read(b []byte) (int, error) {
 }
 
 // Write implements io.Writer.
-func (c *careful) Write(b []byte) (int, error) {
+func (c *guardedIO) Write(b []byte) (int, error) {
 	if err := c.goOn(len(b)); err != nil {
 		return 0, err
 	}
 	return c.w.Write(b)
 }
 
-func (c *careful) goOn(bytes int) error {
+func (c *guardedIO) goOn(bytes int) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func untilInterrupted() (ctx context.Context, stop context.CancelFunc) {
 }
 
 // orInterrupted replaces the error of an interrupted command with one that says just that, and the outcome.
-func plainly(ctx context.Context, err error, outcome string) error {
+func orInterrupted(ctx context.Context, err error, outcome string) error {
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("interrupted: %s", outcome)
 	}

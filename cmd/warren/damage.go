@@ -33,7 +33,7 @@ func (d *damage) stuck() error {
 	return d.met
 }
 
-func (d *damage) anew(why error) {
+func (d *damage) requestRestart(why error) {
 	select {
 	case d.hopeless <- why:
 	default: // already requested
@@ -42,7 +42,7 @@ func (d *damage) anew(why error) {
 
 // reexec closes everything and executes the program again in this process. The data directory, which is damaged or an old copy, is set
 // aside, unless only etcd was set back.
-func (p *program) again(why error) error {
+func (p *program) reexec(why error) error {
 	dir := p.values.Text("data_dir")
 	self, err := os.Executable()
 	if err != nil {
@@ -62,7 +62,7 @@ func (p *program) again(why error) error {
 
 // setAsideDamaged sets aside the data that a node of a cluster cannot read: the other nodes have copies. A node that has lost what it
 // acknowledged must not keep its identity, so that is set aside too.
-func (s *server) beginAnew(dir string, damage error) error {
+func (s *server) setAsideDamaged(dir string, damage error) error {
 	to, err := store.SetAside(dir, "damaged", clustered.OwnFiles()...)
 	if err != nil {
 		return errors.Join(damage, err)

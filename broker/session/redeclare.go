@@ -16,7 +16,7 @@ import (
 // is parked meanwhile.
 
 // redeclaration is the declaration of an existing queue that can end without being deleted.
-type revisit struct {
+type redeclaration struct {
 	session  *Session
 	channel  *channel
 	queue    *topology.Queue
@@ -28,12 +28,12 @@ type revisit struct {
 }
 
 // redeclare is reader.counts for a declaration. done is not called if the queue turns out to have ended.
-func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
+func (r *reader) redeclare(c *channel, q *topology.Queue, m *protocol.QueueDeclare, promised *slot, done func(n queue.Counts, ok bool)) {
 	if !q.MayEnd(r.env.Replicated) {
 		r.counts(q, done)
 		return
 	}
-	v := &revisit{session: r.Session, channel: c, queue: q, method: *m, promised: promised, since: time.Now(), done: done}
+	v := &redeclaration{session: r.Session, channel: c, queue: q, method: *m, promised: promised, since: time.Now(), done: done}
 	v.method.Arguments = slices.Clone(m.Arguments)
 	c.visit = v
 	r.parkUndone(c, len(q.Name)+len(m.Arguments))
@@ -41,19 +41,19 @@ func (r *reader) revisit(c *channel, q *topology.Queue, m *protocol.QueueDeclare
 }
 
 // counted handles the group's answer. It may run on any goroutine.
-func (v *revisit) counted(n queue.Counts, ok bool) {
+func (v *redeclaration) counted(n queue.Counts, ok bool) {
 	s, waited := v.session, time.Since(v.since)
 	switch {
 	case s.env.Editor.Catalog().QueueByID(v.queue.ID) == nil:
 		v.anew.Store(true)
 		if v.promised != nil {
-			s.writer.box.order(func(w *writer) { w.keep(v.promised, nil) })
+			s.writer.box.order(func(w *writer) { w.fulfil(v.promised, nil) })
 		}
 	case !ok || !n.Absent && (!n.Doomed || v.method.Passive):
 		v.done(n, ok)
-	case waited > unheardTime && n.Consumers > 0: // their node is unreachable, but not yet declared dead
+	case waited > retryTimeout && n.Consumers > 0: // their node is unreachable, but not yet declared dead
 		v.done(n, ok)
-	case waited > unheardTime:
+	case waited > retryTimeout:
 		s.writer.box.order(func(w *writer) { w.refuseDeclare(v.channel, v.promised, v.queue.Name) })
 	default:
 		time.AfterFunc(pauseAfter(waited), func() {
@@ -65,7 +65,7 @@ func (v *revisit) counted(n queue.Counts, ok bool) {
 }
 
 // endRedeclare repeats the declaration that a channel was parked for, if the queue is gone.
-func (r *reader) endRevisit(c *channel) {
+func (r *reader) endRedeclare(c *channel) {
 	v := c.visit
 	if v == nil {
 		return

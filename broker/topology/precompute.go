@@ -11,9 +11,9 @@ import (
 // wait while it is held. Under the lock the cached results are used.
 
 // precomputed holds, for each pattern with cached results, the function that drops them.
-type answers []func()
+type precomputed []func()
 
-func (a answers) forget() {
+func (a precomputed) forget() {
 	for _, forget := range a {
 		forget()
 	}
@@ -37,13 +37,13 @@ func (v *VHost) names(with *Policy) iter.Seq[string] {
 
 // precomputePolicy caches the matches that a policy change will need: the new pattern against all names, and the other patterns against the
 // objects that currently have the policy. text is nil for a deletion. It rejects a pattern that is too slow.
-func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) (all answers, err error) {
+func (e *Editor) precomputePolicy(vhost, name string, operator bool, text *string) (all precomputed, err error) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
 		return nil, nil
 	}
 	if text != nil {
-		f, err := pattern.Stored(*text).Foresee(v.names(nil))
+		f, err := pattern.Stored(*text).Precompute(v.names(nil))
 		if err != nil {
 			return nil, err
 		}
@@ -58,7 +58,7 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 		if p == replaced {
 			continue
 		}
-		if f, err := p.pattern.Foresee(slices.Values(names)); err == nil {
+		if f, err := p.pattern.Precompute(slices.Values(names)); err == nil {
 			all = append(all, f)
 		}
 	}
@@ -67,31 +67,31 @@ func (e *Editor) foreseePolicy(vhost, name string, operator bool, text *string) 
 
 // precomputePolicies caches the matches that a change of many policies may need, but only for patterns that are not Quick: the results for
 // all would use too much memory. A planned policy is not rejected because of names added since.
-func (e *Editor) foreseePolicies(vhost string, planned []PlannedPolicy) (all answers) {
+func (e *Editor) precomputePolicies(vhost string, planned []PlannedPolicy) (all precomputed) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
 		return nil
 	}
 	for _, p := range planned {
-		all, _ = v.foreseeSlow(all, pattern.Stored(p.record.Pattern))
+		all, _ = v.precomputeIfSlow(all, pattern.Stored(p.record.Pattern))
 	}
 	for _, p := range slices.Concat(v.policies, v.operators) {
-		all, _ = v.foreseeSlow(all, p.pattern)
+		all, _ = v.precomputeIfSlow(all, p.pattern)
 	}
 	return all
 }
 
 // precomputeIfSlow caches a pattern's results for all names of the vhost, unless the pattern is Quick.
-func (v *VHost) foreseeSlow(all answers, p *pattern.Pattern) (answers, error) {
+func (v *VHost) precomputeIfSlow(all precomputed, p *pattern.Pattern) (precomputed, error) {
 	if p.Quick() {
 		return all, nil
 	}
-	forget, err := p.Foresee(v.names(nil))
+	forget, err := p.Precompute(v.names(nil))
 	return append(all, forget), err
 }
 
 // precomputeName caches the results of a vhost's policy patterns for a name about to be declared. Most patterns are Quick and are skipped.
-func (e *Editor) foreseeName(vhost, name string) (all answers) {
+func (e *Editor) precomputeName(vhost, name string) (all precomputed) {
 	v := e.Catalog().VHost(vhost)
 	if v == nil {
 		return nil
@@ -100,7 +100,7 @@ func (e *Editor) foreseeName(vhost, name string) (all answers) {
 		if p.pattern.Quick() {
 			continue
 		}
-		if f, err := p.pattern.Foresee(slices.Values([]string{name})); err == nil {
+		if f, err := p.pattern.Precompute(slices.Values([]string{name})); err == nil {
 			all = append(all, f)
 		}
 	}
@@ -114,8 +114,8 @@ func (e *Editor) checkRights(vhost, user string, texts ...string) error {
 	for _, text := range texts {
 		p, err := pattern.Compile(text)
 		if err == nil && v != nil && !v.Permission(user).has(text) {
-			var tried answers
-			tried, err = v.foreseeSlow(nil, p)
+			var tried precomputed
+			tried, err = v.precomputeIfSlow(nil, p)
 			tried.forget()
 		}
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // tlsParams are the allowed TLS versions and ciphers. most 0: no upper limit; no ciphers: all safe ones.
-type spoken struct {
+type tlsParams struct {
 	least, most uint16
 	ciphers     []uint16
 }
@@ -21,7 +21,7 @@ type spoken struct {
 var versions = map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}
 
 // readTLSParams reads versions and ciphers, each from the first prefix that has any.
-func spokenTLS(v *settings.Values, prefixes ...string) (s spoken, err error) {
+func readTLSParams(v *settings.Values, prefixes ...string) (s tlsParams, err error) {
 	first := func(key string) (prefix string, said []string) {
 		for _, prefix := range prefixes {
 			if said := texts(v, prefix+key); len(said) > 0 {
@@ -50,7 +50,7 @@ func spokenTLS(v *settings.Values, prefixes ...string) (s spoken, err error) {
 }
 
 // narrow keeps only the wanted ciphers. Those of TLS 1.3 cannot be selected individually: it is enabled with all of them, or not at all.
-func (s *spoken) narrow(wanted []string) error {
+func (s *tlsParams) narrow(wanted []string) error {
 	var newest, absent []string
 	for _, suite := range tls.CipherSuites() {
 		isWanted := slices.Contains(wanted, suite.Name) || slices.Contains(wanted, ctl.OpenSSLName(suite.Name))

@@ -50,11 +50,11 @@ func checkFiles(fs vfs.FS, dir string) error {
 	info, err := fs.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("%w: the file %s is missing, which says what all others are; %s", ErrDamaged, path, wayOut)
+		return fmt.Errorf("%w: the file %s is missing, which says what all others are; %s", ErrDamaged, path, recoveryAdvice)
 	case err != nil:
 		return err
 	case info.Size() == 0:
-		return fmt.Errorf("%w: the file %s is empty, which says what all others are; %s", ErrDamaged, path, wayOut)
+		return fmt.Errorf("%w: the file %s is empty, which says what all others are; %s", ErrDamaged, path, recoveryAdvice)
 	}
 	if err := checkOptions(fs, dir, names); err != nil {
 		return err
@@ -95,11 +95,11 @@ func checkFormat(fs vfs.FS, dir string, names []string) error {
 		return err
 	}
 	if value == "" {
-		if kept(names) == "" { // a crash came before the marker
+		if firstDataFile(names) == "" { // a crash came before the marker
 			return nil
 		}
 		return fmt.Errorf("%w: %s has no file marker.%s.*, which says in which format %s is; put it back, or make an empty one called %s",
-			ErrDamaged, dir, formatMarker, kept(names), markerName(formatMarker, formatVersion.String()))
+			ErrDamaged, dir, formatMarker, firstDataFile(names), markerName(formatMarker, formatVersion.String()))
 	}
 	version, err := strconv.ParseUint(value, 10, 64)
 	if err != nil {
@@ -130,12 +130,12 @@ func markFormat(fs vfs.FS, dir string) error {
 }
 
 // recoveryAdvice is the advice for a directory that has lost an irreplaceable file.
-const wayOut = "put it back, or start with a backup; to begin with nothing, move everything out of the directory"
+const recoveryAdvice = "put it back, or start with a backup; to begin with nothing, move everything out of the directory"
 
 func markerName(marker, value string) string { return markerPrefix + marker + ".000001." + value }
 
 // firstDataFile returns the name of a table or blob file; "" if there is none.
-func kept(names []string) string {
+func firstDataFile(names []string) string {
 	for _, name := range names {
 		for _, ending := range []string{".sst", ".blob"} {
 			if strings.HasSuffix(name, ending) {
@@ -155,7 +155,7 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 	if slices.Contains(names, "CURRENT") {
 		return fmt.Errorf("%w: %s holds a database of another program, as the file CURRENT shows; give data_dir another directory", ErrForeign, dir)
 	}
-	found, newest := kept(names), ""
+	found, newest := firstDataFile(names), ""
 	for _, name := range names {
 		switch {
 		case strings.HasPrefix(name, "MANIFEST-"):
@@ -168,7 +168,7 @@ func unmarked(fs vfs.FS, dir string, names []string) error {
 		return nil
 	}
 	if newest == "" {
-		return fmt.Errorf("%w: %s has the file %s, and none that is called MANIFEST-*, which says what all others are; %s", ErrDamaged, dir, found, wayOut)
+		return fmt.Errorf("%w: %s has the file %s, and none that is called MANIFEST-*, which says what all others are; %s", ErrDamaged, dir, found, recoveryAdvice)
 	}
 	return fmt.Errorf("%w: %s has the file %s, and none that is called marker.%s.*, which says what all others are; put it back, or make an empty one called %s",
 		ErrDamaged, dir, found, manifestMarker, markerName(manifestMarker, newest))

@@ -20,12 +20,12 @@ import (
 // file is intact.
 
 // blobRewrites tracks the blob files that are being rewritten.
-type anew struct {
+type blobRewrites struct {
 	mu    sync.Mutex
 	files map[int]string // by job
 }
 
-func (a *anew) begin(job int, file string) {
+func (a *blobRewrites) begin(job int, file string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.files == nil {
@@ -34,7 +34,7 @@ func (a *anew) begin(job int, file string) {
 	a.files[job] = file
 }
 
-func (a *anew) end(job int) {
+func (a *blobRewrites) end(job int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.files, job)
@@ -43,10 +43,10 @@ func (a *anew) end(job int) {
 // listen tracks blob file rewrites, and disables them after the first failure: Pebble would retry immediately, and for ever.
 func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...any)) {
 	l.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) {
-		d.anew.begin(info.JobID, d.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobEnding))
+		d.rewrites.begin(info.JobID, d.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobEnding))
 	}
 	l.BlobFileRewriteEnd = func(info pebble.BlobFileRewriteInfo) {
-		d.anew.end(info.JobID)
+		d.rewrites.end(info.JobID)
 		if info.Err != nil && !errors.Is(info.Err, pebble.ErrCancelledCompaction) && !d.blobs.damaged.Swap(true) {
 			say("a file cannot be written anew, and until the next start none is, so that more of the disk is used: %v", info.Err)
 		}
@@ -56,15 +56,15 @@ func (d *disk) listen(l *pebble.EventListener, say func(format string, args ...a
 // mayCreate returns an error for a new blob file if the file that it replaces is damaged. Pebble does not reveal which file that is, so all
 // files being rewritten are checked: they are few.
 func (d *disk) mayCreate(name string) error {
-	if !strings.HasSuffix(name, blobEnding) || !writesAnew() {
+	if !strings.HasSuffix(name, blobEnding) || !inBlobRewrite() {
 		return nil
 	}
-	d.anew.mu.Lock()
+	d.rewrites.mu.Lock()
 	var files []string
-	for _, file := range d.anew.files {
+	for _, file := range d.rewrites.files {
 		files = append(files, file)
 	}
-	d.anew.mu.Unlock()
+	d.rewrites.mu.Unlock()
 	for _, file := range files {
 		if err := d.readBlob(file); err != nil {
 			return err
@@ -74,7 +74,7 @@ func (d *disk) mayCreate(name string) error {
 }
 
 // inBlobRewrite reports whether the call stack is that of a blob file rewrite, as opposed to the writing of a new blob file.
-func writesAnew() bool {
+func inBlobRewrite() bool {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
 	for {
@@ -94,7 +94,7 @@ func (d *disk) readBlob(name string) error {
 	if err != nil {
 		return err
 	}
-	starts, err := startsOf(f)
+	starts, err := blockOffsets(f)
 	var p []byte
 	for i := 0; err == nil && i < len(starts)-1; i++ {
 		size := int(starts[i+1] - starts[i])
@@ -106,7 +106,7 @@ func (d *disk) readBlob(name string) error {
 
 // blockOffsets returns the offset of each block of a blob file, and the end of the last block. The file's index is a columnar block whose
 // second column holds these offsets.
-func startsOf(f sstable.ReadableFile) (list []int64, err error) {
+func blockOffsets(f sstable.ReadableFile) (list []int64, err error) {
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (s *Store) SetBeginning(b *pebble.Batch, how Beginning) {
 	for _, id := range how.Voters {
 		value = binary.LittleEndian.AppendUint64(value, id)
 	}
-	added(b.Set(keys.Beginning(s.group), value, nil))
+	mustAdd(b.Set(keys.Beginning(s.group), value, nil))
 }
 
 // Beginning reads how the group began; ok is false if there is no such record.
@@ -51,7 +51,7 @@ func (s *Store) Beginning() (how Beginning, ok bool, err error) {
 
 // SetEra adds the era of this node's copy to a batch.
 func (s *Store) SetEra(b *pebble.Batch, era uint64) {
-	added(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
+	mustAdd(b.Set(keys.Era(s.group), binary.LittleEndian.AppendUint64(nil, era), nil))
 }
 
 // Era reads the era of this node's copy: how often the group had been restarted without its lost members when the copy began; 0: never.
@@ -76,13 +76,13 @@ func (s *Store) Current() *Store {
 			return s.InGeneration(0)
 		}
 	}
-	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: keys.Spaces(s.group, 0), UpperBound: keys.SpacesEnd(s.group)})
+	it, err := s.store.DB.NewIter(&pebble.IterOptions{LowerBound: keys.Generations(s.group, 0), UpperBound: keys.GenerationsEnd(s.group)})
 	if err != nil {
 		return s.InGeneration(0)
 	}
 	var number uint64
 	if it.First() {
-		number, _ = keys.SpaceNumber(it.Key())
+		number, _ = keys.GenerationNumber(it.Key())
 	}
 	_ = it.Close()
 	return s.InGeneration(number)
@@ -98,12 +98,12 @@ func (s *Store) anyIn(lower, upper []byte) (bool, error) {
 }
 
 // Generation returns the number of the generation that holds these entries.
-func (s *Store) Space() uint64 { return s.generation.Number }
+func (s *Store) Generation() uint64 { return s.generation.Number }
 
 // ClearTo adds the removal of this whole generation to a batch.
 func (s *Store) ClearTo(b *pebble.Batch) {
 	for _, bounds := range s.generation.Bounds() {
-		added(b.DeleteRange(bounds[0], bounds[1], nil))
+		mustAdd(b.DeleteRange(bounds[0], bounds[1], nil))
 	}
 }
 
@@ -112,10 +112,10 @@ func (s *Store) ClearTo(b *pebble.Batch) {
 func (s *Store) ClearOthers() error {
 	var ranges [][2][]byte
 	if s.generation.Number == 0 {
-		ranges = [][2][]byte{{keys.Spaces(s.group, 1), keys.SpacesEnd(s.group)}}
+		ranges = [][2][]byte{{keys.Generations(s.group, 1), keys.GenerationsEnd(s.group)}}
 	} else {
-		ranges = append(s.InGeneration(0).generation.Bounds(), [2][]byte{keys.Spaces(s.group, 1), keys.Spaces(s.group, s.generation.Number)},
-			[2][]byte{keys.Spaces(s.group, s.generation.Number+1), keys.SpacesEnd(s.group)})
+		ranges = append(s.InGeneration(0).generation.Bounds(), [2][]byte{keys.Generations(s.group, 1), keys.Generations(s.group, s.generation.Number)},
+			[2][]byte{keys.Generations(s.group, s.generation.Number+1), keys.GenerationsEnd(s.group)})
 	}
 	b := s.NewBatch()
 	for _, r := range ranges {
@@ -124,7 +124,7 @@ func (s *Store) ClearOthers() error {
 			return errors.Join(err, b.Close())
 		}
 		if any {
-			added(b.DeleteRange(r[0], r[1], nil))
+			mustAdd(b.DeleteRange(r[0], r[1], nil))
 		}
 	}
 	if b.Empty() {
@@ -138,7 +138,7 @@ func (s *Store) ClearOthers() error {
 func Erase(s *store.Store, group uint64) {
 	b := s.DB.NewBatch()
 	lower, upper := keys.Group(group)
-	added(b.DeleteRange(lower, upper, nil))
+	mustAdd(b.DeleteRange(lower, upper, nil))
 	s.CommitAndWait(b)
 }
 
@@ -154,7 +154,7 @@ func (s *Store) DropTo(b *pebble.Batch) error {
 		return err
 	}
 	lower, upper := keys.Group(s.group)
-	added(b.DeleteRange(lower, upper, nil))
+	mustAdd(b.DeleteRange(lower, upper, nil))
 	if ok {
 		s.SetHardState(b, HardState{Term: hard.Term, Vote: hard.Vote})
 	}

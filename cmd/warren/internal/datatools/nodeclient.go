@@ -28,7 +28,7 @@ const HeaderNode = "X-Warren-Node"
 // running, its data directory is used. The caller calls end when everything has been read.
 func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, end func() error, err error) {
 	client, socket := operatorClient(values)
-	first := way{ctx: ctx, client: client, backup: uuid.NewString()}
+	first := nodeClient{ctx: ctx, client: client, backup: uuid.NewString()}
 	var names []string
 	err = first.ask(ctx, http.MethodGet, "nodes", nil, &names)
 	if errors.Is(err, errNoAnswer) && ctx.Err() == nil {
@@ -50,7 +50,7 @@ func stores(ctx context.Context, values *settings.Values) (nodes []backup.Node, 
 }
 
 // nodeClient is a backup.Node that reaches a node's stored data through this node's control socket.
-type way struct {
+type nodeClient struct {
 	ctx          context.Context //nolint:containedctx // of the command: a backup.Node has none
 	client       *http.Client
 	node, backup string
@@ -61,7 +61,7 @@ type way struct {
 var errNoAnswer = errors.New("nobody answers")
 
 // ask sends a request to the node. It decodes the JSON response into answer, or stores the raw bytes if answer is a *[]byte.
-func (w *way) ask(ctx context.Context, method, step string, with url.Values, answer any) error {
+func (w *nodeClient) ask(ctx context.Context, method, step string, with url.Values, answer any) error {
 	query := url.Values{"name": {w.backup}}
 	maps.Copy(query, with)
 	r, err := http.NewRequestWithContext(ctx, method, "http://local/control/stored/"+step+"?"+query.Encode(), nil)
@@ -100,38 +100,38 @@ func (w *way) ask(ctx context.Context, method, step string, with url.Values, ans
 }
 
 // Name implements backup.Node.
-func (w *way) Name() string { return w.node }
+func (w *nodeClient) Name() string { return w.node }
 
 // Hold implements backup.Node.
-func (w *way) Hold(most time.Duration) error {
-	return w.soon(w.ctx, "hold", url.Values{"most": {most.String()}}, nil)
+func (w *nodeClient) Hold(most time.Duration) error {
+	return w.askQuickly(w.ctx, "hold", url.Values{"most": {most.String()}}, nil)
 }
 
 // Take implements backup.Node.
-func (w *way) Take() (shown backup.Shown, err error) {
-	err = w.soon(w.ctx, "take", nil, &shown)
+func (w *nodeClient) Take() (shown backup.Shown, err error) {
+	err = w.askQuickly(w.ctx, "take", nil, &shown)
 	return shown, err
 }
 
 // LetGo implements backup.Node.
-func (w *way) LetGo() (held bool, err error) {
-	err = w.soon(w.ctx, "let-go", nil, &held)
+func (w *nodeClient) LetGo() (held bool, err error) {
+	err = w.askQuickly(w.ctx, "let-go", nil, &held)
 	return held, err
 }
 
 // Read implements backup.Node.
-func (w *way) Read(group uint64) (blocks []byte, err error) {
+func (w *nodeClient) Read(group uint64) (blocks []byte, err error) {
 	err = w.ask(w.ctx, http.MethodGet, "read", url.Values{"group": {strconv.FormatUint(group, 10)}}, &blocks)
 	return blocks, err
 }
 
 // End implements backup.Node.
-func (w *way) End() {
-	_ = w.soon(context.WithoutCancel(w.ctx), "end", nil, nil) // on failure, the backup times out later
+func (w *nodeClient) End() {
+	_ = w.askQuickly(context.WithoutCancel(w.ctx), "end", nil, nil) // on failure, the backup times out later
 }
 
 // askQuickly is ask with a timeout, for quick steps: a node that hangs must not be waited for while others are held.
-func (w *way) soon(ctx context.Context, step string, with url.Values, answer any) error {
+func (w *nodeClient) askQuickly(ctx context.Context, step string, with url.Values, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, HoldMost)
 	defer cancel()
 	return w.ask(ctx, http.MethodPost, step, with, answer)

@@ -35,7 +35,7 @@ func TestCiphersThatMayBeUsed(t *testing.T) {
 		if err != nil || len(v.Warnings) > 0 {
 			t.Fatal(err, v.Warnings)
 		}
-		if s, err := spokenTLS(v, "ssl_options"); err != nil || s.least != c.least || s.most != c.most || len(s.ciphers) != c.count {
+		if s, err := readTLSParams(v, "ssl_options"); err != nil || s.least != c.least || s.most != c.most || len(s.ciphers) != c.count {
 			t.Errorf("%s: %+v, %v", c.ciphers, s, err)
 		}
 	}

@@ -26,13 +26,13 @@ func TestAQueueThatItsGroupHasNotHeardOf(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := newSilentNode(t)
 				p := n.pipe(0)
-				for _, deaf := range []time.Duration{hears, unheardTime * 2} {
+				for _, deaf := range []time.Duration{hears, retryTimeout * 2} {
 					n.deaf = deaf
 					p.send(1, &protocol.QueueDeclare{Queue: "q"})
 					want[*protocol.QueueDeclareOk](p)
 					began := time.Now()
 					p.send(1, use.ask)
-					if deaf > unheardTime {
+					if deaf > retryTimeout {
 						if e := want[*protocol.ChannelClose](p); e.ReplyCode != protocol.CodeNotFound || !strings.Contains(e.ReplyText, "timeout") {
 							t.Errorf("refused with %d %s", e.ReplyCode, e.ReplyText)
 						}
@@ -41,7 +41,7 @@ func TestAQueueThatItsGroupHasNotHeardOf(t *testing.T) {
 					} else {
 						use.answer(p)
 					}
-					if took := time.Since(began); took < min(deaf, unheardTime) || took > min(deaf, unheardTime)*5/4 {
+					if took := time.Since(began); took < min(deaf, retryTimeout) || took > min(deaf, retryTimeout)*5/4 {
 						t.Errorf("the group heard of the queue after %v, and the answer took %v", deaf, took)
 					}
 					p.send(1, &protocol.QueueDelete{Queue: "q"})

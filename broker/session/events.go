@@ -97,10 +97,10 @@ func (s *Session) tellChannel(event string, number uint16) {
 	})
 }
 
-func (w *writer) tellConsumer(c *consumer, wish *consumerWish) {
+func (w *writer) tellConsumer(c *consumer, wish *consumeRequest) {
 	w.tell("consumer.created", w.principal.Name(), func() protocol.Table {
 		return protocol.Table{
-			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.outlet.number)),
+			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.onChannel.number)),
 			field("ack_required", !c.noAck), field("exclusive", wish.Exclusive), field("prefetch_count", int64(c.prefetch)),
 			field("arguments", topology.Terms(wish.Arguments.Decode())),
 		}
@@ -110,7 +110,7 @@ func (w *writer) tellConsumer(c *consumer, wish *consumerWish) {
 func (w *writer) tellConsumerGone(c *consumer) {
 	w.tell("consumer.deleted", w.principal.Name(), func() protocol.Table {
 		return protocol.Table{
-			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.outlet.number)),
+			field("consumer_tag", c.tag), field("queue", c.name), field("vhost", w.vhost), field("channel", ChannelName(w.name, c.onChannel.number)),
 		}
 	})
 }

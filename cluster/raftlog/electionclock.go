@@ -11,7 +11,7 @@ const (
 )
 
 // electionClock is a member's clock for elections.
-type patience struct {
+type electionClock struct {
 	term      uint64
 	elections int    // begun since there was last a leader
 	waited    uint64 // ticks since the clock advanced
@@ -19,7 +19,7 @@ type patience struct {
 
 // electionTick counts a tick for a member that does not lead, and reports whether its election clock advances.
 func (m *member) electionTick() bool {
-	p, now := &m.patience, m.raft.BasicStatus()
+	p, now := &m.electionClock, m.raft.BasicStatus()
 	if now.Lead != raft.None {
 		p.elections = 0
 	} else if now.GetTerm() != p.term {

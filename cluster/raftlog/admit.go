@@ -18,7 +18,7 @@ const msgNoMember = raftpb.MsgUnreachable
 const msgStillMember = raftpb.MsgSnapStatus
 
 // admits inspects an incoming message, and reports whether to pass it to raft. owner: worker
-func (m *member) listens(r *round, message *raftpb.Message) bool {
+func (m *member) admits(r *round, message *raftpb.Message) bool {
 	from := message.GetFrom()
 	if raft.IsLocalMsgTarget(from) {
 		return true
@@ -29,7 +29,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 	if from != m.host.Node {
 		m.heard[from] = m.worker.ticks
 	}
-	if m.forgetful {
+	if m.staleCopy {
 		return false
 	}
 	switch message.GetType() {
@@ -37,8 +37,8 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		m.dismiss(message.GetTerm())
 		return false
 	case msgStillMember:
-		if m.told {
-			m.tellStranger(r, from)
+		if m.leadAnnounced {
+			m.notifyNonMember(r, from)
 		}
 		return false
 	case raftpb.MsgPreVote, raftpb.MsgVote:
@@ -46,16 +46,16 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 			return false // it does not know the votes of an earlier member with its id
 		}
 		if message.GetIndex() <= m.raft.BasicStatus().Applied { // otherwise entries not yet applied here may have added the candidate
-			m.tellStranger(r, from)
+			m.notifyNonMember(r, from)
 		}
 		if isMember(m.log.conf, from) {
-			m.meetCandidate(message)
+			m.onVoteRequest(message)
 		}
 	case raftpb.MsgApp:
 		return m.hasRoomFor(message)
 	case raftpb.MsgAppResp:
 		if message.GetReject() && message.GetRejectHint() == 0 {
-			return m.mayFill(from)
+			return m.maySendSnapshot(from)
 		}
 	case raftpb.MsgHeartbeatResp:
 		m.worker.disk.hear(message)
@@ -75,7 +75,7 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 		if m.log.blank() { // it lacks entries that the leader may think it has
 			message.Commit = proto.Uint64(min(message.GetCommit(), m.log.last))
 		} else if message.GetCommit() > m.log.last {
-			m.forgot(from, message.GetCommit())
+			m.reportStaleCopy(from, message.GetCommit())
 			return false
 		}
 	}
@@ -86,8 +86,8 @@ func (m *member) listens(r *round, message *raftpb.Message) bool {
 // membership change is unapplied here: the member may have dropped its copy because of that change (see outdated). Nor if the member is a
 // learner that dropped acknowledged entries before it knew that it was added again. Raft would never resend those entries, so the learner
 // is removed, and joins again.
-func (m *member) mayFill(node uint64) bool {
-	if pr := m.progress()[node]; m.told && pr.IsLearner && pr.Match > 0 {
+func (m *member) maySendSnapshot(node uint64) bool {
+	if pr := m.progress()[node]; m.leadAnnounced && pr.IsLearner && pr.Match > 0 {
 		m.release(node, true)
 		return false
 	}
@@ -96,8 +96,8 @@ func (m *member) mayFill(node uint64) bool {
 
 // reportStaleCopy is called when a leader knows this member to have entries that it lacks: the stored data is a stale copy. The member
 // stops taking part in the group.
-func (m *member) forgot(leader, index uint64) {
-	m.forgetful, m.dismissed = true, true
+func (m *member) reportStaleCopy(leader, index uint64) {
+	m.staleCopy, m.dismissed = true, true
 	m.host.Forgot(fmt.Errorf("group %d: node %d knows that this one has had entry %d, and its log ends with %d: what is stored here is an old copy",
 		m.group, leader, index, m.log.last))
 }
@@ -105,7 +105,7 @@ func (m *member) forgot(leader, index uint64) {
 // askIfMember asks the nodes in wantVoters whether this node is still a member, if it is not among them and hears from no leader.
 // Campaigning would not reveal its removal: it may have no vote, or know only members that have left too.
 func (m *member) askIfMember(r *round) {
-	if m.leading || m.view.Load().Left || len(m.wish) == 0 || slices.Contains(m.wish, m.host.Node) {
+	if m.leading || m.view.Load().Left || len(m.wantVoters) == 0 || slices.Contains(m.wantVoters, m.host.Node) {
 		return
 	}
 	if leader := m.raft.BasicStatus().Lead; leader != raft.None {
@@ -114,13 +114,13 @@ func (m *member) askIfMember(r *round) {
 		}
 		m.forgetLeader()
 	}
-	for _, to := range m.wish {
+	for _, to := range m.wantVoters {
 		r.send(m, &raftpb.Message{Type: msgStillMember.Enum(), From: &m.host.Node, To: &to})
 	}
 }
 
 // notifyNonMember sends msgNoMember to a node that is not in the configuration, provided that this node is a member and knows a leader.
-func (m *member) tellStranger(r *round, node uint64) {
+func (m *member) notifyNonMember(r *round, node uint64) {
 	now := m.raft.BasicStatus()
 	if isMember(m.log.conf, node) || !isMember(m.log.conf, m.host.Node) || now.Lead == raft.None {
 		return

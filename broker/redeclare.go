@@ -18,7 +18,7 @@ const (
 // redeclare notifies a queue that can end by itself that it was declared again, and reports whether that came too late: the queue has then
 // left the metadata and must be recreated. A queue whose group is unavailable counts as existing. Sessions have their own version, which is
 // ordered after their connection's earlier commands.
-func (b *Broker) revisit(ctx context.Context, q *topology.Queue) (ended bool, err error) {
+func (b *Broker) redeclare(ctx context.Context, q *topology.Queue) (ended bool, err error) {
 	if !q.MayEnd(b.config.Cluster != nil) {
 		return false, nil
 	}
