@@ -2,8 +2,8 @@ package browse
 
 import (
 	"bytes"
-	"cmp"
 	"strconv"
+	"strings"
 
 	"github.com/warrenmq/warren/protocol"
 )
@@ -207,22 +207,29 @@ func (c *condition) holds(v *value) bool {
 	n := v.number
 	if v.kind == isText {
 		var err error
-		if n, err = strconv.ParseFloat(string(v.text), 64); err != nil {
+		if n, err = parseNumber(string(v.text)); err != nil {
 			return false
 		}
 	}
-	order := cmp.Compare(n, c.number)
 	switch {
 	case v.kind == absent:
 		return false
 	case c.by == less:
-		return order < 0
+		return n < c.number
 	case c.by == atMost:
-		return order <= 0
+		return n <= c.number
 	case c.by == more:
-		return order > 0
+		return n > c.number
 	}
-	return order >= 0
+	return n >= c.number
+}
+
+// parseNumber reads a decimal number. Go would also take the words "Nan" and "Inf", and hexadecimal notation.
+func parseNumber(text string) (float64, error) {
+	if strings.TrimLeft(text, "0123456789+-.eE") != "" {
+		return 0, strconv.ErrSyntax
+	}
+	return strconv.ParseFloat(text, 64)
 }
 
 func (c *condition) same(v *value) bool {

@@ -147,7 +147,7 @@ func (p *parser) value(c *condition) (err error) {
 	if c.field.name == "age" {
 		c.number, wrong = seconds(text)
 	} else {
-		c.number, wrong = strconv.ParseFloat(text, 64)
+		c.number, wrong = parseNumber(text)
 	}
 	c.isText = wrong != nil
 	switch {
@@ -163,7 +163,7 @@ func (p *parser) value(c *condition) (err error) {
 
 // seconds reads an age: numbers with units, such as 1h30m; a number alone is seconds.
 func seconds(text string) (sum float64, err error) {
-	if n, err := strconv.ParseFloat(text, 64); err == nil {
+	if n, err := parseNumber(text); err == nil {
 		return n, nil
 	}
 	for text != "" {
@@ -171,7 +171,7 @@ func seconds(text string) (sum float64, err error) {
 		if end < 0 {
 			return 0, strconv.ErrSyntax
 		}
-		n, err := strconv.ParseFloat(text[:end], 64)
+		n, err := parseNumber(text[:end])
 		if err != nil {
 			return 0, err
 		}

@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"math"
 	"strings"
 	"testing"
 
@@ -46,6 +47,24 @@ func TestWhatMatches(t *testing.T) {
 		}
 		if got := match.takes(example(), nowMs); got != want {
 			t.Errorf("%s: %v", text, got)
+		}
+	}
+}
+
+// TestOnlyNumbersAreOrdered matters for moves, which can delete what matches.
+func TestOnlyNumbersAreOrdered(t *testing.T) {
+	for _, header := range []any{"Nan", "NaN", "inf", "-Infinity", "0x1p2", "word", math.NaN(), float32(math.NaN())} {
+		l := protocol.PropertyList{Present: protocol.FlagHeaders, Headers: protocol.Table{{Key: "h", Value: header}}.Raw()}
+		m := &Message{Message: message.Message{Props: l.Append(nil)}}
+		for _, by := range []string{"<", "<=", ">", ">="} {
+			if match, err := Parse("headers.h " + by + " 5"); err != nil || match.takes(m, nowMs) {
+				t.Errorf("%#v %s 5 matches: %v", header, by, err)
+			}
+		}
+	}
+	for _, text := range []string{"size > nan", "size < inf", "age > NaN", "age < Infh", "headers.h >= -inf"} {
+		if _, err := Parse(text); err == nil {
+			t.Errorf("%s is accepted", text)
 		}
 	}
 }
