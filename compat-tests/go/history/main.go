@@ -92,7 +92,7 @@ func run(o *options) (broken int, err error) {
 	})
 	err = w.injectFaults(o.faults, o.lasts)
 	if err != nil {
-		j.breaks("service", "%v", err)
+		j.breaks(ruleService, "%v", err)
 	}
 	w.end()
 	if err != nil {

@@ -3,6 +3,7 @@ package perf
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"os"
 	"regexp"
@@ -211,7 +212,7 @@ func newCycle(flag string, list []string) (c cycle, err error) {
 		value, lasts, _ := strings.Cut(text, ":")
 		v, bad := strconv.ParseFloat(value, 64)
 		seconds, worse := strconv.ParseFloat(lasts, 64)
-		if bad != nil || worse != nil || v < 0 || duration(seconds) <= 0 {
+		if bad != nil || worse != nil || !(v >= 0 && v <= math.MaxInt32) || duration(seconds) <= 0 {
 			return c, fmt.Errorf("%s %q: it is VALUE:SECONDS, such as 100:10", flag, text)
 		}
 		s := step{v, duration(seconds)}

@@ -83,3 +83,11 @@ func TestPropertiesHavePerfTestsNames(t *testing.T) {
 		}
 	}
 }
+
+func TestACycleTakesOnlyNumbers(t *testing.T) {
+	for _, text := range []string{"nan:1", "inf:1", "1e30:1", "-1:1"} {
+		if _, err := newCycle("--variable-size", []string{text}); err == nil {
+			t.Errorf("%s is accepted", text)
+		}
+	}
+}
