@@ -88,7 +88,7 @@ management.oauth_resource_servers.public.oauth_client_id = other
 		}
 		return answer.StatusCode, string(text)
 	}
-	const at = "/js/oidc-oauth/token-endpoint/rabbitmq"
+	const at, grant = "/js/oidc-oauth/token-endpoint/rabbitmq", "grant_type=authorization_code&"
 	for _, c := range []struct {
 		method, path, body string
 		code               int
@@ -97,8 +97,10 @@ management.oauth_resource_servers.public.oauth_client_id = other
 		{"GET", "/api/auth", "", 200, `"use_token_endpoint_proxy":true`},
 		{"GET", at + "/openid-configuration", "", 200, `"token_endpoint":"` + base + at + `"`},
 		{"GET", at + "/openid-configuration?%", "", 200, `"issuer":"` + issuer.URL + `"`},
-		{"POST", at, "code=good", 200, `"secret":"canary"`}, {"POST", at, "code=good&client_secret=own", 200, `"secret":"own"`},
-		{"POST", at, "code=bad", 400, `"code":"bad"`}, {"POST", at, "code=" + strings.Repeat("x", 1<<20), 400, ""},
+		{"POST", at, grant + "code=good", 200, `"secret":"canary"`}, {"POST", at, grant + "code=good&client_secret=own", 200, `"secret":"own"`},
+		{"POST", at, "code=good", 400, "unsupported_grant_type"}, {"POST", at, "code=good&grant_type=client_credentials", 400, "unsupported_grant_type"},
+		{"POST", at, grant + "code=good&grant_type=client_credentials", 400, "unsupported_grant_type"},
+		{"POST", at, grant + "code=bad", 400, `"code":"bad"`}, {"POST", at, "code=" + strings.Repeat("x", 1<<20), 400, ""},
 		{"GET", at, "", 405, ""}, {"POST", "/js/oidc-oauth/token-endpoint/public", "code=good", 404, ""}, {"GET", "/js/oidc-oauth/token-endpoint/nope/openid-configuration", "", 404, ""},
 	} {
 		if code, text := request(c.method, c.path, c.body); code != c.code || !strings.Contains(text, c.says) || c.method == "GET" && strings.Contains(text, "canary") {

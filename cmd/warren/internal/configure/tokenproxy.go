@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -92,11 +93,19 @@ func (s tokenSource) describe(ctx context.Context) (about map[string]any, err er
 	return about, err
 }
 
+// userGrants are the grants that prove a user's login at the issuer. The proxy itself requires no login, so with client_credentials it would
+// hand the client's own token to any caller.
+var userGrants = []string{"authorization_code", "refresh_token"}
+
 // ask forwards the page's request with the secret, and relays the response.
 func (s tokenSource) ask(ctx context.Context, w http.ResponseWriter, r *http.Request, about map[string]any) error {
 	r.Body = http.MaxBytesReader(w, r.Body, questionMax)
 	if err := r.ParseForm(); err != nil {
 		w.WriteHeader(http.StatusBadRequest)
+		return nil
+	}
+	if grants := r.PostForm["grant_type"]; len(grants) != 1 || !slices.Contains(userGrants, grants[0]) {
+		writeAnswer(w, http.StatusBadRequest, map[string]string{"error": "unsupported_grant_type"})
 		return nil
 	}
 	if !r.PostForm.Has("client_secret") {
