@@ -55,7 +55,9 @@ func (s *Store) refill(within time.Duration) time.Duration {
 
 // watch applies the changes from a revision on, until the watch breaks.
 func (s *Store) watch(from int64) error {
-	events := s.Client.Watch(s.ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithProgressNotify())
+	ctx, cancel := context.WithCancel(s.ctx) // or etcd's client would buffer its events for ever
+	defer cancel()
+	events := s.Client.Watch(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithProgressNotify())
 	for response := range events {
 		if err := response.Err(); err != nil {
 			return err

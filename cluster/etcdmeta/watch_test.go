@@ -63,3 +63,24 @@ func TestAPairSaysWhenItWasMade(t *testing.T) {
 		}
 	}
 }
+
+// failingWatcher answers every watch with an error, and keeps its context.
+type failingWatcher struct {
+	clientv3.Watcher
+	ctx context.Context
+}
+
+func (w *failingWatcher) Watch(ctx context.Context, _ string, _ ...clientv3.OpOption) clientv3.WatchChan {
+	events := make(chan clientv3.WatchResponse, 1)
+	events <- clientv3.WatchResponse{CompactRevision: 1}
+	w.ctx = ctx
+	return events
+}
+
+func TestAWatchThatIsGivenUpIsCancelled(t *testing.T) {
+	w, s := &failingWatcher{}, &Store{ctx: t.Context()}
+	s.Client = &clientv3.Client{Watcher: w}
+	if err := s.watch(1); err == nil || w.ctx.Err() == nil {
+		t.Errorf("it has ended with %v, and its context with %v", err, w.ctx.Err())
+	}
+}
