@@ -124,11 +124,13 @@ func (a *Authority) checkInternal(c *Credentials) bool {
 	now, password := time.Now(), string(c.Password)
 	tried := a.cache.sum("internal", c.User, stored(u), password)
 	switch {
+	case password == "":
+		return false
 	case u != nil && a.cache.right.has(tried, now):
 		return true
 	case a.cache.wrong.has(tried, now):
 		return false
-	case u == nil:
+	case u == nil || u.PasswordHash == "":
 		fakeVerify(a.cache.decoy(a.Catalog(), c.User), password)
 		a.cache.wrong.add(tried, now)
 		return false

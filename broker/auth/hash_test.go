@@ -209,6 +209,27 @@ func TestCacheRemembersOnlyWhatWasRight(t *testing.T) {
 	}
 }
 
+func TestTimeDoesNotShowUsersWhoHaveOrGiveNoPassword(t *testing.T) {
+	w := newWorld(t)
+	w.user("u", "secret", Argon2)
+	w.record("without", topology.UserRecord{Algorithm: Argon2})
+	argonTime.Store(int64(25 * time.Millisecond))
+	synctest.Test(t, func(t *testing.T) {
+		took := func(user, password string) time.Duration {
+			began := time.Now()
+			if _, err := w.login(user, password); !errors.Is(err, ErrRefused) {
+				t.Errorf("%s: %v", user, err)
+			}
+			return time.Since(began)
+		}
+		for user, password := range map[string]string{"u": "", "without": "guess"} {
+			if known, unknown := took(user, password), took("nobody", password); known != unknown {
+				t.Errorf("with the password %q, %s takes %v and an unknown user %v", password, user, known, unknown)
+			}
+		}
+	})
+}
+
 // TestUnknownUsersTakeTheTimeOfKnownOnes: which hash is computed for a name that nobody has follows those of the users,
 // and is the same each time.
 func TestUnknownUsersTakeTheTimeOfKnownOnes(t *testing.T) {

@@ -64,7 +64,9 @@ func (t *throttle) failed(peer net.Addr, user string, now time.Time) {
 			t.buckets.Add(k, bucket{t.level(k, limit, now) + 1, now})
 		}
 	}
-	add(bucketKey{address, user}, t.limits.User)
+	if user != "" {
+		add(bucketKey{address, user}, t.limits.User)
+	}
 	add(bucketKey{address: address}, t.limits.Address)
 }
 

@@ -131,6 +131,18 @@ func TestBucketsEmpty(t *testing.T) {
 	}
 }
 
+func TestALoginWithoutANameCountsOnce(t *testing.T) {
+	var th throttle
+	now, failures := time.Unix(1000, 0), 0
+	th.set(Limits{Address: 60, User: 10})
+	for ; !th.full(at("192.0.2.1"), "", now); failures++ {
+		th.failed(at("192.0.2.1"), "", now)
+	}
+	if failures != 60 {
+		t.Errorf("the address is locked out after %d failures", failures)
+	}
+}
+
 func TestThrottleForgets(t *testing.T) {
 	var th throttle
 	th.set(Limits{User: 1})
