@@ -29,7 +29,7 @@ func TestEncryptedValues(t *testing.T) {
 		{"the first defaults, the passphrase behind", "default_pass = " + sealedString + "\n" + given, Sources{}, ""},
 		{"another manner", given + "default_pass = " + sealedAtom + manner, Sources{}, ""},
 		{"a file", key + "passphrase.file = " + filepath.Join(dir, "passphrase") + "\ndefault_pass = " + sealedBinary, Sources{}, ""},
-		{"a variable with a file", "default_pass = " + sealedBinary, Sources{Environ: []string{"WARREN_CONFIG_ENTRY_DECODER_PASSPHRASE_FILE=" + filepath.Join(dir, "passphrase")}}, "does not open it"},
+		{"a variable with a file", "default_pass = " + sealedBinary, Sources{Environ: []string{"WARREN_CONFIG_ENTRY_DECODER_PASSPHRASE_FILE=" + filepath.Join(dir, "passphrase")}}, ""},
 		{"whoever starts it", key + "passphrase = prompt\ndefault_pass = " + sealedBinary, Sources{Prompt: func() (string, error) { return "open sesame", nil }}, ""},
 		{"in a variable", given, Sources{Environ: []string{"RABBITMQ_DEFAULT_PASS=" + sealedBinary}}, ""},
 		{"nobody to ask", key + "passphrase = prompt\ndefault_pass = " + sealedBinary, Sources{}, "nobody can be asked"},

@@ -43,6 +43,9 @@ func (l *loading) envFile(file string) error {
 	for i, line := range strings.Split(string(plaintext.Of(text)), "\n") {
 		where := fmt.Sprintf("%s:%d", file, i+1)
 		name, value, ok, err := assignment(line, lookup)
+		if err != nil && secretLine.MatchString(line) {
+			err = errors.New("a secret on this line cannot be read without a shell; write NAME='value'")
+		}
 		short := strings.TrimPrefix(name, rabbitPrefix)
 		switch {
 		case err != nil && (short == "DEFAULT_USER" || short == "DEFAULT_PASS"): // otherwise the first user would be guest, with the default password
@@ -68,6 +71,9 @@ func (l *loading) envFile(file string) error {
 	}
 	return nil
 }
+
+// secretLine matches the lines that no message may quote.
+var secretLine = regexp.MustCompile(`(?i)PASS|COOKIE|SECRET`)
 
 // rabbitVariables returns those of RabbitMQ's variables that have an effect.
 func rabbitVariables() map[string]bool {

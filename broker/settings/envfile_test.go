@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,6 +65,20 @@ func TestVariablesInTheFileOfVariables(t *testing.T) {
 	}
 	if _, err := Load(Sources{EnvFile: filepath.Join(dir, "bad")}); err == nil || !strings.Contains(err.Error(), "bad:2: ") {
 		t.Errorf("a user that cannot be worked out: %v", err)
+	}
+}
+
+func TestNoMessageQuotesASecretOfTheFileOfVariables(t *testing.T) {
+	for _, name := range []string{"DEFAULT_PASS", "export RABBITMQ_DEFAULT_PASS", "ERLANG_COOKIE"} {
+		for _, rest := range []string{"=pa$canary", "=`canary`", "=pa canary", " = canary", `="canary\\"`} {
+			v, err := Load(Sources{EnvFile: filepath.Join(write(t, map[string]string{"env": name + rest}), "env")})
+			if err == nil {
+				err = errors.New(strings.Join(v.Warnings, "\n"))
+			}
+			if strings.Contains(err.Error(), "canary") || !strings.Contains(err.Error(), "env:1: ") {
+				t.Errorf("%s%s: %v", name, rest, err)
+			}
+		}
 	}
 }
 

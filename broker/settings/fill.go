@@ -100,16 +100,24 @@ func (l *loading) take() error {
 		one := &l.lines[i]
 		f.said[one.key], last[one.key] = one.value, i
 	}
+	unread := map[string]error{}
+	for key, i := range last { // first, so that earlier lines can refer to them
+		if text, is, err := l.lines[i].contents(); is && err == nil {
+			f.said[key], f.done[key] = text, true
+		} else {
+			unread[key] = err
+		}
+	}
 	for i := range l.lines {
 		one := &l.lines[i]
-		if strings.Contains(one.value, "$(") && last[one.key] != i {
-			continue
-		}
-		value, is, err := one.contents()
-		if is {
-			f.said[one.key], f.done[one.key] = value, true
-		} else {
-			value, err = f.fill(one.value, []string{one.key})
+		value, err := one.value, error(nil)
+		if strings.Contains(value, "$(") {
+			if last[one.key] != i {
+				continue
+			}
+			if err = unread[one.key]; err == nil {
+				value, err = f.named(one.key, nil)
+			}
 		}
 		switch {
 		case err != nil && l.partial:

@@ -11,6 +11,7 @@ import (
 func TestVariablesInFiles(t *testing.T) {
 	dir := write(t, map[string]string{
 		"c.conf": `default_user = $(SEED_USERNAME)
+anonymous_login_pass = $(default_pass)
 default_pass = $(< secrets/pass)
 cluster_name = $( ZONE)-$(SEED_USERNAME)/$(default_vhost)
 default_vhost = v$(NUMBER)
@@ -27,7 +28,7 @@ heartbeat.seconds = 7
 	v := load(t, Sources{Files: []string{file}, Environ: environ})
 	for key, want := range map[string]string{
 		"default_user": "a)p$(p", "default_pass": "a$(b)c", "cluster_name": "eu-a)p$(p/v1", "default_vhost": "v1", "zone": "$(open",
-		"log.dir": "/logs", "data_dir": "/logs/data", "heartbeat": "7",
+		"log.dir": "/logs", "data_dir": "/logs/data", "heartbeat": "7", "anonymous_login_pass": "a$(b)c",
 	} {
 		if got := v.Text(key); got != want {
 			t.Errorf("%s is %q, want %q", key, got, want)
@@ -80,5 +81,23 @@ func TestVariablesAndFlagsThatNobodyFilledIn(t *testing.T) {
 	}
 	if _, err := Load(Sources{Flags: map[string]string{"default_user": "$(SEED)"}}); !errors.As(err, &wrong) || wrong.Where != "--default-user" {
 		t.Error(err)
+	}
+}
+
+// TestAVariableSetsOneSetting, also where it looks like the NAME_FILE form of a secret.
+func TestAVariableSetsOneSetting(t *testing.T) {
+	file := filepath.Join(write(t, map[string]string{"secret": "text\n"}), "secret")
+	for _, s := range List {
+		for _, name := range s.Variables() {
+			if !strings.HasSuffix(name, "_FILE") || s.FlagOnly {
+				continue
+			}
+			v := load(t, Sources{Environ: []string{name + "=" + file}})
+			for _, other := range List {
+				if other.Secret && v.Said(other.Name) {
+					t.Errorf("%s sets %s too", name, other.Name)
+				}
+			}
+		}
 	}
 }

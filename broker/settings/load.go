@@ -308,11 +308,16 @@ func didYouMean(nearest string) string {
 	return "; did you mean " + nearest + "?"
 }
 
-// variable returns the value of a variable. A secret may be read from the file that NAME_FILE names.
+// isVariable reports whether a name is the variable of a setting.
+func isVariable(name string) bool {
+	return slices.ContainsFunc(List, func(s Setting) bool { return slices.Contains(s.Variables(), name) })
+}
+
+// variable returns the value of a variable. A secret may be read from the file that NAME_FILE names, unless that is a setting of its own.
 func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 	value, ok := l.environ[name]
 	file := l.environ[name+"_FILE"]
-	if ok || file == "" || !s.Secret {
+	if ok || file == "" || !s.Secret || isVariable(name+"_FILE") {
 		return value, ok, nil
 	}
 	text, err := os.ReadFile(file)
