@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -83,6 +84,41 @@ func TestADelayDoesNotSayHowLongAKeyIsRemembered(t *testing.T) {
 		if got += c.arrivals(keyed("c", delayMs)); got != "ac" {
 			t.Errorf("with a delay of %d ms %q arrive, want a and c", delayMs, got)
 		}
+	}
+}
+
+// TestADelayBesideADeduplicationIsNotTheTimeOfTheKey when one message reaches both exchanges.
+func TestADelayBesideADeduplicationIsNotTheTimeOfTheKey(t *testing.T) {
+	for _, delayMs := range []int32{1000, 60_000} {
+		c, pass := onceAndLater(t, "once")
+		for _, to := range []string{"once", "later"} {
+			c.send(1, &protocol.ExchangeBind{Destination: to, Source: "amq.fanout"})
+			expect[*protocol.ExchangeBindOk](c, 1)
+		}
+		got := ""
+		for i, body := range []string{"a", "b", "c"} {
+			pass(int64(i) * 2000)
+			m := keyed(body, delayMs)
+			m.exchange = "amq.fanout"
+			got += c.arrivals(m)
+		}
+		if got != "ac" {
+			t.Errorf("with a delay of %d ms %q arrive, want a and c", delayMs, got)
+		}
+	}
+}
+
+func TestKeysAreRememberedForTheLongestTime(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(1)
+	cache := protocol.Table{{Key: "x-cache-size", Value: int32(100)}, {Key: "x-cache-ttl", Value: int64(math.MaxInt64)}}
+	c.send(1, &protocol.ExchangeDeclare{Exchange: "once", Type: "x-message-deduplication", Arguments: cache.Raw()})
+	expect[*protocol.ExchangeDeclareOk](c, 1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q"})
+	c.send(1, &protocol.QueueBind{Queue: "q", Exchange: "once"})
+	expect[*protocol.QueueBindOk](c, 1)
+	if got := c.arrivals(keyed("a", 0), keyed("b", 0)); got != "a" {
+		t.Errorf("%q arrive", got)
 	}
 }
 

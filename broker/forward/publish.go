@@ -73,7 +73,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 
 // propose submits a letter to every group on its route, in a separate batch for each.
 func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
-	route.Hold(m)
+	route.Hold(m, from.Format < format.V3)
 	m.Flags |= message.FlagLetter
 	m.Letter = message.Letter{Source: from.Source, Number: number, Floor: from.Floor}
 	f.number++

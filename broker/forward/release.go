@@ -10,6 +10,7 @@ import (
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
+	"github.com/warrenmq/warren/store/format"
 	"github.com/warrenmq/warren/store/oplog"
 )
 
@@ -68,13 +69,13 @@ func Replay(env *Env, g *group.Group, s *queue.Set, x *topology.Exchange, e *top
 			return true
 		}
 		m.Flags |= flags
-		env.deliver(e, &m, door)
+		env.deliver(e, &m, s.Format() < format.V3, door)
 		return true
 	})
 }
 
 // deliver sends one message to the destination of a binding.
-func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Door) {
+func (env *Env) deliver(e *topology.Edge, m *message.Message, old bool, door *dispatch.Door) {
 	m.Flags &^= message.FlagProducer | message.FlagLetter
 	v := env.Catalog().VHost(e.VHost)
 	route := &routing.Route{}
@@ -85,7 +86,7 @@ func (env *Env) deliver(e *topology.Edge, m *message.Message, door *dispatch.Doo
 	} else if q := v.Queue(e.Destination); q != nil {
 		route.Groups = []routing.GroupQueues{{Group: q.Group, Queues: []queue.ID{queue.ID(q.ID)}}}
 	}
-	route.Hold(m)
+	route.Hold(m, old)
 	for _, to := range route.Groups {
 		backend, err := door.Backend(to.Group)
 		if err == nil {

@@ -46,6 +46,7 @@ const (
 	FlagHighest                 // has priority 255, which otherwise means none; from format.V3 on
 	FlagSealed                  // can only be read with the keys of its vhost; from format.V3 on
 	FlagRekeyed                 // was dead-lettered with its queue's routing key, so its CC header is not routed by; from format.V3 on
+	FlagDelayOnly               // its Delay is for a delaying exchange, and not the TTL of its deduplication key; from format.V3 on
 )
 
 // NoPriority represents an absent priority property, unless FlagHighest is set.

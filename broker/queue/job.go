@@ -97,18 +97,10 @@ type move struct {
 
 func (c *StartJob) apply(s *Set) {
 	q := s.live(c.Queue)
-	if q == nil || q.config.Type == Stream || q.config.Type == Relay {
+	if q == nil || q.config.Type == Stream || q.config.Type == Relay || s.JobsFull(q.id) {
 		return
 	}
-	jobs, open := s.jobs[q.id], 0
-	for _, j := range jobs {
-		if !j.over() {
-			open++
-		}
-	}
-	if open >= jobsOpen {
-		return
-	}
+	jobs := s.jobs[q.id]
 	j := &Job{Number: 1, Task: c.Task, Begun: s.now, Last: s.index, Total: q.ready + q.unacked + q.waiting.Count}
 	if n := len(jobs); n > 0 {
 		j.Number = jobs[n-1].Number + 1
@@ -124,6 +116,17 @@ func (c *StartJob) apply(s *Set) {
 	}
 	s.jobs[q.id] = jobs
 	s.callWorker(q.id)
+}
+
+// JobsFull reports whether a queue has so many unfinished jobs that StartJob has no effect.
+func (s *Set) JobsFull(id ID) bool {
+	open := 0
+	for _, j := range s.jobs[id] {
+		if !j.over() {
+			open++
+		}
+	}
+	return open >= jobsOpen
 }
 
 // over reports whether the job has ended and has no messages in the outbox.

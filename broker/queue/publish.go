@@ -203,19 +203,19 @@ func (q *queue) size(h *message.Head) uint32 {
 	return h.Size
 }
 
-// ttlMax keeps deadlines from overflowing.
-const ttlMax = 1 << 60
+// TTLMax keeps deadlines from overflowing.
+const TTLMax = 1 << 60
 
 // deadline returns when a message that arrives now expires, by the shorter of its own TTL and the queue's.
 func (s *Set) deadline(q *queue, h *message.Head) int64 {
 	ttl := q.config.MessageTTLMs
 	if h.Flags&message.FlagExpiration != 0 && (ttl == None || h.Expiration < uint64(ttl)) {
-		ttl = int64(min(h.Expiration, ttlMax))
+		ttl = int64(min(h.Expiration, TTLMax))
 	}
 	if ttl == None {
 		return 0
 	}
-	return max(s.now+min(ttl, ttlMax), 1)
+	return max(s.now+min(ttl, TTLMax), 1)
 }
 
 // refuses reports whether any target is configured in a way that can reject publishes.

@@ -16,10 +16,13 @@ import (
 func (s *Set) relay(q *queue, h *message.Head, r runs.Run) {
 	delay := int64(0)
 	if h.Flags&message.FlagDelay != 0 {
-		delay = int64(min(h.Delay, ttlMax))
+		delay = int64(min(h.Delay, TTLMax))
 	}
 	r.Size = h.Size
 	if q.config.Dedup {
+		if h.Flags&message.FlagDelayOnly != 0 && s.format >= format.V3 {
+			delay = 0
+		}
 		if h.Flags&message.FlagDedup != 0 && !s.admitKey(q, string(h.Dedup), delay) {
 			q.stats.Dropped += uint64(r.Count)
 			return
@@ -70,7 +73,7 @@ func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	times := int64(max(1, r.Deliveries))
 	delay := c.RetryMinMs * times
 	if at >= format.V3 {
-		delay = min(c.RetryMinMs, ttlMax/times) * times
+		delay = min(c.RetryMinMs, TTLMax/times) * times
 	}
 	if c.RetryMaxMs > 0 {
 		delay = min(delay, c.RetryMaxMs)

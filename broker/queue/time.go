@@ -209,7 +209,7 @@ func (q *queue) due(version format.Version) int64 {
 	sooner(q.expiresAt(version))
 	if q.stream.Segments() > 1 && q.config.MaxAgeMs != None {
 		// capped in every format: the first release gets stuck if this sum overflows
-		sooner(q.stream.FirstSegmentEnd() + min(q.config.MaxAgeMs, ttlMax))
+		sooner(q.stream.FirstSegmentEnd() + min(q.config.MaxAgeMs, TTLMax))
 	}
 	sooner(q.waiting.Next())
 	sooner(q.overdue)
@@ -222,7 +222,7 @@ func bounded(ms int64, at format.Version) int64 {
 	if at < format.V3 {
 		return ms
 	}
-	return min(ms, ttlMax)
+	return min(ms, TTLMax)
 }
 
 // wake requests a Tick for the earliest alarm, once per alarm time.

@@ -74,14 +74,17 @@ func Delay(headers protocol.RawTable) (ms uint64, ok bool) {
 	return uint64(n), true
 }
 
-// Hold stores in a message the delay or cache TTL that the hidden queues on its route need.
-func (r *Route) Hold(m *message.Message) {
+// Hold stores in a message the delay or cache TTL that the hidden queues on its route need. old means that format.V3 is not in force.
+func (r *Route) Hold(m *message.Message, old bool) {
 	if !r.Held {
 		return
 	}
 	headers, _ := protocol.Properties(m.Props).Headers()
-	m.Flags &^= message.FlagDelay // it was set for another exchange
+	m.Flags &^= message.FlagDelay | message.FlagDelayOnly // they were set for another exchange
 	m.Hold(HeldFor(headers, r.Delays))
+	if _, delayed := Delay(headers); delayed && r.Delays && !old {
+		m.Flags |= message.FlagDelayOnly
+	}
 }
 
 // HeldFor returns, in milliseconds, how long a delaying exchange holds a message or a deduplicating one caches its key; 0: the exchange's default.

@@ -43,7 +43,7 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 	}
 	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
 	if refusal == nil && route.Held {
-		route.Hold(m)
+		route.Hold(m, r.env.old())
 		r.paceBehind(route, m, more)
 	}
 	return route, refusal

@@ -41,7 +41,7 @@ func (x *Exchange) memoryConfig() queue.Config {
 		cache, _ := matching.ReadCache(x.Arguments)
 		c.Dedup, c.DedupSize = true, cache.Size
 		if cache.TTLMs > 0 {
-			c.DedupTTLMs = cache.TTLMs
+			c.DedupTTLMs = min(cache.TTLMs, queue.TTLMax)
 		}
 	}
 	return c
