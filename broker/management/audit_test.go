@@ -24,3 +24,20 @@ func TestTheAuditLogNamesWhoWasLetIn(t *testing.T) {
 		}
 	}
 }
+
+func TestNoSpellingOfAPathEscapesTheAuditLog(t *testing.T) {
+	w := newWorld(t)
+	for _, path := range []string{
+		"/api/definitions", "/api/definitions/", "/api/%64efinitions", "/apix/definitions", "/api./definitions", "/api%2F/definitions",
+		"/%61pi/definitions", "/api//definitions", "//api/definitions", "/api/./definitions", "/API/definitions",
+	} {
+		var out strings.Builder
+		r, got := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
+		r.SetBasicAuth("guest", "guest")
+		r.RemoteAddr = "127.0.0.1:1"
+		audit.Handler(audit.New(&out), w.Server).ServeHTTP(got, r)
+		if exported := strings.Contains(got.Body.String(), "password_hash"); exported && out.Len() == 0 || path == "/api/definitions" && !exported {
+			t.Errorf("%s: status %d, recorded %q", path, got.Code, &out)
+		}
+	}
+}

@@ -17,6 +17,16 @@ type disk struct {
 	oplog.Log
 	// fault, once set, is called with each span that is read, and its bytes.
 	fault atomic.Pointer[fault]
+	// stalled, once set, takes the batches that are proposed, in place of the log.
+	stalled chan oplog.Batch
+}
+
+func (d *disk) Propose(b oplog.Batch) error {
+	if d.stalled != nil {
+		d.stalled <- b
+		return nil
+	}
+	return d.Log.Propose(b)
 }
 
 type fault func(s oplog.Span, data []byte) ([]byte, error)

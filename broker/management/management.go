@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/audit"
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/logs"
 	"github.com/warrenmq/warren/broker/management/api"
@@ -58,6 +59,8 @@ type Server struct {
 	abandoned func(net.Conn) bool
 
 	askNode      *cluster.Question[nodeAsked, api.Object]
+	prefix       string // see Options.PathPrefix
+	askAttempts  *cluster.Question[bool, []auth.Attempts]
 	askResealing *cluster.Question[string, cluster.Resealing]
 	askUsage     *cluster.Question[struct{}, []usage.GroupUsage]
 }
@@ -73,12 +76,13 @@ const (
 // New creates the API. Call Serve to accept clients.
 func New(o Options) *Server {
 	self := cluster.NewSelf(o.Broker)
-	s := &Server{Self: self, Rules: o.Rules, budgets: o.Budgets}
+	s := &Server{Self: self, Rules: o.Rules, budgets: o.Budgets, prefix: o.PathPrefix}
 	s.history = history.New(self, func(ctx context.Context) { s.queues.Recount(ctx) })
 	open := clients.New(self, s.history)
 	s.queues = queues.New(self, s.history, open)
 	s.askNode = cluster.NewQuestion(self, "node", 0, s.nodeHere)
 	s.askResealing = cluster.NewQuestion(self, "resealing", 0, s.resealingHere)
+	s.askAttempts = cluster.NewQuestion(self, "attempts", 0, s.attemptsHere)
 	s.askUsage = cluster.NewQuestion(self, "usage", 0, s.usageHere)
 	s.router = api.NewRouter(slices.Concat(s.routes(), open.Routes(), s.queues.Routes(), messages.New(self, open).Routes(), clusterapi.New(self).Routes()))
 	s.abandoned = o.Abandoned
@@ -234,7 +238,7 @@ func (s *Server) serveNonAPI(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		fmt.Fprintf(w, "<!DOCTYPE html>\n<title>%s management</title>\n<p>The management API is at /api, its description at <a href=\"api/openapi.json\">/api/openapi.json</a>.</p>\n", s.Product)
 	case "/api", "/api/", "/api/index.html":
-		http.Redirect(w, r, "/api/openapi.json", http.StatusMovedPermanently)
+		http.Redirect(w, r, s.prefix+"/api/openapi.json", http.StatusMovedPermanently)
 	default:
 		api.ErrNotFound.Send(w)
 	}

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,8 +90,20 @@ func (q *request) logIn() (*api.Answer, error) {
 	return api.OK("ok")
 }
 
-func (q *request) listAttempts(cluster.Node) (*api.Answer, error) {
-	return api.OK(api.Each(q.Authority.Attempts(), func(t auth.Attempts) api.Object {
+// attemptsHere returns this node's login counts, after resetting them if forget is set.
+func (s *Server) attemptsHere(_ context.Context, forget bool) ([]auth.Attempts, error) {
+	if forget {
+		s.Authority.ForgetAttempts()
+	}
+	return s.Authority.Attempts(), nil
+}
+
+func (q *request) listAttempts(n cluster.Node) (*api.Answer, error) {
+	list, err := q.askAttempts.Of(q.Context(), n.ID, false)
+	if err != nil {
+		return nil, api.ErrSilent
+	}
+	return api.OK(api.Each(list, func(t auth.Attempts) api.Object {
 		return api.Object{
 			"protocol": t.Protocol, "auth_attempts": t.Succeeded + t.Failed, "auth_attempts_failed": t.Failed, "auth_attempts_succeeded": t.Succeeded,
 		}
@@ -100,8 +113,10 @@ func (q *request) listAttempts(cluster.Node) (*api.Answer, error) {
 // listAttemptsBySource returns an empty list, like RabbitMQ without auth_attempt_source_tracking. The sources are in log.audit.
 func (q *request) listAttemptsBySource(cluster.Node) (*api.Answer, error) { return q.nothing() }
 
-func (q *request) forgetAttempts(cluster.Node) (*api.Answer, error) {
-	q.Authority.ForgetAttempts()
+func (q *request) forgetAttempts(n cluster.Node) (*api.Answer, error) {
+	if _, err := q.askAttempts.Of(q.Context(), n.ID, true); err != nil {
+		return nil, api.ErrSilent
+	}
 	return api.Done(nil)
 }
 

@@ -222,9 +222,9 @@ func (q *request) getVHostKey(v *topology.VHost) (*api.Answer, error) {
 	if !v.Encrypted() {
 		return nil, protocol.PreconditionFailed("vhost '%s' is not encrypted", v.Name)
 	}
-	nodes, err := q.askResealing.Everywhere(q.Context(), v.Name)
-	if err != nil {
-		return nil, err
-	}
+	answers := q.askResealing.All(q.Context(), v.Name)
+	nodes := api.Each(q.Nodes.Nodes(), func(n cluster.Node) cluster.Resealing {
+		return cmp.Or(answers[n.ID], cluster.Resealing{Node: n.Name, Silent: true})
+	})
 	return api.OK(api.Object{"keys": len(v.Keys), "nodes": nodes})
 }

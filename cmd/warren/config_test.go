@@ -335,7 +335,7 @@ func TestWhereTheAPIIs(t *testing.T) {
 	p := launch(t, dir, "--ephemeral", "--config", "c.conf", "--ready-file", "ready")
 	p.ready()
 	base := "http://guest:guest@" + readyFile(t, filepath.Join(dir, "ready"))["HTTP"]
-	for path, want := range map[string]int{"/mq/api/overview": 200, "/api/overview": 404} {
+	for path, want := range map[string]int{"/mq/api/overview": 200, "/mq/api": 200, "/api/overview": 404} {
 		answer, err := http.Get(base + path)
 		if err != nil {
 			t.Fatal(err)

@@ -116,7 +116,11 @@ func NewRouter(routes []Route) *Router {
 
 // Find returns the Place for an escaped path and the values of its variables, or nil if no path matches.
 func (t *Router) Find(escaped string) (*Place, map[string]string) {
-	segments := strings.Split(strings.TrimSuffix(escaped, "/"), "/")[1:]
+	segments := strings.Split(strings.TrimSuffix(escaped, "/"), "/")
+	if segments[0] != "" { // /apix/users is not /api/users, neither for the audit log nor for a proxy's rules
+		return nil, nil
+	}
+	segments = segments[1:]
 	names := make([]string, len(segments))
 	for i, s := range segments {
 		name, err := url.PathUnescape(s)

@@ -113,6 +113,7 @@ type Resealing struct {
 	Groups     int    `json:"groups_left"`
 	Messages   uint64 `json:"messages"`             // resealed by the last run
 	Unreadable uint64 `json:"unreadable,omitempty"` // found corrupt by the last run
+	Silent     bool   `json:"silent,omitempty"`     // the node does not answer, so it may still need older keys
 }
 
 // Self is this node and its access to the other nodes. It is safe for concurrent use.

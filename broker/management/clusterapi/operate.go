@@ -171,15 +171,14 @@ func feature(name, desc, stability, by string) api.Object {
 	}
 }
 
-// enableFeature enables a feature flag. RabbitMQ's flags are always enabled. Enabling any of Warren's formats finalises the upgrade, which
+// enableFeature enables a feature flag. RabbitMQ's flags are always enabled. Enabling Warren's newest format finalises the upgrade, which
 // cannot be undone.
 func (q *request) enableFeature() (*api.Answer, error) {
 	name := q.Values["name"]
-	ours := slices.ContainsFunc(format.Formats, func(f format.Description) bool { return f.Version.Flag() == name })
 	switch {
-	case name == allFeatures || ours:
+	case name == allFeatures || name == format.Newest.Flag():
 		return api.Done(api.Wrong(q.Upgrade.Finalise(q.Context())))
-	case slices.Contains(features, name):
+	case slices.Contains(features, name) || name == format.V2.Flag():
 		return api.Done(nil)
 	}
 	return nil, api.BadRequest("unsupported")

@@ -2,10 +2,13 @@ package clusterapi
 
 import (
 	"context"
+	"net/http/httptest"
 	"testing"
 	"time"
 
+	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // TestANodeThatHasJustThawedIsNotDrained: the order may be older than one to revive it.
@@ -17,6 +20,27 @@ func TestANodeThatHasJustThawedIsNotDrained(t *testing.T) {
 		_, err := New(cluster.NewSelf(cluster.Broker{Nodes: nodes})).operateHere(t.Context(), doDrain)
 		if drained == thawed || (err != nil) != thawed {
 			t.Errorf("thawed %v: drained %v, %v", thawed, drained, err)
+		}
+	}
+}
+
+// pendingUpgrade records whether it was finalised.
+type pendingUpgrade struct {
+	format.Done
+	finalised bool
+}
+
+func (u *pendingUpgrade) Finalise(context.Context) error {
+	u.finalised = true
+	return nil
+}
+
+func TestOnlyTheNewestFormatFinalisesAnUpgrade(t *testing.T) {
+	for name, want := range map[string]bool{"all": true, format.Newest.Flag(): true, format.V2.Flag(): false, "quorum_queue": false} {
+		u := &pendingUpgrade{}
+		asked := &api.Request{HTTP: httptest.NewRequest("PUT", "/", nil), Values: map[string]string{"name": name}}
+		if _, err := (&request{asked, New(cluster.NewSelf(cluster.Broker{Upgrade: u}))}).enableFeature(); err != nil || u.finalised != want {
+			t.Errorf("%s: finalised %v, %v", name, u.finalised, err)
 		}
 	}
 }

@@ -171,14 +171,22 @@ func (q *request) orderJob(order jobOrder, status int) (*api.Answer, error) {
 	return &api.Answer{Status: status, Body: view.object(q.Catalog)}, nil
 }
 
+// errJobUncertain is no refusal: the command that starts the job may still be committed.
+var errJobUncertain = &api.Failure{
+	Status: api.ErrSilent.Status, Kind: api.ErrSilent.Kind,
+	Reason: "the queue's group did not answer in time, and the job may still start: check list_jobs before you try again",
+}
+
 // askLeader has the leader of a job's queue carry out an order.
 func (q *request) askLeader(order jobOrder) (jobView, error) {
 	view, err := cluster.AtLeader(q.Context(), q.askJob, q.Catalog.QueueByID(order.Queue).Group, order)
 	switch {
+	case err == nil && view.Wrong != "":
+		return view, api.BadRequest(view.Wrong)
+	case order.Number == 0 && view.Job.Number == 0 && (err == nil || errors.Is(err, api.ErrSilent) || errors.Is(err, group.ErrNoAnswer)):
+		return view, errJobUncertain
 	case err != nil:
 		return view, err
-	case view.Wrong != "":
-		return view, api.BadRequest(view.Wrong)
 	case view.Job.Number == 0:
 		return view, api.ErrNotFound
 	}
@@ -199,9 +207,8 @@ func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err er
 	var b queue.Batch
 	switch {
 	case order.Number == 0:
-		old, err := group.Asked(ctx, g, func(set *queue.Set) bool { return set.Format() < format.V3 })
-		if old || err != nil {
-			view.Wrong = "messages can be moved once the upgrade of the cluster is finalised: rabbitmqctl enable_feature_flag all"
+		view.Wrong, err = group.Asked(ctx, g, func(set *queue.Set) string { return whyNoJob(set, id) })
+		if view.Wrong != "" || err != nil {
 			return view, err
 		}
 		b.Add(&queue.StartJob{Queue: id, Task: order.Task})
@@ -220,10 +227,18 @@ func (s *API) jobHere(ctx context.Context, order jobOrder) (view jobView, err er
 			view = v
 		}
 	}
-	if order.Number == 0 && view.Job.Number == 0 {
-		view.Wrong = "the queue has too many jobs that have not ended"
-	}
 	return view, err
+}
+
+// whyNoJob returns why no job can be started on a queue, or "" if one can.
+func whyNoJob(set *queue.Set, id queue.ID) string {
+	switch {
+	case set.Format() < format.V3:
+		return "messages can be moved once the upgrade of the cluster is finalised: rabbitmqctl enable_feature_flag all"
+	case set.JobsFull(id):
+		return "the queue has too many jobs that have not ended"
+	}
+	return ""
 }
 
 // jobsOf returns the jobs of a queue.

@@ -1,0 +1,39 @@
+package management
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/warrenmq/warren/store/oplog"
+)
+
+func TestAJobThatMayStillStartIsNotCalledRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.do(201, "PUT", "/queues/%2F/q", "")
+		synctest.Wait()
+		w.disk.stalled = make(chan oplog.Batch, 1)
+		if got := w.do(503, "POST", "/queues/%2F/q/moves", `{"to":"nowhere"}`); !strings.Contains(got.body, "may still start") {
+			t.Error(got.body)
+		}
+		late := <-w.disk.stalled
+		w.disk.stalled = nil
+		w.must(w.disk.Propose(late))
+		synctest.Wait()
+		if jobs := w.get("/jobs").([]any); len(jobs) != 1 {
+			t.Errorf("the jobs are %v", jobs)
+		}
+	})
+}
+
+func TestOneJobTooManyIsRefusedAtOnce(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/queues/%2F/q", "")
+	for range 64 {
+		w.do(201, "POST", "/queues/%2F/q/moves", `{"to":"nowhere"}`)
+	}
+	if got := w.do(400, "POST", "/queues/%2F/q/moves", `{"to":"nowhere"}`); !strings.Contains(got.body, "too many jobs") {
+		t.Error(got.body)
+	}
+}

@@ -1,0 +1,63 @@
+package management
+
+import (
+	"context"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/warrenmq/warren/broker/management/api"
+	"github.com/warrenmq/warren/broker/management/cluster"
+	"github.com/warrenmq/warren/broker/topology"
+)
+
+// threeNodes returns the API of the nodes a and b, which know of a third, c, that is down.
+func threeNodes(t *testing.T) (a, b *world) {
+	a, b = newWorld(t), newWorld(t)
+	for id, w := range map[uint64]*world{1: a, 2: b} {
+		w.Nodes.Self, w.Nodes.Wanted = id, func() map[uint64]cluster.GroupWish { return nil }
+		w.Nodes.Nodes = func() []cluster.Node {
+			return []cluster.Node{{ID: 1, Name: "a", Alive: true}, {ID: 2, Name: "b", Alive: true}, {ID: 3, Name: "c"}}
+		}
+		w.Nodes.Ask = func(ctx context.Context, node uint64, question []byte) ([]byte, error) {
+			if to := map[uint64]*world{1: a, 2: b}[node]; to != nil {
+				if said, ok := to.Answer(ctx, question); ok {
+					return said, nil
+				}
+			}
+			return nil, cluster.ErrNoAnswer
+		}
+	}
+	return a, b
+}
+
+func TestLoginAttemptsAreThoseOfTheNamedNode(t *testing.T) {
+	a, b := threeNodes(t)
+	b.as("stranger", "GET", "/overview", "")
+	for node, want := range map[string]string{"a": `"auth_attempts_failed":0`, "b": `"auth_attempts_failed":1`} {
+		if got := a.do(200, "GET", "/auth/attempts/"+node, "").body; !strings.Contains(got, want) {
+			t.Errorf("node %s: %s", node, got)
+		}
+	}
+	a.do(204, "DELETE", "/auth/attempts/b", "")
+	if len(b.Authority.Attempts()) > 0 || len(a.Authority.Attempts()) == 0 {
+		t.Errorf("after resetting b, a has %v and b has %v", a.Authority.Attempts(), b.Authority.Attempts())
+	}
+	a.do(503, "GET", "/auth/attempts/c", "")
+}
+
+// TestAKeyIsNotRenewedWhileANodeIsSilent: an operator who reads "done" in every row throws the old key away.
+func TestAKeyIsNotRenewedWhileANodeIsSilent(t *testing.T) {
+	a, b := threeNodes(t)
+	for name, w := range map[string]*world{"a": a, "b": b} {
+		w.Node, w.Resealed = name, func(string) cluster.Resealing { return cluster.Resealing{Done: true} }
+	}
+	v := &topology.VHost{Name: "v"}
+	v.Keys = []topology.VHostKey{{Number: 1}}
+	answer, err := (&request{&api.Request{HTTP: a.httpRequest("/")}, a.Server}).getVHostKey(v)
+	a.must(err)
+	want := []cluster.Resealing{{Node: "a", Done: true}, {Node: "b", Done: true}, {Node: "c", Silent: true}}
+	if got := answer.Body.(api.Object)["nodes"]; !reflect.DeepEqual(got, want) {
+		t.Errorf("the nodes are %+v", got)
+	}
+}
