@@ -190,6 +190,10 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 // run executes the verb and the noun.
 func (a *admin) run(args []string) error {
 	if line := asCommand(args); line != nil {
+		a.take(args[2:])
+		if err := a.checkMisplaced(args[0] + " " + args[1]); err != nil {
+			return err
+		}
 		return a.explain(a.command(line))
 	}
 	verb := args[0]
@@ -354,10 +358,12 @@ func writePayload(w io.Writer, take func(into any) error) error {
 }
 
 func (a *admin) export() error {
+	if err := a.only("stdout"); err != nil {
+		return err
+	}
 	if len(a.names) != 1 {
 		return errors.New("export wants a file")
 	}
-
 	var raw json.RawMessage
 	if err := a.client.get(a.definitions(), &raw); err != nil {
 		return err
@@ -394,6 +400,9 @@ func (i *Invocation) read(name string) ([]byte, error) {
 }
 
 func (a *admin) load() error {
+	if err := a.only("stdin"); err != nil {
+		return err
+	}
 	if len(a.names) != 1 {
 		return errors.New("import wants a file")
 	}

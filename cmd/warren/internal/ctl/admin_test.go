@@ -43,6 +43,9 @@ func TestAdminAsksNothingAfterAMistake(t *testing.T) {
 		"delete queue name=q vhots=v",
 		"purge queue name=q vhots=v",
 		"queues delete --name q --host elsewhere",
+		"queues list --host elsewhere", "show overview --port 1 --idempotently", "feature_flags enable_all --host elsewhere", "feature_flags enable --name x -H elsewhere",
+		"health_check local_alarms --base-uri=http://elsewhere", "rebalance queues --node prod", "global_parameters clear --name x --config other.toml",
+		"definitions import --file - --host elsewhere", "definitions export --stdout --transformations exclude_users",
 		"declare binding source=x destination=q routingkey=k",
 		"publish message --routing-key q --payload-file body",
 		"-c " + filepath.Join(dir, "none") + " delete queue name=q",
@@ -60,6 +63,11 @@ func TestAdminHeedsItsOptions(t *testing.T) {
 		"queues purge --quiet --name q -V v --non-interactive":      "DELETE /api/queues/v/q/contents",
 		"parameters set --vhost v --component c --name n --value 1": "PUT /api/parameters/c/v/n",
 		"definitions export_from_vhost --vhost=v":                   "GET /api/definitions/v",
+		"queues list --page-size 10":                                "GET /api/queues",
+		"definitions export --stdout":                               "GET /api/definitions",
+		"definitions import --stdin":                                "POST /api/definitions",
+		"show memory_breakdown_in_bytes --node n":                   "GET /api/overview",
+		"health_check port_listener --port 5672":                    "GET /api/overview",
 		"-S messages -R list queues":                                "GET /api/queues?sort=messages&sort_reverse=true",
 	} {
 		f := newFake(t, nil)

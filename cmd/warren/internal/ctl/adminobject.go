@@ -220,6 +220,9 @@ var adminLists = map[string]string{
 }
 
 func (a *admin) list(noun string) error {
+	if err := a.checkMisplaced(""); err != nil {
+		return err
+	}
 	columns, known := adminLists[noun]
 	path := api(strings.ReplaceAll(noun, "_", "-"))
 	if ofVHost, has := adminLists[noun+"@"]; has {
@@ -239,6 +242,9 @@ func (a *admin) list(noun string) error {
 }
 
 func (a *admin) show(noun string) error {
+	if err := a.checkMisplaced(""); err != nil {
+		return err
+	}
 	if noun != "overview" {
 		return usage("Don't know how to show %s", noun)
 	}

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -49,6 +50,26 @@ func asCommand(args []string) []string {
 		}
 	}
 	return line
+}
+
+// brokerOptions are the global options that select the broker, by their canonical names.
+var brokerOptions = []string{"host", "port", "base-uri", "config", "node", "path-prefix", "username", "password", "ssl"}
+
+// withNode are the commands of v2Aliases that have an option --node of their own.
+var withNode = regexp.MustCompile(`memory_breakdown|list_on_node|auth_attempts`)
+
+// checkMisplaced rejects an option that selects the broker but follows the command, which would otherwise run against the default broker.
+// command is a key of v2Aliases, or "".
+func (a *admin) checkMisplaced(command string) error {
+	for _, key := range sorted(a.values) {
+		long := "--" + strings.ReplaceAll(key, "_", "-")
+		option := cmp.Or(adminFlags[long], adminFlags["-"+key], adminSwitches[long])
+		own := strings.Contains(v2Aliases[command], "<"+key+">") || key == "node" && withNode.MatchString(command)
+		if slices.Contains(brokerOptions, option) && !own {
+			return usage("Argument %q not recognised: options that select the broker go before the command", key)
+		}
+	}
+	return nil
 }
 
 // command runs a command of the other tools.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -47,6 +49,27 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 	}
 	home.relayTo, c.options.node = member.Name, member.Name
 	return home
+}
+
+// remoteHost returns the host of the target node, or "" if that is on this machine.
+func (c *call) remoteHost() string {
+	host := nodes.Host(c.client.relayTo)
+	if u, err := url.Parse(c.client.base); host == "" && !c.client.local && err == nil {
+		host = u.Hostname()
+	}
+	own, _ := os.Hostname() // on failure only localhost is recognised
+	if host == "localhost" || net.ParseIP(host).IsLoopback() || host == own || strings.HasPrefix(own, host+".") {
+		return ""
+	}
+	return host
+}
+
+// needThisMachine is for commands that open the node's files. On machines that are set up alike, they would show those of the wrong node.
+func (c *call) needThisMachine() error {
+	if host := c.remoteHost(); host != "" {
+		return fail(exitUnavailable, "%s reads the node's files: run it on %s", c.cmd.name, host)
+	}
+	return nil
 }
 
 // name returns the name of the node that answers, even if its broker is stopped.

@@ -126,7 +126,7 @@ func peek(c *call) (output, error) {
 // peekedMessage is a message with the additional fields that peek shows.
 type peekedMessage struct {
 	messageOf
-	Deliveries json.Number `json:"deliveries"`
+	Deliveries json.Number `json:"delivery_count"`
 	Properties any         `json:"properties"`
 }
 

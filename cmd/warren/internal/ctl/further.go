@@ -151,7 +151,7 @@ func logTail(c *call) (output, error) {
 		return output{}, fail(exitUsage, "%q is no number of lines", c.more["number"])
 	}
 	_, n, err := c.self()
-	if err != nil {
+	if err = cmp.Or(err, c.needThisMachine()); err != nil {
 		return output{}, err
 	}
 	at := slices.IndexFunc(n.LogFiles, func(name string) bool { return strings.HasPrefix(name, "/") })

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -123,6 +124,8 @@ func checkConnectivity(c *call) (output, error) {
 	for _, l := range list {
 		if address := c.more["address"]; address != "" {
 			l.IP = address
+		} else if remote := c.remoteHost(); remote != "" && (l.iface() == "[::]" || net.ParseIP(l.IP).IsLoopback()) {
+			l.IP = remote
 		}
 		host := l.IP
 		if l.iface() == "[::]" {

@@ -109,6 +109,7 @@ func (c *call) move(match string, to any) (output, error) {
 		for j.State == "running" || j.State == "paused" {
 			shown.say("%s", j.bar())
 			time.Sleep(pollPause)
+			j = jobOf{ID: j.ID} // the API omits a problem that is over
 			if err := c.client.get(api("jobs", j.ID), &j); err != nil {
 				return output{}, fail(exitUnavailable, "job %s goes on; list_jobs shows how far it is: %v", j.ID, err)
 			}

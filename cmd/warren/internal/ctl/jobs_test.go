@@ -9,7 +9,7 @@ const doneJob = `{"id":"7-1","vhost":"/","queue":"dead","state":"done","to":"ori
 
 // TestMovingWaitsForTheJob and shows what came of it.
 func TestMovingWaitsForTheJob(t *testing.T) {
-	begun := strings.Replace(doneJob, "done", "running", 1)
+	begun := strings.Replace(doneJob, `"done"`, `"running","problem":"full for now"`, 1)
 	f := newFake(t, map[string]string{
 		"POST /api/queues/%2F/dead/moves": "201 " + begun, "GET /api/jobs/7-1": doneJob, "GET /api/jobs": "[" + doneJob + "]",
 		"PUT /api/jobs/7-1": doneJob, "DELETE /api/jobs/7-1": doneJob,

@@ -45,6 +45,9 @@ var listings = []listing{
 	{name: "list_queues", group: healthGroup, args: "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...] [--timeout <timeout>]",
 		help: "Lists queues and their properties", path: "queues/{vhost}",
 		banner: func(c *call) string {
+			if c.timeout == timeoutMax {
+				return fmt.Sprintf("Listing queues for vhost %s ...", c.host())
+			}
 			return fmt.Sprintf("Timeout: %.1f seconds ...\nListing queues for vhost %s ...", c.seconds(), c.host())
 		},
 		base: "name messages", more: queueColumns, absent: noError, rows: queuesListed},

@@ -42,8 +42,8 @@ func TestAnExportThatPowerShellSavedIsImported(t *testing.T) {
 }
 
 func TestPeekingAtAMessageWithoutProperties(t *testing.T) {
-	f := newFake(t, map[string]string{"GET /api/queues/%2F/q/messages?count=1&truncate=64&from=": `{"messages":[{"payload":"hi","properties":[]}]}`})
-	if stdout, stderr, code := f.run(queues, "peek", "q", "1"); code != exitOK || !strings.Contains(stdout, "\thi\n") {
+	f := newFake(t, map[string]string{"GET /api/queues/%2F/q/messages?count=1&truncate=64&from=": `{"messages":[{"payload":"hi","properties":[],"delivery_count":3}]}`})
+	if stdout, stderr, code := f.run(queues, "peek", "q", "1"); code != exitOK || !strings.Contains(stdout, "\thi\n") || !strings.Contains(stdout, "x-delivery-count\t3\n") {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
 	}
 }

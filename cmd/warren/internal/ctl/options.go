@@ -105,7 +105,9 @@ func readTimeout(text string) (float64, error) {
 func (o *options) interpret() (err error) {
 	o.node, o.vhost, o.formatter = o.more["node"], o.more["vhost"], o.more["formatter"]
 	o.quiet = o.has("silent") || o.has("quiet")
-	if text, given := o.more["timeout"]; given && text != "infinity" {
+	if text, given := o.more["timeout"]; text == "infinity" {
+		o.timeout = timeoutMax
+	} else if given {
 		if o.timeout, err = readTimeout(text); err != nil {
 			return err
 		}

@@ -1,11 +1,16 @@
 package ctl
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // changes are the requests that were no questions.
@@ -95,8 +100,34 @@ func TestARequestIsNotRedirectedToSomethingElse(t *testing.T) {
 }
 
 func TestATerminalObeysNoName(t *testing.T) {
-	f := newFake(t, map[string]string{"GET /api/queues/%2F": `[{"name":"\u001b[2Jé\u0000\u007f\n\\"}]`})
+	f := newFake(t, map[string]string{"GET /api/queues/%2F": `[{"name":"\u001b[2Jé\u0000\u007f\n\\","arguments":{"k\u001b":["\u001b\n"]}}]`})
+	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "arguments"); stdout != `[{"k\x1b",["\033\n"]}]`+"\n" {
+		t.Errorf("it shows the arguments as %q", stdout)
+	}
 	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "name"); stdout != `\033[2Jé\000\177\n\\`+"\n" {
 		t.Errorf("it shows %q", stdout)
+	}
+}
+
+func TestAnInfiniteTimeoutIsNotTheDefault(t *testing.T) {
+	o, _, err := parse([]string{"--timeout", "infinity"})
+	if got := duration((&call{options: o}).seconds()); err != nil || got < 365*24*time.Hour {
+		t.Errorf("a command may take %v: %v", got, err)
+	}
+}
+
+// TestFilesOfThisMachineAreNotShownAsAnotherNodes covers the commands that open what the node names.
+func TestFilesOfThisMachineAreNotShownAsAnotherNodes(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"GET /api/overview": `{"node":"n"}`, "GET /api/nodes/n": fmt.Sprintf(`{"name":"n","os_pid":%d,"log_files":["/dev/null"]}`, os.Getpid()),
+		"GET /control/settings": "{}",
+	})
+	far := dialingClient(func(context.Context) (net.Conn, error) { return net.Dial("tcp", f.server.Listener.Addr().String()) }, time.Minute)
+	far.base = "http://far.example:25672"
+	for _, name := range []string{"log_tail", "certificates", "os_env"} {
+		c := &call{client: far, cmd: find(diagnostics, name)}
+		if _, err := c.cmd.run(c); err == nil || !strings.Contains(err.Error(), "run it on far.example") {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }

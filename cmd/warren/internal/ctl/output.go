@@ -175,7 +175,7 @@ func term(value any) string {
 	case nil:
 		return "undefined"
 	case string:
-		return `"` + v + `"`
+		return `"` + escapes.Replace(v) + `"`
 	case object:
 		parts := each(sorted(v), func(key string) string { return fmt.Sprintf("{%q,%s}", key, term(v[key])) })
 		return "[" + strings.Join(parts, ",") + "]"

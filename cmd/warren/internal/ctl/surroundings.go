@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -117,8 +118,11 @@ func OpenSSLName(name string) string {
 	return strings.NewReplacer("TLS_", "", "_WITH_", "-", "AES_128", "AES128", "AES_256", "AES256", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-").Replace(name)
 }
 
-// ownCertificates reads the certificate files named in the settings. It assumes that they are on this machine.
+// ownCertificates reads the certificate files named in the settings.
 func ownCertificates(c *call) (output, error) {
+	if err := c.needThisMachine(); err != nil {
+		return output{}, err
+	}
 	var settings map[string]string
 	if err := c.client.get("/control/settings", &settings); err != nil {
 		return output{}, asData(err)
@@ -149,10 +153,10 @@ func ownCertificates(c *call) (output, error) {
 // secretWords mark the names of variables that hold secrets.
 var secretWords = []string{"PASS", "SECRET", "COOKIE", "KEY"}
 
-// brokerEnvironment reads the environment of the broker's process. It assumes that the process is on this machine.
+// brokerEnvironment reads the environment of the broker's process.
 func brokerEnvironment(c *call) (output, error) {
 	_, n, err := c.self()
-	if err != nil {
+	if err = cmp.Or(err, c.needThisMachine()); err != nil {
 		return output{}, err
 	}
 	text, err := os.ReadFile(filepath.Join("/proc", n.PID.String(), "environ"))

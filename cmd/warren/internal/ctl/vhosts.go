@@ -127,7 +127,7 @@ func addVHost(c *call) (output, error) {
 func vhostKeyStatus(c *call) (output, error) {
 	var key struct{ Nodes []object }
 	err := c.client.get(api("vhosts", c.args[0], "key"), &key)
-	return tabulate(key.Nodes, "node", "done", "groups_left", "messages"), asData(err)
+	return tabulate(key.Nodes, "node", "done", "groups_left", "messages", "unreadable", "silent"), asData(err)
 }
 
 func (c *call) trace(on bool, done string) (output, error) {
