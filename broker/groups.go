@@ -153,7 +153,7 @@ func (g *groups) markUsed(q *topology.Queue, c queue.Command) {
 		err = to.Propose(oplog.Batch{Data: queue.Encode(c)})
 	}
 	if err != nil {
-		g.start.logger.Warn().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).Msg("a queue has not heard that it is used")
+		g.start.logger.Warn().Err(err).Str("vhost", q.VHost).Str("queue", q.Name).Msg("a queue's expiry timer could not be renewed")
 	}
 }
 

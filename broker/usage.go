@@ -99,7 +99,7 @@ func (a *accountant) work(ctx context.Context) {
 	for _, g := range a.groups.listLed() {
 		hours := a.ask(ctx, g, since)
 		if err := a.file(filing, g, hours); err != nil {
-			a.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("what was used in an hour that is over stays in the log for now")
+			a.config.Logger.Warn().Err(err).Uint64("group", g.ID).Msg("the usage of a past hour could not be filed, and stays in the log for now")
 		}
 	}
 	a.bill(now)

@@ -226,7 +226,7 @@ func (a *Announcer) run() {
 			}
 			a.flush()
 			if n := a.dropped.Swap(0); n > 0 {
-				a.Logger.Warn().Int64("announcements", n).Msg("more happened than could be told")
+				a.Logger.Warn().Int64("announcements", n).Msg("too many events: some were dropped")
 			}
 			a.room.Release(taken)
 		case <-a.ctx.Done():

@@ -81,7 +81,7 @@ func (g *Group) readable(s *queue.Set, effects []queue.Effect) []queue.Effect {
 		}
 		ended = e.Consumer
 		g.logger.Warn().Uint64("queue", uint64(e.Queue)).Uint64("offset", e.Ready).
-			Msg("a reader of a stream is cancelled: what it was given and has not got was dropped meanwhile")
+			Msg("a stream consumer is cancelled: retention has dropped messages that were still on their way to it")
 		kept = append(kept, cancelled(e))
 	}
 	return kept

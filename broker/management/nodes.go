@@ -79,7 +79,7 @@ func overviewRoutes() []route {
 		api.Get("/nodes", api.Monitor, (*request).listNodes, "The nodes"),
 		api.Get("/nodes/{node}", api.Monitor, api.Of((*request).node, (*request).getNode), "A node"),
 		api.Get("/nodes/{node}/memory", api.Monitor, api.Of((*request).node, (*request).nodeMemory), "What a node's memory is used for"),
-		api.Get("/nodes/{node}/memory/relative", api.Monitor, api.Of((*request).node, (*request).nodeMemoryShares), "The same in percent"),
+		api.Get("/nodes/{node}/memory/relative", api.Monitor, api.Of((*request).node, (*request).nodeMemoryShares), "A node's memory use in percent"),
 		api.Get("/nodes/{node}/memory/ets", api.Monitor, tables, "Erlang's tables: there are none"),
 		api.Get("/nodes/{node}/memory/ets/relative", api.Monitor, tables, "Erlang's tables: there are none"),
 		api.Get("/nodes/{node}/memory/ets/{filter}", api.Monitor, tables, "Erlang's tables: there are none"),

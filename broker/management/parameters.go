@@ -23,8 +23,8 @@ func parameterRoutes() []route {
 		api.Delete("/global-parameters/{name}", api.Policymaker, (*request).deleteGlobal, "Delete a global parameter"),
 		api.Get("/vhost-limits", api.AnyUser, api.InVHosts(api.VHostMonitor, (*request).listVHostLimits), "The limits of vhosts"),
 		api.Get("/vhost-limits/{vhost}", api.VHostMonitor, api.InVHosts(api.VHostMonitor, (*request).listVHostLimits), "The limits of a vhost"),
-		api.Put("/vhost-limits/{vhost}/{limit}", api.Administrator, api.WithBody((*request).putVHostLimit, "value"), "Limit what a vhost may have"),
-		api.Delete("/vhost-limits/{vhost}/{limit}", api.Administrator, (*request).deleteVHostLimit, "Take a limit away"),
+		api.Put("/vhost-limits/{vhost}/{limit}", api.Administrator, api.WithBody((*request).putVHostLimit, "value"), "Set a limit of a vhost"),
+		api.Delete("/vhost-limits/{vhost}/{limit}", api.Administrator, (*request).deleteVHostLimit, "Remove a limit of a vhost"),
 		api.Get("/cluster-name", api.AnyUser, (*request).getClusterName, "The name of the cluster"),
 		api.Put("/cluster-name", api.Administrator, api.WithBody((*request).putClusterName, "name"), "Name the cluster"),
 	}

@@ -14,20 +14,20 @@ func permissionRoutes() []route {
 	getTopics, deleteTopics := api.Of(someRights(topicPermissionsOf), (*request).getTopicPermissions), api.Of(someRights(topicPermissionsOf), (*request).deleteTopicPermissions)
 	putTopic := api.WithBody((*request).putTopicPermission, "exchange", "write", "read")
 	return []route{
-		api.Get("/permissions", api.Administrator, list, "Who may do what where"),
-		api.Get("/permissions/{vhost}/{user}", api.Administrator, api.Of(someRights(permissionsOf), (*request).getPermission), "What a user may do in a vhost"),
-		api.Put("/permissions/{vhost}/{user}", api.Administrator, api.WithBody((*request).putPermission, "configure", "write", "read"), "Let a user do things in a vhost"),
-		api.Delete("/permissions/{vhost}/{user}", api.Administrator, (*request).deletePermission, "Let a user into a vhost no more"),
-		api.Get("/topic-permissions", api.Administrator, listTopics, "Which routing keys users may use"),
+		api.Get("/permissions", api.Administrator, list, "The permissions of all users"),
+		api.Get("/permissions/{vhost}/{user}", api.Administrator, api.Of(someRights(permissionsOf), (*request).getPermission), "A user's permissions in a vhost"),
+		api.Put("/permissions/{vhost}/{user}", api.Administrator, api.WithBody((*request).putPermission, "configure", "write", "read"), "Set a user's permissions in a vhost"),
+		api.Delete("/permissions/{vhost}/{user}", api.Administrator, (*request).deletePermission, "Remove a user's permissions in a vhost"),
+		api.Get("/topic-permissions", api.Administrator, listTopics, "The topic permissions of all users"),
 		api.Get("/topic-permissions/{vhost}/{user}", api.Administrator, getTopics, "A user's topic permissions in a vhost"),
-		api.Put("/topic-permissions/{vhost}/{user}", api.Administrator, putTopic, "Narrow a user's routing keys"),
+		api.Put("/topic-permissions/{vhost}/{user}", api.Administrator, putTopic, "Set a topic permission"),
 		api.Delete("/topic-permissions/{vhost}/{user}", api.Administrator, deleteTopics, "Widen them again"),
-		api.Get("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, getTopics, "The same as without the exchange"),
-		api.Put("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, putTopic, "The same as without the exchange"),
-		api.Delete("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, deleteTopics, "Widen a user's routing keys with one exchange"),
-		api.Get("/vhosts/{vhost}/permissions", api.Administrator, list, "Who may do what in a vhost"),
+		api.Get("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, getTopics, "A user's topic permissions in a vhost; the exchange in the path is ignored"),
+		api.Put("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, putTopic, "Set a topic permission; the exchange in the path is ignored"),
+		api.Delete("/topic-permissions/{vhost}/{user}/{exchange}", api.Administrator, deleteTopics, "Remove a user's topic permission for one exchange"),
+		api.Get("/vhosts/{vhost}/permissions", api.Administrator, list, "The permissions in a vhost"),
 		api.Get("/vhosts/{vhost}/topic-permissions", api.Administrator, listTopics, "The topic permissions of a vhost"),
-		api.Get("/users/{user}/permissions", api.Administrator, list, "What a user may do, by vhost"),
+		api.Get("/users/{user}/permissions", api.Administrator, list, "A user's permissions, by vhost"),
 		api.Get("/users/{user}/topic-permissions", api.Administrator, listTopics, "A user's topic permissions"),
 	}
 }

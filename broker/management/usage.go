@@ -17,7 +17,7 @@ import (
 )
 
 func usageRoutes() []route {
-	return []route{api.Get("/usage", api.Monitor, (*request).usage, "What users have used of vhosts, by the hour; as JSON or CSV")}
+	return []route{api.Get("/usage", api.Monitor, (*request).usage, "Usage of vhosts by user and hour, as JSON or CSV")}
 }
 
 // usageHere returns the usage that the groups led on this node have not yet written to the metadata.

@@ -14,15 +14,15 @@ import (
 func userRoutes() []route {
 	return []route{
 		api.Get("/users", api.Administrator, (*request).listUsers, "All users"),
-		api.Get("/users/without-permissions", api.Administrator, (*request).listIdleUsers, "Users that may do nothing in any vhost"),
+		api.Get("/users/without-permissions", api.Administrator, (*request).listIdleUsers, "Users without permissions in any vhost"),
 		api.Post("/users/bulk-delete", api.Administrator, api.WithBody((*request).deleteUsers, "users"), "Delete several users"),
 		api.Get("/users/{user}", api.Administrator, api.Of((*request).user, (*request).getUser), "A user"),
 		api.Put("/users/{user}", api.Administrator, api.WithBody((*request).putUser), "Make or change a user"),
 		api.Delete("/users/{user}", api.Administrator, (*request).deleteUser, "Delete a user"),
 		api.Get("/user-limits", api.Administrator, (*request).listUserLimits, "The limits of all users"),
 		api.Get("/user-limits/{user}", api.OwnUser, api.Of((*request).user, (*request).getUserLimits), "The limits of a user"),
-		api.Put("/user-limits/{user}/{limit}", api.Administrator, api.WithBody((*request).putUserLimit, "value"), "Limit what a user may have"),
-		api.Delete("/user-limits/{user}/{limit}", api.Administrator, (*request).deleteUserLimit, "Take a limit away"),
+		api.Put("/user-limits/{user}/{limit}", api.Administrator, api.WithBody((*request).putUserLimit, "value"), "Set a limit of a user"),
+		api.Delete("/user-limits/{user}/{limit}", api.Administrator, (*request).deleteUserLimit, "Remove a limit of a user"),
 	}
 }
 

@@ -20,9 +20,9 @@ func vhostRoutes() []route {
 		api.Get("/vhosts/{vhost}", api.Administrator, api.Of((*request).vhost, (*request).getVHost), "A vhost"),
 		api.Put("/vhosts/{vhost}", api.Administrator, api.WithBody((*request).putVHost), "Make or change a vhost"),
 		api.Delete("/vhosts/{vhost}", api.Administrator, (*request).deleteVHost, "Delete a vhost and all that is in it"),
-		api.Post("/vhosts/{vhost}/deletion/protection", api.Administrator, (*request).protectVHost, "Let a vhost be deleted no more"),
-		api.Delete("/vhosts/{vhost}/deletion/protection", api.Administrator, api.Of((*request).vhost, (*request).unprotectVHost), "Let a vhost be deleted again"),
-		api.Get("/vhosts/{vhost}/key", api.Administrator, api.Of((*request).vhost, (*request).getVHostKey), "How far messages are sealed with the newest key of an encrypted vhost"),
+		api.Post("/vhosts/{vhost}/deletion/protection", api.Administrator, (*request).protectVHost, "Protect a vhost from deletion"),
+		api.Delete("/vhosts/{vhost}/deletion/protection", api.Administrator, api.Of((*request).vhost, (*request).unprotectVHost), "Remove a vhost's protection from deletion"),
+		api.Get("/vhosts/{vhost}/key", api.Administrator, api.Of((*request).vhost, (*request).getVHostKey), "Progress of re-encrypting a vhost's messages with its newest key"),
 		api.Post("/vhosts/{vhost}/key", api.Administrator, (*request).renewVHostKey, "Give an encrypted vhost a new key"),
 		api.Post("/vhosts/{vhost}/start/{node}", api.Administrator, (*request).startVHost, "Start a vhost on a node"),
 	}

@@ -23,8 +23,8 @@ func counted(name, help string, k stats.Kind) metric[channelRow] {
 var channelFamilies = []family[channelRow]{
 	{"channel_metrics", []metric[channelRow]{
 		{"channel_consumers", gauge, "How many consumers a channel has", func(c *channelRow) float64 { return float64(c.Consumers) }, nil},
-		{"channel_messages_unacked", gauge, "Deliveries that a channel has not settled", func(c *channelRow) float64 { return float64(c.Unacked) }, nil},
-		{"channel_messages_unconfirmed", gauge, "Messages whose confirm a channel waits for", func(c *channelRow) float64 { return float64(c.Unconfirmed) }, nil},
+		{"channel_messages_unacked", gauge, "Unacknowledged deliveries of a channel", func(c *channelRow) float64 { return float64(c.Unacked) }, nil},
+		{"channel_messages_unconfirmed", gauge, "Messages of a channel that are not confirmed yet", func(c *channelRow) float64 { return float64(c.Unconfirmed) }, nil},
 		{"channel_messages_uncommitted", gauge, "Messages that wait for the commit of a transaction", func(c *channelRow) float64 { return float64(c.Uncommitted) }, nil},
 		{"channel_acks_uncommitted", gauge, "Acknowledgements in a transaction not yet committed", func(c *channelRow) float64 { return float64(c.UncommittedAcks) }, nil},
 		{"consumer_prefetch", gauge, "The prefetch count that a channel gives to new consumers", func(c *channelRow) float64 { return float64(c.Prefetch) }, nil},
@@ -41,7 +41,7 @@ var channelFamilies = []family[channelRow]{
 		counted("channel_get_total", "Messages fetched with basic.get, acknowledged automatically", stats.GetNoAck),
 		counted("channel_messages_delivered_ack_total", "Messages delivered to consumers, to be acknowledged", stats.Deliver),
 		counted("channel_messages_delivered_total", "Messages delivered to consumers, acknowledged automatically", stats.DeliverNoAck),
-		counted("channel_messages_redelivered_total", "Messages delivered once more", stats.Redeliver),
+		counted("channel_messages_redelivered_total", "Messages redelivered", stats.Redeliver),
 		counted("channel_messages_acked_total", "Messages acknowledged by consumers", stats.Ack),
 		counted("channel_get_empty_total", "Calls of basic.get that fetched no message", stats.GetEmpty),
 	}},
@@ -77,6 +77,6 @@ var exchangeFamilies = []family[exchangeRow]{
 	{"exchange_metrics", []metric[exchangeRow]{
 		ofExchange("exchange_messages_published_total", "Messages published into an exchange", stats.PublishIn, stats.Publish),
 		ofExchange("exchange_messages_unroutable_returned_total", "Mandatory messages for which an exchange had no queue", stats.ReturnUnroutable, stats.ReturnUnroutable),
-		ofExchange("exchange_messages_unroutable_dropped_total", "Other messages for which an exchange had no queue", stats.DropUnroutable, stats.DropUnroutable),
+		ofExchange("exchange_messages_unroutable_dropped_total", "Messages dropped because an exchange had no queue for them", stats.DropUnroutable, stats.DropUnroutable),
 	}},
 }

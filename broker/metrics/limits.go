@@ -12,12 +12,12 @@ import (
 func (s *Server) held(p *page) {
 	const name = "warren_limit_held_seconds"
 	now := time.Now()
-	p.head(name, gauge, "For how long a limit of a rate has held clients back without a pause; only limits that do")
+	p.head(name, gauge, "How long a rate limit has throttled clients without a pause; only for limits that are throttling")
 	for _, h := range s.Registry.Rates.Holding(now) {
 		p.series(name, label("limit", h.What.String(), "of", h.Of.String(), "name", h.Name, "vhost", h.In), now.Sub(h.Since).Seconds())
 	}
 	const used = "warren_quota_used_ratio"
-	p.head(used, gauge, "How much of a quota of stored messages or bytes is used; only quotas of those who have published here")
+	p.head(used, gauge, "Used share of a quota of stored messages or bytes; only for users and vhosts that have published on this node")
 	for _, q := range s.Registry.Rates.Quotas() {
 		p.series(used, label("limit", q.What.String(), "of", q.Of.String(), "name", q.Name), float64(q.Kept)/float64(max(q.Limit, 1)))
 	}
@@ -28,7 +28,7 @@ func (s *Server) held(p *page) {
 		}
 	})
 	const many = "warren_connections_held_back"
-	p.head(many, gauge, "Connections that a limit of a rate holds back, by the limit; only limits that do")
+	p.head(many, gauge, "Connections throttled by a rate limit; only for limits that are throttling")
 	for of, counts := range connections {
 		for what, n := range counts {
 			if n > 0 {

@@ -60,7 +60,7 @@ func (s *Server) bounds() []number {
 	}
 	return []number{
 		{"process_max_fds", gauge, "Limit of open file descriptors", float64(limits.OpenFilesMax())},
-		{"resident_memory_limit_bytes", gauge, "Memory from which on publishers are blocked", float64(memory)},
+		{"resident_memory_limit_bytes", gauge, "Memory at which publishers are blocked", float64(memory)},
 		{"disk_space_available_limit_bytes", gauge, "Free disk space below which publishers are blocked", float64(disk)},
 		{"erlang_uptime_seconds", gauge, "Time since the node started", time.Since(s.Started).Seconds()},
 	}
@@ -75,7 +75,7 @@ func (s *Server) persister() []number {
 	return []number{
 		{"io_write_bytes_total", counter, "Bytes written to the disk", float64(u.Written)},
 		{"io_sync_ops_total", counter, "Syncs of the log", float64(u.Syncs)},
-		{"io_sync_time_seconds_total", counter, "Time that these syncs took", u.SyncSeconds},
+		{"io_sync_time_seconds_total", counter, "Time spent in syncs of the log", u.SyncSeconds},
 	}
 }
 
@@ -132,7 +132,7 @@ func global(p *page, all *nodeView) {
 		{"messages_delivered_get_manual_ack_total", "Messages delivered by basic.get, to be acknowledged", []stats.Kind{stats.Get}},
 		{"messages_delivered_get_auto_ack_total", "Messages delivered by basic.get, acknowledged automatically", []stats.Kind{stats.GetNoAck}},
 		{"messages_get_empty_total", "Calls of basic.get that fetched no message", []stats.Kind{stats.GetEmpty}},
-		{"messages_redelivered_total", "Messages delivered once more", []stats.Kind{stats.Redeliver}},
+		{"messages_redelivered_total", "Messages redelivered", []stats.Kind{stats.Redeliver}},
 		{"messages_acknowledged_total", "Messages acknowledged by consumers", []stats.Kind{stats.Ack}},
 	} {
 		p.head("rabbitmq_global_"+m.name, counter, m.help)
@@ -163,7 +163,7 @@ var sizeLabels = [...]string{"100.0", "1000.0", "10000.0", "100000.0", "1e+06", 
 
 func sizes(p *page, c stats.Sizes) {
 	const name = "rabbitmq_message_size_bytes"
-	p.head(name, histogram, "How large the bodies of published messages were")
+	p.head(name, histogram, "Body sizes of published messages")
 	sum := uint64(0)
 	for i, n := range c.Buckets {
 		sum += n
@@ -176,7 +176,7 @@ func sizes(p *page, c stats.Sizes) {
 // confirms writes the histogram of confirm latency.
 func confirms(p *page, l *stats.Latencies) {
 	const name = "warren_confirm_seconds"
-	p.head(name, histogram, "Time from a message being read until its publisher is sent the confirm, of some messages")
+	p.head(name, histogram, "Time from reading a message to sending its confirm, for a sample of messages")
 	buckets, sum := l.Load()
 	all := int64(0)
 	for i, n := range buckets {
@@ -194,8 +194,8 @@ func confirms(p *page, l *stats.Latencies) {
 func (s *Server) alarms(p *page) {
 	is := map[bool]float64{true: 1}
 	p.numbers("rabbitmq_alarms_", []number{
-		{"free_disk_space_watermark", untyped, "1 while publishers are blocked for want of disk space", is[s.Alarms.Raised(limits.Disk)]},
-		{"memory_used_watermark", untyped, "1 while publishers are blocked for want of memory", is[s.Alarms.Raised(limits.Memory)]},
+		{"free_disk_space_watermark", untyped, "1 while the disk alarm blocks publishers", is[s.Alarms.Raised(limits.Disk)]},
+		{"memory_used_watermark", untyped, "1 while the memory alarm blocks publishers", is[s.Alarms.Raised(limits.Memory)]},
 	})
 }
 
@@ -222,7 +222,7 @@ func (s *Server) own(p *page) {
 		{"goroutines", gauge, "Goroutines", float64(runtime.NumGoroutine())},
 		{"heap_bytes", gauge, "Memory that is in use on the heap", float64(m.HeapInuse)},
 		{"gc_runs_total", counter, "Garbage collections", float64(m.NumGC)},
-		{"gc_pause_seconds_total", counter, "Time the process stood still for them", float64(m.PauseTotalNs) / 1e9},
+		{"gc_pause_seconds_total", counter, "Time that garbage collections have paused the process", float64(m.PauseTotalNs) / 1e9},
 	})
 	s.routeMetrics(p)
 	s.held(p)
@@ -234,15 +234,15 @@ func (s *Server) own(p *page) {
 	u := s.Storage()
 	p.numbers("warren_store_", []number{
 		{"syncs_total", counter, "Syncs of the log", float64(u.Syncs)},
-		{"sync_seconds_total", counter, "Time that these syncs took", u.SyncSeconds},
+		{"sync_seconds_total", counter, "Time spent in syncs of the log", u.SyncSeconds},
 		{"log_bytes_total", counter, "Bytes written to the log", float64(u.LogBytes)},
-		{"written_bytes_total", counter, "Bytes written at all", float64(u.Written)},
+		{"written_bytes_total", counter, "Bytes written to the log, tables and blob files", float64(u.Written)},
 		{"disk_bytes", gauge, "Bytes that the data directory takes", float64(u.DiskBytes)},
 		{"entry_bytes", gauge, "Bytes of the log's entries that are kept", float64(u.HeldBytes)},
 	})
 	each(p, "warren_group_", []metric[GroupProgress]{
 		{"entries_total", counter, "Entries of a group's log that were applied", func(g *GroupProgress) float64 { return float64(g.Entries) }, nil},
-		{"entry_bytes_total", counter, "Bytes of these entries", func(g *GroupProgress) float64 { return float64(g.Bytes) }, nil},
+		{"entry_bytes_total", counter, "Bytes of the entries that were applied", func(g *GroupProgress) float64 { return float64(g.Bytes) }, nil},
 		{"applied_index", gauge, "Newest entry that was applied", func(g *GroupProgress) float64 { return float64(g.Applied) }, nil},
 		{"lag_entries", gauge, "Entries that are committed and not applied yet", func(g *GroupProgress) float64 { return float64(g.Committed - min(g.Applied, g.Committed)) }, nil},
 		{"cold_reads_total", counter, "Entries that were read from the disk", func(g *GroupProgress) float64 { return float64(g.ColdReads) }, nil},

@@ -144,7 +144,7 @@ func cluster(p *page, c *topology.Catalog, f *filter) {
 		}
 	}
 	if f.families["exchange_bindings"] {
-		exchanges("exchange_bindings", "Bindings whose source an exchange is", func(x *topology.Exchange) (n float64) {
+		exchanges("exchange_bindings", "Bindings that have an exchange as their source", func(x *topology.Exchange) (n float64) {
 			x.Outgoing(func(*topology.Edge) bool { n++; return true })
 			return n
 		})

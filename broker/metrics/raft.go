@@ -12,15 +12,15 @@ var raftMetrics = []metric[GroupProgress]{
 	{"raft_last_applied", gauge, "The last applied index", func(g *GroupProgress) float64 { return float64(g.Applied) }, nil},
 	{"raft_last_written_index", counter, "The last index of the log that is on the disk", func(g *GroupProgress) float64 { return float64(g.Written) }, nil},
 	{"raft_snapshot_index", counter, "The current snapshot index", func(g *GroupProgress) float64 { return float64(g.Snapshot) }, nil},
-	{"raft_commit_latency_seconds", gauge, "Time from an entry being written to the log until it is committed, of one entry a moment ago",
+	{"raft_commit_latency_seconds", gauge, "Time from writing an entry to its commit, for a recent entry",
 		func(g *GroupProgress) float64 { return g.Latency.Seconds() }, nil},
 }
 
 // memberMetrics are about the members of groups that are led here.
 var memberMetrics = []metric[GroupProgress]{
-	{"members", gauge, "Members of a group that vote", func(g *GroupProgress) float64 { return float64(g.Members) }, nil},
+	{"members", gauge, "Voting members of a group", func(g *GroupProgress) float64 { return float64(g.Members) }, nil},
 	{"member_lag_entries", gauge, "Entries that the slowest of the other members does not have yet", func(g *GroupProgress) float64 { return float64(g.Behind) }, nil},
-	{"member_silent_seconds", gauge, "Time since the other member was heard of which nothing was heard for the longest", func(g *GroupProgress) float64 { return g.Silent.Seconds() }, nil},
+	{"member_silent_seconds", gauge, "Longest time since a message from any one of the other members", func(g *GroupProgress) float64 { return g.Silent.Seconds() }, nil},
 }
 
 // members writes the progress of the other members of the groups led here, so each group appears on one node's page.
@@ -51,6 +51,6 @@ func (s *Server) slowestCommit(p *page) {
 	for _, g := range s.Storage().Groups {
 		most = max(most, g.Latency.Seconds())
 	}
-	p.head(name, gauge, "The longest time to a commit that one of the groups has measured last")
+	p.head(name, gauge, "Highest recent commit latency among the groups")
 	p.series(name, `ra_system="quorum_queues"`, most)
 }

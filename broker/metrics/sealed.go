@@ -15,5 +15,5 @@ func (s *Server) sealed(p *page) {
 		}
 		p.series(open, label("vhost", v.VHost), is)
 	}
-	p.one("warren_sealed_messages_refused_total", counter, "Messages that were not what was sealed, and were not delivered", float64(s.Keys.Refused()))
+	p.one("warren_sealed_messages_refused_total", counter, "Encrypted messages that failed their integrity check, and were not delivered", float64(s.Keys.Refused()))
 }

@@ -17,10 +17,10 @@ func (s *Server) used(p *page) {
 	each(p, "warren_usage_", []metric[queue.AccountUsage]{
 		{"published_total", counter, "Messages that users have published", func(u *queue.AccountUsage) float64 { return float64(u.Published) }, nil},
 		{"published_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.PublishedBytes) }, nil},
-		{"delivered_total", counter, "Messages that users were given", func(u *queue.AccountUsage) float64 { return float64(u.Delivered) }, nil},
+		{"delivered_total", counter, "Messages delivered to users", func(u *queue.AccountUsage) float64 { return float64(u.Delivered) }, nil},
 		{"delivered_bytes_total", counter, "Bytes of these", func(u *queue.AccountUsage) float64 { return float64(u.DeliveredBytes) }, nil},
-		{"stored_byte_seconds_total", counter, "Bytes that queues of users have kept, times for how long", func(u *queue.AccountUsage) float64 { return float64(u.StoredByteSeconds) }, nil},
-		{"connection_seconds_total", counter, "For how long connections were open", func(u *queue.AccountUsage) float64 { return float64(u.ConnectionMs) / 1000 }, nil},
+		{"stored_byte_seconds_total", counter, "Bytes held by users' queues, multiplied by the time they were held", func(u *queue.AccountUsage) float64 { return float64(u.StoredByteSeconds) }, nil},
+		{"connection_seconds_total", counter, "Time that connections were open", func(u *queue.AccountUsage) float64 { return float64(u.ConnectionMs) / 1000 }, nil},
 		{"requests_total", counter, "Requests of the HTTP API", func(u *queue.AccountUsage) float64 { return float64(u.Requests) }, nil},
 	}, list, func(u *queue.AccountUsage) string { return label("vhost", u.VHost, "user", u.User) })
 }

@@ -276,7 +276,7 @@ func (w *writer) propose(group uint64, c queue.Command) bool {
 func (w *writer) backend(group uint64) *dispatch.Backend {
 	b, err := w.door.Backend(group)
 	if err != nil {
-		w.logger.Error().Err(err).Uint64("group", group).Msg("a command has nowhere to go")
+		w.logger.Error().Err(err).Uint64("group", group).Msg("a command cannot be sent to its group")
 		return nil
 	}
 	return b

@@ -62,7 +62,7 @@ func (c *Copies) mayGiveUp(l *Layout) bool {
 	}
 	if c.round == nil {
 		c.round = &round{refused: true}
-		c.Logger.Error().Err(c.permanent).Msg("the node cannot be rid of this: as soon as all its groups would go on without it, it gives them up and begins anew")
+		c.Logger.Error().Err(c.permanent).Msg("the damage cannot be removed from the disk: once all groups can do without this node, it drops its copies and rejoins empty")
 		c.readAll() // a damaged copy must not count as good while this node waits, or another gives up an intact one
 	}
 	c.Member.Spare() // repeated in case the node was revived; a leader releases a copy only after leading for a while

@@ -12,7 +12,7 @@ import (
 type owners map[string]meta.KV
 
 // errMoved is returned for a transaction that failed because an owner has changed.
-var errMoved = errors.New("what a pair was to go with has changed")
+var errMoved = errors.New("the owner of a key has changed")
 
 // ownersOf looks up the owners in the mirror; ok is false if one is missing. An owner that the same transaction writes is left out: it has
 // this node's lease.

@@ -95,12 +95,12 @@ func (h *Host) Receive(from uint64, data []byte) {
 		}
 		message := &raftpb.Message{}
 		if err := proto.Unmarshal(data[:n], message); err != nil || message.GetFrom() != from || message.GetTo() != h.Node {
-			h.Logger.Error().Err(err).Uint64("from", from).Uint64("group", group).Msg("a message between nodes is none")
+			h.Logger.Error().Err(err).Uint64("from", from).Uint64("group", group).Msg("a message from another node is malformed")
 			return
 		}
 		data = data[n:]
 		if message.GetType() == raftpb.MsgSnap {
-			h.Logger.Error().Uint64("from", from).Uint64("group", group).Msg("a state comes as a stream, and not as a message")
+			h.Logger.Error().Uint64("from", from).Uint64("group", group).Msg("a snapshot arrived as a message instead of a stream, and is dropped")
 			continue
 		}
 		h.mu.Lock()

@@ -206,7 +206,7 @@ func (m *member) placeSnapshot(b *pebble.Batch, snapshot *raftpb.Snapshot) *inco
 	m.log.replace(m.entries, &in.head, snapshot.GetMetadata().GetConfState())
 	m.time.catchUp(in.head.Time)
 	m.changed = true
-	m.logger.Info().Uint64("index", in.head.Index).Msg("the state that another member has sent takes the place of the log")
+	m.logger.Info().Uint64("index", in.head.Index).Msg("a snapshot from another member replaces the log")
 	return in
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrUnknown is returned when it cannot be established whether a node still routes by an older view.
-var ErrUnknown = errors.New("the change is made, but so many nodes do not answer that they might go on without it")
+var ErrUnknown = errors.New("the change is made, but too many nodes do not answer to be sure that it is in effect everywhere")
 
 // Spread announces a committed change to all nodes, and returns when none routes by an older view any more.
 func (r *Rights) Spread(ctx context.Context, revision int64) error {

@@ -75,7 +75,7 @@ func (t *Transport) serveThrough(_ any, stream grpc.ServerStream) error {
 		connect, to = t.Connect, metadata.ValueFromIncomingContext(ctx, headerAddress)
 	}
 	if connect == nil || len(to) != 1 {
-		return status.Error(codes.Unimplemented, "this node connects nobody")
+		return status.Error(codes.Unimplemented, "this node does not relay connections")
 	}
 	conn, err := connect(ctx, to[0])
 	if err != nil {

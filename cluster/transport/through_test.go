@@ -32,13 +32,13 @@ func echo(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// TestAConnectionThroughAnother carries bytes both ways, and ends on both sides. Who connects nobody says so.
+// TestAConnectionThroughAnother carries bytes both ways, and ends on both sides. Who does not relay connections says so.
 func TestAConnectionThroughAnother(t *testing.T) {
 	a, b := newNode(t, 1, "c", "127.0.0.1:0"), newNode(t, 2, "c", "127.0.0.1:0")
 	a.Peer(2, b.address)
 	a.wait("found", Raft)
-	if _, err := a.Through(t.Context(), 2, "there"); err == nil || !strings.Contains(err.Error(), "connects nobody") {
-		t.Errorf("through a node that connects nobody: %v", err)
+	if _, err := a.Through(t.Context(), 2, "there"); err == nil || !strings.Contains(err.Error(), "does not relay connections") {
+		t.Errorf("through a node that does not relay connections: %v", err)
 	}
 
 	c, at := newNode(t, 3, "c", "127.0.0.1:0"), echo(t)

@@ -65,7 +65,7 @@ func (p *process) whileItRuns(what string, holds func() bool) {
 func (c *trio) caughtUp() {
 	c.t.Helper()
 	third := c.nodes[2]
-	third.whileItRuns("the node takes a snapshot", func() bool { return strings.Contains(third.stdout.String(), "takes the place of the log") })
+	third.whileItRuns("the node takes a snapshot", func() bool { return strings.Contains(third.stdout.String(), "replaces the log") })
 	var said string
 	defer func() { c.t.Log(said) }()
 	third.whileItRuns("nothing is wrong", func() bool {

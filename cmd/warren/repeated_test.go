@@ -51,5 +51,5 @@ func TestARepeatedChangeIsNotAnsweredBeforeAllHaveIt(t *testing.T) {
 // refusedForNow tells whether a client is asked to try again later.
 func refusedForNow(err error) bool {
 	refusal, is := errors.AsType[*amqp.Error](err)
-	return is && refusal.Code == amqp.ResourceLocked && strings.Contains(refusal.Reason, "so many nodes do not answer")
+	return is && refusal.Code == amqp.ResourceLocked && strings.Contains(refusal.Reason, "too many nodes do not answer to be sure")
 }

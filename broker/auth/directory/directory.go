@@ -84,7 +84,7 @@ func (d *Directory) Login(ctx context.Context, c *auth.Credentials) (*auth.Accou
 	case c.Password == "" && !c.Vouched: // a bind without a password succeeds but proves nothing (RFC 4513, 5.1.2)
 		return nil, auth.ErrRefused
 	case c.Password == "" && d.OtherBind.asUser():
-		return nil, errors.New("who logs in without a password, such as by a certificate, can be asked about only if there is auth_ldap.other_bind")
+		return nil, errors.New("a login without a password, such as by certificate, needs auth_ldap.other_bind")
 	}
 	tags, err := p.login(ctx)
 	d.log("login of %q: %v", c.User, err)
@@ -195,7 +195,7 @@ func (p *person) as(ctx context.Context, who Bind, do func(*ldap.Conn) error) er
 		switch {
 		case who.Anonymous:
 			if err := conn.UnauthenticatedBind(""); err != nil {
-				return fmt.Errorf("the server refuses whoever does not log in: %w", err)
+				return fmt.Errorf("the server refuses an anonymous bind: %w", err)
 			}
 		case who.DN != "":
 			if err := conn.Bind(who.DN, string(who.Password)); err != nil {

@@ -49,7 +49,7 @@ func New(c Config) *Service {
 	s := &Service{Config: c}
 	s.client = http.Client{Transport: c.Transport, Timeout: c.Timeout, CheckRedirect: func(to *http.Request, via []*http.Request) error {
 		if first := via[0].URL; to.URL.Host != first.Host || to.URL.Scheme != first.Scheme || len(via) > redirectsMax {
-			return errors.New("it sends passwords elsewhere")
+			return errors.New("it redirects, and passwords are not sent on")
 		}
 		return nil
 	}}

@@ -92,7 +92,7 @@ func NewIssuer(c IssuerConfig, files map[string]string) (*Issuer, error) {
 	i := &Issuer{IssuerConfig: c, given: jwkset.NewMemoryStorage(), files: len(files), turn: make(chan struct{}, 1)}
 	i.http = http.Client{Transport: c.Transport, Timeout: fetchTime, CheckRedirect: func(to *http.Request, via []*http.Request) error {
 		if to.URL.Scheme != "https" || len(via) > 3 {
-			return errors.New("it sends the broker elsewhere")
+			return errors.New("it redirects, which is not followed")
 		}
 		return nil
 	}}

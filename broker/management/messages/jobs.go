@@ -150,7 +150,7 @@ func (q *request) mayPublish(x *topology.Exchange, task *jobs.Task) error {
 // user who is not in it must be an administrator, or specify the missing part of the target.
 func (q *request) checkPerMessageTargets(task *jobs.Task, missing string) error {
 	if task.Checked && !q.Principal.HasTag(q.Catalog, api.TagAdministrator) {
-		return api.BadRequest("whose rights are not kept by this broker says " + missing)
+		return api.BadRequest("a user whose permissions come from another back end must specify " + missing)
 	}
 	return nil
 }

@@ -53,12 +53,12 @@ func (s *API) Routes() []api.Route {
 		api.Post("/messages/import", api.AnyUser, (*request).importMessages, "Put messages that were exported into the queues that they were in; with to=origin, into those in which they died"),
 		api.Get("/queues/{vhost}/{name}/deaths", api.VHostUser, api.Of((*request).readable, (*request).countDeaths), "Where the dead letters of a queue died, why and when; match=... picks some. See docs/messages.md"),
 		api.Post("/queues/{vhost}/{name}/moves", api.VHostUser, api.Of((*request).Queue, (*request).moveMessages), "Move messages elsewhere, such as dead letters back to where they came from: begins a job. See docs/messages.md"),
-		api.Post("/queues/{vhost}/{name}/get", api.VHostUser, (*request).getMessages, "Take messages out of a queue"),
+		api.Post("/queues/{vhost}/{name}/get", api.VHostUser, (*request).getMessages, "Get messages from a queue"),
 		api.Post("/exchanges/{vhost}/{name}/publish", api.VHostUser, (*request).publish, "Publish a message"),
-		api.Get("/jobs", api.AnyUser, (*request).listJobs, "The jobs that move messages, and how far they are. See docs/messages.md"),
+		api.Get("/jobs", api.AnyUser, (*request).listJobs, "The jobs that move messages, and their progress. See docs/messages.md"),
 		api.Get("/jobs/{job}", api.AnyUser, api.Of((*request).job, (*request).getJob), "A job"),
-		api.Put("/jobs/{job}", api.AnyUser, api.Of((*request).job, (*request).setJob), "Pause a job, or let it go on: state is paused or running"),
-		api.Delete("/jobs/{job}", api.AnyUser, api.Of((*request).job, (*request).cancelJob), "Cancel a job: what has not begun to move stays"),
+		api.Put("/jobs/{job}", api.AnyUser, api.Of((*request).job, (*request).setJob), "Pause or resume a job: state is paused or running"),
+		api.Delete("/jobs/{job}", api.AnyUser, api.Of((*request).job, (*request).cancelJob), "Cancel a job; messages that are not in transit yet stay"),
 	}, func(q *api.Request) *request { return &request{q, s} })
 }
 

@@ -50,11 +50,11 @@ func New(self *cluster.Self, h *history.Sampler, c *clients.API) *API {
 func (s *API) Routes() []api.Route {
 	return api.Bind([]api.RouteOf[*request]{
 		api.Get("/queues", api.AnyUser, api.InVHosts(api.VHostUser, (*request).listQueues), "The queues; type=..., policy=... and operator_policy=... pick some"),
-		api.Get("/queues/detailed", api.AnyUser, api.InVHosts(api.VHostUser, (*request).listQueues), "The queues with all there is to know of them"),
+		api.Get("/queues/detailed", api.AnyUser, api.InVHosts(api.VHostUser, (*request).listQueues), "The queues, with all details"),
 		api.Get("/queues/{vhost}", api.VHostUser, api.InVHosts(api.VHostUser, (*request).listQueues), "The queues of a vhost"),
 		api.Get("/queues/{vhost}/{name}", api.VHostUser, api.Of((*request).Queue, (*request).getQueue), "A queue"),
 		api.Put("/queues/{vhost}/{name}", api.VHostUser, api.WithBody((*request).putQueue), "Declare a queue"),
-		api.Post("/queues/{vhost}/{name}/actions", api.Administrator, (*request).actOnQueue, "Do something with a queue; there is no action"),
+		api.Post("/queues/{vhost}/{name}/actions", api.Administrator, (*request).actOnQueue, "Run an action on a queue; no action is supported"),
 		api.Get("/users/{user}/queues", api.AnyUser, (*request).listQueuesOfUser, "The queues that a user has declared"),
 	}, func(q *api.Request) *request { return &request{q, s} })
 }

@@ -39,7 +39,7 @@ var furtherCommands = slices.Concat([]*command{
 		run: func(*call) (output, error) {
 			return output{text: "tlsv1.3\ntlsv1.2", value: object{"versions": []string{"tlsv1.3", "tlsv1.2"}}}, nil
 		}},
-	{name: "refresh_trust_store", group: operationsGroup, help: "Reads the certificates of the trust store anew",
+	{name: "refresh_trust_store", group: operationsGroup, help: "Reloads the certificates of the trust store",
 		banner: bannerOf("Refreshing trust store certificates on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("trust-store", nil) }},
 	{name: "clear_auth_backend_cache", group: accessGroup, help: "Clears the cached answers of login back ends, on all nodes",

@@ -42,9 +42,9 @@ var healthCommands = []*command{
 		needs: answering, run: func(*call) (output, error) { return message("This command is DEPRECATED and is a no-op."), nil }},
 	{name: "check_port_connectivity", group: healthGroup, args: "[--address <address>]", help: "Connects to all listeners", tools: "!" + diagnostics, run: checkConnectivity,
 		banner: bannerOf("Testing TCP connections to all active listeners on node {node} using hostname resolution ...")},
-	{name: "check_port_listener", group: healthGroup, args: "<port>", least: 1, most: 1, help: "Checks that somebody listens on a port", tools: "!" + diagnostics, run: checkPort,
+	{name: "check_port_listener", group: healthGroup, args: "<port>", least: 1, most: 1, help: "Checks that the node listens on a port", tools: "!" + diagnostics, run: checkPort,
 		banner: bannerOf("Asking node {node} if there's an active listener on port {1} ...")},
-	{name: "check_protocol_listener", group: healthGroup, args: "<protocol>", least: 1, most: 1, help: "Checks that a protocol is listened for", tools: "!" + diagnostics, run: checkProtocol,
+	{name: "check_protocol_listener", group: healthGroup, args: "<protocol>", least: 1, most: 1, help: "Checks that the node listens for a protocol", tools: "!" + diagnostics, run: checkProtocol,
 		banner: bannerOf("Asking node {node} if there's an active listener for protocol {1} ...")},
 	{name: "listeners", group: healthGroup, help: "Lists listeners", tools: diagnostics, run: listListeners, banner: bannerOf("Asking node {node} to report its protocol listeners ...")},
 	{name: "check_virtual_hosts", group: healthGroup, help: "Checks that all vhosts are running", tools: "!" + diagnostics,
@@ -58,7 +58,7 @@ var healthCommands = []*command{
 	{name: "has_reached_target_cluster_size", group: healthGroup, help: "Checks that the cluster has its target size, and that groups are fully replicated",
 		tools: diagnostics + " " + upgrade, banner: bannerOf("Checking if target cluster size has been reached on node {node} ..."),
 		run: checkAPI("reached-target-cluster-size", "Target cluster size has been reached on node %s")},
-	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate ends soon", tools: "!" + diagnostics,
+	{name: "check_certificate_expiration", group: healthGroup, args: "--within <number> [--unit <unit>]", help: "Checks that no certificate expires soon", tools: "!" + diagnostics,
 		run: func(c *call) (output, error) {
 			unit, within := cmp.Or(c.more["unit"], "weeks"), cmp.Or(c.more["within"], "4")
 			return checkAPI("certificate-expiration/"+within+"/"+unit, "No certificates are expiring within "+within+" "+unit+".")(c)

@@ -36,7 +36,7 @@ var jobCommands = []*command{
 		}},
 	jobCommand("pause_job", "Pauses a job", http.MethodPut, map[string]string{"state": "paused"}),
 	jobCommand("resume_job", "Resumes a paused job", http.MethodPut, map[string]string{"state": "running"}),
-	jobCommand("cancel_job", "Ends a job: what has not begun to move stays", http.MethodDelete, nil),
+	jobCommand("cancel_job", "Cancels a job; messages that are not in transit yet stay", http.MethodDelete, nil),
 }
 
 // jobCommand returns a command that changes the state of a job.

@@ -20,7 +20,7 @@ import (
 
 var messageFileCommands = []*command{
 	{name: "export_messages", group: messagesGroup, args: "<queue> <file_path | \"-\"> [--vhost <vhost>] [--match <conditions>]", least: 2, most: 2, tools: "!",
-		help: "Writes messages of a queue to a file, a line of JSON for each, and takes none",
+		help: "Writes the messages of a queue to a file, one line of JSON each, without removing them",
 		banner: func(c *call) string {
 			if c.args[1] == "-" {
 				return ""

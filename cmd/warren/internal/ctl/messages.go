@@ -18,7 +18,7 @@ const messagesGroup = "Messages"
 
 var messageCommands = []*command{
 	{name: "browse_queue", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--offset <n>] [--since <time>] [--count <n>] [--match <conditions>]", least: 1, most: 1, tools: "!",
-		help:   "Shows messages of a queue and takes none",
+		help:   "Shows messages of a queue without removing them",
 		banner: bannerOf("Messages of queue '{1}' in vhost '{vhost}' ..."),
 		run:    func(c *call) (output, error) { return c.browse(c.more["match"], "50") }},
 	{name: "list_deaths", group: messagesGroup, args: "<queue> [--vhost <vhost>] [--match <conditions>]", least: 1, most: 1, tools: "!",

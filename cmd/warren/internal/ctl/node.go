@@ -42,7 +42,7 @@ var nodeCommands = []*command{
 			return output{}, err
 		}},
 	{name: "set_vm_memory_high_watermark", group: configGroup, args: "<fraction> | absolute <value>", least: 1, most: 2,
-		help:   "Sets the memory from which on publishers are blocked, until the broker ends",
+		help:   "Sets the memory at which publishers are blocked, until the broker stops",
 		banner: bannerOf("Setting memory threshold on {node} to {last} ..."),
 		run: func(c *call) (output, error) {
 			return limit(c, "absolute", "vm_memory_high_watermark.relative", "vm_memory_high_watermark.absolute")
@@ -53,18 +53,18 @@ var nodeCommands = []*command{
 		run: func(c *call) (output, error) {
 			return limit(c, "mem_relative", diskLimit, "disk_free_limit.relative")
 		}},
-	{name: "deactivate_free_disk_space_monitoring", group: operationsGroup, help: "Lets publishers go on however little disk is free, until the broker ends", tools: diagnostics,
+	{name: "deactivate_free_disk_space_monitoring", group: operationsGroup, help: "Disables the disk alarm until the broker stops", tools: diagnostics,
 		banner: bannerOf("Deactivating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: "0"}) }},
-	{name: "activate_free_disk_space_monitoring", group: operationsGroup, help: "Heeds the limit of free disk space again that the settings have", tools: diagnostics,
+	{name: "activate_free_disk_space_monitoring", group: operationsGroup, help: "Restores the configured limit of free disk space", tools: diagnostics,
 		banner: bannerOf("[Re-]activating free disk space monitoring on node {node}..."),
 		run:    func(c *call) (output, error) { return output{}, c.control("override", object{diskLimit: nil}) }},
-	{name: "rotate_logs", group: nodesGroup, help: "Opens log files anew, and reads the settings again", banner: bannerOf("Rotating logs for node {node} ..."),
+	{name: "rotate_logs", group: nodesGroup, help: "Reopens the log files and reloads the settings", banner: bannerOf("Rotating logs for node {node} ..."),
 		run: func(c *call) (output, error) { return output{}, c.control("reload", nil) }},
-	{name: "suspend_listeners", group: operationsGroup, help: "Lets no new connections in, on no listener, until resume_listeners",
+	{name: "suspend_listeners", group: operationsGroup, help: "Stops accepting client connections on all listeners, until resume_listeners",
 		banner: bannerOf("Will suspend client connection listeners on node {node}. The node will no longer accept client connections!"),
 		run:    func(c *call) (output, error) { return output{}, c.control("suspend-listeners", nil) }},
-	{name: "resume_listeners", group: operationsGroup, help: "Lets new connections in again",
+	{name: "resume_listeners", group: operationsGroup, help: "Accepts client connections again",
 		banner: bannerOf("Will resume client connection listeners on node {node}. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
 	{name: "stop", direct: true, group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,

@@ -15,7 +15,7 @@ var recoverCommands = []*command{
 			return fmt.Sprintf("Recovering %s. Confirmed messages that only lost members had are lost ...", c.ofGroups())
 		}, run: recoverGroups},
 	{name: "give_up_group", group: clusterGroup, args: "<group> [--force]", least: 1, most: 1, tools: queues,
-		help: "Lets a group of which nothing is left begin anew, with nothing: its queues are empty",
+		help: "Restarts a group that has no copy left: its queues are empty afterwards",
 		banner: func(c *call) string {
 			return fmt.Sprintf("Giving up %s. All messages in its queues are lost ...", c.ofGroups())
 		}, run: func(c *call) (output, error) {

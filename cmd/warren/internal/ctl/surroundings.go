@@ -34,7 +34,7 @@ var surroundingCommands = []*command{
 		tools: "!" + diagnostics, offline: true, banner: bannerOf("Listing available cipher suites in OpenSSL format"), run: cipherSuites},
 	{name: "certificates", group: configGroup, help: "Displays the certificates that the listeners show", tools: "!" + diagnostics,
 		banner: bannerOf("Certificates of node {node} ..."), run: ownCertificates},
-	{name: "os_env", group: configGroup, help: "Lists the variables of the broker's environment that it heeds", tools: "!" + diagnostics,
+	{name: "os_env", group: configGroup, help: "Lists the environment variables of the broker that concern it", tools: "!" + diagnostics,
 		banner: bannerOf("Listing RabbitMQ-specific environment variables defined on node {node}..."), run: brokerEnvironment},
 	{name: "metadata_store_status", group: clusterGroup, help: "Displays who holds the metadata", tools: "!" + diagnostics + " " + queues,
 		banner: bannerOf("Status of metadata store on node {node} ..."), run: metadataStore},

@@ -38,7 +38,7 @@ var vhostCommands = []*command{
 	{name: "renew_vhost_key", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Gives an encrypted virtual host a new key",
 		banner: bannerOf("Giving vhost {1:q} a new key ..."),
 		run:    request(http.MethodPost, "vhosts/{1}/key", exitData)},
-	{name: "vhost_key_status", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Shows how far messages are sealed with the newest key of an encrypted virtual host",
+	{name: "vhost_key_status", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Shows the progress of re-encrypting a virtual host's messages with its newest key",
 		banner: bannerOf("How far messages of vhost {1:q} are sealed anew ..."), run: vhostKeyStatus},
 	{name: "set_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>] <definition>", least: 1, most: 1, help: "Sets virtual host limits",
 		banner: bannerOf("Setting vhost limits to \"{1}\" for vhost {vhost:q} ..."),
