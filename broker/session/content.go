@@ -81,8 +81,12 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
-	if h.BodySize > r.env.MaxMessageSize && !ct.Immediate { // immediate is rejected first
-		r.fail(c, tooLarge(h.BodySize, r.env.MaxMessageSize), protocol.BasicPublishID)
+	if h.BodySize > r.env.MaxMessageSize {
+		refusal := tooLarge(h.BodySize, r.env.MaxMessageSize)
+		if ct.Immediate { // it is rejected first
+			refusal = noImmediate()
+		}
+		r.fail(c, refusal, protocol.BasicPublishID)
 		return
 	}
 	if ct.properties, err = protocol.ParseProperties(h.Properties); err != nil {

@@ -264,7 +264,7 @@ func (w *writer) renewLease(q *topology.Queue) {
 // own registers an exclusive queue with the writer, which deletes it when the connection ends.
 func (r *reader) own(q *topology.Queue) {
 	if q.Exclusive && q.Owner == r.owner() {
-		r.order(func(w *writer) { w.exclusive[q.ID] = struct{}{} })
+		r.order(func(w *writer) { w.own(q.ID) })
 	}
 }
 

@@ -346,9 +346,10 @@ func (w *writer) dropConsumer(c *consumer) {
 	w.forget(c)
 }
 
-// forget drops a consumer that has ended and holds no messages. Until then it stays listed, so that closing its channel can requeue them.
+// forget drops a consumer that has ended, or stood for a basic.get, once it holds no messages. Until then it stays listed, so that closing
+// its channel can requeue them.
 func (w *writer) forget(c *consumer) {
-	if c.gone && c.unacked == 0 && !c.held {
+	if (c.gone || c.getter) && c.unacked == 0 && !c.held {
 		delete(w.consumers, c.id)
 	}
 }

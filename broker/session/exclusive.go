@@ -19,6 +19,20 @@ func (r *reader) noteUncertainExclusive(d *topology.QueueDeclaration) {
 	}
 }
 
+// pruneLeast is how many exclusive queues a connection lists before it looks for deleted ones.
+const pruneLeast = 64
+
+// own lists an exclusive queue. A queue can end without the connection's knowledge (auto-delete, expiry, the HTTP API), so those that are
+// gone are dropped whenever the list has doubled.
+func (w *writer) own(id uint64) {
+	if len(w.exclusive) >= max(w.pruneAt, pruneLeast) {
+		c := w.env.Editor.Catalog()
+		maps.DeleteFunc(w.exclusive, func(id uint64, _ struct{}) bool { return c.QueueByID(id) == nil })
+		w.pruneAt = 2 * len(w.exclusive)
+	}
+	w.exclusive[id] = struct{}{}
+}
+
 // owned returns the exclusive queues of the connection.
 func (w *writer) owned() []uint64 {
 	if v := w.env.Editor.Catalog().VHost(w.vhost); w.ownsMore && v != nil {

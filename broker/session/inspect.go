@@ -18,10 +18,14 @@ import (
 // inspected are the properties, other than delivery mode and priority, that the broker must examine.
 const inspected = protocol.FlagHeaders | protocol.FlagReplyTo | protocol.FlagExpiration | protocol.FlagUserID
 
+func noImmediate() *protocol.Error {
+	return protocol.Errorf(protocol.CodeNotImplemented, "immediate=true")
+}
+
 // resolve checks a message in RabbitMQ's order, completes its head, and finds its route.
 func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *protocol.Error) {
 	if c.content.Immediate {
-		return nil, protocol.Errorf(protocol.CodeNotImplemented, "immediate=true")
+		return nil, noImmediate()
 	}
 	_, refusal := r.publisher.Exchange(m.Exchange)
 	if refusal != nil {

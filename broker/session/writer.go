@@ -33,6 +33,7 @@ type writer struct {
 	tracing       bool
 	creditDue     []*consumer // consumers that get credit at the end of the round
 	exclusive     map[uint64]struct{}
+	pruneAt       int  // size of exclusive at which deleted queues are next dropped from it
 	ownsMore      bool // it may own exclusive queues not listed above: see exclusive.go
 	settling      settling
 	rejected      time.Time          // last rejection on a queue with a dead-letter exchange
