@@ -72,20 +72,24 @@ func (g *groups) place(c *topology.Catalog, q *topology.Queue) uint64 {
 		return 0
 	}
 	sound := func(id uint64) bool { return g.copies.Refuses(id) == nil && g.hasQuorum(id) }
+	var wishes []func(id uint64) bool // in order of preference
 	if node := q.WantedLeader(); node != 0 && g.cluster != nil {
-		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && g.links.LeaderOf(id) == node }); ok {
-			return id
-		}
+		wishes = append(wishes, func(id uint64) bool { return g.links.LeaderOf(id) == node }, g.onlyOn(node))
 	}
 	if q.LeaderLocator(c) == "client-local" {
-		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && g.links.Leading(id) }); ok {
+		wishes = append(wishes, g.links.Leading, g.onlyOn(g.node))
+	}
+	for _, wish := range append(wishes, func(uint64) bool { return true }) {
+		if id, ok := choose(ids, number, func(id uint64) bool { return sound(id) && wish(id) }); ok {
 			return id
 		}
 	}
-	if id, ok := choose(ids, number, sound); ok {
-		return id
-	}
 	return ids[number%uint64(len(ids))]
+}
+
+// onlyOn returns a test for groups whose only member is on a node. It will lead them, even if they are too new to have a leader.
+func (g *groups) onlyOn(node uint64) func(id uint64) bool {
+	return func(id uint64) bool { return slices.Equal(g.copies.Layout().Of(id).Members, []uint64{node}) }
 }
 
 // choose returns one of the ids that fit. The choice is deterministic in number, and uniform.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/link"
+	"github.com/warrenmq/warren/broker/peers"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/cluster/copies"
 	"github.com/warrenmq/warren/protocol"
@@ -50,6 +52,21 @@ func TestAQueueIsPutInAGroupOfItsSize(t *testing.T) {
 	q.Durable, q.Type, q.Table = true, "quorum", protocol.Table{{Key: "x-quorum-initial-group-size", Value: int64(5)}}
 	if g.place(topology.NewCatalog(), q) == 0 {
 		t.Error("a node that is alone has no group for a queue")
+	}
+}
+
+// TestTheOnlyCopyIsOnTheWantedNode, although the groups are so new that none has a leader.
+func TestTheOnlyCopyIsOnTheWantedNode(t *testing.T) {
+	g := sized(map[uint64]Placement{1: {Size: 1, Members: []uint64{7}}, 2: {Size: 1, Members: []uint64{8}}, 3: {Size: 1, Members: []uint64{9}}}, nil)
+	g.node, g.links = 8, link.New(link.Env{})
+	g.links.Brokers = &peers.Brokers{} // it is not alone
+	q := &topology.Queue{}
+	q.Durable, q.Type = true, "quorum"
+	q.Table = protocol.Table{{Key: "x-quorum-initial-group-size", Value: int64(1)}, {Key: "x-queue-leader-locator", Value: "client-local"}}
+	for id := range uint64(6) {
+		if q.ID = id; g.place(topology.NewCatalog(), q) != 2 {
+			t.Errorf("queue %d is not in the group of this node", id)
+		}
 	}
 }
 

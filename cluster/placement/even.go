@@ -6,9 +6,12 @@ import (
 	"slices"
 )
 
-// even moves one member to a less loaded node, provided that the group stays in as many zones. It first balances the groups of each size
-// and, once those are balanced, all groups together.
+// even moves one member: to spread its group over more zones, or else to a less loaded node, provided that the group stays as well spread.
+// It first balances the groups of each size and, once those are balanced, all groups together.
 func (a *assignment) even() {
+	if a.allHaveZones() && slices.ContainsFunc(a.ids, a.spread) {
+		return
+	}
 	sizes := slices.Sorted(maps.Keys(a.count))
 	for _, size := range sizes {
 		if a.relieve(a.sized[size], func(from, to uint64) bool { return a.move(size, from, to) }) {
@@ -20,6 +23,30 @@ func (a *assignment) even() {
 			return a.sized[size][from] > a.sized[size][to] && a.move(size, from, to)
 		})
 	})
+}
+
+// allHaveZones is false while zones are being set node by node: spreading then would pile all groups on the first few.
+func (a *assignment) allHaveZones() bool {
+	return !slices.ContainsFunc(a.nodes, func(node uint64) bool { return a.view.Nodes[node].Zone == "" })
+}
+
+// spread moves a member of a group to a zone that has at least two fewer of them, whatever the loads. It reports whether it did.
+func (a *assignment) spread(id uint64) bool {
+	g := a.view.Groups[id]
+	if g.From != 0 || a.view.Living(g.Members) < len(g.Members) {
+		return false
+	}
+	size := a.sizeOf(&g)
+	to := a.best(g.Members, g.Barred, size)
+	crowded := slices.DeleteFunc(slices.Clone(g.Members), func(node uint64) bool {
+		return slices.Contains(g.Added, node) || a.inZone(g.Members, node) < a.inZone(g.Members, to)+2
+	})
+	if to == 0 || a.view.Vacated[to] || len(crowded) == 0 {
+		return false
+	}
+	from := slices.MaxFunc(crowded, func(x, y uint64) int { return cmp.Or(cmp.Compare(a.load[x], a.load[y]), cmp.Compare(x, y)) })
+	a.put(id, size, with(except(g.Members, from), to))
+	return true
 }
 
 // relieve moves a member away from a node that has at least two more than another, trying the most loaded nodes first. The target is in the
@@ -57,7 +84,7 @@ func (a *assignment) move(size int, from, to uint64) bool {
 		}
 		members := slices.Clone(g.Members)
 		members[at] = to
-		if a.zones(members) >= a.zones(g.Members) {
+		if a.crowding(members) <= a.crowding(g.Members) {
 			a.put(id, size, members)
 			return true
 		}
@@ -65,10 +92,10 @@ func (a *assignment) move(size int, from, to uint64) bool {
 	return false
 }
 
-func (a *assignment) zones(members []uint64) int {
-	zones := map[string]bool{}
-	for _, m := range members {
-		zones[a.view.Nodes[m].Zone] = true
+// crowding counts the pairs of members that share a zone, in both orders, and each member with itself.
+func (a *assignment) crowding(members []uint64) (pairs int) {
+	for _, node := range members {
+		pairs += a.inZone(members, node)
 	}
-	return len(zones)
+	return pairs
 }

@@ -49,7 +49,7 @@ func TestThreeHundredNodes(t *testing.T) {
 			t.Errorf("%s: %d members move, and a node has %d", what, n, share)
 		}
 		for id, g := range v.Groups {
-			if in := (&assignment{view: v}).zones(g.Members); in != 3 || len(g.Members) != 3 {
+			if in := zonesOf(v, g.Members); in != 3 || len(g.Members) != 3 {
 				t.Errorf("%s: group %d is in %d zones: %v", what, id, in, g.Members)
 			}
 		}

@@ -22,6 +22,8 @@ func AddMember(v *membership.View, id, node uint64) (membership.Group, error) {
 		return g, nil
 	case !v.Nodes[node].Backend || !v.Alive[node] || v.Drained[node]:
 		return g, fmt.Errorf("node %s takes no queues: it is down, drained, or a frontend", v.Nodes[node].Name)
+	case v.Vacated[node]:
+		return g, fmt.Errorf("node %s takes no queues since it was shrunk: grow gives it replicas again", v.Nodes[node].Name)
 	case len(g.Members) >= MaxSize:
 		return g, fmt.Errorf("group %d has %d members, which is the most", id, MaxSize)
 	}
@@ -48,6 +50,8 @@ func DeleteMember(v *membership.View, w Wishes, id, node uint64) (membership.Gro
 		return g, fmt.Errorf("the queues of group %d need %d members at least: add one first", id, least)
 	case 2*v.Living(left) <= len(left):
 		return g, fmt.Errorf("group %d would have no running majority", id)
+	case 2*v.Living(g.Members) <= len(g.Members): // the present members must agree to the change
+		return g, fmt.Errorf("group %d has no running majority: start its nodes or, if they are lost, use recover_group", id)
 	}
 	if len(left) == 1 {
 		g.From = node // the remaining member may not have everything yet

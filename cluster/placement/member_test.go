@@ -64,6 +64,19 @@ func TestADeletedMemberCostsNoMajority(t *testing.T) {
 	}
 }
 
+// TestNoChangeOfMembersThatWouldNotTakeEffect is reported as done.
+func TestNoChangeOfMembersThatWouldNotTakeEffect(t *testing.T) {
+	v := nodes("", "", "")
+	v.Groups[1], v.Alive[3] = membership.Group{Members: []uint64{1, 3}, Added: []uint64{3}, Size: 1}, false
+	v.Vacated = map[uint64]bool{2: true}
+	if g, err := DeleteMember(v, Wishes{}, 1, 3); err == nil {
+		t.Errorf("one of two members decides: %+v", g)
+	}
+	if g, err := AddMember(v, 1, 2); err == nil {
+		t.Errorf("a node that was shrunk gets a member: %+v", g)
+	}
+}
+
 // TestShrinkingDropsWhatIsBeyondTheSize, so that grow and shrink replace a node, and two nodes can become one.
 func TestShrinkingDropsWhatIsBeyondTheSize(t *testing.T) {
 	for _, g := range []membership.Group{{Members: []uint64{1, 2, 3, 4}, Added: []uint64{4}, Size: 3}, {Members: []uint64{1, 2}, Size: 3}} {

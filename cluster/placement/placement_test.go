@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/cluster/membership"
@@ -244,17 +245,43 @@ func TestAMoveToWhoDoesNotLiveIsTakenBack(t *testing.T) {
 	}
 }
 
+func zonesOf(v *membership.View, members []uint64) int {
+	zones := map[string]bool{}
+	for _, node := range members {
+		zones[v.Nodes[node].Zone] = true
+	}
+	return len(zones)
+}
+
 // TestZonesAreSpreadOver before nodes.
 func TestZonesAreSpreadOver(t *testing.T) {
 	v := nodes("a", "a", "a", "b", "b", "c")
 	settle(t, v)
 	for id, g := range v.Groups {
-		zones := map[string]bool{}
-		for _, node := range g.Members {
-			zones[v.Nodes[node].Zone] = true
-		}
-		if len(zones) != 3 {
+		if zonesOf(v, g.Members) != 3 {
 			t.Errorf("group %d is on %v", id, g.Members)
+		}
+	}
+}
+
+// TestEveryGroupSurvivesItsZones, in whichever order the nodes join, and also if the zones are set afterwards.
+func TestEveryGroupSurvivesItsZones(t *testing.T) {
+	for _, order := range []string{"aabbcc", "aaabbbccc", "aabc", "abcabc", "aaaabc", "abbcdd"} {
+		all := nodes(strings.Split(order, "")...)
+		joining, later := nodes(), nodes(make([]string, len(order))...)
+		settle(t, later)
+		for id := range uint64(len(order)) {
+			joining.Nodes[id+1], joining.Alive[id+1] = all.Nodes[id+1], true
+			later.Nodes[id+1] = all.Nodes[id+1]
+			settle(t, joining)
+			settle(t, later)
+		}
+		for _, v := range []*membership.View{joining, later} {
+			for id, g := range v.Groups {
+				if zonesOf(v, g.Members) != 3 || len(g.Members) != 3 {
+					t.Errorf("%s: group %d is on %v", order, id, g.Members)
+				}
+			}
 		}
 	}
 }

@@ -116,7 +116,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe: # a process that does not answer at all; a node without its peers is not restarted for it
-            tcpSocket: {port: amqp}
+            exec: {command: [rabbitmq-diagnostics, -q, ping]} # not a client port: a drained node closes those
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
