@@ -65,6 +65,26 @@ does('10,000 dead letters: those that a consumer has rejected are sent home', as
   await channel.close();
 });
 
+does('a deletion takes what it says: within the search, and counted when it is asked for', async ({ connection, page }) => {
+  const channel = await connection.createConfirmChannel();
+  await channel.assertQueue('attic');
+  const headers = { 'x-death': [{ queue: 'work', reason: 'rejected', count: 1 }] };
+  const put = (...bodies) => {
+    for (const body of bodies) channel.sendToQueue('attic', Buffer.from(body), { headers });
+    return channel.waitForConfirms();
+  };
+  await put('test', 'real', 'real');
+  await go(page, 'queues/%2F/attic?match=body+~+test');
+  await press('Why did they die?');
+  await page.getByRole('row', { name: /work a consumer rejected them 1/ }).waitFor();
+  await put('test');
+  await press('Delete …', page.getByRole('row', { name: /work a consumer rejected them/ }));
+  await press('Delete 2 messages', dialog());
+  await page.getByRole('row', { name: /deleted done 2 moved/ }).waitFor();
+  assert.deepEqual((await api('GET', 'queues/%2F/attic/messages')).messages.map((m) => m.payload), ['real', 'real']);
+  await channel.close();
+});
+
 does('messages go to a file, and come back from it', async ({ connection, page }) => {
   const channel = await connection.createConfirmChannel();
   await channel.assertQueue('letters');

@@ -142,6 +142,26 @@ does('definitions are imported', async ({ page }) => {
   assert.equal((await api('GET', 'queues/new')).length, 1);
 });
 
+does('adding a user replaces nobody', async ({ page }) => {
+  await api('PUT', 'users/taken', { password: 'secret', tags: 'monitoring' });
+  await go(page, 'users');
+  await press('Add a user');
+  await dialog().getByLabel('Name', { exact: true }).fill('taken');
+  await press('Add them', dialog());
+  await dialog().getByText('There is one of this name already').waitFor();
+  await page.keyboard.press('Escape');
+  assert.deepEqual((await api('GET', 'users/taken')).tags, ['monitoring']);
+});
+
+does("the broker's reason for a 503 is shown", async ({ page }) => {
+  await page.route('**/api/cluster-name', (route) => route.fulfill({ status: 503, json: { error: 'unavailable', reason: 'it may still take effect' } }), { times: 1 });
+  const said = await page.evaluate(async () => {
+    const { send } = await import(new URL('api.js', [...document.scripts].find((s) => s.src).src).href);
+    return send('PUT', 'cluster-name', {}).catch((error) => error.message);
+  });
+  assert.equal(said, 'it may still take effect');
+});
+
 does('what users name is text: HTML, scripts, marks that turn text, 255 bytes of emoji', async ({ connection, page, problems }) => {
   const names = ['"><script>alert(1)</script><img src=x onerror=alert(1)>', 'a/b?c#d%2F\u202efdp.exe', `${'🐇'.repeat(63)}abc`, '=HYPERLINK("x")'];
   const channel = await connection.createChannel();

@@ -65,6 +65,17 @@ export function send(method, at, body, headers) {
   return request(method, `api/${at}`, body, undefined, headers);
 }
 
+/** Fails if an object exists: adding it again would replace it. @param {string} at */
+export async function mustBeNew(at) {
+  try {
+    await get(at);
+  } catch (error) {
+    if (error instanceof Refusal && error.status === 404) return;
+    throw error;
+  }
+  throw new RangeError('There is one of this name already. Choose another name, or change the one that is there.');
+}
+
 /** Begins a session. @param {{user: string, password: string} | {token: string}} credentials */
 export function logIn(credentials) {
   early.clear(); // they were asked for by nobody
@@ -95,7 +106,7 @@ async function request(method, url, body, signal, headers) {
     if (signal?.aborted) throw problem;
     throw new Silence('The broker does not answer.');
   }
-  if (answer.status >= 502) throw new Silence(`Something between here and the broker answers ${answer.status}.`);
+  if (answer.status >= 502 && !said(text).reason) throw new Silence(`Something between here and the broker answers ${answer.status}.`);
   if (!answer.ok) throw new Refusal(answer.status, text);
   return text && answer.headers.get('Content-Type')?.startsWith('application/json') ? parse(text) : null;
 }

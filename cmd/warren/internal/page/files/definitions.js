@@ -24,13 +24,14 @@ export const definitions = {
     const what = at.vhost ? `the virtual host ${visible(at.vhost)}` : 'the broker';
     return [
       unseen('Definitions'),
-      section('Export', h('p', null, `Users, virtual hosts, permissions, policies, exchanges, queues and bindings of ${what}, without messages. The file holds the hashes of passwords: keep it as you keep those.`),
+      section('Export', h('p', null, at.vhost ? `Policies, parameters, exchanges, queues and bindings of ${what}, without messages, users or permissions.`
+        : 'Users, virtual hosts, permissions, policies, exchanges, queues and bindings of the broker, without messages. The file holds the hashes of passwords: keep it as you keep those.'),
         button('Save the definitions', () => attempt(async () => save(`definitions${at.vhost ? `-${at.vhost}` : ''}.json`, JSON.stringify(await get(where), null, 2), 'application/json'), 'The definitions are saved.'), 'main')),
       section('Import', h('p', null, 'What the file has and the broker has not is added; users, policies and parameters of the same name are replaced. Nothing is deleted. Files of RabbitMQ are taken as they are.'),
         button('Import definitions …', () => ask({
           title: `Import definitions into ${what}`, verb: 'Import', fields: [{ name: 'file', label: 'File', kind: 'file', required: true }],
           run: async ({ file }) => {
-            const there = summary(await file.text());
+            const there = summary(await file.text(), Boolean(at.vhost));
             await send('POST', where, file, { 'Content-Type': 'application/json' });
             note(`Imported: ${there}.`);
           },
@@ -39,8 +40,11 @@ export const definitions = {
   },
 };
 
-/** What a file of definitions holds. @param {string} text */
-function summary(text) {
+/** The lists that an import into one virtual host reads. */
+const ofVHost = ['parameters', 'policies', 'queues', 'exchanges', 'bindings'];
+
+/** What will be imported from a file of definitions. @param {string} text @param {boolean} intoOne into one virtual host */
+function summary(text, intoOne) {
   /** @type {Json} */
   let all;
   try {
@@ -48,7 +52,10 @@ function summary(text) {
   } catch (error) {
     throw new RangeError(`The file is not JSON: ${/** @type {Error} */ (error).message}`);
   }
-  const lists = Object.entries(all).filter(([, list]) => Array.isArray(list) && list.length > 0);
+  const lists = Object.entries(all).filter(([name, list]) => Array.isArray(list) && list.length > 0 && (!intoOne || ofVHost.includes(name)));
+  if (intoOne && new Set(lists.flatMap(([, list]) => list.map((/** @type {Json} */ o) => o?.vhost).filter(Boolean))).size > 1) {
+    throw new RangeError('The file has several virtual hosts, which would all be put into this one. Select all virtual hosts, and import it then.');
+  }
   return lists.map(([name, list]) => `${counted(list.length, name.replaceAll('_', ' ').replace(/ies$/, 'y').replace(/s$/, ''), name.replaceAll('_', ' '))}`).join(', ') || 'nothing';
 }
 

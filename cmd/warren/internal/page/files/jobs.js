@@ -60,7 +60,7 @@ async function countReady(q, match) {
 
 /** Deletes messages, after saying how many will be lost. @param {Place} at @param {Json} q @param {Which} which */
 export async function discard(at, q, which) {
-  const { found, all } = which.many === null ? await countReady(q, which.match ?? '') : { found: which.many, all: true };
+  const { found, all } = which.messages ? { found: which.messages.length, all: true } : await countReady(q, which.match ?? ''); // more may have come since the search
   const many = `${all ? '' : 'more than '}${counted(found, 'message')}`;
   await ask({
     title: `Delete messages of ${visible(q.name)}?`, verb: `Delete ${many}`, loses: true, run: () => begin(q, which, 'nowhere'),
@@ -98,7 +98,7 @@ function whither(to) {
 /** @param {Place} at @returns {Column[]} */
 export const jobColumns = (at) => [
   { head: 'Queue', sort: 'queue', show: (j) => queueLink({ vhost: j.vhost, name: j.queue }) },
-  { head: 'Which', show: (j) => (j.match ? h('code', null, visible(j.match)) : j.messages ? 'chosen ones' : 'all'), text: (j) => j.match },
+  { head: 'Which', show: (j) => (j.match ? h('code', null, visible(j.match)) : j.named ? 'chosen ones' : 'all'), text: (j) => j.match },
   { head: 'To', show: (j) => whither(j.to), text: (j) => j.to },
   { head: 'State', sort: 'state', show: (j) => (j.state === 'done' ? h('span', { class: 'quiet' }, 'done') : mayGoOn(j) ? stateOf(j.state) : tag(j.state)) },
   { head: 'Moved', sort: 'moved', show: (j) => [mayGoOn(j) ? meter(j.looked_at, j.total, `${count(j.moved)} moved`) : `${count(j.moved)} moved`, h('small', null, [j.stayed > 0 && `${count(j.stayed)} stayed${because(j)}`, mayGoOn(j) && rate(j.rate)].filter(Boolean).join(', ')), j.problem && h('p', { class: 'problem' }, visible(j.problem))] },

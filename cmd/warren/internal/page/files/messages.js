@@ -75,7 +75,7 @@ function results(place, q, search) {
     : found.length > 0 ? `${counted(found.length, 'message')}${next ? ', and there may be more' : ''}.` : deaths ? (match ? '' : alive(looked, deaths)) : looked > 0 ? 'None of them is like this.' : 'There are no messages.';
   return h('div', { class: 'answer' },
     problem && h('p', { class: 'problem', role: 'alert' }, problem),
-    deaths && deathTable(place, q, deaths),
+    deaths && deathTable(place, q, deaths, match),
     found.length > 0 && plainTable('Messages', columnsOf(place, q, search), found),
     h('p', { class: 'more-line', role: 'status' }, !problem && said, ' ',
       running ? button('Stop', () => running.abort()) : next && !deaths && button('Show more', () => lookOn(place, q, search)), ' ',
@@ -199,23 +199,23 @@ async function readOn(place, search, what, query, take) {
   place.redraw();
 }
 
-/** @param {Json} d */
-const conditionOf = (d) => `reason = ${d.reason} and died_in = "${d.died_in.replace(/["\\]/g, '\\$&')}"`;
+/** The conditions for the messages that a row of deaths counts. @param {Json} d @param {string} match of the search */
+const conditionOf = (d, match) => `${match}${match && ' and '}reason = ${d.reason} and died_in = "${d.died_in.replace(/["\\]/g, '\\$&')}"`;
 
-/** @param {Place} place @param {Json} q @param {Map<string, Death>} deaths */
-function deathTable(place, q, deaths) {
+/** @param {Place} place @param {Json} q @param {Map<string, Death>} deaths @param {string} match */
+function deathTable(place, q, deaths, match) {
   const list = [...deaths.values()].sort((a, b) => b.count - a.count);
   const look = (/** @type {Json} */ d) => {
     delete place.state.search;
-    place.set({ match: conditionOf(d) });
+    place.set({ match: conditionOf(d, match) });
   };
   return plainTable('Deaths', [
     { head: 'Died in', show: (d) => link(['queues', q.vhost, d.died_in]) },
     { head: 'Because', show: (d) => reasons[d.reason] ?? d.reason },
     { head: 'Messages', number: true, show: (d) => count(d.count) },
     { head: 'First', show: (d) => time(d.first) }, { head: 'Last', show: (d) => time(d.last) },
-    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, { match: conditionOf(d), many: d.count })),
-      button('Delete …', () => discard(place, q, { match: conditionOf(d), many: d.count }), 'danger')] },
+    { head: '', show: (d) => [button('Look at them', () => look(d)), button('Send them home …', () => move(place, q, { match: conditionOf(d, match), many: d.count })),
+      button('Delete …', () => discard(place, q, { match: conditionOf(d, match), many: d.count }), 'danger')] },
   ], list);
 }
 

@@ -1,6 +1,6 @@
 // Policies, and those of the operator.
 
-import { get, path, send } from './api.js';
+import { get, mustBeNew, path, send } from './api.js';
 import { ask } from './dialog.js';
 import { count, counted, visible } from './format.js';
 import { may } from './place.js';
@@ -55,7 +55,10 @@ const edit = (at, kind, p) => ask({
     { name: 'apply-to', label: 'Of', kind: 'choice', value: p?.['apply-to'] ?? 'all', choices: ['all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'] },
     { name: 'definition', label: 'Definition', kind: 'arguments', value: p?.definition, known }, { name: 'priority', label: 'Priority', kind: 'number', value: p?.priority ?? 0, hint: 'Of several that match, the highest holds.' },
   ],
-  run: ({ vhost, name, ...policy }) => send('PUT', path(kind, p?.vhost ?? vhost, p?.name ?? name), policy),
+  run: async ({ vhost, name, ...policy }) => {
+    if (!p) await mustBeNew(path(kind, vhost, name));
+    return send('PUT', path(kind, p?.vhost ?? vhost, p?.name ?? name), policy);
+  },
 }).then(at.refresh);
 
 /** @param {Place} at @param {string} kind @param {Json} p */

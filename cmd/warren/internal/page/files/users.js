@@ -1,6 +1,6 @@
 // Users, their tags, and what they may do where.
 
-import { get, path, send } from './api.js';
+import { get, mustBeNew, path, send } from './api.js';
 import { ask } from './dialog.js';
 import { counted, visible } from './format.js';
 import { go, link } from './place.js';
@@ -46,7 +46,7 @@ function add() {
   let made = '';
   return ask({
     title: 'Add a user', verb: 'Add them', fields: [{ name: 'name', label: 'Name', required: true }, ...secrets()],
-    run: (values) => put(made = values.name, values),
+    run: (values) => mustBeNew(path('users', values.name)).then(() => put(made = values.name, values)),
   }).then(() => go('users', made));
 }
 

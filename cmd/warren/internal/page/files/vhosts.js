@@ -1,6 +1,6 @@
 // Virtual hosts: what is in them, and who may use them.
 
-import { get, path, send } from './api.js';
+import { get, mustBeNew, path, send } from './api.js';
 import { lengthChart, lengths, rangeChoice, rateChart, recent, sparks } from './chart.js';
 import { ask } from './dialog.js';
 import { ages } from './first.js';
@@ -50,7 +50,10 @@ function add() {
       name: 'encrypted', label: 'Encrypted', kind: 'choice', choices: [['', 'as the broker is set'], ['yes', 'yes'], ['no', 'no']],
       hint: 'This cannot be changed later. The broker needs a master key.',
     }],
-    run: ({ name, encrypted, ...rest }) => send('PUT', path('vhosts', made = name), { ...rest, encrypted: encrypted ? encrypted === 'yes' : undefined }),
+    run: async ({ name, encrypted, ...rest }) => {
+      await mustBeNew(path('vhosts', name));
+      return send('PUT', path('vhosts', made = name), { ...rest, encrypted: encrypted ? encrypted === 'yes' : undefined });
+    },
   }).then(() => go('vhosts', made));
 }
 
