@@ -19,13 +19,14 @@ import (
 // admin is an invocation of rabbitmqadmin in the v1 grammar: options, a verb, a noun, and key=value pairs. toV1 translates the v2 grammar into it.
 type admin struct {
 	Invocation
-	client *client
-	vhost  string // "": none was given
-	format string
-	order  string // sort order of lists, as a URL query
-	quiet  bool
-	values map[string]string
-	names  []string // arguments that are not key=value
+	client     *client
+	vhost      string // "": none was given
+	typedVHost string // the same, unless it is from the config file
+	format     string
+	order      string // sort order of lists, as a URL query
+	quiet      bool
+	values     map[string]string
+	names      []string // arguments that are not key=value
 }
 
 // adminFlags maps every name of the options that take a value to the canonical name.
@@ -112,6 +113,9 @@ func adminOptions(args []string) (flags map[string]string, rest []string, err er
 			rest = append(rest, text)
 		}
 	}
+	if vhost, given := flags["vhost"]; given && vhost == "" || slices.Contains(rest, "vhost=") { // typically an unset shell variable
+		return nil, nil, usage("the vhost is empty: name one, or leave it out")
+	}
 	return flags, rest, nil
 }
 
@@ -127,6 +131,7 @@ const adminTimeout = 2 * time.Minute
 
 // connect applies the options, including those in the config file, and creates the client.
 func (a *admin) connect(flags map[string]string) error {
+	a.typedVHost = flags["vhost"]
 	if err := a.configure(flags); err != nil {
 		return err
 	}
@@ -166,7 +171,7 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 		u.Scheme = "https"
 	}
 	base := flags["base-uri"]
-	if base == "" && !named {
+	if base == "" && flags["host"] == "" && flags["port"] == "" && flags["ssl"] == "" {
 		base = a.Getenv(variableURL)
 	}
 	if base != "" {
@@ -176,8 +181,8 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 		}
 		u = *parsed
 	}
-	if flags["username"] != "" || u.User == nil {
-		u.User = url.UserPassword(cmp.Or(flags["username"], "guest"), cmp.Or(flags["password"], "guest"))
+	if flags["username"] != "" || flags["password"] != "" || u.User == nil {
+		u.User = url.UserPassword(cmp.Or(flags["username"], u.User.Username(), "guest"), cmp.Or(flags["password"], "guest"))
 	}
 	cl, err := newClient(u.String(), timeout)
 	if err != nil {
@@ -200,6 +205,11 @@ func (a *admin) run(args []string) error {
 	args = args[1:]
 	nouns := map[string]func(string) error{"declare": a.declare, "delete": a.remove, "list": a.list, "show": a.show, "close": a.close, "purge": a.purge}
 	alone := map[string]func() error{"publish": a.publish, "get": a.get, "export": a.export, "import": a.load}
+	if whole, is := strings.CutSuffix(verb, ofCluster); is {
+		verb, a.vhost = whole, a.typedVHost
+	} else if part, is := strings.CutSuffix(verb, ofVHost); is {
+		verb, a.vhost = part, a.host()
+	}
 	if do := alone[verb]; do != nil {
 		a.take(args)
 		return a.explain(do())
@@ -226,6 +236,7 @@ func (a *admin) take(args []string) {
 			a.names = append(a.names, arg)
 		}
 	}
+	a.vhost = cmp.Or(a.values["vhost"], a.vhost)
 }
 
 // explain rewords an error as rabbitmqadmin does.
@@ -283,7 +294,7 @@ func (a *admin) takes(must, may string) ([]string, error) {
 }
 
 // host returns the selected vhost.
-func (a *admin) host() string { return cmp.Or(a.values["vhost"], a.vhost, "/") }
+func (a *admin) host() string { return cmp.Or(a.vhost, "/") }
 
 func (a *admin) publish() error {
 	v, err := a.takes("routing_key", "exchange payload properties payload_encoding")

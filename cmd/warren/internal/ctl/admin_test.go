@@ -46,6 +46,7 @@ func TestAdminAsksNothingAfterAMistake(t *testing.T) {
 		"queues list --host elsewhere", "show overview --port 1 --idempotently", "feature_flags enable_all --host elsewhere", "feature_flags enable --name x -H elsewhere",
 		"health_check local_alarms --base-uri=http://elsewhere", "rebalance queues --node prod", "global_parameters clear --name x --config other.toml",
 		"definitions import --file - --host elsewhere", "definitions export --stdout --transformations exclude_users",
+		"purge queue name=q vhost=", "--vhost= purge queue name=q", "delete queue --vhost= --name q", "--vhost= import -",
 		"declare binding source=x destination=q routingkey=k",
 		"publish message --routing-key q --payload-file body",
 		"-c " + filepath.Join(dir, "none") + " delete queue name=q",
@@ -63,6 +64,13 @@ func TestAdminHeedsItsOptions(t *testing.T) {
 		"queues purge --quiet --name q -V v --non-interactive":      "DELETE /api/queues/v/q/contents",
 		"parameters set --vhost v --component c --name n --value 1": "PUT /api/parameters/c/v/n",
 		"definitions export_from_vhost --vhost=v":                   "GET /api/definitions/v",
+		"definitions export_from_vhost":                             "GET /api/definitions/%2F",
+		"import - vhost=v":                                          "POST /api/definitions/v",
+		"list queues vhost=v":                                       "GET /api/queues/v",
+		"-u ann -p secret list queues":                              "GET /api/queues",
+		"users permissions":                                         "GET /api/permissions",
+		"users limits":                                              "GET /api/user-limits",
+		"users limits --username ann":                               "GET /api/user-limits/ann",
 		"queues list --page-size 10":                                "GET /api/queues",
 		"definitions export --stdout":                               "GET /api/definitions",
 		"definitions import --stdin":                                "POST /api/definitions",
@@ -95,6 +103,30 @@ func TestAdminGoesWhereItsFileSays(t *testing.T) {
 		if got := strings.Join(meant.asked, ", "); got != "DELETE /api/queues/v/q, DELETE /api/queues/w/q" || len(other.asked) > 0 {
 			t.Errorf("%q: asked %q, and of another broker %q", text, got, other.asked)
 		}
+	}
+}
+
+// TestTheVHostOfTheFileNarrowsDefinitionsOnlyInV1: a whole cluster's file must not be folded into one vhost.
+func TestTheVHostOfTheFileNarrowsDefinitionsOnlyInV1(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "conf")
+	if err := os.WriteFile(file, []byte("[default]\nvhost = v\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"definitions import --stdin": "POST /api/definitions", "definitions export": "GET /api/definitions", "export definitions": "GET /api/definitions",
+		"definitions import_into_vhost --stdin": "POST /api/definitions/v", "definitions export -V w": "GET /api/definitions/w", "import -": "POST /api/definitions/v",
+	} {
+		f := newFake(t, nil)
+		if _, stderr, _ := f.run("rabbitmqadmin", append([]string{"-c", file}, strings.Fields(args)...)...); len(f.asked) != 1 || f.asked[0] != want {
+			t.Errorf("%s: %s, asked %q", args, stderr, f.asked)
+		}
+	}
+}
+
+func TestMessagesAreNotImportedIntoAnotherVHostThanTheNamed(t *testing.T) {
+	f := newFake(t, nil)
+	if _, stderr, code := f.run(ownTool, "import_messages", "-", "--vhost", "staging"); code != exitUsage || len(f.asked) > 0 {
+		t.Errorf("exit code %d, %s, asked %q", code, stderr, f.asked)
 	}
 }
 

@@ -220,13 +220,17 @@ var adminLists = map[string]string{
 }
 
 func (a *admin) list(noun string) error {
+	path := api(strings.ReplaceAll(noun, "_", "-"))
+	if user := cmp.Or(a.values["username"], a.values["user"]); user != "" && noun == "user_limits" {
+		path = api("user-limits", user)
+		delete(a.values, "username")
+	}
 	if err := a.checkMisplaced(""); err != nil {
 		return err
 	}
 	columns, known := adminLists[noun]
-	path := api(strings.ReplaceAll(noun, "_", "-"))
-	if ofVHost, has := adminLists[noun+"@"]; has {
-		known, columns = true, ofVHost
+	if filtered, has := adminLists[noun+"@"]; has {
+		known, columns = true, filtered
 		if a.vhost != "" {
 			path = api(noun, a.vhost)
 		}

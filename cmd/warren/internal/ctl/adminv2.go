@@ -22,16 +22,25 @@ var v2Aliases = map[string]string{
 	"deprecated_features list": "list_deprecated_features", "deprecated_features list_used": "check_if_any_deprecated_features_are_used",
 	"rebalance queues": "rebalance all", "queues rebalance": "rebalance all", "auth_attempts stats": "list_node_auth_attempt_stats", "passwords salt_and_hash": "hash_password <password>",
 	"vhosts enable_deletion_protection": "enable_vhost_deletion_protection <name>", "vhosts disable_deletion_protection": "disable_vhost_deletion_protection <name>",
-	"users permissions": "list_permissions", "users limits": "list_user_limits", "connections close_of_user": "close_all_user_connections <username> closed",
-	"close user_connections": "close_all_user_connections <username> closed", "plugins list_all": "list", "plugins list_on_node": "list",
+	"connections close_of_user": "close_all_user_connections <username> closed",
+	"close user_connections":    "close_all_user_connections <username> closed", "plugins list_all": "list", "plugins list_on_node": "list",
 	"global_parameters list": "list_global_parameters", "global_parameters set": "set_global_parameter <name> <value>", "global_parameters clear": "clear_global_parameter <name>",
 	"parameters set": "set_parameter <component> <name> <value>", "parameters clear": "clear_parameter <component> <name>",
 	"policies list_matching_object": "list_policies_that_match <name>", "show memory_breakdown_in_bytes": "memory_breakdown", "show memory_breakdown_in_percent": "memory_breakdown",
 	"nodes memory_breakdown_in_bytes": "memory_breakdown", "nodes memory_breakdown_in_percent": "memory_breakdown",
 }
 
-// v2Verbs maps v2 commands to v1 verbs, where the two differ.
-var v2Verbs = map[string]string{"definitions export_from_vhost": "export", "definitions import_into_vhost": "import"}
+// v2Commands maps v2 commands to those that are closest to v1's, where the two differ.
+var v2Commands = map[string][2]string{
+	"definitions export_from_vhost": {"definitions", "export"}, "definitions import_into_vhost": {"definitions", "import"},
+	"users permissions": {"permissions", "list"}, "users limits": {"user_limits", "list"},
+}
+
+// In v1 a vhost in the config file narrows export and import to that vhost; in v2 the command decides. toV1 marks the verb accordingly.
+const (
+	ofCluster = " cluster"
+	ofVHost   = " vhost"
+)
 
 // asCommand translates a v2 command line to one of the other tools. It returns nil if there is no equivalent.
 func asCommand(args []string) []string {
@@ -105,7 +114,10 @@ func toV1(args []string) []string {
 	if does, is := map[string]string{"bind": "declare", "unbind": "delete"}[noun]; is && verb == "exchanges" {
 		verb, noun = "bindings", does
 	}
-	noun = cmp.Or(v2Verbs[verb+" "+noun], noun)
+	scope := ofCluster
+	if closest, is := v2Commands[verb+" "+noun]; is {
+		verb, noun, scope = closest[0], closest[1], ofVHost
+	}
 	swapped := !slices.Contains(adminVerbs, verb) && slices.Contains(adminVerbs, noun)
 	if swapped {
 		verb, noun = noun, verb
@@ -115,6 +127,9 @@ func toV1(args []string) []string {
 		return args
 	}
 	command := []string{verb}
+	if noun == "definitions" && (verb == "export" || verb == "import") {
+		command[0] += scope
+	}
 	if verb != "list" && verb != "show" {
 		noun = singular(noun)
 	}

@@ -87,6 +87,8 @@ func importMessages(c *call) (output, error) {
 	switch home := c.has("home"); {
 	case home && len(c.args) == 2:
 		return output{}, fail(exitUsage, "messages go to a queue, or --home")
+	case len(c.args) == 1 && c.vhost != "":
+		return output{}, fail(exitUsage, "--vhost goes with a queue: without one, messages return to the vhosts that the file names")
 	case home:
 		path += "?to=origin"
 	case len(c.args) == 2:
