@@ -79,11 +79,38 @@ func (c *consumer) run(ctx context.Context) error {
 		if err = cmp.Or(err, c.flush(&c.out)); err == nil {
 			err = c.conn.receive()
 		}
-		if ctx.Err() != nil || errors.Is(err, errOver) {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, errOver) {
+			c.leave()
 			return nil
 		}
 		if err != nil {
 			return err
+		}
+	}
+}
+
+// leave closes the channel, so that what this consumer was sent beyond its number goes to the others. It reads until the broker has
+// answered: closing a socket with unread data would reset it, and could lose the last acknowledgements.
+func (c *consumer) leave() {
+	if len(c.test.consumers) == 1 {
+		return
+	}
+	c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.ChannelClose{ReplyCode: protocol.CodeReplySuccess})
+	closed := func(f protocol.Frame) error {
+		if f.Type != protocol.FrameMethod {
+			return nil
+		}
+		if id, _ := protocol.SplitMethod(f.Payload); id == protocol.ChannelCloseOkID {
+			return errOver
+		}
+		return nil
+	}
+	for err := c.flush(&c.out); err == nil; {
+		if err = c.frames(closed); err == nil {
+			err = c.conn.receive()
 		}
 	}
 }

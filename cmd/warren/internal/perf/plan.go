@@ -51,7 +51,7 @@ func (t *test) declare() error {
 		return nil
 	}
 	return t.administer(func(ch *amqp.Channel) error {
-		if t.exchange != "" {
+		if t.exchange != "" && !strings.HasPrefix(t.exchange, "amq.") { // those exist, and are durable
 			if err := ch.ExchangeDeclare(t.exchange, t.kind, t.persistent(), false, false, false, nil); err != nil {
 				return fmt.Errorf("declaring the exchange %q: %w", t.exchange, err)
 			}
