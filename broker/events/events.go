@@ -178,13 +178,13 @@ func (a *Announcer) Done(by string, done func() []topology.Event) {
 }
 
 // Run implements zerolog.Hook: it publishes log lines to the log exchange.
-func (a *Announcer) Run(_ *zerolog.Event, level zerolog.Level, text string) {
+func (a *Announcer) Run(e *zerolog.Event, level zerolog.Level, text string) {
 	key, known := levels[level]
 	if a == nil || !known || !a.hasBindings(a.VHost, logExchange) {
 		return
 	}
 	now := time.UnixMilli(a.Clock())
-	line := now.Format("2006-01-02 15:04:05.000000-07:00") + " [" + key + "] " + text
+	line := now.Format("2006-01-02 15:04:05.000000-07:00") + " [" + key + "] " + text + fieldsOf(e)
 	list := protocol.PropertyList{
 		Present:     protocol.FlagContentType | protocol.FlagTimestamp | protocol.FlagHeaders,
 		ContentType: "text/plain", Timestamp: uint64(now.Unix()), Headers: protocol.Table{{Key: "node", Value: a.Name}}.Raw(),

@@ -228,6 +228,7 @@ func TestLogIsHeard(t *testing.T) {
 		d := c.next(lines)
 		if d.RoutingKey != "debug" && d.RoutingKey != "info" && strings.Contains(string(d.Body), "refused") {
 			equal(t, "content type", d.ContentType, "text/plain")
+			equal(t, "the line names the client: "+string(d.Body), strings.Contains(string(d.Body), " peer="), true)
 			return
 		}
 	}
