@@ -52,6 +52,9 @@ func Parse(text []byte) (m Message, err error) {
 	}
 	m.VHost, m.Queue, m.Held, m.Uncertain, m.Body = l.VHost, l.Queue, l.Held, l.Uncertain, l.Body
 	m.Flags &^= originFlags
+	if m.Uncertain { // a consumer may have settled it
+		m.Flags |= message.FlagRedelivered
+	}
 	return m, nil
 }
 

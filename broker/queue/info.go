@@ -135,17 +135,22 @@ func (s *Set) Live(from, to uint64, visit func(oplog.Span)) {
 	})
 }
 
-// Messages visits the log positions of all messages of a queue, in any state: ready, unacked, delayed, or in the outbox.
-func (s *Set) Messages(id ID, visit func(oplog.Span)) {
+// Messages visits the log positions of all messages of a queue, in any state: ready, unacked, delayed, or in the outbox. delivered is
+// whether a consumer may have had the message.
+func (s *Set) Messages(id ID, visit func(at oplog.Span, delivered bool)) {
 	q := s.queues[id]
 	if q == nil {
 		return
 	}
-	q.within(0, Everything, q.config.Type != Stream, func(r *runs.Run) {
+	each := func(r *runs.Run, delivered bool) {
 		for i := range r.Count {
-			visit(oplog.Span{Index: r.Index, Offset: r.Offset + i*r.Stride, Length: r.Stride - runs.RecordGap})
+			visit(oplog.Span{Index: r.Index, Offset: r.Offset + i*r.Stride, Length: r.Stride - runs.RecordGap}, delivered)
 		}
-	})
+	}
+	q.within(0, Everything, false, func(r *runs.Run) { each(r, r.Flags&runs.Redelivered != 0) })
+	if q.config.Type != Stream {
+		q.eachUnacked(func(r *runs.Run) { each(r, true) })
+	}
 }
 
 // Keeps reports whether the messages of an earlier delivery are still stored. Before format.V3, a stream's retention dropped them even

@@ -188,14 +188,18 @@ func (q *queue) within(from, to uint64, unacked bool, visit func(*runs.Run)) {
 	q.returned.Each(some)
 	q.waiting.Each(some)
 	q.eachDead(some)
-	if !unacked {
-		return
+	if unacked {
+		q.eachUnacked(some)
 	}
+}
+
+// eachUnacked visits the runs that consumers hold, also those that are detached.
+func (q *queue) eachUnacked(visit func(*runs.Run)) {
 	for _, c := range q.consumers {
-		c.eachUnacked(some)
+		c.eachUnacked(visit)
 	}
 	for _, c := range q.detached {
-		c.eachUnacked(some)
+		c.eachUnacked(visit)
 	}
 }
 

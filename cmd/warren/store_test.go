@@ -27,6 +27,7 @@ type exported struct {
 	RoutingKey             string `json:"routing_key"`
 	Properties             map[string]any
 	Body                   []byte
+	Redelivered            bool
 }
 
 // export runs `warren store export`.
@@ -102,6 +103,9 @@ func TestExportWritesEveryMessage(t *testing.T) {
 				if string(line.Body) != want || line.VHost != "/" || line.Queue != line.RoutingKey || line.Exchange != "" ||
 					line.Properties["content_type"] != "text/plain" || line.Properties["delivery_mode"] != 2.0 || line.Properties["priority"] != 3.0 {
 					t.Errorf("%+v", line)
+				}
+				if delivered := number == 0.0 || number == 1.0; line.Redelivered != delivered && (name == "stopped" || !delivered) {
+					t.Errorf("message %v: redelivered is %v", number, line.Redelivered)
 				}
 			}
 			if said, code := verify(t, dir); code != 0 || !strings.Contains(said, "2 queues") {

@@ -20,6 +20,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/warrenmq/warren/broker/jsonline"
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -130,6 +131,9 @@ func (r *Result) readQueues(log *entries.Store, id uint64, set *queue.Set, names
 				r.Missed++
 				continue
 			}
+			if span.delivered {
+				m.Flags |= message.FlagRedelivered
+			}
 			r.Messages++
 			r.Bytes += len(m.Body)
 			if err := visit(&m); err != nil {
@@ -150,10 +154,16 @@ func placed(id queue.ID, set *queue.Set, names *topology.Catalog) jsonline.Messa
 	return jsonline.Message{VHost: origin.VHost, Queue: origin.Name, Held: origin.Config.Type == queue.Relay || known != nil && known.Hidden()}
 }
 
+// stored is where a message is in the log, and whether a consumer may have had it.
+type stored struct {
+	oplog.Span
+	delivered bool
+}
+
 // arrived returns the spans of a queue's messages in order of arrival, including those that consumers held.
-func arrived(set *queue.Set, id queue.ID) (list []oplog.Span) {
-	set.Messages(id, func(span oplog.Span) { list = append(list, span) })
-	slices.SortFunc(list, func(a, b oplog.Span) int {
+func arrived(set *queue.Set, id queue.ID) (list []stored) {
+	set.Messages(id, func(at oplog.Span, delivered bool) { list = append(list, stored{at, delivered}) })
+	slices.SortFunc(list, func(a, b stored) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Offset, b.Offset))
 	})
 	return list
