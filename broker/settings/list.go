@@ -269,7 +269,7 @@ var furtherSettings = []Setting{
 	{Name: "log.file.level", Kind: Level, Reload: true, Text: "minimum level of the log file"},
 	{Name: "log.file.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},
 	{Name: "log.exchange", Kind: Boolean, Default: "true", Text: "true: permissions alone decide who may bind to amq.rabbitmq.log; otherwise only administrators may"},
-	{Name: "log.default.level", Kind: Level, Reload: true, Text: "minimum level of areas that have no level of their own; default: the lower of log.console.level and log.file.level, else info"},
+	{Name: "log.default.level", Kind: Level, Reload: true, Text: "minimum level of areas that have no level of their own; default: the lowest level of an output, where one without a level counts as info"},
 	{Name: "log.connection.level", Kind: Level, Reload: true, Text: "log level of connections"},
 	{Name: "log.channel.level", Kind: Level, Reload: true, Text: "log level of channels"},
 	{Name: "log.queue.level", Kind: Level, Reload: true, Text: "log level of queues and their groups"},

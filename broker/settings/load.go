@@ -313,11 +313,12 @@ func isVariable(name string) bool {
 	return slices.ContainsFunc(List, func(s Setting) bool { return slices.Contains(s.Variables(), name) })
 }
 
-// variable returns the value of a variable. A secret may be read from the file that NAME_FILE names, unless that is a setting of its own.
+// variable returns the value of a variable. A secret that is unset or empty is read from the file that NAME_FILE names, unless that is a
+// setting of its own.
 func (l *loading) variable(s *Setting, name string) (string, bool, error) {
 	value, ok := l.environ[name]
 	file := l.environ[name+"_FILE"]
-	if ok || file == "" || !s.Secret || isVariable(name+"_FILE") {
+	if value != "" || file == "" || !s.Secret || isVariable(name+"_FILE") {
 		return value, ok, nil
 	}
 	text, err := os.ReadFile(file)

@@ -84,7 +84,7 @@ var loginSettings = slices.Concat([]Setting{
 	backend("auth_cache.cached_backend", "the back end whose answers are cached; default: internal"),
 	backend("auth_cache.cached_backend.authn", "the cached back end for authentication"),
 	backend("auth_cache.cached_backend.authz", "the cached back end for authorisation"),
-	{Name: "auth_cache.cache_ttl", Kind: Number, Default: "15000", Text: "milliseconds for which an answer is cached"},
+	{Name: "auth_cache.cache_ttl", Kind: Number, Default: "15000", Text: "milliseconds for which an answer is cached; with 0, open connections still rely on a permission for a second"},
 	{Name: "auth_cache.cache_refusals", Kind: Boolean, Default: "false", Text: "cache refusals too"},
 	{Name: "auth_cache.cache_module", Text: "has no effect: there is only one cache"},
 

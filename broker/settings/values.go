@@ -133,6 +133,12 @@ func (v *Values) Ratio(key string) float64 {
 // Boolean returns a Boolean, false where there is none.
 func (v *Values) Boolean(key string) bool { return v.value(key).True() }
 
+// IsZeroSize reports whether text is a Size of no bytes.
+func IsZeroSize(text string) bool {
+	n, err := sizeOf(text)
+	return err == nil && n == 0 && text != ""
+}
+
 // Size returns the bytes of a Size, 0 where there is none.
 func (v *Values) Size(key string) uint64 {
 	n, _ := sizeOf(v.Text(key))

@@ -72,6 +72,7 @@ func TestWhereClientsComeIn(t *testing.T) {
 		{"RabbitMQ's port", "", []string{"RABBITMQ_NODE_PORT=6"}, nil, ":6", "127.0.0.1:15672"},
 		{"RabbitMQ's address", "", []string{"RABBITMQ_NODE_IP_ADDRESS=1.2.3.4"}, nil, "1.2.3.4:5672", "127.0.0.1:15672"},
 		{"a file wins over RabbitMQ's port", both, []string{"RABBITMQ_NODE_PORT=6"}, nil, ":1 [::1]:2", "127.0.0.1:15672"},
+		{"a flag wins over none", "listeners.tcp = none", nil, map[string]string{"listen": "h:3"}, "h:3", "127.0.0.1:15672"},
 		{"the API's port", "management.tcp.port = 7", nil, nil, "127.0.0.1:5672", ":7"},
 		{"the API's address", "management.tcp.ip = 1.2.3.4", nil, nil, "127.0.0.1:5672", "1.2.3.4:15672"},
 		{"no API", "", nil, map[string]string{"management_listen": ""}, "127.0.0.1:5672", ""},
@@ -87,6 +88,69 @@ func TestWhereClientsComeIn(t *testing.T) {
 		}
 		if strings.Join(amqp, " ") != c.amqp || strings.Join(api, " ") != c.api {
 			t.Errorf("%s: AMQP on %q, the API on %q", c.what, amqp, api)
+		}
+	}
+}
+
+// TestNoneClosesAListener, whatever else gives it a port.
+func TestNoneClosesAListener(t *testing.T) {
+	for _, from := range []settings.Sources{
+		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp.default = 1\nlisteners.tcp = none")}},
+		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp.default = 1")}, Environ: []string{"WARREN_LISTENERS_TCP=none"}},
+		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp = none")}, Environ: []string{"RABBITMQ_NODE_PORT=6"}},
+		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp = none\nlisteners.ssl.a = 1\nlisteners.ssl = none")}},
+	} {
+		v, err := settings.Load(from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c, err := configure.Broker(v, nil); err == nil || !strings.Contains(err.Error(), "no address to listen on") {
+			t.Errorf("%v: %+v, %v", from.Environ, c.Listeners, err)
+		}
+	}
+	for listener, want := range map[string]string{"none": "", "127.0.0.1": "127.0.0.1:9419"} {
+		got := ""
+		for _, l := range configured(t, settings.Sources{}, "prometheus.tcp.port = 9419\nprometheus.tcp.listener = "+listener).Metrics {
+			got += l.Address
+		}
+		if got != want {
+			t.Errorf("prometheus.tcp.listener = %s: the metrics are on %q", listener, got)
+		}
+	}
+}
+
+// TestEmptyAndZeroAreNotTheDefault where the default is more permissive.
+func TestEmptyAndZeroAreNotTheDefault(t *testing.T) {
+	from := settings.Sources{Environ: []string{"RABBITMQ_DEFAULT_USER=admin", "RABBITMQ_DEFAULT_PASS=", "RABBITMQ_DEFAULT_PASS_FILE=" + write(t, t.TempDir(), "p", "s3cret")}}
+	c := configured(t, from, `default_permissions.configure = ''
+default_permissions.write = ''
+default_permissions.read = ''
+default_users.ops.configure = ''
+default_users.ops.write = ''
+auth_cache.cache_ttl = 0`)
+	if d := c.Defaults; d.Configure != "^$" || d.Write != "^$" || d.Read != "^$" || c.DefaultPassword != "s3cret" {
+		t.Errorf("the first user: %+v, with the password %q", d, c.DefaultPassword)
+	}
+	if ops := c.Newcomers[0]; ops.Configure != "" || ops.Write != "" || ops.Read != ".*" {
+		t.Errorf("a default user: %+v", ops)
+	}
+	if c.Logins.Remember != time.Second {
+		t.Errorf("permissions are remembered for %v", c.Logins.Remember)
+	}
+	v, err := settings.Load(settings.Sources{Files: []string{write(t, t.TempDir(), "c.conf",
+		"encryption.transit.url = http://127.0.0.1:1\nencryption.transit.token = t\nencryption.transit.outage = 0")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if master, err := configure.OpenMaster(t.Context(), v); err != nil || master.Lasts() != time.Millisecond {
+		t.Errorf("an outage of the transit engine: %v, %v", master, err)
+	}
+}
+
+func TestAPathPrefixWithAnySlashes(t *testing.T) {
+	for prefix, want := range map[string]string{"/rabbit": "/rabbit", "/rabbit/": "/rabbit", "rabbit": "/rabbit", "a/b/": "/a/b", "/": ""} {
+		if got := configured(t, settings.Sources{}, "management.path_prefix = "+prefix).ManagementPrefix; got != want {
+			t.Errorf("%s: %q", prefix, got)
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+
+	"github.com/warrenmq/warren/cmd/warren/internal/configure"
 )
 
 // greeting returns the summary that is printed when a broker is started on a terminal.
@@ -20,7 +22,7 @@ func (s *server) greeting() string {
 		case "amqp/ssl":
 			line("clients", "amqps://"+address)
 		case "http", "https":
-			line("web page", l.Protocol+"://"+address+s.values.Text("management.path_prefix")+"/")
+			line("web page", l.Protocol+"://"+address+configure.PathPrefix(s.values)+"/")
 		case "http/prometheus", "https/prometheus":
 			line("metrics", strings.TrimSuffix(l.Protocol, "/prometheus")+"://"+address+"/metrics")
 		}

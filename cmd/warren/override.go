@@ -35,6 +35,9 @@ func (s *server) override(ctx context.Context, wishes map[string]string) error {
 			}
 			key, value = absolute, strconv.FormatUint(bytes, 10)
 		}
+		if key == "vm_memory_high_watermark.absolute" && settings.IsZeroSize(value) {
+			value = "1" // as in shareOfMemory
+		}
 		if value == "" {
 			value = s.typed[key]
 		}

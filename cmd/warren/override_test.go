@@ -13,6 +13,7 @@ func TestLimitsChange(t *testing.T) {
 	for _, c := range []struct{ tight, alarm, wide string }{
 		{"set_vm_memory_high_watermark absolute 1", "memory", "set_vm_memory_high_watermark 0.9"},
 		{"set_vm_memory_high_watermark 0", "memory", "set_vm_memory_high_watermark absolute 1TB"},
+		{"set_vm_memory_high_watermark absolute 0", "memory", "set_vm_memory_high_watermark 0.9"},
 		{"set_disk_free_limit mem_relative 1000000", "disk", "set_disk_free_limit 1MB"},
 	} {
 		i.must("rabbitmqctl " + c.tight)

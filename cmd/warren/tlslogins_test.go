@@ -153,6 +153,20 @@ KIND.ssl.versions.1 = tlsv1.3`)
 	}
 }
 
+// TestAWebListenerWithItsOwnCertificateReadsNoOther: it may not even have the password for their keys.
+func TestAWebListenerWithItsOwnCertificateReadsNoOther(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	c := configured(t, settings.Sources{}, strings.ReplaceAll(`management.ssl.port = 0
+management.ssl.certfile = DIR/server.pem
+management.ssl.keyfile = DIR/server.key
+ssl_options.sni.a.certfile = DIR/server.pem
+ssl_options.sni.a.keyfile = DIR/ca.pem`, "DIR", s.dir))
+	if len(c.Management) != 1 || c.Management[0].TLS == nil {
+		t.Errorf("%+v", c.Management)
+	}
+}
+
 // shakeHands gives what a listener makes of a client.
 func shakeHands(s *signer, l *listen.Listener, config *tls.Config) error {
 	var client sync.WaitGroup

@@ -120,8 +120,9 @@ func (s *Service) ask(ctx context.Context, path string, form parameters) (tags [
 	}
 	r, err := http.NewRequestWithContext(ctx, method, address, body)
 	if err != nil {
-		return nil, fmt.Errorf("%s is no URL", path)
+		return nil, errors.New("one of the auth_http paths is no URL")
 	}
+	path = (&url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path}).String() // for errors: without credentials
 	if s.Post {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}

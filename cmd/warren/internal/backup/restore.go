@@ -127,6 +127,10 @@ func finish(dir string, made bool) error {
 
 // giveToOwner makes a directory's owner the owner of everything in it.
 func giveToOwner(dir string) error {
+	dir, err := filepath.EvalSymlinks(dir) // WalkDir follows no link
+	if err != nil {
+		return err
+	}
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err

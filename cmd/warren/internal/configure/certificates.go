@@ -51,6 +51,9 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 	}
 	others, certs := v.Each("ssl_options.sni.$name.certfile")
 	_, keys := v.Each("ssl_options.sni.$name.keyfile")
+	if base == own && own != "ssl_options" {
+		others = nil
+	}
 	for _, name := range others {
 		identity.Others = append(identity.Others, listen.Pair{Cert: certs[name].Text, Key: keys[name].Text})
 	}

@@ -81,7 +81,7 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	if c.Listeners, err = listeners(v, trusted, failed); err != nil {
 		return c, err
 	}
-	c.ManagementPrefix = v.Text("management.path_prefix")
+	c.ManagementPrefix = PathPrefix(v)
 	if c.ManagementRules, err = managementRules(v, failed); err != nil {
 		return c, err
 	}
@@ -96,6 +96,11 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	c.MetricsIfFree = !v.Said("metrics_listen") && !v.Said("metrics_listen_tls") && !v.Said("prometheus.tcp.listener") &&
 		!saidAny(v, "prometheus.tcp") && !saidAny(v, "prometheus.ssl")
 	return c, err
+}
+
+// PathPrefix returns the prefix of the HTTP API's paths, with a leading slash and no trailing one; "" if there is none.
+func PathPrefix(v *settings.Values) string {
+	return strings.TrimSuffix("/"+strings.Trim(v.Text("management.path_prefix"), "/"), "/")
 }
 
 // texts returns the values of a setting with a placeholder in its name, ordered by the words that replace the placeholder.
@@ -133,6 +138,9 @@ func defaults(v *settings.Values, c *broker.Config) {
 	c.Defaults = topology.Defaults{
 		VHost: v.Text("default_vhost"), User: v.Text("default_user"), Configure: v.Text("default_permissions.configure"),
 		Write: v.Text("default_permissions.write"), Read: v.Text("default_permissions.read"),
+	}
+	if d := &c.Defaults; d.Configure+d.Write+d.Read == "" { // a Config takes that for unset, and grants everything
+		d.Configure, d.Write, d.Read = nothing, nothing, nothing
 	}
 	c.DefaultPassword = v.Text("default_pass")
 	tags, values := v.Each("default_user_tags.$tag")
@@ -279,19 +287,19 @@ func webListeners(v *settings.Values, keys *webKeys, failed func(error)) (list [
 // webAddresses returns the addresses of Warren's setting, or of RabbitMQ's KIND.ip and KIND.port. A broker that takes a free port for AMQP
 // does so by default for the other listeners too, so that several can run side by side.
 func webAddresses(v *settings.Values, ours, kind, port string) []string {
-	switch {
-	case v.Said(ours):
-		return v.Addresses(ours)
-	case saidAny(v, kind):
-		return []string{net.JoinHostPort(v.Text(kind+".ip"), cmp.Or(v.Text(kind+".port"), port))}
+	listener := ""
+	if kind == "prometheus.tcp" {
+		listener = v.Text("prometheus.tcp.listener")
 	}
 	switch base, plain := strings.CutSuffix(kind, ".tcp"); {
+	case v.Said(ours):
+		return v.Addresses(ours)
+	case listener == "none":
+		return nil
+	case listener != "" || saidAny(v, kind):
+		return []string{net.JoinHostPort(cmp.Or(v.Text(kind+".ip"), listener), cmp.Or(v.Text(kind+".port"), port))}
 	case plain && saidAny(v, base+".ssl"):
 		return nil // over TLS only
-	case kind == "prometheus.tcp" && v.Text("prometheus.tcp.listener") == "none":
-		return nil
-	case kind == "prometheus.tcp" && v.Said("prometheus.tcp.listener"):
-		return []string{net.JoinHostPort(v.Text("prometheus.tcp.listener"), port)}
 	}
 	list := v.Addresses(ours)
 	if ports := v.Addresses("listen"); v.Said("listen") && !slices.ContainsFunc(ports, func(a string) bool { return !strings.HasSuffix(a, ":0") }) {
@@ -307,7 +315,7 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 func saidAny(v *settings.Values, kind string) bool { return v.Said(kind+".port") || v.Said(kind+".ip") }
 
 // addresses returns those of Warren's setting, or of RabbitMQ's listeners.KIND.$name. node_port, which RABBITMQ_NODE_PORT sets, replaces
-// the default port of listeners.tcp.
+// the default port of listeners.tcp. "none" overrides both, unless a listener is named in a source of higher precedence.
 func addresses(v *settings.Values, ours, theirs string, plain bool) (list []string) {
 	names, values := v.Each(theirs + ".$name")
 	for _, name := range names {
@@ -316,12 +324,12 @@ func addresses(v *settings.Values, ours, theirs string, plain bool) (list []stri
 	switch {
 	case v.Said(ours) && (len(names) == 0 || v.Above(ours, theirs+"."+names[0])):
 		return v.Addresses(ours)
+	case v.Text(theirs) == "none" && !slices.ContainsFunc(names, func(name string) bool { return v.Above(theirs+"."+name, theirs) }):
+		return nil
 	case len(names) > 0:
 		return list
 	case plain && (v.Said("node_port") || v.Said("node_ip_address")):
 		return []string{net.JoinHostPort(v.Text("node_ip_address"), cmp.Or(v.Text("node_port"), "5672"))}
-	case v.Text(theirs) == "none":
-		return nil
 	}
 	return v.Addresses(ours)
 }

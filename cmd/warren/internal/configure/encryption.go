@@ -59,7 +59,7 @@ func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 	}
 	c := sealing.TransitConfig{
 		URL: at, Mount: v.Text("encryption.transit.mount"), Prefix: v.Text("encryption.transit.key_prefix"), Namespace: v.Text("encryption.transit.namespace"),
-		Lasts: v.Duration("encryption.transit.outage"),
+		Lasts: max(v.Duration("encryption.transit.outage"), time.Millisecond), // 0 would be for ever
 		Token: func() (string, error) {
 			if file == "" {
 				return v.Text("encryption.transit.token"), nil

@@ -31,6 +31,10 @@ type logins struct {
 	made   map[string]auth.Backend
 }
 
+// uncachedRemember is how long a connection relies on a permission if auth_cache.cache_ttl is 0. It is also the interval at which idle
+// connections are checked, so it cannot be 0.
+const uncachedRemember = time.Second
+
 // Logins configures authentication, including the back ends outside the broker.
 func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error) {
 	l := logins{v, failed, map[string]auth.Backend{}}
@@ -40,7 +44,7 @@ func Logins(v *settings.Values, failed func(error)) (c broker.Logins, err error)
 	if c.WebChain, err = l.chain("http_dispatch.auth_backends"); err != nil {
 		return c, err
 	}
-	c.Remember = milliseconds(v.Number("auth_cache.cache_ttl"))
+	c.Remember = cmp.Or(milliseconds(v.Number("auth_cache.cache_ttl")), uncachedRemember)
 	c.WithoutBasic = v.Boolean("management.disable_basic_auth")
 	switch v.Text("ssl_cert_login_from") {
 	case "common_name":

@@ -20,16 +20,25 @@ func newcomers(v *settings.Values) (list []topology.Newcomer, err error) {
 		if err != nil {
 			return nil, err
 		}
+		permission := func(name string) string {
+			if value, said := of[name]; said {
+				return value.Text // an empty pattern permits nothing
+			}
+			return everything
+		}
 		list = append(list, topology.Newcomer{
-			Name: name, VHosts: vhosts, Configure: cmp.Or(of["configure"].Text, everything), Write: cmp.Or(of["write"].Text, everything),
-			Read: cmp.Or(of["read"].Text, everything), Record: func() (topology.UserRecord, error) { return newcomer(of, algorithm) },
+			Name: name, VHosts: vhosts, Configure: permission("configure"), Write: permission("write"), Read: permission("read"),
+			Record: func() (topology.UserRecord, error) { return newcomer(of, algorithm) },
 		})
 	}
 	return list, nil
 }
 
-// everything is a pattern that matches every name.
-const everything = ".*"
+// Patterns that match every name, and none.
+const (
+	everything = ".*"
+	nothing    = "^$"
+)
 
 // newcomer makes the record of a user. If no password is set, the user cannot log in by password.
 func newcomer(of map[string]settings.Value, algorithm string) (r topology.UserRecord, err error) {

@@ -108,6 +108,7 @@ func (j *Journal) Reload(v *settings.Values) error {
 		for i, key := range j.outputs {
 			if v.Text(key) == "" {
 				j.SetOutput(i, zerolog.InfoLevel)
+				levels["default"] = min(levels["default"], zerolog.InfoLevel)
 			}
 		}
 	} else {
