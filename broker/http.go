@@ -24,7 +24,8 @@ func (b *Broker) makeHTTP() {
 		Broker: cluster.Broker{
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.listLed, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
-			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, MessageMax: b.env.Load().MaxMessageSize, Listeners: b.Listeners, Limits: b.limits,
+			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.Listeners, Limits: b.limits,
+			MessageMax: func() uint64 { return b.env.Load().MaxMessageSize }, FrameMax: c.Session.FrameMax,
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,

@@ -16,6 +16,17 @@ import (
 // call makes a request of the API as a user whose password is their name, which has to succeed.
 func (p *payer) call(user, method, path, body string) (answer map[string]any) {
 	p.t.Helper()
+	status, data := p.try(user, method, path, body)
+	if status/100 != 2 {
+		p.t.Fatalf("%s %s: %d %s", method, path, status, data)
+	}
+	_ = json.Unmarshal(data, &answer) // some answers are empty
+	return answer
+}
+
+// try is call for a request that may fail.
+func (p *payer) try(user, method, path, body string) (status int, data []byte) {
+	p.t.Helper()
 	r, err := http.NewRequest(method, "http://"+p.Listeners()[1].Addr.String()+"/api"+path, strings.NewReader(body))
 	if err != nil {
 		p.t.Fatal(err)
@@ -27,12 +38,10 @@ func (p *payer) call(user, method, path, body string) (answer map[string]any) {
 		p.t.Fatal(err)
 	}
 	defer got.Body.Close()
-	data, err := io.ReadAll(got.Body)
-	if err != nil || got.StatusCode/100 != 2 {
-		p.t.Fatalf("%s %s: %d %s %v", method, path, got.StatusCode, data, err)
+	if data, err = io.ReadAll(got.Body); err != nil {
+		p.t.Fatal(err)
 	}
-	_ = json.Unmarshal(data, &answer) // some answers are empty
-	return answer
+	return got.StatusCode, data
 }
 
 // startMover has the user ann, who may do everything in the vhosts a and b. Each has the queues from and to, and a's from holds one message.
@@ -186,6 +195,59 @@ func TestAJobTakesNoMemoryOfAnExchangeForATarget(t *testing.T) {
 		if got := p.outcome(p.move("ann", `{"to":{"exchange":"x"}}`)); got != oneMoved {
 			t.Errorf("%s with a binding: %s", exchange, got)
 		}
+	}
+}
+
+// TestAJobRoutesByAllKeys, as the message was routed when it was published, unless the job sets the key.
+func TestAJobRoutesByAllKeys(t *testing.T) {
+	for to, want := range map[string]string{
+		`"exchange"`: oneMoved, `{"exchange":"amq.direct"}`: oneMoved, `{"exchange":"amq.direct","routing_key":"k"}`: "0 map[nowhere_to_go:1]",
+	} {
+		for _, header := range []string{"CC", "BCC"} {
+			p := startMover(t, `{"`+header+`":["second"],`+diedIn("amq.direct")[1:])
+			p.call("guest", "POST", "/bindings/a/e/amq.direct/q/to", `{"routing_key":"second"}`)
+			if got := p.outcome(p.move("ann", `{"to":`+to+`}`)); got != want {
+				t.Errorf("%s, to %s: %s", header, to, got)
+			}
+		}
+	}
+}
+
+func TestAnEmptyListIsNotTheWholeQueue(t *testing.T) {
+	p := startMover(t, "{}")
+	for _, r := range [][3]string{{"POST", "/moves", `{"messages":[],"to":"nowhere"}`}, {"GET", "/messages/export?messages="}} {
+		if status, data := p.try("ann", r[0], "/queues/a/from"+r[1], r[2]); status != http.StatusBadRequest {
+			t.Errorf("%s: %d %s", r[1], status, data)
+		}
+	}
+}
+
+func TestOnlyAdministratorsExportBCC(t *testing.T) {
+	p := startMover(t, `{"BCC":["secret"]}`)
+	for user, want := range map[string]int{"guest": 1, "ann": 0} {
+		_, line := p.try(user, "GET", "/queues/a/from/messages/export", "")
+		if m, err := jsonline.Parse(line); err != nil || len(m.HiddenKeys()) != want {
+			t.Errorf("%s: %q, %v", user, m.HiddenKeys(), err)
+		}
+	}
+}
+
+func TestNoMessageIsImportedThatClientsCannotReceive(t *testing.T) {
+	p := startMover(t, "{}")
+	line := `{"vhost":"a","queue":"to","properties":{"headers":{"h":"` + strings.Repeat("x", 140_000) + `"}}}`
+	if answer := p.call("ann", "POST", "/messages/import", line); answer["messages"] != 0.0 || !strings.Contains(fmt.Sprint(answer), "frame_max 131072") {
+		t.Error(answer)
+	}
+}
+
+func TestDefinitionsOfRabbitMQKeepAQuota(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("guest", "PUT", "/vhost-limits/a/max-stored-bytes", `{"value":1000}`)
+	p.call("guest", "PUT", "/vhost-limits/a/max-connections", `{"value":9}`)
+	p.call("guest", "POST", "/definitions", `{"vhosts":[{"name":"a","limits":{"max-queues":4}}],
+		"parameters":[{"vhost":"a","component":"vhost-limits","name":"limits","value":{"max-queues":5}}]}`)
+	if got := fmt.Sprint(p.Editor().Catalog().VHost("a").Limits); got != "map[max-queues:5 max-stored-bytes:1000]" {
+		t.Error(got)
 	}
 }
 

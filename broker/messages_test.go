@@ -128,3 +128,19 @@ func TestAReceivedMessageOutlivesItsBroker(t *testing.T) {
 		t.Error("acknowledged to a broker that has ended")
 	}
 }
+
+// TestHeadersAsLargeAsTheFramesAreReceived by the broker's own client, which the HTTP API uses too.
+func TestHeadersAsLargeAsTheFramesAreReceived(t *testing.T) {
+	b := start(t, func(c *broker.Config) { c.Session.FrameMax = 1 << 20 })
+	how := guest
+	how.frameMax = 1 << 20
+	c := connectAs(t, b, how)
+	c.confirming(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	headers := protocol.Table{{Key: "h", Value: strings.Repeat("x", 200_000)}}.Raw()
+	c.publish(1, message{key: "q", body: "b", properties: protocol.PropertyList{Present: protocol.FlagHeaders, Headers: headers}})
+	c.confirms(1, 1, 1)
+	if m, err := b.ReceiveMessage(t.Context(), "", "q"); err != nil || string(m.Body) != "b" || m.Ack() != nil {
+		t.Errorf("%v", err)
+	}
+}

@@ -2,6 +2,8 @@ package browse
 
 import (
 	"bytes"
+	"cmp"
+	"math"
 	"strconv"
 	"strings"
 
@@ -17,15 +19,30 @@ type condition struct {
 	header string // the name, for a headers.NAME field
 	by     operator
 	text   []byte
-	number float64 // the text as a number, if it is one
-	isText bool    // the text is not a number
+	number amount // the text as a number, if it is one
+	isText bool   // the text is not a number
 }
 
 // value is the value of a field in a message.
 type value struct {
 	text   []byte
-	number float64
+	number amount
 	kind   kind
+}
+
+// amount is a number. An integer also keeps its exact value: a float64 cannot tell neighbouring 64-bit IDs apart.
+type amount struct {
+	float   float64
+	integer int64
+	exact   bool
+}
+
+// compare returns -1, 0 or 1; ok is false if either is NaN.
+func (a amount) compare(b amount) (order int, ok bool) {
+	if a.exact && b.exact {
+		return cmp.Compare(a.integer, b.integer), true
+	}
+	return cmp.Compare(a.float, b.float), !math.IsNaN(a.float) && !math.IsNaN(b.float)
 }
 
 type kind uint8
@@ -100,7 +117,8 @@ func number[N int | uint8 | uint32 | uint64 | int64 | float64](n N, there bool) 
 	if !there {
 		return value{}
 	}
-	return value{number: float64(n), kind: isNumber}
+	integer, exact := any(n).(int64)
+	return value{number: amount{float64(n), integer, exact}, kind: isNumber}
 }
 
 func truth(is bool) value { return value{text: strconv.AppendBool(nil, is), kind: isText} }
@@ -173,6 +191,9 @@ func header(m *Message, name string) value {
 	if n, is := v.Int(); is {
 		return number(n, true)
 	}
+	if seconds, is := v.Decode().(protocol.Timestamp); is {
+		return number(uint64(seconds), true)
+	}
 	return number(v.Float())
 }
 
@@ -211,25 +232,30 @@ func (c *condition) holds(v *value) bool {
 			return false
 		}
 	}
+	order, ordered := n.compare(c.number)
 	switch {
-	case v.kind == absent:
+	case v.kind == absent || !ordered:
 		return false
 	case c.by == less:
-		return n < c.number
+		return order < 0
 	case c.by == atMost:
-		return n <= c.number
+		return order <= 0
 	case c.by == more:
-		return n > c.number
+		return order > 0
 	}
-	return n >= c.number
+	return order >= 0
 }
 
 // parseNumber reads a decimal number. Go would also take the words "Nan" and "Inf", and hexadecimal notation.
-func parseNumber(text string) (float64, error) {
+func parseNumber(text string) (amount, error) {
 	if strings.TrimLeft(text, "0123456789+-.eE") != "" {
-		return 0, strconv.ErrSyntax
+		return amount{}, strconv.ErrSyntax
 	}
-	return strconv.ParseFloat(text, 64)
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return amount{float64(n), n, true}, nil
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	return amount{float: f}, err
 }
 
 func (c *condition) same(v *value) bool {
@@ -237,7 +263,8 @@ func (c *condition) same(v *value) bool {
 	case isText:
 		return bytes.Equal(v.text, c.text)
 	case isNumber:
-		return !c.isText && v.number == c.number
+		order, ordered := v.number.compare(c.number)
+		return !c.isText && ordered && order == 0
 	}
 	return false
 }

@@ -145,7 +145,7 @@ func (p *parser) value(c *condition) (err error) {
 	c.text = []byte(text)
 	var wrong error
 	if c.field.name == "age" {
-		c.number, wrong = seconds(text)
+		c.number.float, wrong = seconds(text)
 	} else {
 		c.number, wrong = parseNumber(text)
 	}
@@ -164,7 +164,7 @@ func (p *parser) value(c *condition) (err error) {
 // seconds reads an age: numbers with units, such as 1h30m; a number alone is seconds.
 func seconds(text string) (sum float64, err error) {
 	if n, err := parseNumber(text); err == nil {
-		return n, nil
+		return n.float, nil
 	}
 	for text != "" {
 		end := strings.IndexAny(text, "smhd")
@@ -175,7 +175,7 @@ func seconds(text string) (sum float64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		sum += n * map[byte]float64{'s': 1, 'm': 60, 'h': 3600, 'd': 86400}[text[end]]
+		sum += n.float * map[byte]float64{'s': 1, 'm': 60, 'h': 3600, 'd': 86400}[text[end]]
 		text = text[end+1:]
 	}
 	return sum, nil

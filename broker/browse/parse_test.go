@@ -21,6 +21,7 @@ func example() *Message {
 		ContentType: "text/plain", Priority: 3,
 		Headers: protocol.Table{
 			{Key: "x-death", Value: protocol.Array{died}}, {Key: "customer id", Value: "7"}, {Key: "price", Value: 12.5}, {Key: "vip", Value: true}, {Key: "n", Value: int64(42)},
+			{Key: "id", Value: int64(1234567890123456789)}, {Key: "id text", Value: "1234567890123456789"}, {Key: "at", Value: protocol.Timestamp(1700000000)},
 		}.Raw(),
 	}
 	m := &Message{CameMs: nowMs - 3_600_000}
@@ -36,6 +37,9 @@ func TestWhatMatches(t *testing.T) {
 		`body ~ "\"error\""`: true, `size > 20 and size <= 21`: true, `size < 21`: false,
 		`headers."customer id" = 7`: true, `headers."customer id" > 6.5`: true, `headers.price = 12.50`: true, `headers.vip = true`: true,
 		`headers.n = 42`: true, `headers.n = forty`: false, `headers.none = ""`: false, `headers.none != x`: true, `headers.none < 1`: false, `headers.vip > 0`: false,
+		`headers.id = 1234567890123456789`: true, `headers.id = 1234567890123456790`: false, `headers.id != 1234567890123456790`: true,
+		`headers.id < 1234567890123456790`: true, `headers."id text" >= 1234567890123456790`: false, `headers.id > 1e18`: true,
+		`headers.at = 1700000000`: true, `headers.at != 1700000000`: false, `headers.at < 1700000001`: true,
 		`reason = rejected and died_in = orders`: true, `reason != expired`: true,
 		`age > 59m and age < 1h1m`: true, `age >= 3600`: true, `age > 1d`: false,
 		`content_type = text/plain`: true, `message_id = ""`: false, `priority = 3`: true, `state = ready`: true, `redelivered = false`: true,

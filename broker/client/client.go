@@ -26,6 +26,9 @@ const Time = 30 * time.Second
 // frameMost is the largest frame size that the client requests.
 const frameMost = 131072
 
+// headerMost is the largest frame that the client reads. A content header cannot be split, so it may be as large as its publisher's frames.
+const headerMost = 1 << 30
+
 // ErrVHost means that the broker denied the user access to the vhost.
 var ErrVHost = errors.New("access to the vhost was refused")
 
@@ -139,7 +142,7 @@ func Refusal(m protocol.Method) error {
 // frame reads the next frame, skipping heartbeats. The caller owns the payload.
 func (c *Conn) frame() (protocol.Frame, error) {
 	for {
-		f, n, err := protocol.ParseFrame(c.in, c.size)
+		f, n, err := protocol.ParseFrame(c.in, headerMost)
 		if err != nil {
 			return f, err
 		}

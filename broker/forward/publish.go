@@ -121,7 +121,7 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	if from.Config.DeadLetterKeySet {
 		want.Key = from.Config.DeadLetterKey
 	} else {
-		want.More = append(publicKeys(m)[1:], m.HiddenKeys()...)
+		want.More = MoreKeys(m)
 	}
 	route, _ := withoutCycles(c, routing.Find(v, x, want), deaths)
 	if route.Held {
@@ -132,6 +132,9 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 	}
 	return route
 }
+
+// MoreKeys returns the routing keys of a stored message other than its own: CC and BCC.
+func MoreKeys(m *message.Message) []string { return append(publicKeys(m)[1:], m.HiddenKeys()...) }
 
 // publicKeys returns the routing keys that clients may see: the message's own and CC, unless a queue has replaced them with a single key.
 func publicKeys(m *message.Message) []string {

@@ -34,7 +34,7 @@ func (f *Forwarder) release(c *topology.Catalog, from *queue.Origin, m *message.
 // find routes a message unchanged. released names the exchange that must not hold it again.
 func find(v *topology.VHost, x *topology.Exchange, m *message.Message, released string) *routing.Route {
 	want := routing.NewMessage(string(m.RoutingKey), m.Props)
-	want.More, want.Released = append(publicKeys(m)[1:], m.HiddenKeys()...), released
+	want.More, want.Released = MoreKeys(m), released
 	return routing.Find(v, x, want)
 }
 

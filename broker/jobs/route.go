@@ -8,6 +8,7 @@ import (
 	"github.com/warrenmq/warren/broker/browse"
 	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/limits"
+	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
@@ -96,10 +97,12 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 	if x != nil && x.Internal {
 		return r.forbid()
 	}
-	if x == nil || !r.may(topology.Write, v, cmp.Or(name, "amq.default")) || !r.mayUseKey(v, x, key) {
+	want := routing.NewMessage(key, m.Props)
+	want.More = moreKeys(m.Message, to)
+	forbidden := func(key string) bool { return !r.mayUseKey(v, x, key) }
+	if x == nil || !r.may(topology.Write, v, cmp.Or(name, "amq.default")) || forbidden(key) || slices.ContainsFunc(want.More, forbidden) {
 		return false
 	}
-	want := routing.NewMessage(key, m.Props)
 	want.Through = true // a deduplicating exchange would drop messages that have passed it before
 	route := routing.Find(v, x, want)
 	to.Queues = queuesOf(route)
@@ -109,6 +112,17 @@ func (r *router) throughExchange(v *topology.VHost, name, key string, m *browse.
 		r.behind = route.Paced
 	}
 	return !route.Unroutable && !slices.Contains(queuesOf(route), r.from.ID)
+}
+
+// moreKeys returns the CC and BCC keys by which a message is routed to its target. A routing key that the job sets replaces them.
+func moreKeys(m message.Message, to *queue.Target) []string {
+	if to.KeySet {
+		return nil
+	}
+	if to.Home {
+		m.Flags &^= message.FlagRekeyed
+	}
+	return forward.MoreKeys(&m)
 }
 
 // queuesOf returns the queues on a route, in order.

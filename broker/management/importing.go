@@ -279,7 +279,7 @@ func (q *importing) importUser(o api.Object, w []string) error {
 func (q *request) importOneVHost(o api.Object, w []string) error {
 	_, err := q.setVHost(w[0], o)
 	if limits, isObject := o["limits"].(api.Object); err == nil && isObject && len(limits) > 0 {
-		err = q.Editor.ReplaceVHostLimits(q.Context(), w[0], limits)
+		err = q.Editor.ImportVHostLimits(q.Context(), w[0], limits)
 	}
 	return err
 }
@@ -297,6 +297,9 @@ func (q *request) importTopicPermission(_ api.Object, w []string) error {
 func (q *importing) importParameter(o api.Object, w []string) error {
 	if wish, isObject := o["value"].(api.Object); isObject && w[1] == topology.ComponentOperator {
 		return q.planPolicy(w[0], w[2], true, wish)
+	}
+	if w[1] == topology.ComponentLimits && w[2] == limitsName {
+		return q.Editor.ImportVHostLimits(q.Context(), w[0], o["value"])
 	}
 	if check.IsInertComponent(w[1]) {
 		q.Logger.Warn().Str("vhost", check.Shortened(w[0])).Str("component", w[1]).Str("name", check.Shortened(w[2])).

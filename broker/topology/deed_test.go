@@ -33,3 +33,31 @@ func TestEventsHaveNoSecrets(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// TestNumbersOfAnySizeInPoliciesAndParameters: the API accepts whatever JSON allows.
+func TestNumbersOfAnySizeInPoliciesAndParameters(t *testing.T) {
+	var told string
+	w := newWorld(t, func(o *Options) {
+		o.Changed = func(_ string, done func() []Event) {
+			for _, d := range done() {
+				told += fmt.Sprintf("%#v\n", d.Fields)
+			}
+		}
+	})
+	for number, want := range map[json.Number]string{
+		"1e999": `"1e999"`, "9007199254740993": "9007199254740993", "1e3": "1000", "1.5": "1.5", "1e30": "1e+30",
+	} {
+		told = ""
+		_, err := w.PutGlobal(ctx, "g", number)
+		w.must(err)
+		if !strings.Contains(told, "Value:"+want+"}") {
+			t.Errorf("%s is told as %s", number, told)
+		}
+	}
+	long := "1" + strings.Repeat("0", 400)
+	_, err := w.PutPolicy(ctx, "/", "p", false, PolicyWish{Pattern: "", Definition: map[string]any{"max-length": json.Number(long)}})
+	w.must(err)
+	if !strings.Contains(told, long) {
+		t.Error(told)
+	}
+}

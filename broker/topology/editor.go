@@ -259,6 +259,7 @@ func (e *Editor) commitAlone(ctx context.Context, c *Catalog, txn meta.Txn, dura
 	onDisk := done
 	if e.Others != nil {
 		onDisk = nil
+		defer e.commits.end(ticket, nil) // however this ends: an open ticket would block every later change
 	}
 	revision, again, err := e.commit(ctx, c, txn, onDisk)
 	if err != nil || again {
@@ -272,8 +273,7 @@ func (e *Editor) commitAlone(ctx context.Context, c *Catalog, txn meta.Txn, dura
 	revision = e.sweepAfterCommit(ctx, revision)
 	leave()
 	if err = e.Others.Spread(ctx, revision, needsCertainSpread(txn.Ops)); err != nil {
-		e.commits.end(ticket, nil) // durable is not called
-		return false, err
+		return false, err // durable is not called
 	}
 	done(nil)
 	return false, nil

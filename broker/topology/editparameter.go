@@ -61,6 +61,15 @@ func (r *VHostRecord) ListsLimits() bool { return len(r.Limits) > 0 || r.HadLimi
 
 // ReplaceVHostLimits sets all limits of a vhost; value is decoded JSON.
 func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any) error {
+	return e.replaceVHostLimits(ctx, vhost, value, func(string) bool { return false })
+}
+
+// ImportVHostLimits is ReplaceVHostLimits for definitions. They list Warren's own limits separately, so those stay unless value names them.
+func (e *Editor) ImportVHostLimits(ctx context.Context, vhost string, value any) error {
+	return e.replaceVHostLimits(ctx, vhost, value, IsOwnLimit)
+}
+
+func (e *Editor) replaceVHostLimits(ctx context.Context, vhost string, value any, stays func(name string) bool) error {
 	wish, ok := value.(map[string]any)
 	if list, isList := value.([]any); isList && len(list) == 0 {
 		ok = true // Erlang's encoding of an empty set of limits
@@ -76,7 +85,15 @@ func (e *Editor) ReplaceVHostLimits(ctx context.Context, vhost string, value any
 		}
 		limits[name] = n
 	}
-	return e.changeVHost(ctx, vhost, func(r *VHostRecord) { r.Limits, r.HadLimits = limits, false })
+	return e.changeVHost(ctx, vhost, func(r *VHostRecord) {
+		all := maps.Clone(limits)
+		for name, n := range r.Limits {
+			if _, named := limits[name]; !named && stays(name) {
+				all[name] = n
+			}
+		}
+		r.Limits, r.HadLimits = all, false
+	})
 }
 
 // changeVHost changes an existing vhost.

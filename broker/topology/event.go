@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 
@@ -95,9 +96,11 @@ func field(key string, value any) protocol.Field { return protocol.Field{Key: ke
 
 func one(name string, fields ...protocol.Field) []Event { return []Event{{name, fields}} }
 
-// record decodes a record that this process has just encoded.
+// record decodes a record that this process has just encoded. Numbers in untyped values stay json.Number: they may not fit a float64.
 func record[R any](value []byte) (r R) {
-	if err := json.Unmarshal(value, &r); err != nil {
+	d := json.NewDecoder(bytes.NewReader(value))
+	d.UseNumber()
+	if err := d.Decode(&r); err != nil {
 		bug("a record that was written cannot be read: %v", err)
 	}
 	return r
@@ -344,11 +347,8 @@ func masked(value any) any {
 // fieldOf converts decoded JSON to a field value.
 func fieldOf(value any) any {
 	switch v := value.(type) {
-	case float64:
-		if v == float64(int64(v)) {
-			return int64(v)
-		}
-		return v
+	case json.Number:
+		return numberField(v)
 	case []any:
 		array := protocol.Array{}
 		for _, element := range v {
@@ -363,4 +363,19 @@ func fieldOf(value any) any {
 		return t
 	}
 	return value
+}
+
+// numberField converts a number to an integer if it is whole, else to a float. One that fits neither stays text.
+func numberField(number json.Number) any {
+	if n, err := number.Int64(); err == nil {
+		return n
+	}
+	switch f, err := number.Float64(); {
+	case err != nil:
+		return number.String()
+	case f == math.Trunc(f) && math.Abs(f) < math.MaxInt64:
+		return int64(f)
+	default:
+		return f
+	}
 }

@@ -54,8 +54,10 @@ type Broker struct {
 	Revisit func(context.Context, *topology.Queue) (ended bool, err error)
 	// Refused returns a letter in a queue's outbox that its targets reject, or 0 if there is none. Nil: never.
 	Refused func(group uint64, id queue.ID) (letter uint64)
-	// MessageMax is the maximum size of a message body, in bytes.
-	MessageMax uint64
+	// MessageMax returns the maximum size of a message body, in bytes.
+	MessageMax func() uint64
+	// FrameMax is the maximum size of a frame, in bytes. It bounds a message's properties.
+	FrameMax uint32
 	// Listeners returns the addresses the node listens on.
 	Listeners func() []Listener
 	// Limits returns the memory use above which, and the free disk space below which, publishers are blocked, in bytes. 0: no limit.

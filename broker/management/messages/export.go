@@ -28,6 +28,7 @@ const exportBytes = 4 << 20
 type exportAsked struct {
 	browseAsked
 	Messages []string `json:"messages,omitempty"` // only these, in queue order
+	NoBCC    bool     `json:"no_bcc,omitempty"`   // leave out the routing keys that consumers never see
 	Last     uint64   `json:"last,omitempty"`     // newest entry to export; 0: the current newest, which the answer reports
 }
 
@@ -48,8 +49,9 @@ func (e exportAsked) Knowing(entry uint64) exportAsked {
 func (q *request) exportMessages(one *topology.Queue) (*api.Answer, error) {
 	query := q.HTTP.URL.Query()
 	asked := exportAsked{browseAsked: browseAsked{Queue: one.ID, Match: query.Get("match")}}
-	if names := query.Get("messages"); names != "" {
-		asked.Messages = strings.Split(names, ",")
+	asked.NoBCC = !q.Principal.IsOperator() && !q.Principal.HasTag(q.Catalog, "administrator")
+	if query.Has("messages") { // an empty list is an error, not the whole queue
+		asked.Messages = strings.Split(query.Get("messages"), ",")
 	}
 	check := jobs.Task{Match: asked.Match, Messages: asked.Messages, To: jobs.To{Word: jobs.Nowhere}}
 	if err := check.Check(); err != nil {
@@ -93,8 +95,11 @@ func (s *API) exportHere(ctx context.Context, asked exportAsked) (part exportPar
 	w := jsonline.NewWriter(&lines)
 	visit := func(m *browse.Message) bool {
 		line := jsonline.Message{VHost: one.VHost, Queue: one.Name, Message: m.Message}
-		if m.Redelivered {
+		if m.Redelivered || m.State == queue.StateUnacked {
 			line.Flags |= message.FlagRedelivered
+		}
+		if asked.NoBCC {
+			line.Flags, line.Hidden = line.Flags&^message.FlagHidden, nil
 		}
 		err = w.Write(&line)
 		return err == nil && lines.Len() < exportBytes

@@ -154,7 +154,7 @@ func (t *getBatch) claimMemory(size uint64) error {
 		return nil
 	}
 	t.claimed = true
-	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax
+	further := uint64(t.count-int64(len(t.all))-1) * t.MessageMax()
 	within := api.AnswerTime
 	if strings.HasSuffix(t.mode, "requeue_false") { // a write timeout would lose the messages
 		within = api.WriteTime

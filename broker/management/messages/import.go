@@ -45,7 +45,7 @@ type messageImport struct {
 	place   func(*jsonline.Message) error // redirects a message; nil: it goes to its original queue
 	part    []jsonline.Message            // the next batch
 	lines   []int                         // line numbers of the batch
-	bytes   int                           // body bytes in the batch
+	bytes   int                           // bytes of bodies and properties in the batch
 	done    int                           // messages that are in their queues
 	refused []refusedLine
 	next    int // the first unprocessed line; 0: none
@@ -111,7 +111,7 @@ func (in *messageImport) chooseTarget() error {
 
 // run processes the lines. An error means that the lines from next on were not imported.
 func (in *messageImport) run() error {
-	from := &lineReader{from: bufio.NewReaderSize(in.HTTP.Body, 1<<20), most: int(2*in.MessageMax) + lineHead}
+	from := &lineReader{from: bufio.NewReaderSize(in.HTTP.Body, 1<<20), most: int(2*in.MessageMax()) + lineHead}
 	control := http.NewResponseController(in.Writer)
 	for len(in.refused) < refusedMax {
 		_ = control.SetReadDeadline(time.Now().Add(api.ReadTime))
@@ -153,7 +153,7 @@ func (in *messageImport) take(line int, text []byte) {
 		in.refuse(line, err)
 		return
 	}
-	in.part, in.lines, in.bytes = append(in.part, m), append(in.lines, line), in.bytes+len(m.Body)
+	in.part, in.lines, in.bytes = append(in.part, m), append(in.lines, line), in.bytes+len(m.Body)+len(m.Props)
 }
 
 func (in *messageImport) refuse(line int, why error) {
@@ -164,8 +164,11 @@ func (in *messageImport) refuse(line int, why error) {
 // a long time to arrive.
 func (in *messageImport) check(m *jsonline.Message) error {
 	in.Catalog = in.Editor.Catalog()
-	if size := uint64(len(m.Body)); size > in.MessageMax {
-		return fmt.Errorf("the message has %d bytes; %d are the most", size, in.MessageMax)
+	if size, most := uint64(len(m.Body)), in.MessageMax(); size > most {
+		return fmt.Errorf("the message has %d bytes; %d are the most", size, most)
+	}
+	if uint64(len(m.Props)) > uint64(in.FrameMax) {
+		return fmt.Errorf("its properties have %d bytes, more than a client with frame_max %d can receive", len(m.Props), in.FrameMax)
 	}
 	p := in.Principal
 	if id, is := protocol.Properties(m.Props).UserID(); is && string(id) != p.Name() && !p.HasTag(in.Catalog, "impersonator", "administrator") {
@@ -218,7 +221,11 @@ func (in *messageImport) deposit() error {
 		return err
 	}
 	for _, i := range refused {
-		in.refuse(in.lines[i], fmt.Errorf("the queue %q in vhost %q takes no more: it is full, or its nodes do not answer", in.part[i].Queue, in.part[i].VHost))
+		m, why := &in.part[i], "it is full, or its nodes do not answer"
+		if m.Flags&message.FlagDedup != 0 {
+			why += ", or it has a message with the same deduplication key"
+		}
+		in.refuse(in.lines[i], fmt.Errorf("the queue %q in vhost %q takes no more: %s", m.Queue, m.VHost, why))
 	}
 	in.countUsage(refused)
 	in.done += len(in.part) - len(refused)

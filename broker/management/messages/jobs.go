@@ -64,7 +64,11 @@ func (q *request) moveMessages(one *topology.Queue) (*api.Answer, error) {
 		return nil, err
 	}
 	to, _ := json.Marshal(task.To)
-	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, english.Count(len(task.Messages), "message"))))
+	which := "all messages"
+	if len(task.Messages) > 0 {
+		which = english.Count(len(task.Messages), "message")
+	}
+	q.record("queue.move", one, fmt.Sprintf("to %s: %s", to, cmp.Or(task.Match, which)))
 	return q.orderJob(jobOrder{Queue: one.ID, Task: written}, 201)
 }
 
@@ -83,6 +87,9 @@ func (q *request) task() (*jobs.Task, error) {
 	d.DisallowUnknownFields()
 	if err := d.Decode(&asked); err != nil {
 		return nil, api.BadRequest(err.Error())
+	}
+	if asked.Messages != nil && len(asked.Messages) == 0 {
+		return nil, api.BadRequest(`"messages" is empty: name at least one, or leave it out to select the whole queue`)
 	}
 	task := &jobs.Task{User: q.Principal.Name(), Match: asked.Match, Messages: asked.Messages, To: asked.To, Mark: rand.Text()}
 	task.Checked = q.Principal.IsOperator() || !q.Principal.InCatalog()

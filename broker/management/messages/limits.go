@@ -3,6 +3,7 @@ package messages
 import (
 	"errors"
 
+	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/jsonline"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/routing"
@@ -39,7 +40,7 @@ func limitedTargets(v *topology.VHost, m *jsonline.Message) []*topology.Queue {
 		return nil
 	}
 	want := routing.NewMessage(string(m.RoutingKey), m.Props)
-	want.More = append(routing.Keys(m.RoutingKey, m.Props, "CC")[1:], m.HiddenKeys()...)
+	want.More = forward.MoreKeys(&m.Message)
 	want.Through, want.Due = true, true
 	return routing.Find(v, v.Exchange(m.Queue), want).Paced
 }
