@@ -154,12 +154,14 @@ does('adding a user replaces nobody', async ({ page }) => {
 });
 
 does("the broker's reason for a 503 is shown", async ({ page }) => {
-  await page.route('**/api/cluster-name', (route) => route.fulfill({ status: 503, json: { error: 'unavailable', reason: 'it may still take effect' } }), { times: 1 });
-  const said = await page.evaluate(async () => {
-    const { send } = await import(new URL('api.js', [...document.scripts].find((s) => s.src).src).href);
-    return send('PUT', 'cluster-name', {}).catch((error) => error.message);
-  });
-  assert.equal(said, 'it may still take effect');
+  const unavailable = { status: 503, json: { error: 'unavailable', reason: 'the request may still take effect' } };
+  await page.route('**/api/users/late', (route) => (route.request().method() === 'PUT' ? route.fulfill(unavailable) : route.fallback()));
+  await go(page, 'users');
+  await press('Add a user');
+  await dialog().getByLabel('Name', { exact: true }).fill('late');
+  await press('Add them', dialog());
+  await dialog().getByText('the request may still take effect').waitFor();
+  await page.keyboard.press('Escape');
 });
 
 does('what users name is text: HTML, scripts, marks that turn text, 255 bytes of emoji', async ({ connection, page, problems }) => {
