@@ -52,7 +52,7 @@ func (m *member) admits(r *round, message *raftpb.Message) bool {
 			m.onVoteRequest(message)
 		}
 	case raftpb.MsgApp:
-		return m.hasRoomFor(message)
+		return m.hasMemoryFor(message) && m.hasRoomFor(message)
 	case raftpb.MsgAppResp:
 		if message.GetReject() && message.GetRejectHint() == 0 {
 			return m.maySendSnapshot(from)

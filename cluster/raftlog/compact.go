@@ -45,6 +45,7 @@ type compaction struct {
 	since    int64             // bytes applied since
 	state    int64             // size of its state
 	deadLeft int64             // dead bytes that the last compaction left
+	deadSeen int64             // dead bytes when the current packing began, less what it has freed
 	writing  bool              // a snapshot is being written
 	packing  bool              // the entries it covers are being packed
 	sparse   []entries.Segment // to be packed, in order
@@ -211,7 +212,7 @@ func (a *applier) compact(index uint64) {
 		a.member.host.Store.CommitLazily(b)
 	}
 	a.sparse = a.segments.Sparse(index, a.slack()/2)
-	a.packing = true
+	a.packing, a.deadSeen = true, a.segments.Dead()
 	a.pack(index, a.entries)
 }
 
@@ -223,6 +224,9 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	if len(a.sparse) == 0 || a.ending || a.installing || !a.member.host.Store.MakeRoom() {
 		a.segments.Join(index)
 		a.deadLeft = a.segments.Dead()
+		if a.short { // what has died meanwhile can still be freed, and no further writes may come to trigger that
+			a.deadLeft = min(a.deadLeft, max(a.deadSeen, 0))
+		}
 		a.bare = a.short && len(a.sparse) == 0
 		a.sparse, a.packing, a.short = nil, false, false
 		a.reclaim()
@@ -235,10 +239,12 @@ func (a *applier) pack(index uint64, in *entries.Store) {
 	}
 	round := a.sparse[:n]
 	a.sparse = a.sparse[n:]
+	before := a.segments.Bytes
 	if err := a.packAll(round); err != nil {
 		a.member.damaged(err)
 		a.packEach(round)
 	}
+	a.deadSeen -= before - a.segments.Bytes
 	a.do(func() { a.pack(index, in) })
 }
 

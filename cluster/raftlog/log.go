@@ -40,7 +40,7 @@ type raftLog struct {
 }
 
 // recentBytes is how much of the log is kept in memory for raft. Entries that raft has not yet passed on to be applied are kept in
-// addition: Options.FlightBytes bounds them, and reading them back would cost another copy.
+// addition: Options.FlightBytes bounds them (see also hasMemoryFor), and reading them back would cost another copy.
 const recentBytes = 1 << 20
 
 // recentEntries bounds the same by count, because a short entry takes several times its length in memory.

@@ -27,6 +27,7 @@ type halves struct {
 	passing
 	count int
 	spans []oplog.Span
+	asked func() // is called for each round of packing; may be nil
 }
 
 func (h *halves) Apply(list []oplog.Entry) {
@@ -44,6 +45,9 @@ func (h *halves) Apply(list []oplog.Entry) {
 func (h *halves) Snapshot(io.Writer) error { return nil }
 
 func (h *halves) Live(from, to uint64, visit func(oplog.Span)) {
+	if h.asked != nil {
+		h.asked()
+	}
 	for _, s := range h.spans {
 		if s.Index >= from && s.Index < to {
 			visit(s)
@@ -103,6 +107,33 @@ func TestWhatIsDeadIsFreedWhenAskedFor(t *testing.T) {
 	}
 	if held := n.host.HeldBytes(); held > halvesBytes*5/8 {
 		t.Errorf("%d of %d bytes are held, and half of them live", held, halvesBytes)
+	}
+}
+
+// TestWhatDiesDuringAPackingIsFreedToo: a second queue is purged while the space of the first is being freed.
+func TestWhatDiesDuringAPackingIsFreedToo(t *testing.T) {
+	n, h, _ := fillHalves(t, 40<<20, Options{})
+	defer n.stop()
+	h.settled(t)
+	purge := func() {
+		for _, s := range h.spans {
+			h.log.Account(s.Index, -int64(s.Length))
+		}
+		h.spans = nil
+	}
+	on(t, h.log, func() {
+		h.asked = func() {
+			if len(h.log.(*member).applier.sparse) == 0 { // the last round
+				_ = h.log.Do(purge) // the log is open
+			}
+		}
+	})
+	for range 2 {
+		n.host.FreeSpace()
+		h.settled(t)
+	}
+	if held := n.host.HeldBytes(); held > halvesBytes/16 {
+		t.Errorf("%d bytes are held, and none of them live", held)
 	}
 }
 

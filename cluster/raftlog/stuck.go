@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // A disk may accept writes and still hang on a read, or fail it for a long time. The whole group then waits for its applier, although other
@@ -30,6 +32,12 @@ func (r *readWatch) tick() {
 }
 
 func (r *readWatch) stuck() bool { return r.ticks > stuckTicks }
+
+// hasMemoryFor reports whether a follower can keep the entries of a message. They stay in memory until they are applied, so one that is
+// stuck in a read takes only so many. It then lags, and catches up later.
+func (m *member) hasMemoryFor(message *raftpb.Message) bool {
+	return len(message.GetEntries()) == 0 || !m.applier.reads.stuck() || int64(m.log.bytes) < recentBytes+m.host.FlightBytes
+}
 
 // yieldIfStuck makes a leader that is stuck in a read hand over to a member that is not.
 func (m *member) yieldIfStuck() {
