@@ -6,6 +6,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
@@ -35,6 +36,12 @@ func (b *Broker) LettersWait(ctx context.Context) (wait bool) {
 		wait = wait || some || err != nil
 	}
 	return wait
+}
+
+// CountedExchanges is for how many exchanges the broker keeps counters.
+func (b *Broker) CountedExchanges() (n int) {
+	b.registry.Board.Exchanges(func(string, string, stats.Counts) { n++ })
+	return n
 }
 
 // BeginStop takes the first step of Close: what waits in the background ends, and connections are still open.

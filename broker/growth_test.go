@@ -2,7 +2,11 @@ package broker_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -91,4 +95,20 @@ func BenchmarkWhatALoopLeavesBehind(b *testing.B) {
 			b.ReportMetric(float64(after-before)/float64(i), "heap-B/round")
 		})
 	}
+}
+
+func TestCountersOfDeletedExchangesGoWithoutTheHTTPAPI(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, func(c *broker.Config) { c.NoClients = true })
+		by := topology.Unlimited("test")
+		ok(t, b.Editor().DeclareExchange(t.Context(), topology.ExchangeDeclaration{VHost: "/", Name: "x", Type: "fanout"}, by, nil))
+		_ = b.SendMessage(t.Context(), broker.Message{Exchange: "x"}) // it is unroutable
+		synctest.Wait()
+		before := b.CountedExchanges()
+		ok(t, b.Editor().DeleteExchange(t.Context(), "/", "x", false, by, nil))
+		time.Sleep(time.Minute)
+		if after := b.CountedExchanges(); before != 1 || after != 0 {
+			t.Errorf("%d before, %d after", before, after)
+		}
+	})
 }

@@ -25,7 +25,7 @@ func (b *Broker) makeHTTP() {
 			Editor: b.editor, Authority: b.env.Load().Authority, Registry: b.registry, Alarms: &b.alarms, Audit: b.config.Audit, Upgrade: c.Upgrade,
 			Nodes: b.nodes(), Groups: b.groups.listLed, Copy: b.groups.at, Damage: b.groups.copies.Damage, Stuck: b.stuck, Refused: b.groups.refused,
 			Dial: b.dialLocal, Deposit: b.Deposit, Revisit: b.redeclare, Listeners: b.Listeners, Limits: b.limits,
-			MessageMax: func() uint64 { return b.env.Load().MaxMessageSize }, FrameMax: c.Session.FrameMax,
+			MessageMax: func() uint64 { return b.env.Load().MaxMessageSize }, FrameMax: func() uint32 { return b.env.Load().FrameMax },
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
@@ -41,9 +41,8 @@ func (b *Broker) startHTTP(ctx context.Context) (err error) {
 	if b.httpListeners, err = b.open(ctx, "HTTP", "HTTPS", b.config.Management...); err != nil {
 		return err
 	}
-	if len(b.httpListeners) > 0 || b.peers != nil { // other nodes query the samples too
-		b.sessions.Go(func() { b.management.Sample(b.running) })
-	}
+	wanted := len(b.httpListeners) > 0 || b.peers != nil // other nodes query the samples too
+	b.sessions.Go(func() { b.management.Sample(b.running, wanted) })
 	b.serveHTTP(b.httpListeners, "the management API", b.management.Serve)
 	return nil
 }

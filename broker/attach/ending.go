@@ -43,6 +43,7 @@ func (c *Client) completePending(d *queue.Down) {
 				p.applied, p.requests = true, nil
 			}
 		}
+		s.over = true
 		if s.trim(); s.pending == nil && s.ended {
 			c.drop(s)
 		}
@@ -129,7 +130,7 @@ func (c *Client) Ended(key queue.SessionKey) {
 	if s == nil {
 		return
 	}
-	if s.ended = true; s.pending == nil || c.dead || key.Node == queue.Forwarders {
+	if s.ended = true; s.pending == nil || s.over || c.dead || key.Node == queue.Forwarders {
 		c.drop(s)
 	}
 }

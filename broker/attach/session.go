@@ -25,6 +25,7 @@ type session struct {
 	asking          bool         // the session is watched, and reports when it has capacity
 	ended           bool         // the session has ended, and is dropped once nothing is pending
 	leaving         bool         // its Down was submitted to a leader, so it expects to be forgotten
+	over            bool         // the group has applied its Down, and ignores its later batches
 	unknown         bool         // the group has forgotten the session, which is told to end; none of its batches is submitted any more
 	held            uint64       // number of the batch that waits for others, see ending.go; 0: none does
 	down            *queue.Down  // a Down in this session's batch that was applied just now
@@ -50,6 +51,7 @@ type pending struct {
 	requests []uint32            // without an answer
 	attaches map[uint32]uint32   // the consumer being attached, by request
 	detaches map[uint32]uint32   // the consumer being detached, by request
+	leaves   []uint32            // the consumers of the channels that it closes
 	deletes  []uint32            // the requests that delete a queue
 	unheard  map[confirmKey]bool // messages whose answers may be lost, see unheard.go
 	down     *queue.Down         // it ends sessions
@@ -76,6 +78,7 @@ func (s *session) addPending(b oplog.Batch, place uint64) error {
 		case *queue.Leave:
 			for _, seen := range command.Seen {
 				delete(s.consumers, seen.Consumer)
+				p.leaves = append(p.leaves, seen.Consumer)
 			}
 		case *queue.Down:
 			p.down = command
@@ -261,6 +264,9 @@ func (s *session) applied(number uint64) {
 		p := &s.pending[i]
 		if p.batch.From.Seq == number {
 			p.applied, s.last, s.down = true, max(s.last, number), p.down
+			for _, id := range p.leaves { // a delivery that crossed the Leave has listed them again
+				delete(s.consumers, id)
+			}
 			return
 		}
 	}

@@ -107,8 +107,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return err
 }
 
-// Sample records all statistics periodically, until the context ends.
-func (s *Server) Sample(ctx context.Context) { s.history.Run(ctx) }
+// Sample periodically drops the counters of what is deleted and, if they are wanted, records all statistics, until the context ends.
+func (s *Server) Sample(ctx context.Context, wanted bool) { s.history.Run(ctx, wanted) }
 
 // Close shuts the API down. Requests in progress get a second to finish.
 func (s *Server) Close() error {

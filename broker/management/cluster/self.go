@@ -56,8 +56,8 @@ type Broker struct {
 	Refused func(group uint64, id queue.ID) (letter uint64)
 	// MessageMax returns the maximum size of a message body, in bytes.
 	MessageMax func() uint64
-	// FrameMax is the maximum size of a frame, in bytes. It bounds a message's properties.
-	FrameMax uint32
+	// FrameMax returns the maximum size of a frame, in bytes. It bounds a message's properties.
+	FrameMax func() uint32
 	// Listeners returns the addresses the node listens on.
 	Listeners func() []Listener
 	// Limits returns the memory use above which, and the free disk space below which, publishers are blocked, in bytes. 0: no limit.

@@ -84,10 +84,14 @@ func New(self *cluster.Self, before func(context.Context)) *Sampler {
 	return s
 }
 
-// Run samples every few seconds, until the context ends.
-func (s *Sampler) Run(ctx context.Context) {
+// Run samples every few seconds, until the context ends. If nobody can ask for the samples, wanted is false and it only tidies up.
+func (s *Sampler) Run(ctx context.Context, wanted bool) {
+	round := s.tidy
+	if wanted {
+		round = s.Sample
+	}
 	for next := time.Tick(stats.Interval); ; {
-		s.Sample(ctx)
+		round(ctx)
 		select {
 		case <-next:
 		case <-ctx.Done():
@@ -96,12 +100,17 @@ func (s *Sampler) Run(ctx context.Context) {
 	}
 }
 
-// Sample records the current value of all statistics.
-func (s *Sampler) Sample(ctx context.Context) {
-	now := s.self.Clock()
+// tidy drops the counters and cached lists that are out of date.
+func (s *Sampler) tidy(ctx context.Context) {
 	s.prune()
 	s.self.ForgetLists()
 	s.before(ctx)
+}
+
+// Sample records the current value of all statistics.
+func (s *Sampler) Sample(ctx context.Context) {
+	now := s.self.Clock()
+	s.tidy(ctx)
 	totals := [lengths]int64{}
 	if all, whole := s.queueNumbers(ctx); whole {
 		byVHost := s.sampleQueues(now, all)

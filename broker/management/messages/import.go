@@ -33,6 +33,12 @@ const (
 	lineHead    = 1 << 20     // bytes allowed in a line in addition to the body
 )
 
+// A message's properties must fit into one frame.
+const (
+	headerOverhead = protocol.FrameOverhead + 12 // the frame's own bytes, and the class, weight and body size
+	deathsRoom     = 4096                        // for what dead-lettering has added to properties that just fitted
+)
+
 // refusedLine is a line whose message was rejected.
 type refusedLine struct {
 	Line   int    `json:"line"`
@@ -167,8 +173,12 @@ func (in *messageImport) check(m *jsonline.Message) error {
 	if size, most := uint64(len(m.Body)), in.MessageMax(); size > most {
 		return fmt.Errorf("the message has %d bytes; %d are the most", size, most)
 	}
-	if uint64(len(m.Props)) > uint64(in.FrameMax) {
-		return fmt.Errorf("its properties have %d bytes, more than a client with frame_max %d can receive", len(m.Props), in.FrameMax)
+	room := int64(in.FrameMax()) - headerOverhead
+	if _, died := forward.HomeOf(&m.Message); died {
+		room += deathsRoom
+	}
+	if int64(len(m.Props)) > room {
+		return fmt.Errorf("its properties have %d bytes, more than a client with frame_max %d can receive", len(m.Props), in.FrameMax())
 	}
 	p := in.Principal
 	if id, is := protocol.Properties(m.Props).UserID(); is && string(id) != p.Name() && !p.HasTag(in.Catalog, "impersonator", "administrator") {

@@ -43,7 +43,15 @@ func (t *Returns) Append(r Run) {
 	if n := len(t.runs); n > t.at && t.runs[n-1].join(&r) {
 		return
 	}
+	t.reclaim()
 	t.runs = append(t.runs, r)
+}
+
+// reclaim reuses the consumed front, instead of growing, once that is most of the slice.
+func (t *Returns) reclaim() {
+	if len(t.runs) == cap(t.runs) && t.at > 3*(len(t.runs)-t.at) {
+		t.runs, t.at = append(t.runs[:0], t.runs[t.at:]...), 0
+	}
 }
 
 // Insert inserts r by descending priority, then in log order: classic queues redeliver in the original order.
@@ -85,6 +93,7 @@ func (t *Returns) place(i int, r Run) {
 		t.runs[t.at+i] = r
 		return
 	}
+	t.reclaim()
 	t.runs = slices.Insert(t.runs, t.at+i, r)
 }
 

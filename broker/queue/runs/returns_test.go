@@ -61,6 +61,23 @@ func TestReturnsBecomeOneRunAgain(t *testing.T) {
 	}
 }
 
+// TestReturnsThatNeverRunEmptyDoNotGrow: consumers requeue the same messages for as long as their database is down.
+func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
+	for name, put := range map[string]func(*Returns, Run){"quorum": (*Returns).Append, "classic": (*Returns).Insert} {
+		var r Returns
+		for i := range uint64(100_000) {
+			if put(&r, Run{Index: i + 1, Stride: 40, Count: 1}); i >= 10 {
+				if got := r.Take(1); got.Index != i-9 {
+					t.Fatalf("%s: message %d comes in place of %d", name, got.Index, i-9)
+				}
+			}
+		}
+		if cap(r.runs) > 200 {
+			t.Errorf("%s: 10 messages take room for %d", name, cap(r.runs))
+		}
+	}
+}
+
 // giveBack returns a stretch of held messages that are one run.
 func giveBack(rng *rand.Rand, r *Returns, held *[]Run, list []Run, sorted bool) []Run {
 	from := rng.IntN(len(*held))
