@@ -251,7 +251,8 @@ linters:
              github.com/warrenmq/warren/broker/topology/check$, github.com/warrenmq/warren/protocol$]}
         broker-topology:
           {list-mode: lax, files: ["**/broker/topology/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/pattern$,
+           allow: [github.com/warrenmq/warren/broker/redact$,
+             github.com/warrenmq/warren/broker/erlang$, github.com/warrenmq/warren/broker/matching$, github.com/warrenmq/warren/broker/pattern$,
              github.com/warrenmq/warren/broker/queue$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/broker/topology/check$,
              github.com/warrenmq/warren/protocol$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-routing:
@@ -271,12 +272,16 @@ linters:
         broker-plaintext:
           {list-mode: lax, files: ["**/broker/plaintext/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
+        broker-redact:
+          {list-mode: lax, files: ["**/broker/redact/*.go"], deny: *others,
+           allow: [github.com/warrenmq/warren/broker/redact$]}
         broker-english:
           {list-mode: lax, files: ["**/broker/english/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/english$]}
         broker-settings:
           {list-mode: lax, files: ["**/broker/settings/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/settings$,
+           allow: [github.com/warrenmq/warren/broker/redact$,
+             github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/plaintext$, github.com/warrenmq/warren/broker/settings$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-revocation:
           {list-mode: lax, files: ["**/broker/revocation/*.go"], deny: *others,
@@ -301,7 +306,8 @@ linters:
              github.com/warrenmq/warren/store/oplog$]}
         broker-auth-httpservice:
           {list-mode: lax, files: ["**/broker/auth/httpservice/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$,
+           allow: [github.com/warrenmq/warren/broker/redact$,
+             github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$,
              github.com/warrenmq/warren/broker/auth/httpservice$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-auth-directory:
@@ -312,7 +318,8 @@ linters:
              github.com/warrenmq/warren/store/oplog$]}
         broker-auth-tokens:
           {list-mode: lax, files: ["**/broker/auth/tokens/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/auth/tokens$,
+           allow: [github.com/warrenmq/warren/broker/redact$,
+             github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/auth/tokens$,
              github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
              github.com/warrenmq/warren/store/pemfile$]}
@@ -326,7 +333,8 @@ linters:
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-sealing:
           {list-mode: lax, files: ["**/broker/sealing/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,
+           allow: [github.com/warrenmq/warren/broker/redact$,
+             github.com/warrenmq/warren/broker/message$, github.com/warrenmq/warren/broker/sealing$, github.com/warrenmq/warren/broker/topology$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-usage:
           {list-mode: lax, files: ["**/broker/usage/*.go"], deny: *others,

@@ -213,9 +213,30 @@ func TestAJobRoutesByAllKeys(t *testing.T) {
 	}
 }
 
+func TestAJobsKeyReplacesTheOthersBehindADelayToo(t *testing.T) {
+	p := startMover(t, `{"CC":["other"],"BCC":["other"],"x-delay":1}`)
+	p.call("guest", "PUT", "/exchanges/a/x", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"direct"}}`)
+	p.call("guest", "PUT", "/queues/a/other", `{"durable":true}`)
+	for _, name := range []string{"to", "other"} {
+		p.call("guest", "POST", "/bindings/a/e/x/q/"+name, `{"routing_key":"`+name+`"}`)
+	}
+	p.outcome(p.move("ann", `{"to":{"exchange":"x","routing_key":"to"}}`))
+	p.now.Add(1000)
+	has := func(name string) int {
+		return len(p.call("guest", "GET", "/queues/a/"+name+"/messages", "")["messages"].([]any))
+	}
+	eventually(t, "it is released", func() bool { return has("to") == 1 && !p.LettersWait(t.Context()) })
+	if has("other") > 0 {
+		t.Error("it was routed by its old keys too")
+	}
+}
+
 func TestAnEmptyListIsNotTheWholeQueue(t *testing.T) {
 	p := startMover(t, "{}")
-	for _, r := range [][3]string{{"POST", "/moves", `{"messages":[],"to":"nowhere"}`}, {"GET", "/messages/export?messages="}} {
+	for _, r := range [][3]string{
+		{"POST", "/moves", `{"messages":[],"to":"nowhere"}`}, {"POST", "/moves", `{"messages":null,"to":{"queue":"to"}}`},
+		{"POST", "/moves", `{"match":" ","to":"nowhere"}`}, {"GET", "/messages/export?messages="},
+	} {
 		if status, data := p.try("ann", r[0], "/queues/a/from"+r[1], r[2]); status != http.StatusBadRequest {
 			t.Errorf("%s: %d %s", r[1], status, data)
 		}

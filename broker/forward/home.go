@@ -104,6 +104,7 @@ func (f *Forwarder) move(c *topology.Catalog, from *queue.Origin, m *message.Mes
 	}
 	if l.To.KeySet {
 		m.RoutingKey = []byte(check.Shortened(l.To.Key))
+		m.Flags, m.Hidden = m.Flags&^message.FlagHidden|message.FlagRekeyed, nil // jobs exist only from format.V3 on
 	}
 	m.Flags &^= message.FlagProducer | message.FlagLetter | message.FlagRedelivered
 	m.Deliveries, m.Acquired = 0, 0

@@ -45,7 +45,7 @@ const (
 	FlagLetter                  // comes from a queue's outbox: carries the source queue and the letter's number
 	FlagHighest                 // has priority 255, which otherwise means none; from format.V3 on
 	FlagSealed                  // can only be read with the keys of its vhost; from format.V3 on
-	FlagRekeyed                 // was dead-lettered with its queue's routing key, so its CC header is not routed by; from format.V3 on
+	FlagRekeyed                 // got another routing key by dead-lettering or a job, so its CC header is not routed by; from format.V3 on
 	FlagDelayOnly               // its Delay is for a delaying exchange, and not the TTL of its deduplication key; from format.V3 on
 )
 

@@ -15,6 +15,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/broker/redact"
 )
 
 // Transit is a Service for the transit engine of Vault or OpenBao, which keeps one master key per vhost and wraps keys on request.
@@ -53,7 +55,7 @@ func NewTransit(c TransitConfig) *Transit {
 }
 
 // Name implements Service.
-func (t *Transit) Name() string { return t.URL }
+func (t *Transit) Name() string { return redact.URLs(t.URL) }
 
 // Lasts implements Service.
 func (t *Transit) Lasts() time.Duration { return t.TransitConfig.Lasts }
@@ -83,7 +85,7 @@ func (t *Transit) Wrap(ctx context.Context, vhost, like string, key []byte) (wra
 	}
 	words := strings.SplitN(a.Data.Ciphertext, ":", 3) // vault:v1:...
 	if len(words) != 3 {
-		return "", "", fmt.Errorf("%s answers something else than a wrapped key", t.URL)
+		return "", "", fmt.Errorf("%s answers something else than a wrapped key", t.Name())
 	}
 	return a.Data.Ciphertext, name + ":" + words[1], nil
 }
@@ -155,7 +157,7 @@ func (t *Transit) ask(ctx context.Context, method, path string, body map[string]
 	}
 	token, err := t.Token()
 	if err != nil {
-		return a, fmt.Errorf("the token for %s cannot be read: %w", t.URL, err)
+		return a, fmt.Errorf("the token for %s cannot be read: %w", t.Name(), err)
 	}
 	r.Header.Set("X-Vault-Token", token)
 	r.Header.Set("X-Vault-Request", "true")
@@ -174,9 +176,9 @@ func (t *Transit) ask(ctx context.Context, method, path string, body map[string]
 	err = json.Unmarshal(text, &a)
 	switch {
 	case said.StatusCode == http.StatusBadRequest, said.StatusCode == http.StatusNotFound:
-		return a, fmt.Errorf("%w: %s answers %s to %s: %s", ErrLost, t.URL, said.Status, path, strings.Join(a.Errors, "; "))
+		return a, fmt.Errorf("%w: %s answers %s to %s: %s", ErrLost, t.Name(), said.Status, path, strings.Join(a.Errors, "; "))
 	case said.StatusCode >= http.StatusMultipleChoices:
-		return a, fmt.Errorf("%s answers %s to %s: %s", t.URL, said.Status, path, cmp.Or(strings.Join(a.Errors, "; "), "without a reason"))
+		return a, fmt.Errorf("%s answers %s to %s: %s", t.Name(), said.Status, path, cmp.Or(strings.Join(a.Errors, "; "), "without a reason"))
 	case len(text) == 0:
 		return a, nil
 	}

@@ -105,7 +105,7 @@ var nodeSettings = []Setting{
 
 	// Listeners, with RabbitMQ's keys.
 	{Name: "listeners.tcp.$name", Kind: Address, Text: "an address for AMQP; a port without a host listens on all interfaces"},
-	{Name: "listeners.tcp", Kind: Choice, Choices: []string{"none"}, Text: "none: no AMQP without TLS"},
+	{Name: "listeners.tcp", Kind: Choice, Choices: []string{"none"}, Text: "none: no AMQP without TLS, even if a file also has listeners.tcp.NAME"},
 	{Name: "listeners.ssl.$name", Kind: Address, Text: "an address for AMQP over TLS"},
 	{Name: "listeners.ssl", Kind: Choice, Choices: []string{"none"}, Text: "none: no AMQP over TLS"},
 	{Name: "node_port", Kind: Number, Most: 65535, Also: []string{"RABBITMQ_NODE_PORT"}, FlagOnly: true, Text: "port for AMQP, with node_ip_address"},

@@ -283,7 +283,9 @@ func TestValues(t *testing.T) {
 
 func TestSecretsAreNotShown(t *testing.T) {
 	dir := write(t, map[string]string{"pass": "canary-in-a-file\n"})
-	v := load(t, Sources{Environ: []string{"RABBITMQ_DEFAULT_PASS_FILE=" + filepath.Join(dir, "pass")}})
+	v := load(t, Sources{Environ: []string{
+		"RABBITMQ_DEFAULT_PASS_FILE=" + filepath.Join(dir, "pass"), "WARREN_AUTH_HTTP_USER_PATH=http://service:canary@host/user",
+	}})
 	var out strings.Builder
 	if err := v.WriteEffective(&out); err != nil {
 		t.Fatal(err)

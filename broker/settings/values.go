@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/warrenmq/warren/broker/redact"
 )
 
 // origin is where a value comes from; higher ones win.
@@ -37,7 +39,7 @@ func (v Value) Shown() string {
 	if (v.Setting.Secret || v.hidden) && v.Text != "" {
 		return Masked
 	}
-	return v.Text
+	return redact.URLs(v.Text)
 }
 
 // True returns the value of a Boolean.

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/warrenmq/warren/broker/redact"
 	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 	"github.com/warrenmq/warren/store/meta"
@@ -317,9 +318,6 @@ func limitTable(limits map[string]int64) protocol.Table {
 	return t.Sorted()
 }
 
-// credentials matches the user and password in a URI.
-var credentials = regexp.MustCompile(`(://[^/?#@:\s]*):\S*@`)
-
 // secretNames matches the names of values that must not be disclosed.
 var secretNames = regexp.MustCompile(`(?i)pass|secret|token|private`)
 
@@ -327,7 +325,7 @@ var secretNames = regexp.MustCompile(`(?i)pass|secret|token|private`)
 func masked(value any) any {
 	switch v := value.(type) {
 	case string:
-		return credentials.ReplaceAllString(v, "$1:***@")
+		return redact.URLs(v)
 	case []any:
 		for i := range v {
 			v[i] = masked(v[i])

@@ -97,6 +97,7 @@ func TestNoneClosesAListener(t *testing.T) {
 	for _, from := range []settings.Sources{
 		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp.default = 1\nlisteners.tcp = none")}},
 		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp.default = 1")}, Environ: []string{"WARREN_LISTENERS_TCP=none"}},
+		{Files: []string{write(t, t.TempDir(), "c.conf", "listen = 127.0.0.1:1")}, Environ: []string{"WARREN_LISTENERS_TCP=none"}},
 		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp = none")}, Environ: []string{"RABBITMQ_NODE_PORT=6"}},
 		{Files: []string{write(t, t.TempDir(), "c.conf", "listeners.tcp = none\nlisteners.ssl.a = 1\nlisteners.ssl = none")}},
 	} {
@@ -163,6 +164,7 @@ func TestWhoComesInWithWhatMechanism(t *testing.T) {
 		{"", "guest", "guest", nil},
 		{"anonymous_login_user = app\nanonymous_login_pass = s3cret", "app", "s3cret", nil},
 		{"anonymous_login_user = none", "none", "guest", nil},
+		{"anonymous_login_user =", "none", "guest", nil},
 		{"anonymous_login_pass =", "none", "guest", nil},
 		{"auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = AMQPLAIN", "guest", "guest", []string{"PLAIN", "AMQPLAIN"}},
 	} {

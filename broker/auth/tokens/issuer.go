@@ -20,6 +20,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/warrenmq/warren/broker/auth"
+	"github.com/warrenmq/warren/broker/redact"
 	"github.com/warrenmq/warren/store/pemfile"
 )
 
@@ -257,7 +258,7 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 		count++
 	}
 	if count == 0 {
-		return nil, fmt.Errorf("%s has no key", at)
+		return nil, fmt.Errorf("%s has no key", redact.URLs(at))
 	}
 	return fresh, nil
 }
@@ -274,11 +275,11 @@ func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	}
 	for _, address := range []string{e.Keys, e.Introspection} {
 		if u, err := url.Parse(address); address != "" && (err != nil || u.Scheme != "https") {
-			return nil, fmt.Errorf("%s names an address that is not secure: %q", at, address)
+			return nil, fmt.Errorf("%s names an address that is not secure: %q", redact.URLs(at), address)
 		}
 	}
 	if e.Keys == "" {
-		return nil, fmt.Errorf("%s does not say where the keys are (jwks_uri)", at)
+		return nil, fmt.Errorf("%s does not say where the keys are (jwks_uri)", redact.URLs(at))
 	}
 	i.found = &e
 	return i.found, nil
@@ -320,7 +321,7 @@ func (i *Issuer) ask(ctx context.Context, at string, form url.Values, into any) 
 	}
 	r, err := http.NewRequestWithContext(ctx, method, at, strings.NewReader(form.Encode()))
 	if err != nil {
-		return fmt.Errorf("%q is no URL", at)
+		return fmt.Errorf("%q is no URL", redact.URLs(at))
 	}
 	r.Header.Set("Accept", "application/json")
 	if form != nil {
@@ -333,10 +334,10 @@ func (i *Issuer) ask(ctx context.Context, at string, form url.Values, into any) 
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", at, answer.Status)
+		return fmt.Errorf("%s answers %s", redact.URLs(at), answer.Status)
 	}
 	if err := json.NewDecoder(io.LimitReader(answer.Body, answerMax)).Decode(into); err != nil {
-		return fmt.Errorf("%s answers with something else than expected: %w", at, err)
+		return fmt.Errorf("%s answers with something else than expected: %w", redact.URLs(at), err)
 	}
 	return nil
 }

@@ -79,25 +79,41 @@ func (q *request) task() (*jobs.Task, error) {
 		return nil, err
 	}
 	var asked struct {
-		Match    string   `json:"match"`
-		Messages []string `json:"messages"`
-		To       jobs.To  `json:"to"`
+		Match    given[string]   `json:"match"`
+		Messages given[[]string] `json:"messages"`
+		To       jobs.To         `json:"to"`
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&asked); err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
-	if asked.Messages != nil && len(asked.Messages) == 0 {
+	match, named := asked.Match.value, asked.Messages.value
+	switch selects := strings.TrimSpace(match) != "" || len(named) > 0; {
+	case !selects && asked.Messages.there:
 		return nil, api.BadRequest(`"messages" is empty: name at least one, or leave it out to select the whole queue`)
+	case !selects && asked.Match.there && asked.To.Word == jobs.Nowhere:
+		return nil, api.BadRequest(`"match" is empty: give a condition, or leave it out to delete the whole queue`)
 	}
-	task := &jobs.Task{User: q.Principal.Name(), Match: asked.Match, Messages: asked.Messages, To: asked.To, Mark: rand.Text()}
+	task := &jobs.Task{User: q.Principal.Name(), Match: match, Messages: named, To: asked.To, Mark: rand.Text()}
 	task.Checked = q.Principal.IsOperator() || !q.Principal.InCatalog()
 	if err := task.Check(); err != nil {
 		return nil, api.BadRequest(err.Error())
 	}
 	slices.SortFunc(task.Messages, byPlace)
 	return task, nil
+}
+
+// given is a JSON field that tells being left out from being null or empty.
+type given[T any] struct {
+	value T
+	there bool
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (g *given[T]) UnmarshalJSON(data []byte) error {
+	g.there = true
+	return json.Unmarshal(data, &g.value)
 }
 
 // byPlace compares two validated message IDs by their order in the queue.

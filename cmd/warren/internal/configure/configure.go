@@ -112,9 +112,9 @@ func texts(v *settings.Values, name string) (list []string) {
 	return list
 }
 
-// anonymous returns the user that ANONYMOUS logs in as; "none" if no password is set.
+// anonymous returns the user that ANONYMOUS logs in as; "none" if the user or the password is empty.
 func anonymous(v *settings.Values) string {
-	if v.Text("anonymous_login_pass") == "" {
+	if v.Text("anonymous_login_user") == "" || v.Text("anonymous_login_pass") == "" {
 		return "none"
 	}
 	return v.Text("anonymous_login_user")
@@ -292,10 +292,10 @@ func webAddresses(v *settings.Values, ours, kind, port string) []string {
 		listener = v.Text("prometheus.tcp.listener")
 	}
 	switch base, plain := strings.CutSuffix(kind, ".tcp"); {
+	case listener == "none" && (!v.Said(ours) || v.Above(kind+".listener", ours)):
+		return nil
 	case v.Said(ours):
 		return v.Addresses(ours)
-	case listener == "none":
-		return nil
 	case listener != "" || saidAny(v, kind):
 		return []string{net.JoinHostPort(cmp.Or(v.Text(kind+".ip"), listener), cmp.Or(v.Text(kind+".port"), port))}
 	case plain && saidAny(v, base+".ssl"):
@@ -322,7 +322,7 @@ func addresses(v *settings.Values, ours, theirs string, plain bool) (list []stri
 		list = append(list, values[name].Addresses()...)
 	}
 	switch {
-	case v.Said(ours) && (len(names) == 0 || v.Above(ours, theirs+"."+names[0])):
+	case v.Said(ours) && !v.Above(theirs, ours) && (len(names) == 0 || v.Above(ours, theirs+"."+names[0])):
 		return v.Addresses(ours)
 	case v.Text(theirs) == "none" && !slices.ContainsFunc(names, func(name string) bool { return v.Above(theirs+"."+name, theirs) }):
 		return nil

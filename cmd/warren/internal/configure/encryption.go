@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/warrenmq/warren/broker/redact"
 	"github.com/warrenmq/warren/broker/sealing"
 	"github.com/warrenmq/warren/broker/settings"
 	"github.com/warrenmq/warren/store/pemfile"
@@ -51,7 +52,7 @@ func readMaster(ctx context.Context, name string, read func(context.Context) ([]
 
 func openTransit(v *settings.Values, at string) (sealing.Service, error) {
 	if u, err := url.Parse(at); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
-		return nil, fmt.Errorf("encryption.transit.url is %q, and should look like https://vault:8200", at)
+		return nil, fmt.Errorf("encryption.transit.url is %q, and should look like https://vault:8200", redact.URLs(at))
 	}
 	file := v.Text("encryption.transit.token_file")
 	if (file == "") == (v.Text("encryption.transit.token") == "") {

@@ -113,8 +113,13 @@ func adminOptions(args []string) (flags map[string]string, rest []string, err er
 			rest = append(rest, text)
 		}
 	}
-	if vhost, given := flags["vhost"]; given && vhost == "" || slices.Contains(rest, "vhost=") { // typically an unset shell variable
-		return nil, nil, usage("the vhost is empty: name one, or leave it out")
+	if slices.Contains(rest, "vhost=") {
+		flags["vhost"] = ""
+	}
+	for _, name := range []string{"vhost", "host", "port", "base-uri", "config", "node"} {
+		if value, given := flags[name]; given && value == "" { // typically an unset shell variable
+			return nil, nil, usage("the %s is empty: give one, or leave it out", name)
+		}
 	}
 	return flags, rest, nil
 }
@@ -171,13 +176,14 @@ func (a *admin) reach(flags map[string]string, timeout time.Duration) error {
 		u.Scheme = "https"
 	}
 	base := flags["base-uri"]
-	if base == "" && flags["host"] == "" && flags["port"] == "" && flags["ssl"] == "" {
+	onlyCredentials := flags["host"]+flags["port"]+flags["ssl"]+flags["config"]+flags["node"] == ""
+	if base == "" && (!named || onlyCredentials) {
 		base = a.Getenv(variableURL)
 	}
 	if base != "" {
 		parsed, err := url.Parse(base)
 		if err != nil {
-			return err
+			return errAddress
 		}
 		u = *parsed
 	}

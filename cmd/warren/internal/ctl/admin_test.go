@@ -46,7 +46,7 @@ func TestAdminAsksNothingAfterAMistake(t *testing.T) {
 		"queues list --host elsewhere", "show overview --port 1 --idempotently", "feature_flags enable_all --host elsewhere", "feature_flags enable --name x -H elsewhere",
 		"health_check local_alarms --base-uri=http://elsewhere", "rebalance queues --node prod", "global_parameters clear --name x --config other.toml",
 		"definitions import --file - --host elsewhere", "definitions export --stdout --transformations exclude_users",
-		"purge queue name=q vhost=", "--vhost= purge queue name=q", "delete queue --vhost= --name q", "--vhost= import -",
+		"purge queue name=q vhost=", "--vhost= purge queue name=q", "delete queue --vhost= --name q", "--vhost= import -", "--host= delete queue name=q",
 		"declare binding source=x destination=q routingkey=k",
 		"publish message --routing-key q --payload-file body",
 		"-c " + filepath.Join(dir, "none") + " delete queue name=q",
@@ -117,16 +117,22 @@ func TestTheVHostOfTheFileNarrowsDefinitionsOnlyInV1(t *testing.T) {
 		"definitions import_into_vhost --stdin": "POST /api/definitions/v", "definitions export -V w": "GET /api/definitions/w", "import -": "POST /api/definitions/v",
 	} {
 		f := newFake(t, nil)
-		if _, stderr, _ := f.run("rabbitmqadmin", append([]string{"-c", file}, strings.Fields(args)...)...); len(f.asked) != 1 || f.asked[0] != want {
+		if _, stderr, _ := f.run("rabbitmqadmin", append([]string{"-c", file, "-U", f.server.URL}, strings.Fields(args)...)...); len(f.asked) != 1 || f.asked[0] != want {
 			t.Errorf("%s: %s, asked %q", args, stderr, f.asked)
 		}
 	}
 }
 
-func TestMessagesAreNotImportedIntoAnotherVHostThanTheNamed(t *testing.T) {
-	f := newFake(t, nil)
-	if _, stderr, code := f.run(ownTool, "import_messages", "-", "--vhost", "staging"); code != exitUsage || len(f.asked) > 0 {
-		t.Errorf("exit code %d, %s, asked %q", code, stderr, f.asked)
+// TestNoCommandActsOnMoreThanItsOptionsSay, or elsewhere.
+func TestNoCommandActsOnMoreThanItsOptionsSay(t *testing.T) {
+	for _, args := range []string{
+		"import_messages - --vhost staging", "move_messages a b --match=", "retry_dead_letters a --match=", "rebalance all --queue-pattern=",
+		"--url= purge_queue q", "--node= purge_queue q",
+	} {
+		f := newFake(t, nil)
+		if _, stderr, code := f.run(ownTool, strings.Fields(args)...); code != exitUsage || len(f.asked) > 0 {
+			t.Errorf("%s: exit code %d, %s, asked %q", args, code, stderr, f.asked)
+		}
 	}
 }
 

@@ -242,6 +242,9 @@ func (a *admin) list(noun string) error {
 	if err := a.client.get(path+a.order, &rows); err != nil {
 		return err
 	}
+	if vhost := a.values["vhost"]; vhost != "" { // also for lists that the API gives whole
+		rows = slices.DeleteFunc(rows, func(o object) bool { return o["vhost"] != nil && o["vhost"] != vhost })
+	}
 	return a.display(rows, strings.Fields(columns))
 }
 

@@ -50,11 +50,14 @@ func connect(c *call) (*client, error) {
 	return c.aim(home, timeout), nil
 }
 
+// errAddress does not quote the address, which may hold a password.
+var errAddress = fail(exitUsage, "the address is not of the form http://user:password@host:15672")
+
 // newClient returns a TCP client for an address such as http://user:password@host:15672.
 func newClient(address string, timeout time.Duration) (*client, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fail(exitUsage, "the address is not of the form http://user:password@host:15672")
+		return nil, errAddress
 	}
 	cl := &client{base: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.Path, "/"), user: u.User, http: http.Client{Timeout: timeout, CheckRedirect: sameRequest}}
 	if cl.user == nil {

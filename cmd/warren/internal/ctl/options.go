@@ -16,6 +16,10 @@ type options struct {
 	more                   map[string]string // all that were given, by their long names
 }
 
+// selecting are the options that select what a command acts on. An empty one is probably an unset variable in a script, and must not
+// mean everything, or the default.
+var selecting = []string{"vhost", "to-vhost", "node", "url", "data-dir", "match", "queue-pattern", "vhost-pattern"}
+
 // switches are the options without a value, values those with one. Both map every name of an option to its long name.
 var (
 	switches = map[string]string{
@@ -68,7 +72,7 @@ func parse(args []string) (o options, rest []string, err error) {
 			if !assigned {
 				value, args = args[0], args[1:]
 			}
-			if value == "" && values[name] == "vhost" { // probably an unset variable in a script: do not default to /
+			if value == "" && slices.Contains(selecting, values[name]) {
 				return o, rest, fmt.Errorf("option %s must not be empty", text)
 			}
 			o.more[values[name]] = value
