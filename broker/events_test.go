@@ -3,9 +3,11 @@ package broker_test
 import (
 	"encoding/json"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestAPolicyOverManyQueues has an event for each of them, when it is set and when it is cleared at once.
@@ -27,6 +29,32 @@ func TestAPolicyOverManyQueues(t *testing.T) {
 		ok(t, err)
 		return q.Messages == 2*queues
 	})
+}
+
+// TestTheEventOfAnyParameterCanBeReceived, though JSON allows more than a field table and a frame can hold.
+func TestTheEventOfAnyParameterCanBeReceived(t *testing.T) {
+	b := start(t)
+	c := connect(t, b)
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "events", Exclusive: true})
+	c.send(1, &protocol.QueueBind{Queue: "events", Exchange: "amq.rabbitmq.event", RoutingKey: "parameter.set"})
+	expect[*protocol.QueueBindOk](c, 1)
+	c.consume(1, protocol.BasicConsume{Queue: "events", NoAck: true})
+	var deep any
+	for range 2000 {
+		deep = []any{deep}
+	}
+	for _, value := range []any{map[string]any{strings.Repeat("k", 300): true}, strings.Repeat("v", 140_000), deep} {
+		must[bool](t)(b.Editor().PutGlobal(t.Context(), "g", value))
+		expect[*protocol.BasicDeliver](c, 1)
+		raw, _ := c.content(1)
+		properties, err := protocol.ParseProperties(raw)
+		ok(t, err)
+		headers, _ := properties.Headers()
+		if name, _ := headers.Decode().Get("name"); name != "g" {
+			t.Errorf("the event is of %v", name)
+		}
+	}
 }
 
 // TestAPolicyLeadsNoEventsAstray: who makes policies in the vhost need not be allowed to listen to what tells of all vhosts.

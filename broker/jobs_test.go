@@ -231,6 +231,41 @@ func TestAJobsKeyReplacesTheOthersBehindADelayToo(t *testing.T) {
 	}
 }
 
+// TestForgedDeathsHarmNothing: a publisher can set x-death, and each part of it, to any type.
+func TestForgedDeathsHarmNothing(t *testing.T) {
+	p := startMover(t, "{}")
+	for _, shape := range []string{`ODD`, `[ODD]`, `[{"queue":ODD,"reason":ODD,"time":ODD,"routing-keys":ODD}]`, `[{"routing-keys":[ODD]}]`} {
+		for _, odd := range []string{`"[{\"count\":1}]"`, `"A"`, `"F"`, `-1`, `1e300`, `true`, `{"a":1}`, `[1]`} {
+			p.put("a", "from", `{"x-death":`+strings.ReplaceAll(shape, "ODD", odd)+`}`)
+		}
+	}
+	p.call("ann", "GET", "/queues/a/from/deaths", "")
+	for _, body := range []string{`{"to":"origin"}`, `{"to":"exchange"}`, `{"match":"reason = x and age > 1","to":"origin"}`} {
+		if got := p.outcome(p.move("ann", body)); !strings.HasPrefix(got, "0 ") {
+			t.Errorf("%s: %s", body, got)
+		}
+	}
+}
+
+func TestTheLongestDelayIsNotNone(t *testing.T) {
+	p := startMover(t, "{}")
+	p.call("guest", "PUT", "/exchanges/a/x", withMemory[1])
+	p.call("guest", "POST", "/bindings/a/e/x/q/to", "{}")
+	p.call("guest", "POST", "/exchanges/a/x/publish",
+		`{"routing_key":"","properties":{"headers":{"x-delay":9223372036854775807}},"payload":"","payload_encoding":"string"}`)
+	if has := p.call("guest", "GET", "/queues/a/to/messages", "")["messages"].([]any); len(has) > 0 {
+		t.Error(has)
+	}
+}
+
+func TestAVHostIsProtectedAsItIsShown(t *testing.T) {
+	p := startPayer(t)
+	p.call("guest", "PUT", "/vhosts/p", `{"protected_from_deletion":true}`)
+	if status, _ := p.try("guest", "DELETE", "/vhosts/p", ""); status/100 == 2 {
+		t.Error("it was deleted")
+	}
+}
+
 func TestAnEmptyListIsNotTheWholeQueue(t *testing.T) {
 	p := startMover(t, "{}")
 	for _, r := range [][3]string{

@@ -127,11 +127,18 @@ func (v RawValue) Bool() (value, ok bool) {
 // Bytes returns the bytes of a long string (tag S) or byte array (tag x).
 func (v RawValue) Bytes() ([]byte, bool) { return v.Data, v.Tag == 'S' || v.Tag == 'x' }
 
-// Table returns the value of a nested table (tag F).
-func (v RawValue) Table() (RawTable, bool) { return v.Data, v.Tag == 'F' }
+// Table returns the value of a nested table (tag F). For any other type it is empty: those bytes were not validated as a table.
+func (v RawValue) Table() (RawTable, bool) { return v.dataOf('F') }
 
-// Array returns the value of an array (tag A).
-func (v RawValue) Array() (RawArray, bool) { return v.Data, v.Tag == 'A' }
+// Array returns the value of an array (tag A). For any other type it is empty.
+func (v RawValue) Array() (RawArray, bool) { return v.dataOf('A') }
+
+func (v RawValue) dataOf(tag byte) ([]byte, bool) {
+	if v.Tag != tag {
+		return nil, false
+	}
+	return v.Data, true
+}
 
 // Decode returns a copy of the value, with the Go type that [Field] lists.
 func (v RawValue) Decode() any {

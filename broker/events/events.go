@@ -161,7 +161,7 @@ func (a *Announcer) event(name, user string, now int64, headers protocol.Table) 
 	}
 	headers = append(headers, protocol.Field{Key: "timestamp_in_ms", Value: now})
 	list := protocol.PropertyList{
-		Present: protocol.FlagHeaders | protocol.FlagDeliveryMode | protocol.FlagTimestamp, Headers: headers.Raw(), DeliveryMode: 2,
+		Present: protocol.FlagHeaders | protocol.FlagDeliveryMode | protocol.FlagTimestamp, Headers: fitted(headers), DeliveryMode: 2,
 		Timestamp: uint64(now / 1000),
 	}
 	return announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)}

@@ -112,7 +112,11 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 		saysTracing = inner // where an export puts it
 	}
 	tracing, wrong := api.Flag(saysTracing, "tracing")
-	protected, wrong2 := api.Flag(inner, "protected_from_deletion")
+	saysProtected := inner
+	if _, given := body["protected_from_deletion"]; given { // where GET shows it
+		saysProtected = body
+	}
+	protected, wrong2 := api.Flag(saysProtected, "protected_from_deletion")
 	encrypted, wrong3 := api.Flag(body, "encrypted")
 	if err := cmp.Or(wrong, wrong2, wrong3); err != nil {
 		return nil, err

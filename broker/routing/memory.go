@@ -68,10 +68,10 @@ func Delay(headers protocol.RawTable) (ms uint64, ok bool) {
 		return 0, false
 	}
 	n, ok := number(value)
-	if !ok || n <= 0 || n > delayMax {
+	if !ok || n <= 0 {
 		return 0, false
 	}
-	return uint64(n), true
+	return uint64(min(n, delayMax)), true
 }
 
 // Hold stores in a message the delay or cache TTL that the hidden queues on its route need. old means that format.V3 is not in force.

@@ -197,7 +197,7 @@ func (t *transition) policyEvents(operator bool, cleared string, names []string,
 		}
 		ofPolicy, ofQueue, says = "policy.set", "queue.policy.updated", protocol.Table{
 			field("pattern", r.Pattern), field("apply-to", r.ApplyTo), field("priority", r.Priority),
-			field("definition", fieldOf(masked(record[any](r.Definition)))),
+			field("definition", fieldOf(masked(record[any](r.Definition)), 0)),
 		}
 	}
 	list := one(ofPolicy, append(protocol.Table{field("name", names[1]), field("vhost", names[0])}, says...)...)
@@ -233,7 +233,7 @@ func parameterEvents(value []byte, which ...protocol.Field) []Event {
 	}
 	name, _ := which[1].Value.(string)
 	shown := masked(map[string]any{name: record[any](value)}).(map[string]any)[name]
-	return one("parameter.set", append(which, field("value", fieldOf(shown)))...)
+	return one("parameter.set", append(which, field("value", fieldOf(shown, 0)))...)
 }
 
 func exchangeEvents(t *transition, names []string, value []byte) []Event {
@@ -342,21 +342,27 @@ func masked(value any) any {
 	return value
 }
 
-// fieldOf converts decoded JSON to a field value.
-func fieldOf(value any) any {
+// depthMax is how deeply nested a value an event shows.
+const depthMax = 32
+
+// fieldOf converts decoded JSON to a field value. It cuts off what a field table cannot hold: long keys and deep nesting.
+func fieldOf(value any, depth int) any {
+	if depth > depthMax {
+		return "..."
+	}
 	switch v := value.(type) {
 	case json.Number:
 		return numberField(v)
 	case []any:
 		array := protocol.Array{}
 		for _, element := range v {
-			array = append(array, fieldOf(element))
+			array = append(array, fieldOf(element, depth+1))
 		}
 		return array
 	case map[string]any:
 		t := protocol.Table{}
 		for _, name := range slices.Sorted(maps.Keys(v)) {
-			t = append(t, protocol.Field{Key: name, Value: fieldOf(v[name])})
+			t = append(t, field(check.Shortened(name), fieldOf(v[name], depth+1)))
 		}
 		return t
 	}
