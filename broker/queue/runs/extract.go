@@ -52,6 +52,7 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 
 // Extract removes the messages of parts from the returned messages.
 func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
+	t.moveGap(t.len())
 	t.runs = without(t.runs[t.at:], parts, func(r Run, to uint32) {
 		t.Count -= int64(r.Count)
 		t.Bytes -= r.Bytes()

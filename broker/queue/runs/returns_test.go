@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -72,8 +73,8 @@ func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 				}
 			}
 		}
-		if cap(r.runs) > 200 {
-			t.Errorf("%s: 10 messages take room for %d", name, cap(r.runs))
+		if room := cap(r.runs) + cap(r.rest); room > 200 {
+			t.Errorf("%s: 10 messages take room for %d", name, room)
 		}
 	}
 }
@@ -130,6 +131,21 @@ func BenchmarkReturnEverything(b *testing.B) {
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/messages, "ns/message")
+		})
+	}
+}
+
+// BenchmarkRequeueOfTwoConsumers that hold alternating messages. The time for a message must not depend on their number.
+func BenchmarkRequeueOfTwoConsumers(b *testing.B) {
+	for _, n := range []uint64{10_000, 100_000} {
+		b.Run(strconv.FormatUint(n, 10), func(b *testing.B) {
+			for b.Loop() {
+				var r Returns
+				for i := range n {
+					r.Insert(Run{Index: 2*i%n + 2*i/n + 1, Stride: 40, Count: 1})
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(uint64(b.N)*n), "ns/message")
 		})
 	}
 }

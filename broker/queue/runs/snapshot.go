@@ -68,6 +68,7 @@ func (l *Lane) code(w *codec.Codec) {
 
 // Code writes the returned messages, or reads them into the zero value.
 func (t *Returns) Code(w *codec.Codec) {
+	t.moveGap(t.len())
 	if codeRuns(w, &t.runs, t.at); w.Reading {
 		t.Each(addTo(&t.Count, &t.Bytes))
 	}

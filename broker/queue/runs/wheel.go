@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 )
@@ -31,24 +32,26 @@ func (w *Wheel) Add(r Run, now int64) {
 	}
 	w.Count += int64(r.Count)
 	w.Bytes += r.Bytes()
-	w.place(r, now)
+	if !w.place(r, now) {
+		w.insert(r)
+	}
 }
 
-// place puts a run into near if it is due within the current second. Otherwise it uses the finest level on which the run falls within the
-// current slot of the next coarser level, or the coarsest level.
-func (w *slots) place(r Run, now int64) {
+// place puts a run on the finest level on which it falls within the current slot of the next coarser level, or on the coarsest level. It
+// returns false for a run that is due within the current second, which belongs in near.
+func (w *slots) place(r Run, now int64) bool {
 	for i, width := range wheelWidths {
 		slot := r.Due / width
 		if slot <= now/width {
-			w.insert(r)
-			return
+			return false
 		}
 		if i+1 < len(wheelWidths) && r.Due/wheelWidths[i+1] > now/wheelWidths[i+1] {
 			continue
 		}
 		w.slot(i, slot).push(r)
-		return
+		break
 	}
+	return true
 }
 
 func (w *slots) slot(level int, slot int64) *Lane {
@@ -93,7 +96,11 @@ func (w *Wheel) Due(now int64, visit func(Run)) {
 		return
 	}
 	ready := slices.Clone(w.near[:n])
-	w.near = slices.Delete(w.near, 0, n)
+	if n < len(w.near) {
+		w.near = w.near[n:]
+	} else {
+		w.near = emptied(w.near)
+	}
 	for i := range ready {
 		visit(ready[i])
 	}
@@ -115,9 +122,14 @@ func (w *slots) turn(now int64) {
 			}
 			l := w.levels[i][slot]
 			delete(w.levels[i], slot)
-			l.Each(func(r *Run) { w.place(*r, now) })
+			l.Each(func(r *Run) {
+				if !w.place(*r, now) {
+					w.near = append(w.near, *r)
+				}
+			})
 		}
 	}
+	slices.SortStableFunc(w.near, func(a, b Run) int { return cmp.Compare(a.Due, b.Due) }) // once: after an outage, millions may be due
 }
 
 func sortedSlots(level map[int64]*Lane) []int64 {

@@ -3,6 +3,7 @@ package runs
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/queue/codec"
@@ -80,4 +81,20 @@ func reloadWheel(t *testing.T, w *Wheel) (again Wheel) {
 		t.Fatal("a wheel cannot be read from what it wrote")
 	}
 	return again
+}
+
+// BenchmarkAllFallDueAtOnce, as after an outage, with delays that differ. The time for a message must hardly depend on their number.
+func BenchmarkAllFallDueAtOnce(b *testing.B) {
+	for _, n := range []uint64{10_000, 100_000} {
+		b.Run(strconv.FormatUint(n, 10), func(b *testing.B) {
+			for b.Loop() {
+				var w Wheel
+				for i := range n {
+					w.Add(Run{Index: i + 1, Stride: 40, Count: 1, Due: 60_000 + int64(i*7919%60_000)}, 1)
+				}
+				w.Due(3_600_000, func(Run) {})
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(uint64(b.N)*n), "ns/message")
+		})
+	}
 }
