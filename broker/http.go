@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ func (b *Broker) makeHTTP() {
 			Stalled: c.Stalled, Logger: c.area("default"), Clock: c.Clock, Keys: b.keys, Resealed: b.resealed, Usage: b.usage(),
 			Identity: cluster.Identity{
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
-				DataDir: c.DataDir, DefaultQueueType: c.DefaultQueueType, MaxConnections: c.MaxConnections, TargetNodes: c.TargetNodes,
+				DataDir: c.DataDir, DefaultQueueType: cmp.Or(c.DefaultQueueType, "classic"), MaxConnections: c.MaxConnections, TargetNodes: c.TargetNodes,
 				LogFiles: c.LogFiles, ConfigFiles: c.ConfigFiles, Settings: c.Settings, Forbidden: b.editor.Forbidden, Started: time.Now(),
 			},
 		},

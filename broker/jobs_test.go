@@ -307,6 +307,27 @@ func TestDefinitionsOfRabbitMQKeepAQuota(t *testing.T) {
 	}
 }
 
+func TestAnExportIsImportedThoughAQueueIsOlderThanANamePattern(t *testing.T) {
+	old, fresh := startMover(t, "{}"), startPayer(t)
+	old.call("guest", "PUT", "/operator-policies/a/names", `{"pattern":"","definition":{"name-pattern":"^new"}}`)
+	_, file := old.try("guest", "GET", "/definitions", "")
+	fresh.call("guest", "POST", "/definitions", string(file))
+	if status, _ := fresh.try("ann", "PUT", "/queues/a/other", `{"durable":true}`); status != http.StatusBadRequest || fresh.Editor().Catalog().VHost("a").QueueCount() != 2 {
+		t.Errorf("a queue against the pattern: %d; %d queues", status, fresh.Editor().Catalog().VHost("a").QueueCount())
+	}
+}
+
+func TestAnExportKeepsAVHostUnencrypted(t *testing.T) {
+	always := func(c *broker.Config) { encrypted(c); c.Encryption.Always = true }
+	old, fresh := startPayer(t, always), startPayer(t, always)
+	old.call("guest", "PUT", "/vhosts/plain", `{"encrypted":false}`)
+	_, file := old.try("guest", "GET", "/definitions", "")
+	fresh.call("guest", "POST", "/definitions", string(file))
+	if fresh.Editor().Catalog().VHost("plain").Encrypted() {
+		t.Error("it is encrypted")
+	}
+}
+
 // TestAJobPassesADeduplicatingExchange, which knows the key of every message that has come through it.
 func TestAJobPassesADeduplicatingExchange(t *testing.T) {
 	p := startMover(t, `{"x-deduplication-header":"key"}`)

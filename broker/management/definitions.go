@@ -70,8 +70,8 @@ func (q *request) download() string {
 
 func (q *request) vhostDefinition(v *topology.VHost) api.Object {
 	o := api.Object{"name": v.Name, "metadata": q.metadata(v), "limits": limitsOf(v)}
-	if v.Encrypted() {
-		o["encrypted"] = true
+	if v.Encrypted() || q.Editor.Encryption.Always {
+		o["encrypted"] = v.Encrypted()
 	}
 	return o
 }

@@ -37,7 +37,6 @@ func (tenants) Login(_ context.Context, c *auth.Credentials) (*auth.Account, err
 func withTenants(t *testing.T) (*world, *[]jsonline.Message) {
 	w, imported := crowd(t), new([]jsonline.Message)
 	w.Authority.Chain = []auth.Step{{Who: auth.Internal}, {Who: tenants{}}}
-	w.MessageMax, w.FrameMax = func() uint64 { return 1 << 20 }, func() uint32 { return 131072 }
 	w.Deposit = func(_ context.Context, list []jsonline.Message) ([]int, error) {
 		*imported = append(*imported, list...)
 		return nil, nil

@@ -42,12 +42,15 @@ func (q *importing) planPolicy(vhost, name string, operator bool, o api.Object) 
 	return err
 }
 
-// putEarlyPolicies writes the policies of those vhosts in which they should precede the queues: the vhost has no backlog to lose, or a
-// policy controls the placement of new queues.
+// putEarlyPolicies writes the policies of those vhosts in which they should precede the queues: a policy controls the placement of new queues,
+// or the vhost has no backlog to lose. A policy that restricts names comes late if it can, since the file's queues may be older than it.
 func (q *importing) putEarlyPolicies() error {
-	catalog, first := q.Editor.Catalog(), map[string]bool{}
+	catalog, first, restricted := q.Editor.Catalog(), map[string]bool{}, map[string]bool{}
 	for _, p := range q.policies {
-		if v := catalog.VHost(p.VHost); p.Places() || v != nil && v.QueueCount() == 0 {
+		restricted[p.VHost] = restricted[p.VHost] || p.RestrictsNames()
+	}
+	for _, p := range q.policies {
+		if v := catalog.VHost(p.VHost); p.Places() || v != nil && v.QueueCount() == 0 && !restricted[p.VHost] {
 			first[p.VHost] = true
 		}
 	}

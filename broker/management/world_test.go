@@ -96,6 +96,7 @@ func newWorld(t testing.TB) *world {
 	w.Server = New(Options{Budgets: w.env.Budgets, Broker: cluster.Broker{
 		Editor: editor, Authority: authority, Registry: registry, Alarms: w.env.Alarms, Logger: zerolog.Nop(), Clock: clock,
 		Groups: func() []*group.Group { return []*group.Group{w.groups.one} }, Dial: func(net.Addr) net.Conn { return w.pipe(session.NewLocal) },
+		MessageMax: func() uint64 { return 1 << 20 }, FrameMax: func() uint32 { return 131072 },
 		Listeners: func() []cluster.Listener {
 			return []cluster.Listener{{Protocol: "amqp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 5672}}}
 		},
