@@ -306,8 +306,7 @@ linters:
              github.com/warrenmq/warren/store/oplog$]}
         broker-auth-httpservice:
           {list-mode: lax, files: ["**/broker/auth/httpservice/*.go"], deny: *others,
-           allow: [github.com/warrenmq/warren/broker/redact$,
-             github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$,
+           allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$,
              github.com/warrenmq/warren/broker/auth/httpservice$, github.com/warrenmq/warren/broker/topology$, github.com/warrenmq/warren/protocol$,
              github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$]}
         broker-auth-directory:

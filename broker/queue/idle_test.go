@@ -63,7 +63,11 @@ func TestQueuesKeepNoMemoryOfTheirBacklog(t *testing.T) {
 	w.do(SessionKey{1, 1}, &Return{Consumer: 1, To: Everything, Cause: CauseNack}, &Settle{Consumer: 1, To: Everything})
 	q := w.set.queues[1]
 	room := func(of any, list string) int { return reflect.ValueOf(of).Elem().FieldByName(list).Cap() }
-	kept := room(&q.returned, "runs")
+	parts := reflect.ValueOf(&q.returned).Elem().FieldByName("parts")
+	kept := parts.Cap()
+	for i := range parts.Len() {
+		kept += parts.Index(i).FieldByName("runs").Cap() + parts.Index(i).FieldByName("rest").Cap()
+	}
 	for _, l := range q.lanes.List {
 		if l != nil {
 			kept += room(l, "head") + room(l, "tail")

@@ -7,6 +7,7 @@ import (
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/routing"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -221,7 +222,7 @@ func (w *writer) block(by *limits.Rate, until time.Time) {
 	if w.limited.Swap(true) {
 		return
 	}
-	w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: by.With(by.Limit()) + " is reached"})
+	w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: check.Shortened(by.With(by.Limit()) + " is reached")})
 	w.awaitUnblock()
 }
 

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -327,6 +329,24 @@ func TestAClientIsBlockedByPolicy(t *testing.T) {
 		if got := n.ready("q"); got != 300 {
 			t.Errorf("%d messages are in the queue", got)
 		}
+	})
+}
+
+// TestAClientIsBlockedWhateverTheNameOfItsQueue: the reason, which names it, is a short string.
+func TestAClientIsBlockedWhateverTheNameOfItsQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, name := newSilentNode(t), strings.Repeat("q", 255)
+		wish := topology.PolicyWish{Pattern: "", Definition: map[string]any{"max-publish-rate": json.Number("2"), "publish-limit-action": "block"}}
+		if _, err := n.editor.PutPolicy(t.Context(), "/", "p", false, wish); err != nil {
+			t.Fatal(err)
+		}
+		p := n.pipe(0, protocol.Field{Key: "capabilities", Value: protocol.Table{{Key: "connection.blocked", Value: true}}})
+		p.send(1, &protocol.QueueDeclare{Queue: name})
+		want[*protocol.QueueDeclareOk](p)
+		one := protocol.AppendMethodFrame(nil, 1, &protocol.BasicPublish{RoutingKey: []byte(name)})
+		p.writeLater(bytes.Repeat(protocol.AppendContent(one, 1, (&protocol.PropertyList{}).Append(nil), nil, 131072), 5))
+		want[*protocol.ConnectionBlocked](p)
+		want[*protocol.ConnectionUnblocked](p)
 	})
 }
 

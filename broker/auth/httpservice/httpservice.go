@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker/auth"
-	"github.com/warrenmq/warren/broker/redact"
 )
 
 // Config specifies the service's URLs and how it is called.
@@ -119,11 +118,11 @@ func (s *Service) ask(ctx context.Context, path string, form parameters) (tags [
 	if s.Post {
 		method, address, body = http.MethodPost, path, strings.NewReader(form.encode())
 	}
-	path = redact.URLs(path) // for errors
 	r, err := http.NewRequestWithContext(ctx, method, address, body)
 	if err != nil {
-		return nil, fmt.Errorf("%s is no URL", path)
+		return nil, errors.New("one of the auth_http paths is no URL")
 	}
+	path = (&url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path}).String() // for errors: user and query may be tokens
 	if s.Post {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}

@@ -23,7 +23,7 @@ func TestErrorsHaveNoPasswords(t *testing.T) {
 	for path, want := range map[string]string{
 		"/down": "/down answers 503", "/elsewhere": "/elsewhere gives no answer", "/mute": "/mute answers neither", "/%": "is no URL",
 	} {
-		s := New(Config{User: strings.Replace(service.URL, "://", "://svc:canary@", 1) + path})
+		s := New(Config{User: strings.Replace(service.URL, "://", "://canary:canary@", 1) + path})
 		_, err := s.Login(t.Context(), &auth.Credentials{User: "u", Password: "canary"})
 		if err == nil || strings.Contains(err.Error(), "canary") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", path, err)

@@ -52,15 +52,16 @@ func (l *Lane) extract(parts []Part, take func(Run, uint32)) {
 
 // Extract removes the messages of parts from the returned messages.
 func (t *Returns) Extract(parts []Part, take func(Run, uint32)) {
-	t.moveGap(t.len())
-	t.runs = without(t.runs[t.at:], parts, func(r Run, to uint32) {
-		t.Count -= int64(r.Count)
-		t.Bytes -= r.Bytes()
-		take(r, to)
-	})
-	if t.at = 0; len(t.runs) == 0 {
-		t.runs = emptied(t.runs)
+	for i := range t.parts {
+		b := &t.parts[i]
+		b.moveGap(b.len())
+		b.runs, b.at = without(b.runs[b.at:], parts, func(r Run, to uint32) {
+			t.Count -= int64(r.Count)
+			t.Bytes -= r.Bytes()
+			take(r, to)
+		}), 0
 	}
+	t.parts = slices.Clone(slices.DeleteFunc(t.parts, func(b gapBuffer) bool { return b.len() == 0 }))
 }
 
 // Insert inserts r into the lane in log order.

@@ -73,7 +73,7 @@ func TestReturnsThatNeverRunEmptyDoNotGrow(t *testing.T) {
 				}
 			}
 		}
-		if room := cap(r.runs) + cap(r.rest); room > 200 {
+		if room := cap(r.parts[0].runs) + cap(r.parts[0].rest); room > 200 {
 			t.Errorf("%s: 10 messages take room for %d", name, room)
 		}
 	}
@@ -135,14 +135,14 @@ func BenchmarkReturnEverything(b *testing.B) {
 	}
 }
 
-// BenchmarkRequeueOfTwoConsumers that hold alternating messages. The time for a message must not depend on their number.
+// BenchmarkRequeueOfTwoConsumers that hold alternating messages of mixed priorities. The time for a message must not depend on their number.
 func BenchmarkRequeueOfTwoConsumers(b *testing.B) {
 	for _, n := range []uint64{10_000, 100_000} {
 		b.Run(strconv.FormatUint(n, 10), func(b *testing.B) {
 			for b.Loop() {
 				var r Returns
 				for i := range n {
-					r.Insert(Run{Index: 2*i%n + 2*i/n + 1, Stride: 40, Count: 1})
+					r.Insert(Run{Index: 2*i%n + 2*i/n + 1, Stride: 40, Count: 1, Priority: uint8(i % 3)})
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed())/float64(uint64(b.N)*n), "ns/message")

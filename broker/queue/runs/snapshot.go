@@ -68,9 +68,13 @@ func (l *Lane) code(w *codec.Codec) {
 
 // Code writes the returned messages, or reads them into the zero value.
 func (t *Returns) Code(w *codec.Codec) {
-	t.moveGap(t.len())
-	if codeRuns(w, &t.runs, t.at); w.Reading {
-		t.Each(addTo(&t.Count, &t.Bytes))
+	var all []Run
+	t.Each(func(r *Run) { all = append(all, *r) })
+	if codeRuns(w, &all, 0); !w.Reading {
+		return
+	}
+	for i := range all {
+		t.lastPartFor(&all[i]).push(all[i])
 	}
 }
 
