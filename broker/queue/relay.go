@@ -87,6 +87,7 @@ type keyring struct {
 	keys   map[string]dedupEntry
 	places map[runs.Place]string // of messages that hold their key
 	order  []string              // keys by age, for eviction
+	stale  map[string]int        // how many of a key's first places in order are out of date, because it was admitted again
 }
 
 // dedupEntry is the state of a key: how many messages hold it, and until when it is cached beyond that (0: not cached).
@@ -106,7 +107,7 @@ func (s *Set) admitKey(q *queue, key string, ttl int64) bool {
 		if m.until > s.now {
 			return false
 		}
-		q.keyring.order = slices.DeleteFunc(q.keyring.order, func(have string) bool { return have == key })
+		q.keyring.outdate(key)
 	}
 	q.keyring.remember(key, q.config.DedupSize)
 	until := int64(forEver)
@@ -122,22 +123,56 @@ func (s *Set) admitKey(q *queue, key string, ttl int64) bool {
 
 // forget drops expired keys, starting with the oldest, up to the first that has not expired.
 func (e *keyring) forget(now int64) {
-	for len(e.order) > 0 && e.keys[e.order[0]].until <= now {
-		delete(e.keys, e.order[0])
-		e.order = e.order[1:]
+	for len(e.order) > 0 && (e.stale[e.order[0]] > 0 || e.keys[e.order[0]].until <= now) {
+		e.dropOldest()
 	}
 }
 
-// remember appends a new key to the order, and evicts the oldest keys beyond size.
+func (e *keyring) dropOldest() {
+	if key := e.order[0]; !e.takeStale(key) {
+		delete(e.keys, key)
+	}
+	e.order = e.order[1:]
+}
+
+// outdate forgets a key without searching the order for it. The order is pruned once half of it is out of date.
+func (e *keyring) outdate(key string) {
+	if e.stale == nil {
+		e.stale = map[string]int{}
+	}
+	delete(e.keys, key)
+	if e.stale[key]++; len(e.order) > 2*len(e.keys) {
+		e.prune()
+	}
+}
+
+// prune removes the places that are out of date from the order.
+func (e *keyring) prune() {
+	if len(e.stale) > 0 {
+		e.order, e.stale = slices.DeleteFunc(e.order, e.takeStale), nil
+	}
+}
+
+// takeStale reports whether the first place of a key in the order is out of date, and if so counts it as removed.
+func (e *keyring) takeStale(key string) bool {
+	n := e.stale[key]
+	if n > 1 {
+		e.stale[key]--
+	} else {
+		delete(e.stale, key)
+	}
+	return n > 0
+}
+
+// remember appends a new key to the order, and evicts the oldest keys to make room for it within size.
 func (e *keyring) remember(key string, size int64) {
 	if e.keys == nil {
 		e.keys = map[string]dedupEntry{}
 	}
-	e.order = append(e.order, key)
-	for size > 0 && int64(len(e.order)) > size {
-		delete(e.keys, e.order[0])
-		e.order = e.order[1:]
+	for size > 0 && int64(len(e.keys)) >= size && len(e.order) > 0 {
+		e.dropOldest()
 	}
+	e.order = append(e.order, key)
 }
 
 // duplicate reports whether the queue holds a message with this key already.

@@ -207,6 +207,7 @@ func (d *outboxItem) code(w *codec.Codec, at format.Version) {
 }
 
 func (e *keyring) code(w *codec.Codec) {
+	e.prune()
 	codec.Map(w, &e.keys, cmp.Compare, func(key *string, m *dedupEntry) {
 		codec.String(w, key)
 		codec.Int32(w, &m.holders)
