@@ -211,7 +211,7 @@ func (n *network) restartDamaged(i int, ends ...string) {
 	n.restart(i)
 	within(n.t, clusterPatience, "the node gives up what is damaged", func() bool {
 		said := n.nodes[i].stdout.String()
-		return strings.Contains(said, "begins anew") || strings.Contains(said, "was dropped; the others send theirs")
+		return strings.Contains(said, "begins anew") || strings.Contains(said, "rejoins empty") || strings.Contains(said, "was dropped; the others send theirs")
 	})
 }
 
