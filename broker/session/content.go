@@ -27,6 +27,7 @@ type content struct {
 	body       []byte
 	owned      bool // body is a copy, not borrowed
 	listed     bool // it is in reader.partial
+	skips      bool // the body is too large, and is only counted: size is what remains of it
 	size       uint64
 	claimed    int64 // bytes claimed from the Bodies budget
 }
@@ -81,12 +82,8 @@ func (r *reader) contentHeader(c *channel, f protocol.Frame) {
 		r.refuse(asRefusal(err), protocol.BasicPublishID)
 		return
 	}
-	if h.BodySize > r.env.MaxMessageSize {
-		refusal := tooLarge(h.BodySize, r.env.MaxMessageSize)
-		if ct.Immediate { // it is rejected first
-			refusal = noImmediate()
-		}
-		r.fail(c, refusal, protocol.BasicPublishID)
+	if ct.skips = h.BodySize > r.env.MaxMessageSize; ct.skips && !ct.Immediate { // immediate is rejected first
+		r.fail(c, tooLarge(h.BodySize, r.env.MaxMessageSize), protocol.BasicPublishID)
 		return
 	}
 	if ct.properties, err = protocol.ParseProperties(h.Properties); err != nil {
@@ -154,6 +151,12 @@ func (r *reader) contentBody(c *channel, f protocol.Frame) {
 	ct := &c.content
 	if uint64(len(ct.body))+uint64(len(f.Payload)) > ct.size {
 		r.refuse(protocol.Errorf(protocol.CodeFrameError, "content body frame exceeds remaining content size"), protocol.BasicPublishID)
+		return
+	}
+	if ct.skips { // as in RabbitMQ, the client can finish its publish before the connection is closed
+		if ct.size -= uint64(len(f.Payload)); ct.size == 0 {
+			r.fail(c, noImmediate(), protocol.BasicPublishID)
+		}
 		return
 	}
 	if ct.body == nil && uint64(len(f.Payload)) == ct.size {

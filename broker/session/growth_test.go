@@ -3,6 +3,7 @@ package session
 import (
 	"errors"
 	"reflect"
+	"runtime"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -70,14 +71,19 @@ func TestAConnectionKeepsNothingOfWhatIsOver(t *testing.T) {
 	}
 }
 
-// TestABodyThatIsTooLargeIsNotAwaited, also not with the immediate bit, whose refusal comes first.
-func TestABodyThatIsTooLargeIsNotAwaited(t *testing.T) {
+// TestABodyThatIsTooLargeTakesNoMemory, also not with the immediate bit, whose refusal comes first and only after the body.
+func TestABodyThatIsTooLargeTakesNoMemory(t *testing.T) {
+	const size = 16<<20 + 1
 	p := newNode(t).pipe(0)
+	content := protocol.AppendContent(nil, 1, (&protocol.PropertyList{}).Append(nil), make([]byte, size), 131072)
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
 	p.send(1, &protocol.BasicPublish{Immediate: true})
-	whole := protocol.AppendContent(nil, 1, (&protocol.PropertyList{}).Append(nil), make([]byte, 16<<20+1), 131072)
-	_, header, _ := protocol.ParseFrame(whole, 131072)
-	p.write(whole[:header])
-	if refusal := want[*protocol.ConnectionClose](p); refusal.ReplyCode != protocol.CodeNotImplemented {
-		t.Errorf("%+v", refusal)
+	p.write(content)
+	refusal := want[*protocol.ConnectionClose](p)
+	runtime.ReadMemStats(&after)
+	if taken := after.TotalAlloc - before.TotalAlloc; refusal.ReplyCode != protocol.CodeNotImplemented || taken > size/2 {
+		t.Errorf("%+v, after allocating %d bytes", refusal, taken)
 	}
 }
