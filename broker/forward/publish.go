@@ -136,7 +136,7 @@ func (f *Forwarder) route(c *topology.Catalog, from *queue.Origin, m *message.Me
 // MoreKeys returns the routing keys of a stored message other than its own: CC and BCC.
 func MoreKeys(m *message.Message) []string { return append(publicKeys(m)[1:], m.HiddenKeys()...) }
 
-// publicKeys returns the routing keys that clients may see: the message's own and CC, unless a queue has replaced them with a single key.
+// publicKeys returns the routing keys that clients may see: the message's own and CC, unless a queue or a job has replaced them.
 func publicKeys(m *message.Message) []string {
 	if m.Flags&message.FlagRekeyed != 0 {
 		return []string{string(m.RoutingKey)}

@@ -33,7 +33,7 @@ func (a *assignment) allHaveZones() bool {
 // spread moves a member of a group to a zone that has at least two fewer of them, whatever the loads. It reports whether it did.
 func (a *assignment) spread(id uint64) bool {
 	g := a.view.Groups[id]
-	if g.From != 0 || a.view.Living(g.Members) < len(g.Members) {
+	if a.crowding(g.Members) == len(g.Members) || g.From != 0 || a.view.Living(g.Members) < len(g.Members) {
 		return false
 	}
 	size := a.sizeOf(&g)
