@@ -165,7 +165,11 @@ func requests(t *testing.T, upgrade format.Upgrade) {
 		}()
 	}
 	for range slowMost {
-		<-begun
+		select {
+		case <-begun:
+		case err := <-over:
+			t.Fatalf("a request within the limit: %v", err)
+		}
 	}
 	if got, err := ask(3, 2, Request{Kind: API, Body: []byte("hello")}); !errors.Is(err, ErrNoAnswer) {
 		t.Errorf("a node that has enough to answer says %q, %v", got, err)
@@ -188,6 +192,21 @@ func requests(t *testing.T, upgrade format.Upgrade) {
 	defer cancel()
 	if _, err := w.brokers[3].Ask(soon, 1, Request{Kind: Relay, Body: []byte("never")}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("nobody answers: %v", err)
+	}
+}
+
+// TestAnAnsweredRequestHoldsNoSlot: requests sent one after another are never refused, however late the answerers' goroutines end.
+func TestAnAnsweredRequestHoldsNoSlot(t *testing.T) {
+	end := make(chan struct{})
+	defer close(end)
+	w := newTown(t, format.Done{}, map[Kind]Answerer{API: {Slow: true, Answer: func(_ Request, done func([]byte, bool)) {
+		done(nil, true)
+		<-end
+	}}})
+	for n := range 2 * slowMost {
+		if _, err := w.brokers[1].Ask(t.Context(), 2, Request{Kind: API}); err != nil {
+			t.Fatalf("request %d: %v", n+1, err)
+		}
 	}
 }
 

@@ -162,13 +162,14 @@ func (b *Brokers) answer(r Request, done func(said []byte, ok bool)) {
 		done(nil, false)
 	case !a.Slow:
 		a.Answer(r, done)
-	case !b.runSlow(func() { a.Answer(r, done) }):
+	case !b.runSlow(a, r, done):
 		done(nil, false)
 	}
 }
 
 // runSlow runs a slow answerer on its own goroutine. It returns false if too many are running, or after Close.
-func (b *Brokers) runSlow(run func()) bool {
+// The slot is freed before the answer leaves, because the requester may send its next request at once.
+func (b *Brokers) runSlow(a Answerer, r Request, done func(said []byte, ok bool)) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed || b.slowRunning.Load() >= slowMost {
@@ -176,8 +177,10 @@ func (b *Brokers) runSlow(run func()) bool {
 	}
 	b.slowRunning.Add(1)
 	b.answerer.Go(func() {
-		defer b.slowRunning.Add(-1)
-		run()
+		a.Answer(r, func(said []byte, ok bool) {
+			b.slowRunning.Add(-1)
+			done(said, ok)
+		})
 	})
 	return true
 }
