@@ -193,6 +193,11 @@ func requests(t *testing.T, upgrade format.Upgrade) {
 	if _, err := w.brokers[3].Ask(soon, 1, Request{Kind: Relay, Body: []byte("never")}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("nobody answers: %v", err)
 	}
+	select {
+	case <-begun:
+	case <-time.After(patience):
+		t.Fatal("the request does not arrive")
+	}
 }
 
 // TestAnAnsweredRequestHoldsNoSlot: requests sent one after another are never refused, however late the answerers' goroutines end.

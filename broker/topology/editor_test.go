@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/warrenmq/warren/protocol"
@@ -81,7 +82,9 @@ func TestAnEditThatIsOvertakenLooksAgain(t *testing.T) {
 }
 
 // TestAStoreThatCannotBeReached: the refusal is clear, comes in time, and the next change may succeed.
-func TestAStoreThatCannotBeReached(t *testing.T) {
+func TestAStoreThatCannotBeReached(t *testing.T) { synctest.Test(t, aStoreThatCannotBeReached) }
+
+func aStoreThatCannotBeReached(t *testing.T) {
 	s, w := newStore(t)
 	s.before = func(ctx context.Context, _ meta.Txn) error {
 		<-ctx.Done()

@@ -96,7 +96,11 @@ func TestAMemberDoesNotFillItsDiskToMakeRoom(t *testing.T) {
 	a.fillUp(func(int) string { return "same" })
 	r := s.room(diskSpare)
 	before, _ := r.sizes()
-	err := errors.Join(r.maintain(t.Context()), r.maintain(t.Context())) // the first only notes how far the history reaches
+	var err error
+	// The first check only notes how far the history reaches, and etcd counts freed pages some time after a compaction.
+	for end := time.Now().Add(20 * time.Second); err == nil && time.Now().Before(end); {
+		err = r.maintain(t.Context())
+	}
 	if after, _ := r.sizes(); after < before || err == nil || !strings.Contains(err.Error(), "MB more on its disk") {
 		t.Errorf("the file had %.0f bytes, and has %.0f: %v", before, after, err)
 	}

@@ -94,7 +94,8 @@ func TestPerfsFigures(t *testing.T) {
 	type result struct {
 		Seconds   float64
 		Counts    struct{ Sent, Returned, Received int }
-		Intervals []struct{}
+		Intervals []struct{ Seconds float64 }
+		took      float64 // seconds that the command ran
 	}
 	html := filepath.Join(t.TempDir(), "r.html")
 	for _, c := range []struct {
@@ -109,8 +110,11 @@ func TestPerfsFigures(t *testing.T) {
 		{args: "-C 150 -L 15000", right: func(r result) bool { return r.Counts.Received == 150 && r.Seconds > 2 }},
 		{args: "-sq -u stream -y 3 -C 100 -L 5000", right: func(r result) bool { return r.Counts.Received == 300 }},
 		{args: "-p -e amq.direct -k nowhere -y 0 -f mandatory -C 3000", right: func(r result) bool { return r.Counts.Returned == 3000 }},
-		{args: "-C 10 -qa x-max-length=0 -q 1", right: func(r result) bool { return r.Seconds < 1 }},
-		{args: "-r 10 --warmup 1 -z 0.5 --html " + html, right: func(r result) bool { return len(r.Intervals) == 2 }},
+		{args: "-C 10 -qa x-max-length=0 -q 1", right: func(r result) bool { return r.Seconds < r.took-0.9 }}, // without the wait for more
+		{args: "-r 10 --warmup 1 -z 0.5 --html " + html, right: func(r result) bool {
+			n := len(r.Intervals) // one a second, and one for the rest
+			return n > 0 && n <= int(r.took)+1 && r.Intervals[n-1].Seconds >= 1.4
+		}},
 		{args: "-p -e none -y 0 -r 100", told: "no exchange 'none'"},
 		{args: "-pi 5 -u kept -C 1", told: "-pi"},
 		{args: "-vr 1:1e-12", told: "VALUE:SECONDS"},
@@ -121,9 +125,10 @@ func TestPerfsFigures(t *testing.T) {
 		command := exec.CommandContext(ctx, binary, append([]string{"perf", "-h", "amqp://" + p.addr, "--json", "-"}, strings.Fields(c.args)...)...)
 		var told strings.Builder
 		command.Stderr = &told
+		began := time.Now()
 		printed, err := command.Output()
 		cancel()
-		var r result
+		r := result{took: time.Since(began).Seconds()}
 		if c.told != "" && (command.ProcessState.ExitCode() != 1 || !strings.Contains(told.String(), c.told)) ||
 			c.told == "" && (err != nil || json.Unmarshal(printed, &r) != nil || !c.right(r)) {
 			t.Errorf("%s: %v, %+v, %.100s", c.args, err, r, told.String())
