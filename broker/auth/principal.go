@@ -154,7 +154,7 @@ func (p Principal) Turn() uint64 {
 	}
 	turn := p.rights.changes.Load()
 	if !p.rights.may.Load().AtOnce {
-		turn += uint64(time.Since(p.rights.since) / p.rights.authority.remember())
+		turn += p.rights.turn(time.Now())
 	}
 	return turn
 }

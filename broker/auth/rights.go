@@ -15,9 +15,12 @@ import (
 // defaultRemember is the default for Authority.Remember.
 const defaultRemember = 15 * time.Second
 
-// rights are a user's permissions according to back ends. A connection keeps a grant while the back end does not answer, so that a slow or
-// unavailable back end does not stall working clients: the next use of a stale grant triggers a recheck in the background. A denial takes
-// effect as soon as it arrives.
+// overduePatience is how long the use of an overdue grant waits for its recheck.
+const overduePatience = time.Second
+
+// rights are a user's permissions according to back ends. Grants go stale together at the end of each turn, which lasts Authority.Remember.
+// The next use of a stale grant starts a recheck in the background, so that a slow or unavailable back end does not stall working clients.
+// Only an overdue grant, which was not in steady use, waits briefly for it. A denial takes effect as soon as it arrives.
 type rights struct {
 	authority *Authority
 	user      string
@@ -25,16 +28,16 @@ type rights struct {
 	who, may  atomic.Pointer[Account] // the authenticating and the authorising account, often the same
 	changes   atomic.Uint64
 	since     time.Time
+	silent    atomic.Bool // the back end has not answered the last recheck, so nothing waits for it
 
 	mu     sync.Mutex
 	grants map[Question]*grant
 }
 
-// grant is a cached positive answer: when it was requested, when it goes stale, and whether a recheck is in flight.
+// grant is a cached positive answer.
 type grant struct {
-	asked  time.Time
-	until  time.Time
-	asking bool
+	asked     time.Time
+	rechecked chan struct{} // closed when the recheck in flight ends; nil if there is none
 }
 
 // grantsMax bounds the grants cached for a connection. A full cache is cleared.
@@ -84,27 +87,53 @@ func (r *rights) note(q Question, asked time.Time) {
 	if len(r.grants) >= grantsMax {
 		clear(r.grants)
 	}
-	r.grants[q] = &grant{asked: asked, until: time.Now().Add(r.authority.remember())}
+	r.grants[q] = &grant{asked: asked}
 }
 
-// remembers reports whether a grant is cached. If it is stale, a recheck is started.
+// remembers reports whether a grant is cached, and still is after the recheck of an overdue one.
 func (r *rights) remembers(may *Account, q Question) bool {
+	granted, rechecked := r.refresh(may, q)
+	if rechecked == nil || r.silent.Load() {
+		return granted
+	}
+	select {
+	case <-rechecked:
+	case <-time.After(overduePatience):
+		r.silent.Store(true)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l := r.grants[q]
-	if l == nil {
-		return false
-	}
-	if !l.asking && r.authority.isStale(l) {
-		l.asking = r.authority.inBackground(func(ctx context.Context) { _ = r.recheck(ctx, may, q) })
-	}
-	return true
+	return r.grants[q] != nil
 }
 
-// isStale reports whether a grant needs a recheck.
-func (a *Authority) isStale(l *grant) bool {
+// refresh reports whether a grant is cached, and starts a recheck if it is stale. For an overdue grant it returns the recheck to wait for.
+func (r *rights) refresh(may *Account, q Question) (granted bool, rechecked <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l, now := r.grants[q], time.Now()
+	if l == nil {
+		return false, nil
+	}
+	overdue := r.authority.isOverdue(l, now)
+	if l.rechecked == nil && (overdue || r.turn(l.asked) != r.turn(now)) {
+		done := make(chan struct{})
+		if r.authority.inBackground(func(ctx context.Context) { _ = r.recheck(ctx, may, q); close(done) }) {
+			l.rechecked = done
+		}
+	}
+	if overdue {
+		return true, l.rechecked
+	}
+	return true, nil
+}
+
+// turn returns the number of the turn at a time.
+func (r *rights) turn(at time.Time) uint64 { return uint64(at.Sub(r.since) / r.authority.remember()) }
+
+// isOverdue reports whether a grant was forgotten, or is clearly older than one in steady use gets.
+func (a *Authority) isOverdue(l *grant, now time.Time) bool {
 	forgotten := a.forgotten.Load()
-	return time.Now().After(l.until) || forgotten != nil && l.asked.Before(*forgotten)
+	return now.Sub(l.asked) > a.remember()+a.remember()/10 || forgotten != nil && l.asked.Before(*forgotten)
 }
 
 // Forget invalidates cached answers: caching back ends drop theirs, and connections recheck each grant on its next use.
@@ -130,9 +159,11 @@ func (r *rights) recheck(ctx context.Context, may *Account, q Question) error {
 		delete(r.grants, q)
 		r.changes.Add(1)
 	case l != nil:
-		l.asking, l.asked, l.until = false, began, time.Now().Add(r.authority.remember())
+		l.asked, l.rechecked = began, nil
 	}
-	if err != nil && !errors.Is(err, ErrRefused) && r.authority.shouldWarn() {
+	silent := err != nil && !errors.Is(err, ErrRefused)
+	r.silent.Store(silent)
+	if silent && r.authority.shouldWarn() {
 		r.authority.Logger.Warn().Err(err).Str("user", r.user).Str("vhost", q.VHost).Msg("permissions could not be checked again, and stay")
 	}
 	return err

@@ -164,6 +164,9 @@ func (t *Transit) ask(ctx context.Context, method, path string, body map[string]
 	if t.Namespace != "" {
 		r.Header.Set("X-Vault-Namespace", t.Namespace)
 	}
+	if method == http.MethodPost {
+		r.Header["Idempotency-Key"] = nil // net/http then repeats it if a kept-alive connection was closed; no header is sent
+	}
 	said, err := t.client.Do(r)
 	if err != nil {
 		return a, err

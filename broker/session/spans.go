@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -46,21 +47,28 @@ func traceOf(m *message.Message) (context.Context, bool) {
 	return ctx, trace.SpanContextFromContext(ctx).IsSampled()
 }
 
+// textAttribute returns an attribute with text of a client's. An export fails as a whole if any text in it is not UTF-8.
+func textAttribute(key, text string) attribute.KeyValue {
+	return attribute.String(key, validText(text))
+}
+
+func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+
 // span begins a span of this connection.
 func (s *Session) span(ctx context.Context, name string, at time.Time, more ...attribute.KeyValue) (context.Context, trace.Span) {
 	return s.env.Tracer.Start(ctx, name, trace.WithTimestamp(at), trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(append(more,
-		attribute.String("messaging.system", "rabbitmq"), attribute.String("messaging.rabbitmq.vhost", s.vhost),
+		attribute.String("messaging.system", "rabbitmq"), textAttribute("messaging.rabbitmq.vhost", s.vhost),
 	)...))
 }
 
 // described returns the span attributes of a message. In an encrypted vhost its properties are withheld from the trace collector.
 func (s *Session) described(m *message.Message) []attribute.KeyValue {
 	list := []attribute.KeyValue{
-		attribute.String("messaging.rabbitmq.exchange", string(m.Exchange)), attribute.String("messaging.rabbitmq.destination.routing_key", string(m.RoutingKey)),
+		textAttribute("messaging.rabbitmq.exchange", string(m.Exchange)), textAttribute("messaging.rabbitmq.destination.routing_key", string(m.RoutingKey)),
 		attribute.Int("messaging.message.body.size", len(m.Body)),
 	}
 	if id, ok := protocol.Properties(m.Props).MessageID(); ok && s.keys == nil {
-		list = append(list, attribute.String("messaging.message.id", string(id)))
+		list = append(list, textAttribute("messaging.message.id", string(id)))
 	}
 	return list
 }
@@ -72,7 +80,11 @@ func (r *reader) spanPublished(route *routing.Route, m *message.Message, began, 
 		return
 	}
 	ctx, span := r.span(ctx, "receive", began, r.described(m)...)
-	_, inner := r.span(ctx, "route", began, attribute.StringSlice("messaging.rabbitmq.queues", r.queueNames(route)))
+	var queues []string
+	for _, name := range r.queueNames(route) {
+		queues = append(queues, validText(name))
+	}
+	_, inner := r.span(ctx, "route", began, attribute.StringSlice("messaging.rabbitmq.queues", queues))
 	inner.End(trace.WithTimestamp(routed))
 	span.End()
 }
@@ -83,8 +95,8 @@ func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	if !wanted {
 		return
 	}
-	ctx, span := w.span(ctx, "deliver", time.Now(), append(w.described(m), attribute.String("messaging.destination.name", c.name),
-		attribute.String("messaging.consumer.id", c.tag))...)
+	ctx, span := w.span(ctx, "deliver", time.Now(), append(w.described(m), textAttribute("messaging.destination.name", c.name),
+		textAttribute("messaging.consumer.id", c.tag))...)
 	span.End()
 	o := c.onChannel
 	if c.noAck || len(o.spans) >= spansMax {
@@ -93,7 +105,7 @@ func (w *writer) spanDelivered(c *consumer, m *message.Message, tag uint64) {
 	if o.spans == nil {
 		o.spans = map[uint64]trace.Span{}
 	}
-	_, o.spans[tag] = w.span(ctx, "settle", time.Now(), attribute.String("messaging.destination.name", c.name))
+	_, o.spans[tag] = w.span(ctx, "settle", time.Now(), textAttribute("messaging.destination.name", c.name))
 }
 
 // spanSettled ends the spans of deliveries that the client has settled.

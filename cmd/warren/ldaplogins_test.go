@@ -2,11 +2,15 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/go-ldap/ldap/v3"
@@ -315,5 +319,71 @@ func TestAGroupThatIsLeft(t *testing.T) {
 	s.must(root.Modify(change))
 	if tag := soon(t, "the consumer is cancelled", cancelled); tag != "waits" {
 		t.Errorf("%q is cancelled", tag)
+	}
+}
+
+// TestWhatADirectoryDoesNotShowAllowsNothing, also below a "not". ou=people is hidden from ann.
+func TestWhatADirectoryDoesNotShowAllowsNothing(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	const missing, hidden = `"cn=banned,dc=example,dc=com"`, `"ou=people,dc=example,dc=com"`
+	queries := map[string]bool{
+		`{'not', {in_group, "cn=team,ou=groups,dc=example,dc=com"}}`:      true,
+		`{'or', [{in_group, ` + missing + `}, {constant, true}]}`:         true,
+		`{'not', {in_group, ` + missing + `}}`:                            false,
+		`{'not', {in_group, ` + hidden + `}}`:                             false,
+		`{'not', {exists, ` + hidden + `}}`:                               false,
+		`{'not', {'or', [{exists, ` + missing + `}, {constant, false}]}}`: false,
+		`{'not', {for, [{resource, exchange, {constant, true}}]}}`:        false,
+	}
+	names, clauses := slices.Sorted(maps.Keys(queries)), []string{}
+	for i, query := range names {
+		clauses = append(clauses, fmt.Sprintf(`{name, <<"q%d">>, %s}`, i, query))
+	}
+	e := enter(t, newSlapd(t, s).asked(s)+"auth_ldap.user_dn_pattern = uid=${username},ou=people,dc=example,dc=com\n"+
+		"auth_ldap.queries.resource_access = {for, ["+strings.Join(clauses, ", ")+"]}\n")
+	conn := e.mustDial("ann", "ann1", "/")
+	for i, query := range names {
+		ch, err := conn.Channel()
+		s.must(err)
+		_, err = ch.QueueDeclare(fmt.Sprint("q", i), false, true, false, false, nil)
+		if (err == nil) != queries[query] || err != nil && !strings.HasSuffix(err.Error(), `refused for user 'ann'"`) {
+			t.Errorf("%s: %v", query, err)
+		}
+	}
+}
+
+// TestAFirewallForgetsConnectionsToADirectory, and resets them at their next use. No login fails for that.
+func TestAFirewallForgetsConnectionsToADirectory(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	d, firewall := newSlapd(t, s), ownListener(t)
+	var forgotten atomic.Int64
+	pass := func(client *net.TCPConn, born int64) {
+		defer func() { _ = client.SetLinger(0); _ = client.Close() }()
+		server, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", d.port)) //nolint:noctx // on this machine
+		if err != nil {
+			return
+		}
+		defer func() { _ = server.Close() }()
+		go func() { _, _ = io.Copy(client, server) }()
+		for buffer := make([]byte, 4096); ; {
+			n, err := client.Read(buffer)
+			if err != nil || forgotten.Load() != born {
+				return
+			}
+			_, _ = server.Write(buffer[:n])
+		}
+	}
+	go func() {
+		for client, err := firewall.Accept(); err == nil; client, err = firewall.Accept() {
+			go pass(client.(*net.TCPConn), forgotten.Load())
+		}
+	}()
+	behind := slapd{port: firewall.Addr().(*net.TCPAddr).Port}
+	e := enter(t, behind.asked(s)+"auth_ldap.user_dn_pattern = uid=${username},ou=people,dc=example,dc=com\n")
+	for range 3 {
+		e.mustDial("ann", "ann1", "/")
+		forgotten.Add(1)
 	}
 }

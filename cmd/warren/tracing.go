@@ -41,6 +41,9 @@ func openTracer(ctx context.Context, v *settings.Values, node string, logger zer
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 			return nil, nil, errors.New("tracing.otlp.endpoint: it wants a URL such as http://127.0.0.1:4318")
 		}
+		if u.User != nil || u.RawQuery != "" {
+			logger.Warn().Msg("the user, password and query of tracing.otlp.endpoint are not sent: put credentials into OTEL_EXPORTER_OTLP_HEADERS")
+		}
 		if u.Path == "" || u.Path == "/" {
 			u.Path = tracesPath
 		}

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -88,12 +89,15 @@ func TestSpans(t *testing.T) {
 		if _, err := ch.QueueDeclare("q", false, false, false, false, nil); err != nil {
 			t.Fatal(err)
 		}
+		if err := ch.QueueBind("q", "", "amq.fanout", false, nil); err != nil {
+			t.Fatal(err)
+		}
 		for _, header := range []string{"00-" + trace + "-" + parent + "-01", "00-" + trace + "-" + parent + "-00", "nonsense", ""} {
-			m := amqp.Publishing{Body: []byte("x")}
+			m := amqp.Publishing{MessageId: "\xff\xfe", Body: []byte("x")} // not UTF-8, as the key
 			if header != "" {
 				m.Headers = amqp.Table{"traceparent": header}
 			}
-			if err := ch.Publish("", "q", false, false, m); err != nil {
+			if err := ch.Publish("amq.fanout", "\xff", false, false, m); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -125,9 +129,12 @@ func TestSpans(t *testing.T) {
 func TestSpansNobodyTakes(t *testing.T) {
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "team=a,")
 	dir := t.TempDir()
-	p := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", "--ready-file", "ready", "--tracing-otlp-endpoint", "http://127.0.0.1:1")
+	p := launch(t, dir, "--ephemeral", "--listen", "127.0.0.1:0", "--ready-file", "ready", "--tracing-otlp-endpoint", "http://me:canary@127.0.0.1:1")
 	p.ready()
 	p.stop()
+	if log := p.stdout.String(); !strings.Contains(log, "OTEL_EXPORTER_OTLP_HEADERS") || strings.Contains(log, "canary") {
+		t.Errorf("a password that is not sent: %s", log)
+	}
 	open := func(endpoint string) (any, error) {
 		v, err := settings.Load(settings.Sources{Environ: []string{"WARREN_TRACING_OTLP_ENDPOINT=" + endpoint}})
 		if err != nil {

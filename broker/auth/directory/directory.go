@@ -147,7 +147,7 @@ func (p *person) login(ctx context.Context) (tags []string, err error) {
 		e := p.about(conn, p.args())
 		for _, tag := range d.Tags {
 			has, err := tag.Has(e)
-			if ldap.IsErrorWithCode(err, ldap.ErrorNetwork) {
+			if broke(conn, err) {
 				return fmt.Errorf("the query for the tag %s: %w", tag.Name, err)
 			}
 			d.log("has %q the tag %s: %t, %v", p.name, tag.Name, has, err)
@@ -165,7 +165,7 @@ func (p *person) lookUp(conn *ldap.Conn) error {
 	e := p.about(conn, p.args())
 	name := e.fill(d.UserDN, verbatim)
 	entries, err := e.search(d.LookupBase, ldap.ScopeWholeSubtree, "("+d.LookupAttribute+"="+ldap.EscapeFilter(name)+")", "distinguishedName")
-	if err != nil {
+	if unlessUndecided(err) != nil {
 		return fmt.Errorf("looking up the distinguished name: %w", err)
 	}
 	if len(entries) == 1 {
@@ -245,7 +245,7 @@ func (p *person) check(ctx context.Context, q auth.Question) error {
 		return err
 	})
 	d.log("may %q do %+v: %t, %v", p.name, q, yes, err)
-	if err == nil && !yes {
+	if unlessUndecided(err) == nil && !yes {
 		err = auth.ErrRefused
 	}
 	return err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/warrenmq/warren/broker/auth"
 )
 
 // pool keeps idle connections to the servers. places limits the connections in use; further callers wait.
@@ -41,7 +43,7 @@ func (p *pool) use(ctx context.Context, do func(*ldap.Conn) error) error {
 	defer func() { <-p.places }()
 	for conn := p.take(); conn != nil; conn = p.take() {
 		err := p.run(ctx, conn, do)
-		if !ldap.IsErrorWithCode(err, ldap.ErrorNetwork) || ctx.Err() != nil {
+		if !broke(conn, err) || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -50,6 +52,11 @@ func (p *pool) use(ctx context.Context, do func(*ldap.Conn) error) error {
 		return err
 	}
 	return p.run(ctx, conn, do)
+}
+
+// broke reports whether a request failed with its connection. A reset during a request has no error code, but closes the connection.
+func broke(conn *ldap.Conn, err error) bool {
+	return ldap.IsErrorWithCode(err, ldap.ErrorNetwork) || err != nil && !errors.Is(err, auth.ErrRefused) && conn.IsClosing()
 }
 
 // run calls do on a connection, closing that if the context ends, and returns it to the pool if it is still usable.

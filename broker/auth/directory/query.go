@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -19,6 +20,10 @@ type evaluation struct {
 	userDN string
 	groups string // search base for groups
 }
+
+// errUndecided is the result of a query about an entry that is missing or hidden, and of a "for" without a matching clause. It denies, also
+// below a "not": a list of banned users that cannot be read must not admit them.
+var errUndecided = errors.New("the entry is missing or hidden, or no clause applies")
 
 // Query is a boolean query about a user.
 type Query func(*evaluation) (bool, error)
@@ -99,7 +104,7 @@ func compile(term any) (Query, error) {
 }
 
 // compileAll compiles "and", which stops at the first false, or "or", which stops at the first true. A failed subquery counts as false, and
-// its error is returned if the result is false.
+// its error is returned if the result is false: a failure to answer in preference to errUndecided.
 func compileAll(term any, and bool) (Query, error) {
 	items, isList := term.(list)
 	if !isList {
@@ -120,7 +125,9 @@ func compileAll(term any, and bool) (Query, error) {
 			if yes != and {
 				return yes, err
 			}
-			failed = errors.Join(failed, err)
+			if failed == nil || errors.Is(failed, errUndecided) {
+				failed = cmp.Or(err, failed)
+			}
 		}
 		return and, failed
 	}, nil
@@ -156,7 +163,7 @@ func compileFor(term any) (Query, error) {
 				return c.then(e)
 			}
 		}
-		return false, nil
+		return false, errUndecided
 	}, nil
 }
 
@@ -213,8 +220,8 @@ func compileWords(term any, isPattern bool) (words, error) {
 	}
 	return func(e *evaluation) ([]string, error) {
 		entries, err := e.search(e.fillDN(dn), ldap.ScopeBaseObject, "(objectClass=*)", name)
-		if err != nil || len(entries) == 0 {
-			return nil, err
+		if len(entries) == 0 {
+			return nil, unlessUndecided(err)
 		}
 		return entries[0].GetAttributeValues(name), nil
 	}, nil
@@ -275,16 +282,24 @@ func (e *evaluation) inNested(member, group, attribute string, scope int, seen m
 	return false, nil
 }
 
-// search returns the entries that match a filter; none if the base does not exist.
+// search returns the entries that match a filter; errUndecided if the base does not exist.
 func (e *evaluation) search(base string, scope int, filter string, attributes ...string) ([]*ldap.Entry, error) {
 	found, err := e.conn.Search(ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
-		return nil, nil
+		return nil, errUndecided
 	}
 	if err != nil {
 		return nil, err
 	}
 	return found.Entries, nil
+}
+
+// unlessUndecided returns err, or nil for errUndecided.
+func unlessUndecided(err error) error {
+	if errors.Is(err, errUndecided) {
+		return nil
+	}
+	return err
 }
 
 // fill substitutes values for ${NAME}. Unknown names are left as they are.

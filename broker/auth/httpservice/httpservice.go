@@ -125,6 +125,7 @@ func (s *Service) ask(ctx context.Context, path string, form parameters) (tags [
 	path = (&url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path}).String() // for errors: user and query may be tokens
 	if s.Post {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		r.Header["Idempotency-Key"] = nil // net/http then repeats it if a kept-alive connection was closed; no header is sent
 	}
 	answer, err := s.client.Do(r)
 	if err != nil {
@@ -148,7 +149,7 @@ func (s *Service) read(path, text string) (tags []string, err error) {
 	words := strings.Fields(text)
 	switch {
 	case len(words) > 0 && strings.EqualFold(words[0], "allow"):
-		return words[1:], nil
+		return strings.Fields(strings.ToLower(text))[1:], nil
 	case len(words) > 1 && strings.EqualFold(words[0], "deny") && s.Disclose:
 		return nil, &auth.Denied{Reason: strings.Join(words[1:], " ")}
 	case len(words) > 0 && strings.EqualFold(words[0], "deny"):

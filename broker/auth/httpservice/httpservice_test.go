@@ -1,9 +1,12 @@
 package httpservice
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/warrenmq/warren/broker/auth"
@@ -27,6 +30,29 @@ func TestErrorsHaveNoPasswords(t *testing.T) {
 		_, err := s.Login(t.Context(), &auth.Credentials{User: "u", Password: "canary"})
 		if err == nil || strings.Contains(err.Error(), "canary") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
+// TestAKeptAliveConnectionThatCloses fails no request, as a server may close it just when one arrives. Tags are read in lower case.
+func TestAKeptAliveConnectionThatCloses(t *testing.T) {
+	var used sync.Map
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, again := used.LoadOrStore(r.RemoteAddr, true); !again && r.FormValue("username") == "u" {
+			_, _ = io.WriteString(w, "Allow Administrator")
+		} else if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			used.Delete(r.RemoteAddr)
+			_ = conn.Close()
+		}
+	}))
+	defer service.Close()
+	for _, post := range []bool{false, true} {
+		s := New(Config{User: service.URL, Post: post, Transport: service.Client().Transport})
+		for range 3 {
+			account, err := s.Login(t.Context(), &auth.Credentials{User: "u", Password: "p"})
+			if err != nil || !slices.Equal(account.Tags, []string{"administrator"}) {
+				t.Fatalf("POST %t: %+v, %v", post, account, err)
+			}
 		}
 	}
 }

@@ -326,6 +326,7 @@ func (i *Issuer) ask(ctx context.Context, at string, form url.Values, into any) 
 	r.Header.Set("Accept", "application/json")
 	if form != nil {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		r.Header["Idempotency-Key"] = nil // net/http then repeats it if a kept-alive connection was closed; no header is sent
 		r.SetBasicAuth(url.QueryEscape(i.IntrospectionID), url.QueryEscape(string(i.IntrospectionSecret)))
 	}
 	answer, err := i.http.Do(r)
