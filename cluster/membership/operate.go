@@ -22,7 +22,7 @@ func (r *Registry) Forget(ctx context.Context, id uint64) error {
 		return fmt.Errorf("node %s is running: stop it first", n.Name)
 	}
 	if groups := v.Alone(id); len(groups) > 0 {
-		return fmt.Errorf("node %s alone holds group %d: the messages in it would be lost", n.Name, groups[0])
+		return fmt.Errorf("node %s alone holds group %d: any messages in it would be lost. Start and drain the node, or see give_up_group", n.Name, groups[0])
 	}
 	err := r.commit(ctx, []meta.Guard{v.guard(knownPrefix + n.UUID), {Key: AliveKey(id)}}, v.removal(&n)...)
 	if errors.Is(err, meta.ErrConflict) {

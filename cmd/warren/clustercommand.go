@@ -186,13 +186,15 @@ func (c *clusterCall) create() (*authority.Authority, error) {
 // token issues a token, or revokes all.
 func (c *clusterCall) token() error {
 	if c.revoke {
-		return c.dir.Revoke()
+		if err := c.dir.Revoke(); err != nil {
+			return err
+		}
 	}
 	a, err := c.dir.Signer()
 	if errors.Is(err, authority.ErrNone) {
-		return fmt.Errorf("%s has no authority: tokens are given out where warren cluster init was called", c.dir)
+		return fmt.Errorf("%s has no authority: tokens are given out and revoked where warren cluster init was called", c.dir)
 	}
-	if err != nil {
+	if err != nil || c.revoke {
 		return err
 	}
 	t, err := c.dir.NewToken(a, time.Now(), c.valid)

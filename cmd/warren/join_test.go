@@ -85,6 +85,7 @@ func TestClusterCommands(t *testing.T) {
 		{[]string{"cluster", "init", "--data-dir", dir}, "give --cluster-listen"},
 		{[]string{"cluster", "init", "--data-dir", dir, "--cluster-listen", "0.0.0.0:1"}, "give --cluster-address"},
 		{[]string{"cluster", "token", "--data-dir", t.TempDir()}, "has no authority"},
+		{[]string{"cluster", "token", "--revoke", "--data-dir", t.TempDir()}, "has no authority"},
 		{[]string{"cluster", "token", "--valid", "soon"}, "is no time"},
 		{[]string{"cluster", "join", "no", "127.0.0.1:1", "--cluster-listen", "127.0.0.1:3"}, "this is no token"},
 		{append([]string{"cluster", "join", token[1], "127.0.0.1:1", "--data-dir", t.TempDir()}, other[2:]...), "connection refused"},

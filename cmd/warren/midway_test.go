@@ -213,3 +213,46 @@ func TestAGroupLeavesANodeThatNeverOpenedIt(t *testing.T) {
 	c.nodes[2].ready()
 	c.healthy(0, 3)
 }
+
+// TestReplicaCommandsBesideAGroupThatIsDown: they do not wait for an unreplicated group whose node is stopped, and a refused grow does not
+// undo a shrink.
+func TestReplicaCommandsBesideAGroupThatIsDown(t *testing.T) {
+	c := startBesideEtcd(t, 4)
+	declare := func(node int, name string, size int) {
+		if _, err := c.nodes[node].channel().QueueDeclare(name, true, false, false, false, map[string]any{
+			"x-queue-type": "quorum", "x-quorum-initial-group-size": size, "x-queue-leader-locator": "client-local",
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	declare(0, "q", 3)
+	c.must(0, "shrink n2")
+	if said, code := c.tool(1, "rabbitmq-upgrade", "drain"); code != 0 {
+		t.Fatal(said)
+	}
+	within(t, clusterPatience, "the first node knows of the drain", func() bool {
+		said, _ := c.ctl(0, "doctor")
+		return strings.Contains(said, "n2 is drained")
+	})
+	if said, code := c.ctl(0, "grow", "n2", "all"); code == 0 {
+		t.Errorf("a drained node grows: %s", said)
+	}
+	if said, code := c.tool(1, "rabbitmq-upgrade", "revive"); code != 0 {
+		t.Fatal(said)
+	}
+	within(t, clusterPatience, "the node is still shrunk", func() bool {
+		said, _ := c.tool(0, "rabbitmq-queues", "add_member", "q", "n2")
+		return strings.Contains(said, "since it was shrunk")
+	})
+	declare(3, "single", 1)
+	c.nodes[3].kill()
+	within(t, clusterPatience, "the node is known to be down", func() bool {
+		said, _ := c.ctl(0, "doctor")
+		return strings.Contains(said, "stored only on nodes that are down")
+	})
+	for _, args := range []string{"grow n2 all --queue-pattern ^q$", "add_member q n2"} {
+		if said, code := c.tool(0, "rabbitmq-queues", strings.Fields(args+" --timeout 60")...); code != 0 {
+			t.Errorf("%s: %s", args, said)
+		}
+	}
+}

@@ -366,6 +366,17 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 	return list
 }
 
+// lacksOnlyRemoved reports whether members are down, and all of those have left the cluster.
+func (g *groupView) lacksOnlyRemoved() (some bool) {
+	for _, m := range g.members {
+		if m.state == "down" && !m.removed {
+			return false
+		}
+		some = some || m.removed
+	}
+	return some
+}
+
 // complaints returns the problems of a group.
 func (g *groupView) complaints(names func(uint64) string, queues int) (list []complaint) {
 	of := fmt.Sprintf("group %d (%s)", g.id, english.Count(queues, "queue"))
@@ -397,6 +408,9 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 		do := "start these nodes, or forget them, so that others take their place"
 		if m := g.members[g.wanted.Alone]; m != nil && m.state == "down" {
 			do = "start them: nobody else has all of it"
+		}
+		if g.lacksOnlyRemoved() {
+			do = "they have left the cluster, and nobody can take their place: join a node, or run add_member or grow"
 		}
 		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), do})
 	}

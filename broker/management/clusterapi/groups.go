@@ -51,6 +51,7 @@ type memberView struct {
 	answers             bool   // it has reported
 	voter               bool   // according to the leader, or else the member with the newest term
 	drained             bool   // its node is about to be stopped
+	removed             bool   // its node is no longer in the cluster
 	state               string // follower, leader, learner, silent, down, absent
 	lag                 uint64 // entries that it does not have yet
 	behind              bool   // see cluster.GroupPeer
@@ -81,7 +82,8 @@ func (s *API) groupViews(ctx context.Context) []*groupView {
 			}
 		}
 		for node, m := range g.members {
-			m.drained = drained[node]
+			_, known := alive[node]
+			m.drained, m.removed = drained[node], !known
 		}
 		g.recordMute(said, alive)
 		list = append(list, g)
@@ -192,8 +194,11 @@ func (g *groupView) status() string {
 	return "ok"
 }
 
-// moving reports whether the group's voters still differ from its desired members.
+// moving reports whether the group's voters still differ from its desired members, or its only copy is still being handed over.
 func (g *groupView) moving() bool {
+	if from := g.wanted.Alone; from != 0 && !slices.Equal(g.wanted.Members, []uint64{from}) {
+		return true
+	}
 	for node, m := range g.members {
 		if m.voter != slices.Contains(g.wanted.Members, node) {
 			return true
@@ -236,10 +241,10 @@ func (q *request) listGroups() (*api.Answer, error) {
 			m := g.members[node]
 			members = append(members, api.Object{"node": names(node), "state": m.state, "voter": m.voter, "lag": m.lag, "silent_ms": m.silentMs})
 		}
+		lost, err := g.loss(names)
 		list = append(list, api.Object{
 			"group": g.id, "leader": names(g.leader), "size": g.wanted.Size, "term": g.term, "queues": queues[g.id], "status": g.status(), "members": members,
-			"moving":     g.moving(),
-			"refused_on": named(names, g.refused),
+			"moving": g.moving(), "quorum_lost": err == nil && len(lost.gone) > 0, "refused_on": named(names, g.refused),
 		})
 	}
 	return api.OK(list)

@@ -70,7 +70,10 @@ func (g *groupView) lossComplaint(of, refused string, names func(uint64) string)
 	if l.best == 0 && l.words != "" { // the members that are down may have all of it
 		what = of + " is stored only on nodes that are down"
 	}
-	if l.words != "" {
+	switch {
+	case g.lacksOnlyRemoved():
+		what += " (" + l.words + ", removed from the cluster)"
+	case l.words != "":
 		what, do = what+" ("+l.words+")", "start "+l.words+"; if that is lost for good: "+do
 	}
 	if refused != "" {

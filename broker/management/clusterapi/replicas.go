@@ -59,6 +59,9 @@ func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n, err := q.NodeOf(q.Request); err == nil && (!n.Alive || n.Drained) && q.lacks(n.ID, groups) { // before shrink is undone
+		return nil, api.BadRequest(fmt.Sprintf("node %s takes no queues: it is down or drained", n.Name))
+	}
 	node, err := q.vacate(false)
 	for i := 0; err == nil && i < len(groups); i++ {
 		err = api.Wrong(q.Nodes.SetMember(q.Context(), groups[i], node, true))
@@ -67,6 +70,12 @@ func (q *request) growReplicas(body api.Object) (*api.Answer, error) {
 		return nil, err
 	}
 	return api.OK([]any{})
+}
+
+// lacks reports whether a node is not a member of one of the groups.
+func (q *request) lacks(node uint64, groups []uint64) bool {
+	holders := q.holders()
+	return slices.ContainsFunc(groups, func(group uint64) bool { return !slices.Contains(holders(group), node) })
 }
 
 // growing returns the groups of the quorum queues that a grow request selects.

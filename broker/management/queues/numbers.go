@@ -1,7 +1,9 @@
 package queues
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -195,7 +197,7 @@ func (s *API) place(group uint64, nodes map[uint64]cluster.Node) *groupLocation 
 		p.leader = n.Name
 	}
 	for _, id := range s.Nodes.Members(group) {
-		p.members = append(p.members, nodes[id].Name)
+		p.members = append(p.members, cmp.Or(nodes[id].Name, fmt.Sprint("node ", id))) // it may have been removed
 		if nodes[id].Alive {
 			p.online = append(p.online, nodes[id].Name)
 		}

@@ -183,7 +183,10 @@ func choose(groups []uint64, shown []Shown) (from map[uint64]int, err error) {
 				count++
 			}
 		}
-		if !there || 2*count <= len(m.Voters) && len(m.Voters) > 0 {
+		if !there {
+			return nil, fmt.Errorf("group %d: no node that holds it answered: start that node or, if the group has no queues, see give_up_group", group)
+		}
+		if 2*count <= len(m.Voters) && len(m.Voters) > 0 {
 			return nil, fmt.Errorf("group %d: only %d of its %s answered, and what was confirmed may be on the others alone: warren doctor says what is wrong",
 				group, count, english.Count(len(m.Voters), "member"))
 		}

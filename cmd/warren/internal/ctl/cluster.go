@@ -110,6 +110,7 @@ type groupOf struct {
 	Queues  int    `json:"queues"`
 	Status  string `json:"status"`
 	Moving  bool   `json:"moving"`
+	Lost    bool   `json:"quorum_lost"`
 	Members []struct {
 		Node  string `json:"node"`
 		State string `json:"state"`

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/warrenmq/warren/broker/english"
+	"github.com/warrenmq/warren/broker/pattern"
 )
 
 // Commands that runbooks use to move replicas. Queues share groups, so a change to one queue applies to its whole group.
@@ -35,18 +36,37 @@ func grow(c *call) (output, error) {
 	if c.args[1] != "all" && c.args[1] != "even" {
 		return output{}, fail(exitUsage, "the strategy %q is neither all nor even", c.args[1])
 	}
-	body := object{"strategy": c.args[1], "vhost_pattern": cmp.Or(c.more["vhost-pattern"], ".*"), "queue_pattern": cmp.Or(c.more["queue-pattern"], ".*")}
+	inVHosts, named := cmp.Or(c.more["vhost-pattern"], ".*"), cmp.Or(c.more["queue-pattern"], ".*")
+	vhosts, badVHosts := pattern.Compile(inVHosts)
+	names, badNames := pattern.Compile(named)
+	if err := cmp.Or(badVHosts, badNames); err != nil {
+		return output{}, fail(exitData, "%v", err)
+	}
+	body := object{"strategy": c.args[1], "vhost_pattern": inVHosts, "queue_pattern": named}
 	if err := c.client.do(http.MethodPost, api("queues", "quorum", "replicas", "on", c.args[0], "grow"), body, nil); err != nil {
 		return output{}, asData(err)
 	}
-	return c.afterMoves(func(*replicated) string { return "ok" })
+	if err := c.awaitMoves(c.args[0]); err != nil {
+		return output{}, err
+	}
+	return c.results(func(q *replicated) string {
+		if vhosts.Match(q.VHost) && names.Match(q.Name) {
+			return "ok"
+		}
+		return ""
+	})
 }
 
 func shrink(c *call) (output, error) {
-	if err := c.client.remove(api("queues", "quorum", "replicas", "on", c.args[0], "shrink")); err != nil {
-		return output{}, asData(err)
+	for range 2 { // a group that was on its way to the node can leave only after it has arrived
+		if err := c.client.remove(api("queues", "quorum", "replicas", "on", c.args[0], "shrink")); err != nil {
+			return output{}, asData(err)
+		}
+		if err := c.awaitMoves(""); err != nil {
+			return output{}, err
+		}
 	}
-	out, err := c.afterMoves(func(q *replicated) string {
+	out, err := c.results(func(q *replicated) string {
 		if slices.Contains(q.Members, c.args[0]) {
 			return replicaStays
 		}
@@ -59,7 +79,7 @@ func shrink(c *call) (output, error) {
 	for i := range groups {
 		g := &groups[i]
 		for _, m := range g.Members {
-			if m.Node == c.args[0] && m.Voter && g.Queues > 0 {
+			if m.Node == c.args[0] && (m.Voter || g.Lost) && g.Queues > 0 {
 				out.rows = append(out.rows, []any{"", fmt.Sprintf("group %d (%s)", g.Group, english.Count(g.Queues, "queue")), len(g.Members), replicaStays})
 			}
 		}
@@ -69,28 +89,36 @@ func shrink(c *call) (output, error) {
 
 const replicaStays = "error: the replica stays until another node can take it"
 
-// awaitMoves waits until no replica is being moved.
-func (c *call) awaitMoves() error {
+// awaitMoves waits until no replica is being moved. A group that has lost its quorum cannot move: that is an error only if the node named
+// by joining is to get a replica of it.
+func (c *call) awaitMoves(joining string) error {
+	var groups []groupOf
 	err := c.await(func() bool {
-		groups, err := c.groups()
-		return err == nil && !slices.ContainsFunc(groups, func(g groupOf) bool { return g.Moving })
+		var err error
+		groups, err = c.groups()
+		return err == nil && !slices.ContainsFunc(groups, func(g groupOf) bool { return g.Moving && !g.Lost })
 	})
 	if err != nil {
 		return fail(exitTempfail, "replicas are still on their way: see list_groups, or repeat the command")
 	}
+	for i := range groups {
+		g := &groups[i]
+		for _, m := range g.Members {
+			if g.Lost && g.Queues > 0 && m.Node == joining && !m.Voter {
+				return fail(exitTempfail, "node %s gets no replica of group %d while that has no quorum: see warren doctor", joining, g.Group)
+			}
+		}
+	}
 	return nil
 }
 
-// afterMoves waits for the moves, and lists the queues with their results.
-func (c *call) afterMoves(result func(*replicated) string) (output, error) {
-	if err := c.awaitMoves(); err != nil {
-		return output{}, err
-	}
+// results lists the replicated queues with their results, except those whose result is empty.
+func (c *call) results(result func(*replicated) string) (output, error) {
 	var list []replicated
 	err := c.client.get(api("queues")+"?columns=vhost,name,members", &list)
 	out := output{columns: []string{"vhost", "name", "size", "result"}}
 	for _, q := range list {
-		if said := result(&q); len(q.Members) > 0 && (said != "ok" || !c.has("errors-only")) {
+		if said := result(&q); len(q.Members) > 0 && said != "" && (said != "ok" || !c.has("errors-only")) {
 			out.rows = append(out.rows, []any{q.VHost, q.Name, len(q.Members), said})
 		}
 	}
@@ -116,15 +144,15 @@ func setMember(c *call, wanted bool) (output, error) {
 	if !known {
 		return output{}, fail(exitData, "%q is neither a quorum queue nor a stream", c.args[0])
 	}
-	method, verb, done := http.MethodDelete, "delete", "not_a_member"
+	method, verb, done, joining := http.MethodDelete, "delete", "not_a_member", ""
 	if wanted {
-		method, verb, done = http.MethodPost, "add", "already_a_member"
+		method, verb, done, joining = http.MethodPost, "add", "already_a_member", c.args[1]
 	}
 	err := c.client.do(method, path+"/replicas/"+verb, object{"node": c.args[1]}, nil)
 	if err != nil && err.Error() != done {
 		return output{}, withExitCode(exitUnavailable, err)
 	}
-	if late := c.awaitMoves(); late != nil || err != nil || c.quiet {
+	if late := c.awaitMoves(joining); late != nil || err != nil || c.quiet {
 		return output{}, late
 	}
 	return message("This holds for all queues that share the group of %s: see list_groups.", c.args[0]), nil

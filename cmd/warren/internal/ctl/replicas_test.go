@@ -31,6 +31,17 @@ func TestRunbooksForNodes(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)
 		}
 	}
+	if stdout, _, code := f.run(queues, "grow", "c", "all", "--queue-pattern", "^other$"); code != 0 || strings.Contains(stdout, "ok") {
+		t.Errorf("a pattern that selects nothing: exit code %d, %s", code, stdout)
+	}
+	f.answers["GET /api/warren/groups"] = `[{"group":4,"queues":1,"moving":true,"quorum_lost":true,"members":[{"node":"c"}]}]`
+	for args, says := range map[string]string{
+		"shrink d": "q\t3\tok", "add_member q d": "share the group", "shrink c": "group 4 (1 queue)\t1\terror", "grow c all": "no replica of group 4",
+	} {
+		if stdout, stderr, _ := f.run(queues, append(strings.Fields(args), "--timeout", "20")...); !strings.Contains(stdout+stderr, says) {
+			t.Errorf("%s, while a group has no quorum: %s%s", args, stdout, stderr)
+		}
+	}
 	f.answers["GET /api/warren/groups"] = `[{"moving":true}]`
 	if _, stderr, code := f.run(queues, "shrink", "d", "--timeout", "0.01"); code != exitTempfail {
 		t.Errorf("while replicas move: exit code %d, %s", code, stderr)
