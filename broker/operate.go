@@ -11,6 +11,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/session"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -82,9 +83,14 @@ func (b *Broker) importDefinitions(ctx context.Context) error {
 	if len(files) == 0 {
 		return nil
 	}
-	if mark := b.editor.Catalog().Imported(); c.DefinitionsMark != "" && mark == c.DefinitionsMark {
-		c.Logger.Info().Msg("the definitions are those that were imported before: nothing is imported")
-		return nil
+	if mark := b.editor.Catalog().Imported(); mark != "" {
+		if mark == c.DefinitionsMark {
+			c.Logger.Info().Msg("the definitions are those that were imported before: nothing is imported")
+			return nil
+		}
+		if _, err := b.editor.DeleteGlobal(ctx, topology.ImportedMark); err != nil { // it no longer holds, even if this import fails halfway
+			return err
+		}
 	}
 	for _, f := range files {
 		if err := b.importFile(ctx, f); err != nil {

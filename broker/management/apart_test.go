@@ -129,4 +129,13 @@ func TestWhatIsAcceptedIsTightenedHereToo(t *testing.T) {
 	if r := w.do(400, "POST", "/definitions", queues); !strings.Contains(r.body, "name-pattern of policy 'names'") {
 		t.Error(r.body)
 	}
+	w.do(400, "POST", "/definitions", `{"policies":[{"vhost":"/","name":"names","pattern":"","definition":{"max-length":1}}],`+queues[1:])
+	w.do(204, "DELETE", "/operator-policies/%2F/names", "")
+	own := `{"policies":[{"vhost":"/","name":"names","pattern":"","definition":{"name-pattern":"^[a-z]+$"}}],
+		"exchanges":[{"name":"X1","vhost":"/","type":"direct"}],` + queues[1:]
+	for range 2 { // a file's own pattern spares them, also when it is in force already
+		w.do(204, "POST", "/definitions", own)
+		w.do(204, "DELETE", "/queues/%2F/Q1", "")
+		w.do(204, "DELETE", "/exchanges/%2F/X1", "")
+	}
 }

@@ -102,7 +102,8 @@ func (q *request) importVHost() (*api.Answer, error) {
 
 // runImport imports the file. If vhost is not empty, it imports only the per-vhost lists, into that vhost.
 func (q *request) runImport(vhost string) (*api.Answer, error) {
-	q.Actor = importer{auth.System, q.Principal.Name()}
+	by := importer{auth.System, q.Principal.Name(), map[policyName]bool{}}
+	q.Actor = by
 	d, err := q.readDefinitions()
 	if err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func (q *request) runImport(vhost string) (*api.Answer, error) {
 		return nil, err
 	}
 	q.warnUnknownLists(d)
-	work := &importing{request: q, before: q.Editor.Catalog()}
+	work := &importing{request: q, by: by, before: q.Editor.Catalog()}
 	for _, of := range importOrder {
 		if vhost != "" && !of.inVHost {
 			continue
@@ -260,11 +261,17 @@ func errorContext(o api.Object) string {
 // importer is the actor that declares imported objects. It has the importing user's name and may declare anything.
 type importer struct {
 	topology.Actor
-	name string
+	name     string
+	policies map[policyName]bool // of the file
 }
 
 // Name implements topology.Actor.
 func (i importer) Name() string { return i.name }
+
+// Brings implements topology.Importer.
+func (i importer) Brings(vhost, name string, operator bool) bool {
+	return i.policies[policyName{vhost, name, operator}]
+}
 
 // importUser skips a protected user without an error: an export contains such users, and must be importable.
 func (q *importing) importUser(o api.Object, w []string) error {

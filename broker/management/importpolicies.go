@@ -14,8 +14,15 @@ import (
 // but see putEarlyPolicies.
 type importing struct {
 	*request
+	by       importer
 	policies []topology.PlannedPolicy // not written yet
 	before   *topology.Catalog        // as of the start of the import, so without the file's own protected users
+}
+
+// policyName identifies a policy.
+type policyName struct {
+	vhost, name string
+	operator    bool
 }
 
 func (q *importing) importPolicy(o api.Object, w []string) error {
@@ -37,20 +44,17 @@ func (q *importing) planPolicy(vhost, name string, operator bool, o api.Object) 
 	}
 	p, err := q.Editor.PlanPolicy(vhost, name, operator, policyWish(o))
 	if err == nil {
-		q.policies = append(q.policies, p)
+		q.policies, q.by.policies[policyName{vhost, name, operator}] = append(q.policies, p), true
 	}
 	return err
 }
 
 // putEarlyPolicies writes the policies of those vhosts in which they should precede the queues: a policy controls the placement of new queues,
-// or the vhost has no backlog to lose. A policy that restricts names comes late if it can, since the file's queues may be older than it.
+// or the vhost has no backlog to lose.
 func (q *importing) putEarlyPolicies() error {
-	catalog, first, restricted := q.Editor.Catalog(), map[string]bool{}, map[string]bool{}
+	catalog, first := q.Editor.Catalog(), map[string]bool{}
 	for _, p := range q.policies {
-		restricted[p.VHost] = restricted[p.VHost] || p.RestrictsNames()
-	}
-	for _, p := range q.policies {
-		if v := catalog.VHost(p.VHost); p.Places() || v != nil && v.QueueCount() == 0 && !restricted[p.VHost] {
+		if v := catalog.VHost(p.VHost); p.Places() || v != nil && v.QueueCount() == 0 {
 			first[p.VHost] = true
 		}
 	}

@@ -193,6 +193,16 @@ func (k *Keys) States() (list []State) {
 	return list
 }
 
+// ClosedVHosts returns the names of the vhosts that are closed on this node.
+func (k *Keys) ClosedVHosts() (vhosts []string) {
+	for _, s := range k.States() {
+		if s.Err != nil {
+			vhosts = append(vhosts, s.VHost)
+		}
+	}
+	return vhosts
+}
+
 // Refused returns how many messages were not delivered because they failed authentication (ErrChanged).
 func (k *Keys) Refused() uint64 {
 	if k == nil {

@@ -44,11 +44,23 @@ func (q *Queue) Limit(name string) (limit int64, ok bool) {
 	return limit, ok
 }
 
+// Importer is an Actor that imports a definitions file. The file's queues and exchanges may be older than its policies, so these do not
+// restrict their names and arguments.
+type Importer interface {
+	Actor
+	// Brings reports whether the file has a policy.
+	Brings(vhost, name string, operator bool) bool
+}
+
 // checkNamePolicies rejects a new queue or exchange if the policies that will apply to it forbid its name or one of its arguments.
 // Broker-generated names are always allowed, as is x-queue-type, which every queue has.
-func (v *VHost) checkNamePolicies(what, name string, table protocol.Table, applies func(*Policy) bool) *protocol.Error {
-	for _, list := range [][]*Policy{v.policies, v.operators} {
+func (v *VHost) checkNamePolicies(what, name string, table protocol.Table, applies func(*Policy) bool, by Actor) *protocol.Error {
+	file, importing := by.(Importer)
+	for kind, list := range [][]*Policy{v.policies, v.operators} {
 		p := first(list, applies)
+		if p == nil || importing && file.Brings(v.Name, p.Name, kind == 1) {
+			continue
+		}
 		if text, said := p.text(namePattern); said && !strings.HasPrefix(name, reserved) && !pattern.Stored(text).Match(name) {
 			return protocol.PreconditionFailed("%s of policy '%s' is '%s', which the name of %s does not match", namePattern, p.Name, text, what)
 		}

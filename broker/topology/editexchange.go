@@ -110,7 +110,7 @@ func (e *Editor) allowExchange(c *Catalog, v *VHost, kind matching.Kind, d Excha
 		return refusal
 	}
 	x := &Exchange{Name: d.Name}
-	if refusal := v.checkNamePolicies(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits); refusal != nil {
+	if refusal := v.checkNamePolicies(check.ExchangeName(v.Name, d.Name), d.Name, d.Arguments.Decode(), x.fits, by); refusal != nil {
 		return refusal
 	}
 	if e.ExchangeLimit > 0 && c.exchangeCount() >= e.ExchangeLimit {

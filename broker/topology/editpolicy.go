@@ -77,12 +77,6 @@ func (p PlannedPolicy) Places() bool {
 		definition["queue-leader-locator"] == "client-local" || definition["queue-master-locator"] == "client-local"
 }
 
-// RestrictsNames reports whether the policy limits the names or arguments of new queues and exchanges.
-func (p PlannedPolicy) RestrictsNames() bool {
-	definition := record[map[string]any](p.record.Definition)
-	return definition[namePattern] != nil || definition[argumentPattern] != nil
-}
-
 // PutPolicies creates or replaces policies, in one transaction per vhost, so that its queues never see only some of them. A store that
 // cannot take so large a transaction writes them in order. Of two with the same name the later wins; an unchanged policy is not written.
 func (e *Editor) PutPolicies(ctx context.Context, planned []PlannedPolicy) error {

@@ -221,7 +221,7 @@ func (e *Editor) allowQueue(c *Catalog, v *VHost, q *Queue, by Actor) *protocol.
 	if refusal := cmp.Or(check.QueueArguments(q.Type, where, q.Table), checkProperties(q, where)); refusal != nil {
 		return refusal
 	}
-	if refusal := v.checkNamePolicies(where, q.Name, q.Table, q.fits); refusal != nil {
+	if refusal := v.checkNamePolicies(where, q.Name, q.Table, q.fits, by); refusal != nil {
 		return refusal
 	}
 	if !q.Durable && !q.Exclusive && e.Forbidden["transient_nonexcl_queues"] {

@@ -91,3 +91,15 @@ func TestWhereDefinitionsComeFrom(t *testing.T) {
 		}
 	}
 }
+
+// TestDefinitionsAreComparedWithTheLastImport, also if that was made without definitions.skip_if_unchanged.
+func TestDefinitionsAreComparedWithTheLastImport(t *testing.T) {
+	i := newImage(t, "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", "RABBITMQ_NODE_PORT=0")
+	for _, password := range []string{"first", "second", "first"} {
+		write(t, i.dir, "defs.json", `{"users":[{"name":"u","password":"`+password+`","tags":""}]}`)
+		write(t, i.dir, "rabbitmq.conf", fmt.Sprintf("load_definitions = defs.json\ndefinitions.skip_if_unchanged = %t\n", password == "first"))
+		p := i.start()
+		i.must("rabbitmqctl authenticate_user u " + password)
+		p.stop()
+	}
+}

@@ -200,16 +200,25 @@ func TestALostMasterKeyIsSaid(t *testing.T) {
 	sealedVHost(t, data)
 	in := secrets(t, p.in("sealed"), 3)
 	p.stop()
+	checks := func(sealed int) {
+		for path, want := range map[string]int{"/health/checks/virtual-hosts": sealed, "/aliveness-test/sealed": sealed, "/aliveness-test/%2F": 200} {
+			if status, body := p.ask(path); status != want {
+				t.Errorf("%s: %d %s", path, status, body)
+			}
+		}
+	}
 	for _, args := range [][]string{nil, {"--encryption-key-file", newKey(t, 2)}} {
-		p = run(t, dir, append([]string{"--data-dir", data}, args...)...)
+		p = run(t, dir, append([]string{"--data-dir", data, "--management-listen", "127.0.0.1:0"}, args...)...)
 		p.channel()
 		if _, err := amqp.Dial("amqp://guest:guest@" + p.addr + "/sealed"); err == nil || !strings.Contains(err.Error(), "vhost 'sealed' is down") {
 			t.Errorf("%v: the client is told %v", args, err)
 		}
 		eventually(t, "the log says why", func() bool { return strings.Contains(p.stdout.String(), `is encrypted`) })
+		checks(503)
 		p.stop()
 	}
-	p = run(t, dir, "--data-dir", data, "--encryption-key-command", "cat '"+newKey(t, 2, 1)+"'")
+	p = run(t, dir, "--data-dir", data, "--management-listen", "127.0.0.1:0", "--encryption-key-command", "cat '"+newKey(t, 2, 1)+"'")
+	checks(200)
 	wantSecrets(t, p.in("sealed"), in)
 }
 

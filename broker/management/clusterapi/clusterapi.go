@@ -68,7 +68,7 @@ func (s *API) Routes() []api.Route {
 		api.Get("/health/checks/certificate-expiration/{within}/{unit}", api.AnyUser, (*request).checkCertificates, "No certificate expires within a time"),
 		api.Get("/health/checks/port-listener/{port}", api.AnyUser, (*request).checkPort, "The node listens on a port"),
 		api.Get("/health/checks/protocol-listener/{protocols}", api.AnyUser, (*request).checkProtocols, "The node listens for each of the protocols"),
-		api.Get("/health/checks/virtual-hosts", api.AnyUser, fine, "All vhosts run"),
+		api.Get("/health/checks/virtual-hosts", api.AnyUser, (*request).checkVHosts, "All vhosts run"),
 		api.Get("/health/checks/stored-messages", api.AnyUser, (*request).checkStored, "No damage has been found in the stored data"),
 		api.Get("/health/checks/node-is-quorum-critical", api.AnyUser, (*request).checkCritical, "No queue would lose its quorum without this node"),
 		api.Get("/health/checks/metadata-store/initialized", api.AnyUser, fine, "The metadata is loaded"),

@@ -143,7 +143,13 @@ func (q *request) aliveness() (*api.Answer, error) {
 	if !q.Principal.MayEnter(q.Catalog, q.Values["vhost"]) {
 		return nil, api.ErrRefused
 	}
-	return q.fine()
+	return q.check(!slices.Contains(q.Keys.ClosedVHosts(), q.Values["vhost"]), "the virtual host is down: it is encrypted, and its key is not available", nil)
+}
+
+// checkVHosts fails if an encrypted vhost is closed on this node.
+func (q *request) checkVHosts() (*api.Answer, error) {
+	closed := q.Keys.ClosedVHosts()
+	return q.check(len(closed) == 0, "Some virtual hosts are down", api.Object{"virtual-hosts": closed})
 }
 
 func (q *request) checkNode(_ cluster.Node) (*api.Answer, error) {
