@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -194,7 +195,15 @@ func TestANoOfABackEndReachesWhoIsConnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
-	j.says(func(string, *http.Request) string { return "deny" })
+	if err := errors.Join(ch.Publish("amq.direct", "x", false, false, amqp.Publishing{}), ch.Qos(1, 0, false)); err != nil {
+		t.Fatal(err)
+	}
+	j.says(func(path string, r *http.Request) string {
+		if path == "/auth/resource" {
+			return "deny"
+		}
+		return fair(path, r)
+	})
 	eventually(t, "the publisher is refused", func() bool {
 		_ = ch.Publish("amq.direct", "x", false, false, amqp.Publishing{})
 		select {

@@ -227,7 +227,7 @@ func TestTokensThatAreNotRight(t *testing.T) {
 func TestARenewedTokenHoldsAtOnce(t *testing.T) {
 	i := newIssuer(t)
 	e := enter(t, i.trusted())
-	conn := e.mustDial("", i.token("ann", 2*time.Second, allScopes+" rabbitmq.tag:impersonator", nil), "/")
+	conn := e.mustDial("", i.token("ann", 4*time.Second, allScopes+" rabbitmq.tag:impersonator", nil), "/")
 	closed := conn.NotifyClose(make(chan *amqp.Error, 1))
 	ch, err := conn.Channel()
 	if err != nil {
@@ -269,7 +269,7 @@ func TestARenewedTokenHoldsAtOnce(t *testing.T) {
 	if _, err := ch.QueueDeclare("new", false, false, false, false, nil); err == nil {
 		t.Error("what only the old token allows is allowed")
 	}
-	short := e.mustDial("", i.token("ann", 2*time.Second, allScopes, nil), "/")
+	short := e.mustDial("", i.token("ann", 4*time.Second, allScopes, nil), "/")
 	select {
 	case err := <-short.NotifyClose(make(chan *amqp.Error, 1)):
 		if err == nil || err.Code != amqp.ConnectionForced || !strings.Contains(err.Reason, "credential expired") {

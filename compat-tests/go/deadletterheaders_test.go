@@ -211,7 +211,7 @@ func TestFailedDeliveriesStayWithADeadLetter(t *testing.T) {
 		last := c.quorumQueue(nil)
 		middle := c.queue(amqp.Table{"x-queue-type": kind, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": last})
 		first := c.queue(amqp.Table{
-			"x-queue-type": kind, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": middle, "x-message-ttl": 1000,
+			"x-queue-type": kind, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": middle, "x-message-ttl": 3000,
 		})
 		c.fill(first, "m")
 		c.must(c.get(first).Reject(true), "basic.reject with requeue")

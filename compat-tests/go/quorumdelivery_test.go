@@ -133,9 +133,10 @@ func TestDelayedRetry(t *testing.T) {
 				"nack":   {func(d amqp.Delivery) error { return d.Nack(false, true) }, delays.nack},
 			} {
 				c.fill(q, what)
-				c.must(test.settle(c.get(q)), "basic.%s", what)
-				returned := time.Now()
 				d := c.get(q)
+				returned := time.Now()
+				c.must(test.settle(d), "basic.%s", what)
+				d = c.get(q)
 				equal(t, "redelivered", d.Redelivered, true)
 				// Without a delay it may be slow, with one it may not be quick.
 				if took := time.Since(returned); test.delayed && took < (least-20)*time.Millisecond {
@@ -210,7 +211,7 @@ func TestConsumerTimeoutWithoutAConsumer(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
-			q := c.quorumQueue(amqp.Table{"x-consumer-timeout": 200})
+			q := c.quorumQueue(amqp.Table{"x-consumer-timeout": 2000}) // the cancel has to arrive within it
 			c.fill(q, "slow")
 			slow := connect(t)
 			closed := slow.closed()

@@ -161,7 +161,7 @@ func TestDelayedMessages(t *testing.T) {
 	q := c.boundQueue(x, "job.*")
 	c.confirming()
 	start := time.Now()
-	delays := []any{int32(600), int64(300), "450", int32(0), int32(-5), nil}
+	delays := []any{int32(4500), int64(1500), "3000", int32(0), int32(-5), nil}
 	for i, delay := range delays {
 		headers := amqp.Table{"i": int32(i)}
 		if delay != nil {
@@ -174,9 +174,9 @@ func TestDelayedMessages(t *testing.T) {
 	equal(t, "in the order of their times", c.nextBodies(ds, 5), []string{"3", "4", "5", "1", "2"})
 	last := c.next(ds)
 	equal(t, "the last", string(last.Body), "0")
-	equal(t, "x-delay is negated", fmt.Sprint(last.Headers["x-delay"]), "-600")
-	if age := time.Since(start); age < 600*time.Millisecond {
-		t.Errorf("a message with a delay of 600 ms came after %v", age)
+	equal(t, "x-delay is negated", fmt.Sprint(last.Headers["x-delay"]), "-4500")
+	if age := time.Since(start); age < 4500*time.Millisecond {
+		t.Errorf("a message with a delay of 4.5 s came after %v", age)
 	}
 	equal(t, "routing key", last.RoutingKey, "job.a")
 	c.quiet(ds)

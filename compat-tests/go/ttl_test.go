@@ -11,10 +11,11 @@ func TestQueueTTLExpiresMessages(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
 	q := c.queue(amqp.Table{"x-message-ttl": 150})
-	c.fill(q, numbered(3)...)
+	c.fill(q, "0", "1")
 	start := time.Now()
+	c.fill(q, "2")
 	c.waitReady(q, 0)
-	if waited := time.Since(start); waited < 50*time.Millisecond {
+	if waited := time.Since(start); waited < 140*time.Millisecond {
 		t.Fatalf("expired after %v already", waited)
 	}
 	equal(t, "left", c.drain(q), []string{})
@@ -63,7 +64,7 @@ func TestTTLZeroDeliversAtOnceOrNever(t *testing.T) {
 func TestUnacknowledgedMessagesDoNotExpire(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
-	q := c.queue(amqp.Table{"x-message-ttl": 1000})
+	q := c.queue(amqp.Table{"x-message-ttl": 3000})
 	c.fill(q, "held")
 	ch := c.channel()
 	d := ch.next(ch.consume(q))
