@@ -136,3 +136,19 @@ func TestCapsOfTheBroker(t *testing.T) {
 	c.send(1, &protocol.BasicConsume{Queue: q})
 	c.wantClose(0, protocol.CodeNotAllowed, "NOT_ALLOWED - reached maximum (1) of consumers per channel")
 }
+
+// TestAClosedConnectionFreesItsAddressAtOnce, while its socket is still open.
+func TestAClosedConnectionFreesItsAddressAtOnce(t *testing.T) {
+	b := start(t, func(c *broker.Config) { c.Session.AddressConnectionMax = 1 })
+	for range 3 {
+		c := connect(t, b)
+		c.send(0, &protocol.ConnectionClose{})
+		expect[*protocol.ConnectionCloseOk](c, 0)
+	}
+	connect(t, b)
+	c := dial(t, b)
+	c.login(guest)
+	expect[*protocol.ConnectionTune](c, 0)
+	c.tune(guest)
+	c.wantClose(0, protocol.CodeNotAllowed, "NOT_ALLOWED - connection refused: limit of connections from one address (1) is reached")
+}

@@ -118,6 +118,7 @@ func (g *Registry) leave(s *Session) {
 	defer g.mu.Unlock()
 	g.leaving[s] = struct{}{}
 	delete(g.arriving, s)
+	g.leaveSource(s)
 	if _, is := g.open[s]; !is {
 		return
 	}
@@ -136,9 +137,15 @@ func (g *Registry) forget(s *Session) {
 	defer g.mu.Unlock()
 	delete(g.leaving, s)
 	g.passed.add(s)
+	g.leaveSource(s)
+}
+
+// leaveSource stops counting a connection for its address, once. The caller holds mu.
+func (g *Registry) leaveSource(s *Session) {
 	if g.from[s.source]--; g.from[s.source] <= 0 {
 		delete(g.from, s.source)
 	}
+	s.source = ""
 }
 
 // Volume is the traffic on client sockets.

@@ -120,7 +120,7 @@ type Session struct {
 	keys       *sealing.VHost // of the vhost; nil: it is not encrypted
 	entered    string         // vhost that counts the connection; guarded by the registry
 	opened     int            // channels counted toward the user's limit; guarded by the registry
-	source     string         // the client's address; "" if it is local
+	source     string         // the client's address; "" if it is local, or has left
 	client     clientProperties
 	mechanism  string // SASL mechanism of the login
 	began      time.Time
