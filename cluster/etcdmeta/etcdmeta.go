@@ -44,6 +44,8 @@ type Options struct {
 	MaxOps int
 	// MaxBytes is etcd's limit of bytes in one transaction. Default 1.5 MiB, which is etcd's own default.
 	MaxBytes int
+	// Embedded means that etcd is the one built into Warren, whose progress notifications need no check: see progress.go.
+	Embedded bool
 	// SetBack is called, once, if etcd was restored from a snapshot, which makes the Store unusable. It must not block. It may be nil.
 	SetBack func(error)
 	// Witness returns a pair, with its full key, that is never removed and keeps its value: see CheckWitness. It may be nil, or return nil.
@@ -249,6 +251,9 @@ func unavailable(err error) error {
 	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return fmt.Errorf("%w: etcd is full: %w", meta.ErrUnavailable, err)
+	}
+	if errors.Is(err, rpctypes.ErrRequestTooLarge) {
+		return fmt.Errorf("%w: the change is larger than etcd's max-request-bytes, so repeating it does not help: %w", meta.ErrUnavailable, err)
 	}
 	return fmt.Errorf("%w: etcd does not answer: %w", meta.ErrUnavailable, err)
 }

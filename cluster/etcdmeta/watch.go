@@ -68,7 +68,9 @@ func (s *Store) watch(from int64) error {
 		if s.Witness != nil && s.mirror.emptiedBy(response.Events) {
 			return errEmptied
 		}
-		s.applyResponse(&response)
+		if err := s.applyResponse(&response); err != nil {
+			return err
+		}
 	}
 	return s.ctx.Err()
 }
@@ -97,7 +99,7 @@ func (m *mirror) emptiedBy(events []*clientv3.Event) bool {
 }
 
 // applyResponse applies a response of the watch. The changes of one revision form one event.
-func (s *Store) applyResponse(r *clientv3.WatchResponse) {
+func (s *Store) applyResponse(r *clientv3.WatchResponse) error {
 	list := r.Events
 	for len(list) > 0 {
 		n := 1
@@ -115,8 +117,9 @@ func (s *Store) applyResponse(r *clientv3.WatchResponse) {
 		list = list[n:]
 	}
 	if r.IsProgressNotify() {
-		s.mirror.apply(meta.Event{Revision: r.Header.Revision})
+		return s.applyProgress(r.Header.Revision)
 	}
+	return nil
 }
 
 // sleep waits for d, or until the store is closed.

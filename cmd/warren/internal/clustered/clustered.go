@@ -230,7 +230,7 @@ func (n *Node) openPart(ctx context.Context, part string, leaseOf *etcdmeta.Stor
 		Client: n.client, Prefix: n.Prefix + part, TTL: n.Lease, LeaseOf: leaseOf, SetBack: n.setBack, Witness: n.witness.Load, Members: n.etcdMembers, Logger: n.Logger,
 	}
 	if n.Embed != nil {
-		o.MaxOps, o.MaxBytes = etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
+		o.Embedded, o.MaxOps, o.MaxBytes = true, etcdmeta.EmbeddedMaxOps, etcdmeta.EmbeddedMaxBytes
 	}
 	var s *etcdmeta.Store
 	err := n.retryEtcd(ctx, func() (err error) {
@@ -291,6 +291,10 @@ func (n *Node) control(ctx context.Context) error {
 	n.runs.Go(func() { n.keepMarks(running) })
 	n.runs.Go(func() { n.watchLeases(running) })
 	n.runs.Go(func() { n.chooseMember(running) })
+	if !n.Self.Backend {
+		late := time.AfterFunc(openLeast, func() { n.Logger.Warn().Msg("this frontend starts only once a node that holds queues has joined") })
+		defer late.Stop()
+	}
 	select {
 	case <-some:
 		return nil

@@ -28,7 +28,11 @@ func (n *Node) openEtcd(ctx context.Context) (err error) {
 			endpoints = n.Grow // a learner does not serve clients
 		}
 	}
-	if n.client, err = n.dialEtcd(ctx, endpoints); err != nil {
+	err = n.retryEtcd(ctx, func() (err error) { // with a user, dialling includes the login
+		n.client, err = n.dialEtcd(ctx, endpoints)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	n.undo = append(n.undo, n.client.Close)
