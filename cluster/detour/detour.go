@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -67,6 +68,11 @@ func (w *Ways) Dial(ctx context.Context, address string) (net.Conn, error) {
 		c, err := w.try(ctx, way, i == len(ways)-1)
 		if err == nil {
 			return c, nil
+		}
+		if way.node != 0 {
+			// Only the text: gRPC would take a helper's status for etcd's answer, and fail calls at once that are to wait for a connection.
+			// etcd's client would repeat some of them in a busy loop.
+			err = fmt.Errorf("through node %d: %s", way.node, err.Error())
 		}
 		failed = append(failed, err)
 		if ctx.Err() != nil {

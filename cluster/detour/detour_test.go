@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // errAway is what a way says that leads nowhere.
@@ -34,6 +36,9 @@ func newWorld() *world {
 func (w *world) Reachable() []uint64 { return []uint64{2, 3} }
 
 func (w *world) Through(_ context.Context, node uint64, _ string) (net.Conn, error) {
+	if w.state[node] == "away" && node != 0 {
+		return nil, status.Error(codes.Unavailable, errAway.Error())
+	}
 	if w.state[node] == "away" {
 		return nil, errAway
 	}
@@ -99,8 +104,9 @@ func TestWhatIsRefusedGoesThroughAnother(t *testing.T) {
 		t.Errorf("connected through %d though the direct way is back", node)
 	}
 	w.state[0], w.state[3] = "away", "away"
-	if _, err := w.Dial(t.Context(), "etcd:2379"); !errors.Is(err, errAway) {
-		t.Errorf("without any way: %v", err)
+	_, err := w.Dial(t.Context(), "etcd:2379")
+	if _, answered := status.FromError(err); answered || !errors.Is(err, errAway) {
+		t.Errorf("without any way: %v; it passes for an answer of etcd: %t", err, answered)
 	}
 }
 
