@@ -92,13 +92,18 @@ func (r *rights) note(q Question, asked time.Time) {
 
 // remembers reports whether a grant is cached, and still is after the recheck of an overdue one.
 func (r *rights) remembers(may *Account, q Question) bool {
-	granted, rechecked := r.refresh(may, q)
-	if rechecked == nil || r.silent.Load() {
+	granted, overdue, rechecked := r.refresh(may, q)
+	if !overdue || r.silent.Load() {
 		return granted
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), overduePatience)
+	defer cancel()
+	if rechecked == nil { // too many run in the background
+		return !errors.Is(r.recheck(ctx, may, q), ErrRefused)
 	}
 	select {
 	case <-rechecked:
-	case <-time.After(overduePatience):
+	case <-ctx.Done():
 		r.silent.Store(true)
 	}
 	r.mu.Lock()
@@ -106,25 +111,22 @@ func (r *rights) remembers(may *Account, q Question) bool {
 	return r.grants[q] != nil
 }
 
-// refresh reports whether a grant is cached, and starts a recheck if it is stale. For an overdue grant it returns the recheck to wait for.
-func (r *rights) refresh(may *Account, q Question) (granted bool, rechecked <-chan struct{}) {
+// refresh reports whether a grant is cached, and starts a recheck if it is stale. It returns the recheck in flight, if any.
+func (r *rights) refresh(may *Account, q Question) (granted, overdue bool, rechecked <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l, now := r.grants[q], time.Now()
 	if l == nil {
-		return false, nil
+		return false, false, nil
 	}
-	overdue := r.authority.isOverdue(l, now)
+	overdue = r.authority.isOverdue(l, now)
 	if l.rechecked == nil && (overdue || r.turn(l.asked) != r.turn(now)) {
 		done := make(chan struct{})
 		if r.authority.inBackground(func(ctx context.Context) { _ = r.recheck(ctx, may, q); close(done) }) {
 			l.rechecked = done
 		}
 	}
-	if overdue {
-		return true, l.rechecked
-	}
-	return true, nil
+	return true, overdue, l.rechecked
 }
 
 // turn returns the number of the turn at a time.

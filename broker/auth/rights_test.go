@@ -67,6 +67,22 @@ func TestARevokedPermissionDoesNotWorkOnceMore(t *testing.T) {
 	}
 }
 
+// TestARevokedPermissionIsRefusedWhileManyAreRechecked in the background, as many as may be.
+func TestARevokedPermissionIsRefusedWhileManyAreRechecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGranting(t, 50*time.Millisecond)
+		g.use("q")
+		g.revoked.Store(true)
+		time.Sleep(2 * defaultRemember)
+		for range backgroundMax {
+			g.inBackground(func(ctx context.Context) { <-ctx.Done() })
+		}
+		if may, _ := g.use("q"); may {
+			t.Error("allowed")
+		}
+	})
+}
+
 // TestABusyPublisherLosesItsPermissionInTime, and never waits for a recheck. Like a session, it checks only when the turn changes.
 func TestABusyPublisherLosesItsPermissionInTime(t *testing.T) {
 	const takes, step = 50 * time.Millisecond, 100 * time.Millisecond
@@ -77,11 +93,12 @@ func TestABusyPublisherLosesItsPermissionInTime(t *testing.T) {
 			time.AfterFunc(revokeAt, func() { g.revoked.Store(true) })
 			time.Sleep(step)
 			turn := g.user.Turn()
-			for may, waited := g.use("q"); may; time.Sleep(step) {
+			for may, _ := g.use("q"); may; time.Sleep(step) {
 				if late := time.Since(began) - revokeAt; late > defaultRemember+time.Second {
 					t.Fatalf("allowed %v after a revocation at %v", late, revokeAt)
 				}
 				if now := g.user.Turn(); now != turn {
+					var waited time.Duration
 					turn = now
 					if may, waited = g.use("q"); may && waited > 0 {
 						t.Fatalf("waited %v", waited)
