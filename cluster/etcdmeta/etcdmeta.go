@@ -252,7 +252,7 @@ func unavailable(err error) error {
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return fmt.Errorf("%w: etcd is full: %w", meta.ErrUnavailable, err)
 	}
-	if errors.Is(err, rpctypes.ErrRequestTooLarge) {
+	if errors.Is(err, rpctypes.ErrRequestTooLarge) || strings.Contains(err.Error(), "message larger than max") { // the latter is gRPC's
 		return fmt.Errorf("%w: the change is larger than etcd's max-request-bytes, so repeating it does not help: %w", meta.ErrUnavailable, err)
 	}
 	return fmt.Errorf("%w: etcd does not answer: %w", meta.ErrUnavailable, err)

@@ -19,30 +19,31 @@ var errEarlyProgress = errors.New("etcd reported progress ahead of its changes, 
 
 // applyProgress advances the mirror to the revision of a progress notification.
 func (s *Store) applyProgress(revision int64) error {
-	seen, count := s.mirror.extent()
-	if revision <= seen {
+	seen, count, digest := s.mirror.extent()
+	if s.Embedded || revision <= seen {
+		s.mirror.apply(meta.Event{Revision: revision})
 		return nil
 	}
-	if !s.Embedded {
-		ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
-		defer cancel()
-		// Count is that of all pairs; only those that are newer than the mirror are returned.
-		newer, err := s.Client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(revision), clientv3.WithMinModRev(seen+1),
-			clientv3.WithKeysOnly(), clientv3.WithLimit(1))
-		if err != nil {
-			return fmt.Errorf("checking the progress of the watch: %w", err)
-		}
-		if len(newer.Kvs) > 0 || newer.Count != count {
-			return errEarlyProgress
-		}
+	ctx, cancel := context.WithTimeout(s.ctx, s.Timeout)
+	defer cancel()
+	// Count is that of all pairs; only those that are newer than the mirror are returned.
+	newer, err := s.Client.Get(ctx, s.Prefix, clientv3.WithPrefix(), clientv3.WithRev(revision), clientv3.WithMinModRev(seen+1),
+		clientv3.WithKeysOnly(), clientv3.WithLimit(1))
+	if err != nil {
+		return fmt.Errorf("checking the progress of the watch: %w", err)
 	}
-	s.mirror.apply(meta.Event{Revision: revision})
+	if len(newer.Kvs) == 0 && newer.Count == count {
+		s.mirror.learn(step{digest, meta.Event{Revision: revision}}) // unless another node has passed on a change meanwhile
+	}
+	if s.mirror.seen() < revision {
+		return errEarlyProgress
+	}
 	return nil
 }
 
-// extent returns the mirror's revision and its number of pairs.
-func (m *mirror) extent() (revision, count int64) {
+// extent returns the mirror's revision, its number of pairs, and their digest.
+func (m *mirror) extent() (revision, count int64, digest uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.revision, int64(len(m.pairs))
+	return m.revision, int64(len(m.pairs)), m.digest
 }
