@@ -55,6 +55,9 @@ func (q *request) vhostObject(v *topology.VHost) api.Object {
 	for _, n := range q.Nodes.Nodes() {
 		state[n.Name] = map[bool]string{true: "running", false: "nodedown"}[n.Alive]
 	}
+	if q.Keys.IsClosed(v) {
+		state[q.Node] = "stopped"
+	}
 	o := api.Object{
 		"name": v.Name, "description": v.Description, "tags": tags, "default_queue_type": queueType,
 		"protected_from_deletion": v.Protected, "tracing": v.Tracing,

@@ -193,6 +193,11 @@ func (k *Keys) States() (list []State) {
 	return list
 }
 
+// IsClosed reports whether a vhost is encrypted, and closed on this node.
+func (k *Keys) IsClosed(record *topology.VHost) bool {
+	return k != nil && record != nil && record.Encrypted() && k.vhost(record).state().Err != nil
+}
+
 // ClosedVHosts returns the names of the vhosts that are closed on this node.
 func (k *Keys) ClosedVHosts() (vhosts []string) {
 	for _, s := range k.States() {

@@ -206,6 +206,9 @@ func TestALostMasterKeyIsSaid(t *testing.T) {
 				t.Errorf("%s: %d %s", path, status, body)
 			}
 		}
+		if _, body := p.ask("/vhosts/sealed"); strings.Contains(body, `"running"`) != (sealed == 200) {
+			t.Errorf("the vhost is shown as %s", body)
+		}
 	}
 	for _, args := range [][]string{nil, {"--encryption-key-file", newKey(t, 2)}} {
 		p = run(t, dir, append([]string{"--data-dir", data, "--management-listen", "127.0.0.1:0"}, args...)...)

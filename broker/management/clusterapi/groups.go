@@ -36,13 +36,14 @@ func (s *API) groupsHere(context.Context, struct{}) ([]cluster.GroupMember, erro
 
 // groupView is the merged view of a group, from the reports of all its members.
 type groupView struct {
-	id      uint64
-	leader  uint64 // 0: no leader
-	term    uint64
-	wanted  cluster.GroupWish
-	members map[uint64]*memberView // desired and actual members
-	refused []uint64               // the nodes that reject new work for it
-	mute    []uint64               // members whose nodes are alive but did not answer
+	id         uint64
+	leader     uint64 // 0: no leader
+	term       uint64
+	wanted     cluster.GroupWish
+	members    map[uint64]*memberView // desired and actual members
+	refused    []uint64               // the nodes that reject new work for it
+	mute       []uint64               // members whose nodes are alive but did not answer
+	sourceDown bool                   // the only node certain to have all its data is down; it may be no member
 }
 
 // memberView is a member of a group.
@@ -102,7 +103,7 @@ func (g *groupView) recordMute(said map[uint64][]cluster.GroupMember, alive map[
 
 // viewGroup merges the nodes' reports on a group. The leader of the newest term is the authoritative source.
 func viewGroup(id uint64, wanted cluster.GroupWish, said map[uint64][]cluster.GroupMember, alive map[uint64]bool) *groupView {
-	g := &groupView{id: id, wanted: wanted, members: map[uint64]*memberView{}}
+	g := &groupView{id: id, wanted: wanted, members: map[uint64]*memberView{}, sourceDown: wanted.Alone != 0 && !alive[wanted.Alone]}
 	for _, node := range wanted.Members {
 		g.members[node] = &memberView{state: "absent"}
 	}
@@ -207,6 +208,12 @@ func (g *groupView) moving() bool {
 	return false
 }
 
+// quorumLost reports whether the group cannot have a leader until a node that is down returns.
+func (g *groupView) quorumLost(names func(uint64) string) bool {
+	lost, err := g.loss(names)
+	return err == nil && (len(lost.gone) > 0 || g.sourceDown)
+}
+
 // critical reports whether the group would lose its quorum without a node. The node's vote counts even if it lags. Other nodes that are
 // drained do not count.
 func (g *groupView) critical(node uint64) bool {
@@ -241,10 +248,9 @@ func (q *request) listGroups() (*api.Answer, error) {
 			m := g.members[node]
 			members = append(members, api.Object{"node": names(node), "state": m.state, "voter": m.voter, "lag": m.lag, "silent_ms": m.silentMs})
 		}
-		lost, err := g.loss(names)
 		list = append(list, api.Object{
 			"group": g.id, "leader": names(g.leader), "size": g.wanted.Size, "term": g.term, "queues": queues[g.id], "status": g.status(), "members": members,
-			"moving": g.moving(), "quorum_lost": err == nil && len(lost.gone) > 0, "refused_on": named(names, g.refused),
+			"moving": g.moving(), "quorum_lost": g.quorumLost(names), "refused_on": named(names, g.refused),
 		})
 	}
 	return api.OK(list)

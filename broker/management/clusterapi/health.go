@@ -143,7 +143,7 @@ func (q *request) aliveness() (*api.Answer, error) {
 	if !q.Principal.MayEnter(q.Catalog, q.Values["vhost"]) {
 		return nil, api.ErrRefused
 	}
-	return q.check(!slices.Contains(q.Keys.ClosedVHosts(), q.Values["vhost"]), "the virtual host is down: it is encrypted, and its key is not available", nil)
+	return q.check(!q.Keys.IsClosed(q.Catalog.VHost(q.Values["vhost"])), "the virtual host is down: it is encrypted, and its key is not available", nil)
 }
 
 // checkVHosts fails if an encrypted vhost is closed on this node.
