@@ -410,6 +410,9 @@ func (g *groupView) complaints(names func(uint64) string, queues int) (list []co
 			do = "start them: nobody else has all of it"
 		}
 		if g.lacksOnlyRemoved() {
+			do = "they have left the cluster: wait until others have taken their place"
+		}
+		if g.lacksOnlyRemoved() && slices.ContainsFunc(g.wanted.Members, func(node uint64) bool { return g.members[node].removed }) {
 			do = "they have left the cluster, and nobody can take their place: join a node, or run add_member or grow"
 		}
 		list = append(list, complaint{isWarning, "", of + " is under-replicated: " + strings.Join(missing, ", "), do})
