@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -277,5 +278,24 @@ func TestADeletedUserIsNobody(t *testing.T) {
 	w.must(err)
 	if p, err := w.login("u", "secret"); !errors.Is(err, ErrRefused) || p.Name() != "u" {
 		t.Error(p, err)
+	}
+}
+
+// refusing is a back end that refuses every login, for this reason.
+type refusing string
+
+func (refusing) Name() string { return "refusing" }
+
+func (r refusing) Login(context.Context, *Credentials) (*Account, error) {
+	return nil, Refused(string(r))
+}
+
+// TestARefusalKeepsItsReasons, which the client is told to look up in the log. A stranger cannot make them long.
+func TestARefusalKeepsItsReasons(t *testing.T) {
+	w := newWorld(t)
+	w.Chain = []Step{{Who: refusing("the token has expired")}, {Who: Internal}, {Who: refusing("it is for " + strings.Repeat("x", 10000))}}
+	_, err := w.login("u", "wrong")
+	if said := fmt.Sprint(err); !errors.Is(err, ErrRefused) || !strings.HasPrefix(said, "invalid credentials: the token has expired; it is for x") || len(said) > 500 {
+		t.Errorf("%d bytes: %.100s", len(said), said)
 	}
 }

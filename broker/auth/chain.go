@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/warrenmq/warren/broker/topology"
@@ -54,6 +55,7 @@ func (a *Authority) ask(c *Credentials, chain []Step) (Principal, error) {
 	}
 	end := time.Now().Add(a.patience())
 	var failure error
+	var reasons []string
 	for i, step := range chain {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Until(end)/time.Duration(len(chain)-i))
 		p, err := a.try(ctx, step, c)
@@ -64,13 +66,21 @@ func (a *Authority) ask(c *Credentials, chain []Step) (Principal, error) {
 		case !errors.Is(err, ErrRefused):
 			failure = err
 			a.Logger.Warn().Err(err).Str("user", c.User).Msg("a login could not be checked")
+		case err.Error() != ErrRefused.Error():
+			reasons = append(reasons, err.Error())
 		}
 	}
 	if failure != nil {
 		return Principal{user: c.User}, fmt.Errorf("%w: %w", ErrUnanswered, failure)
 	}
+	if reasons != nil {
+		return Principal{user: c.User}, fmt.Errorf("%w: %.*s", ErrRefused, reasonMax, strings.Join(reasons, "; "))
+	}
 	return Principal{user: c.User}, ErrRefused
 }
+
+// reasonMax is how many characters of a refusal's reasons are logged: they may quote what a stranger has sent.
+const reasonMax = 400
 
 // try asks one link of the chain.
 func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Principal, error) {

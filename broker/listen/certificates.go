@@ -1,14 +1,11 @@
 package listen
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -160,6 +157,7 @@ func (i Identity) load() (*tls.Config, error) {
 		}
 		config.Certificates = append(config.Certificates, pair)
 	}
+	var known authorities
 	if i.Authorities != "" {
 		text, err := pemfile.Read(i.Authorities)
 		if err != nil {
@@ -168,11 +166,14 @@ func (i Identity) load() (*tls.Config, error) {
 		if config.ClientCAs, err = pemfile.Pool(i.Authorities, text); err != nil {
 			return nil, err
 		}
-		complete(config.Certificates, text)
+		known = parseAuthorities(text)
+		known.complete(config.Certificates)
+	}
+	if i.Trusts != nil || i.Verify && (i.Depth != nil || i.Revoked != nil) {
+		config.VerifyConnection = func(state tls.ConnectionState) error { return i.checkChains(state, known) } // also runs for resumed sessions
 	}
 	switch {
-	case i.Trusts != nil:
-		return config, nil // see Certificates.trusting
+	case i.Trusts != nil: // see Certificates.useTrustStore
 	case i.Verify && i.Authorities == "":
 		return nil, errors.New("to check clients' certificates there must be authorities to trust (cacertfile)")
 	case i.Verify && i.Require:
@@ -180,49 +181,5 @@ func (i Identity) load() (*tls.Config, error) {
 	case i.Verify:
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 	}
-	if i.Verify && (i.Depth != nil || i.Revoked != nil) {
-		config.VerifyConnection = i.checkChains // also runs for resumed sessions
-	}
 	return config, nil
-}
-
-// complete appends the intermediate certificates that a client needs to reach a CA that it knows. Issuers deliver those in a separate file,
-// which RabbitMQ users configure as the CA file.
-func complete(chains []tls.Certificate, authorities []byte) {
-	var known []*x509.Certificate
-	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && !bytes.Equal(c.RawSubject, c.RawIssuer) { // skip roots: a client has them, or does not trust them
-			known = append(known, c)
-		}
-	}
-	for i := range chains {
-		chain := &chains[i].Certificate
-		last, err := x509.ParseCertificate((*chain)[len(*chain)-1])
-		for err == nil && len(*chain) <= len(known) {
-			at := slices.IndexFunc(known, func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil })
-			if at < 0 {
-				break
-			}
-			last = known[at]
-			*chain = append(*chain, last.Raw)
-		}
-	}
-}
-
-// checkChains rejects a client that has no certificate chain that is short enough and not revoked.
-func (i Identity) checkChains(state tls.ConnectionState) error {
-	var err error
-	for _, chain := range state.VerifiedChains {
-		err = nil
-		switch between := len(chain) - 2; {
-		case i.Depth != nil && between > *i.Depth:
-			err = fmt.Errorf("there are %d certificates between the client's and its authority's, %d are allowed", between, *i.Depth)
-		case i.Revoked != nil:
-			err = i.Revoked(chain)
-		}
-		if err == nil {
-			return nil
-		}
-	}
-	return err
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -179,26 +178,11 @@ func TestTLSChoosesTheCertificateByName(t *testing.T) {
 // TestTheChainMayBeInAFileOfItsOwn: cert.pem and chain.pem, as those have them who issue certificates. A client knows the root alone.
 func TestTheChainMayBeInAFileOfItsOwn(t *testing.T) {
 	root := newAuthority(t)
-	below, files := root, []string{}
-	for i := range int64(2) {
-		name := fmt.Sprint("between", i)
-		cert, key := below.sign(&x509.Certificate{
-			SerialNumber: big.NewInt(10 + i), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
-			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-		}, name)
-		below = &authority{t: t, dir: root.dir, cert: cert, key: key}
-		files = append(files, name+".pem")
-	}
-	server := below.pair("server", "server.test", 2)
-	for what, in := range map[string][]string{"from the top": files, "from the bottom": {files[1], files[0]}, "with the root": {"ca.pem", files[0], files[1]}} {
-		var chain []byte
-		for _, name := range in {
-			text, err := os.ReadFile(root.file(name))
-			root.must(err)
-			chain = append(chain, text...)
-		}
-		root.must(os.WriteFile(root.file("chain.pem"), chain, 0o600))
-		l := echo(t, Spec{TLS: certificates(t, Identity{Pair: server, Authorities: root.file("chain.pem")})})
+	server := root.intermediate("upper", 10).intermediate("lower", 11).pair("server", "server.test", 2)
+	for what, in := range map[string][]string{
+		"from the top": {"upper.pem", "lower.pem"}, "from the bottom": {"lower.pem", "upper.pem"}, "with the root": {"ca.pem", "upper.pem", "lower.pem"},
+	} {
+		l := echo(t, Spec{TLS: certificates(t, Identity{Pair: server, Authorities: root.bundle(in...)})})
 		answer, state := ask(t, l, "", root.client("server.test"))
 		if !strings.HasSuffix(answer, "ping") || len(state.PeerCertificates) != 3 {
 			t.Errorf("%s: answer %q, %+v", what, answer, state)

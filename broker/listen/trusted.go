@@ -15,7 +15,9 @@ func (c *Certificates) useTrustStore(config *tls.Config) {
 		signers = x509.NewCertPool() // empty: a nil pool would mean the system's roots
 	}
 	c.signers.Store(signers)
-	config.ClientCAs, config.ClientAuth, config.VerifyConnection = nil, tls.RequestClientCert, c.admit
+	check := config.VerifyConnection
+	config.ClientCAs, config.ClientAuth = nil, tls.RequestClientCert
+	config.VerifyConnection = func(state tls.ConnectionState) error { return c.admit(state, check) }
 	if c.identity.Require {
 		config.ClientAuth = tls.RequireAnyClientCert
 	}
@@ -35,15 +37,15 @@ func (c *Certificates) chains(shown []*x509.Certificate) ([][]*x509.Certificate,
 	return chains, err
 }
 
-// admit rejects a client whose certificate is neither signed by a known CA nor directly trusted.
-func (c *Certificates) admit(state tls.ConnectionState) (err error) {
+// admit rejects a client whose certificate is neither signed by a known CA nor directly trusted, or whose chains fail the check.
+func (c *Certificates) admit(state tls.ConnectionState, check func(tls.ConnectionState) error) (err error) {
 	if len(state.PeerCertificates) == 0 {
 		return nil // if a certificate is required, the handshake has already failed
 	}
 	if state.VerifiedChains, err = c.chains(state.PeerCertificates); err != nil {
 		return err
 	}
-	return c.identity.checkChains(state)
+	return check(state)
 }
 
 // vouched is a connection that reports the verified chains of its client's certificate.

@@ -69,6 +69,12 @@ type answer struct {
 	}
 }
 
+// saysLost reports whether the engine itself says that a key is missing or does not fit. A proxy without a route answers with the same
+// statuses but without a list of errors, and a server without the engine with a 404 that has a reason.
+func (a answer) saysLost(status int) bool {
+	return status == http.StatusBadRequest && len(a.Errors) > 0 || status == http.StatusNotFound && a.Errors != nil && len(a.Errors) == 0
+}
+
 // Wrap implements Service.
 func (t *Transit) Wrap(ctx context.Context, vhost, like string, key []byte) (wrapped, by string, err error) {
 	name, _, _ := strings.Cut(like, ":")
@@ -178,7 +184,7 @@ func (t *Transit) ask(ctx context.Context, method, path string, body map[string]
 	}
 	err = json.Unmarshal(text, &a)
 	switch {
-	case said.StatusCode == http.StatusBadRequest, said.StatusCode == http.StatusNotFound:
+	case a.saysLost(said.StatusCode):
 		return a, fmt.Errorf("%w: %s answers %s to %s: %s", ErrLost, t.Name(), said.Status, path, strings.Join(a.Errors, "; "))
 	case said.StatusCode >= http.StatusMultipleChoices:
 		return a, fmt.Errorf("%s answers %s to %s: %s", t.Name(), said.Status, path, cmp.Or(strings.Join(a.Errors, "; "), "without a reason"))

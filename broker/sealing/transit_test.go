@@ -36,6 +36,9 @@ func newEngine(t *testing.T) *engine {
 		return http.StatusNoContent, nil
 	})
 	e.handle(mux, "GET /v1/transit/keys/{name}", func(name string, _ map[string]any) (int, any) {
+		if e.keys[name] == 0 {
+			return http.StatusNotFound, []string{}
+		}
 		return e.existing(name, func() any { return map[string]any{"latest_version": e.keys[name], "name": name} })
 	})
 	e.handle(mux, "POST /v1/transit/keys/{name}/config", func(name string, body map[string]any) (int, any) {
@@ -158,6 +161,27 @@ func TestATransitEngineWraps(t *testing.T) {
 	}
 	if _, err := s.Unwrap(ctx, "a/b", key.Wrapped, key.By); !errors.Is(err, ErrLost) {
 		t.Errorf("after its deletion: %v", err)
+	}
+	if _, err := s.Newest(ctx, key.By); !errors.Is(err, ErrLost) {
+		t.Errorf("its version after its deletion: %v", err)
+	}
+}
+
+// TestOnlyTheEngineSaysThatAKeyIsGone: what a proxy answers in its place is an outage, and no deletion.
+func TestOnlyTheEngineSaysThatAKeyIsGone(t *testing.T) {
+	for body, status := range map[string]int{
+		"404 page not found": http.StatusNotFound, `{"message": "no Route matched"}`: http.StatusNotFound, "": http.StatusNotFound,
+		`{"errors": ["no handler for route"]}`: http.StatusNotFound, "Client sent an HTTP request to an HTTPS server.": http.StatusBadRequest,
+	} {
+		proxy := &engine{Server: httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }))}
+		defer proxy.Close()
+		s := proxy.service(0)
+		_, unwrapping := s.Unwrap(t.Context(), "v", "vault:v1:0", "key:v1")
+		for _, err := range []error{unwrapping, s.Delete(t.Context(), "key:v1")} {
+			if err == nil || errors.Is(err, ErrLost) {
+				t.Errorf("%d %q: %v", status, body, err)
+			}
+		}
 	}
 }
 

@@ -1,8 +1,8 @@
 // Package truststore holds the individually trusted certificates, from a directory or an HTTP server, like RabbitMQ's plugin of that name.
 //
 //  1. Store.Trusts is called for a client certificate that no authority vouches for.
-//  2. The first call after Every has passed reloads the lists. A source that cannot be read keeps its previous list.
-//  3. Callers wait for a slow source only once and briefly; the previous list applies in the meantime.
+//  2. Store.Follow reloads the lists at an interval. A source that cannot be read keeps its previous list.
+//  3. A caller that finds the lists overdue waits for them only once and briefly; the previous lists apply in the meantime.
 //
 // It checks neither a certificate's validity period nor its signer.
 package truststore
@@ -87,6 +87,18 @@ func (s *Store) Refresh() {
 	reading = s.reading
 	s.mu.Unlock()
 	<-reading
+}
+
+// Follow reads the sources now, and again whenever Every has passed, until ctx ends. So a removal is known even if no client connects
+// before the source becomes unreachable.
+func (s *Store) Follow(ctx context.Context) {
+	for s.Refresh(); s.Every > 0; s.Refresh() {
+		select {
+		case <-time.After(s.Every):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Certificates returns the trusted certificates by name, which is the file name if they come from files.

@@ -216,3 +216,25 @@ func TestThePasswordOfAServer(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+// TestARemovalIsSeenWithoutClients, so that it holds when the source stops answering.
+func TestARemovalIsSeenWithoutClients(t *testing.T) {
+	one, _ := certificate(t, 1)
+	synctest.Test(t, func(t *testing.T) {
+		source := &lagging{silent: make(silent, 2)}
+		defer close(source.silent)
+		source.silent <- struct{}{}
+		source.silent <- struct{}{}
+		source.now.Store(one)
+		s := &Store{Sources: []Source{source}, Every: time.Minute}
+		go s.Follow(t.Context())
+		if synctest.Wait(); !s.Trusts(one) {
+			t.Fatal("it is not trusted")
+		}
+		source.now.Store(nil)
+		time.Sleep(time.Hour)
+		if len(s.Certificates()) > 0 || s.Trusts(one) {
+			t.Error("it is still listed, or trusted")
+		}
+	})
+}

@@ -157,7 +157,9 @@ func (s *server) configure() (c broker.Config, err error) {
 		return c, err
 	}
 	if s.trusted != nil {
-		go s.trusted.Refresh()
+		following, stop := context.WithCancel(context.Background())
+		go s.trusted.Follow(following)
+		s.closeAll = append(s.closeAll, func() error { stop(); return nil })
 	}
 	c, err = configure.BrokerTrusting(s.values, s.trusted, s.warn)
 	c.Logins.Opened = auth.Opened{

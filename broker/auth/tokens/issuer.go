@@ -243,12 +243,13 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 	}
 	var answer struct{ Keys []json.RawMessage }
 	if err := i.ask(ctx, at, nil, &answer); err != nil {
+		i.found = nil // the keys may have moved
 		return nil, err
 	}
 	fresh := &keys{storage: jwkset.NewMemoryStorage(), at: time.Now()}
 	count := 0
 	for _, raw := range answer.Keys {
-		key, err := jwkset.NewJWKFromRawJSON(raw, jwkset.JWKMarshalOptions{Private: true}, jwkset.JWKValidateOptions{})
+		key, err := parseKey(raw)
 		if err != nil || key.Marshal().KTY == jwkset.KtyOct {
 			continue // an unusable kind of key, or a shared secret that is public
 		}
@@ -263,7 +264,20 @@ func (i *Issuer) load(ctx context.Context) (*keys, error) {
 	return fresh, nil
 }
 
-// discover fetches the issuer's endpoints, once.
+// parseKey reads a key of a key set. Only the key's own numbers count: issuers write the certificate and its thumbprints in ways of their own.
+func parseKey(raw json.RawMessage) (jwkset.JWK, error) {
+	var key jwkset.JWKMarshal
+	if err := json.Unmarshal(raw, &key); err != nil {
+		return jwkset.JWK{}, err
+	}
+	key.X5C, key.X5T, key.X5TS256, key.X5U = nil, "", "", ""
+	if key.ALG == "SHA256withRSA" { // older versions of UAA
+		key.ALG = jwkset.AlgRS256
+	}
+	return jwkset.NewJWKFromMarshal(key, jwkset.JWKMarshalOptions{Private: true}, jwkset.JWKValidateOptions{})
+}
+
+// discover returns the issuer's endpoints, and fetches them if they are not known.
 func (i *Issuer) discover(ctx context.Context) (*endpoints, error) {
 	if i.found != nil {
 		return i.found, nil

@@ -2,10 +2,18 @@ package tokens
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
+	"math/big"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -60,5 +68,92 @@ func TestASecretThatAnybodyCanFetch(t *testing.T) {
 	all := &Tokens{Servers: []*Server{{ID: "rabbitmq", Issuer: i}}}
 	if who, err := all.Login(context.Background(), &auth.Credentials{Password: auth.Secret(signed)}); err == nil {
 		t.Errorf("%s is let in", who.Name)
+	}
+}
+
+// signer is a key of an issuer.
+type signer struct {
+	t   *testing.T
+	key *rsa.PrivateKey
+}
+
+func newSigner(t *testing.T) signer {
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return signer{t, key}
+}
+
+// set is a key set that has the key, with further fields.
+func (s signer) set(id, more string) string {
+	return fmt.Sprintf(`{"keys": [{"kty": "RSA", "kid": %q, "e": "AQAB", "n": %q %s}]}`, id, base64.RawURLEncoding.EncodeToString(s.key.N.Bytes()), more)
+}
+
+// login signs a token, and logs in with it.
+func (s signer) login(i *Issuer, id string) error {
+	token := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{"sub": "ann", "aud": "rabbitmq", "exp": int64(4000000000)})
+	token.Header["kid"] = id
+	signed, err := token.SignedString(s.key)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	all := &Tokens{Servers: []*Server{{ID: "rabbitmq", Issuer: i}}}
+	_, err = all.Login(s.t.Context(), &auth.Credentials{Password: auth.Secret(signed)})
+	return err
+}
+
+// TestKeysAsIssuersWriteThem: whatever stands beside a key's numbers, it admits its own tokens and no others.
+func TestKeysAsIssuersWriteThem(t *testing.T) {
+	s, stranger := newSigner(t), newSigner(t)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, s.key.Public(), s.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inHex := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%X", sha256.Sum256(der)))
+	certificate := fmt.Sprintf(`, "x5c": [%q]`, base64.StdEncoding.EncodeToString(der))
+	for _, more := range []string{
+		"", certificate, certificate + `, "x5t": "` + inHex + `"`, certificate + `, "x5t#S256": "` + inHex + `"`,
+		`, "x5u": "http://issuer.invalid/certificate"`, `, "alg": "RS256"`, `, "alg": "SHA256withRSA"`,
+	} {
+		keys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s.set("1", more)) }))
+		defer keys.Close()
+		i, err := NewIssuer(IssuerConfig{Keys: keys.URL}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if own, other := s.login(i, "1"), stranger.login(i, "1"); own != nil || !errors.Is(other, auth.ErrRefused) {
+			t.Errorf("with %.60s: its own token: %v; another's: %v", more, own, other)
+		}
+	}
+}
+
+// TestKeysThatHaveMovedAreFound by the discovery document.
+func TestKeysThatHaveMovedAreFound(t *testing.T) {
+	s := newSigner(t)
+	var current atomic.Value // the key's id, and its path
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch id := fmt.Sprint(current.Load()); r.URL.Path {
+		case "/.well-known/openid-configuration":
+			_, _ = io.WriteString(w, `{"jwks_uri": "https://`+r.Host+"/"+id+`"}`) //nolint:gosec // no browser reads it
+		case "/" + id:
+			_, _ = io.WriteString(w, s.set(id, ""))
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	i, err := NewIssuer(IssuerConfig{URL: server.URL, Transport: server.Client().Transport}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	current.Store("old")
+	if err := s.login(i, "old"); err != nil {
+		t.Fatal(err)
+	}
+	current.Store("new")
+	if first, second := s.login(i, "new"), s.login(i, "new"); second != nil {
+		t.Errorf("after the move: %v, and then %v", first, second)
 	}
 }

@@ -1,0 +1,72 @@
+package listen
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"slices"
+)
+
+// authorities are the certificates of the CA file: roots, and often intermediates too.
+type authorities []*x509.Certificate
+
+func parseAuthorities(text []byte) (known authorities) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			known = append(known, c)
+		}
+	}
+	return known
+}
+
+func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+
+// above returns the signer of a certificate, the signer of that, and so on, as far as they are known.
+func (known authorities) above(c *x509.Certificate) (chain []*x509.Certificate) {
+	for !isRoot(c) {
+		at := slices.IndexFunc(known, func(signer *x509.Certificate) bool {
+			return bytes.Equal(c.RawIssuer, signer.RawSubject) && !slices.Contains(chain, signer) && c.CheckSignatureFrom(signer) == nil
+		})
+		if at < 0 {
+			break
+		}
+		c = known[at]
+		chain = append(chain, c)
+	}
+	return chain
+}
+
+// complete appends the intermediate certificates that a client needs to reach a CA that it knows. Issuers deliver those in a separate file,
+// which RabbitMQ users configure as the CA file.
+func (known authorities) complete(own []tls.Certificate) {
+	intermediates := slices.DeleteFunc(slices.Clone(known), isRoot) // a client has the roots, or does not trust them
+	for i := range own {
+		chain := &own[i].Certificate
+		if last, err := x509.ParseCertificate((*chain)[len(*chain)-1]); err == nil {
+			for _, signer := range intermediates.above(last) {
+				*chain = append(*chain, signer.Raw)
+			}
+		}
+	}
+}
+
+// checkChains rejects a client that has no certificate chain that is short enough and not revoked. A verified chain ends at any certificate
+// of the CA file, but an intermediate in that file can be revoked too.
+func (i Identity) checkChains(state tls.ConnectionState, known authorities) error {
+	var err error
+	for _, chain := range state.VerifiedChains {
+		err = nil
+		switch between := len(chain) - 2; {
+		case i.Depth != nil && between > *i.Depth:
+			err = fmt.Errorf("there are %d certificates between the client's and its authority's, %d are allowed", between, *i.Depth)
+		case i.Revoked != nil:
+			err = i.Revoked(slices.Concat(chain, known.above(chain[len(chain)-1])))
+		}
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}

@@ -1,0 +1,62 @@
+package listen
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"math/big"
+	"os"
+	"slices"
+	"testing"
+	"time"
+)
+
+// intermediate makes an authority below this one. Its files are called by its name.
+func (a *authority) intermediate(name string, serial int64) *authority {
+	a.t.Helper()
+	cert, key := a.sign(&x509.Certificate{
+		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}, name)
+	return &authority{t: a.t, dir: a.dir, cert: cert, key: key}
+}
+
+// bundle writes several files into one, and returns its path.
+func (a *authority) bundle(names ...string) string {
+	a.t.Helper()
+	var all []byte
+	for _, name := range names {
+		text, err := os.ReadFile(a.file(name))
+		a.must(err)
+		all = append(all, text...)
+	}
+	a.must(os.WriteFile(a.file("bundle.pem"), all, 0o600))
+	return a.file("bundle.pem")
+}
+
+// TestAnIntermediateInTheFileOfAuthoritiesCanBeRevoked: its clients are refused, though the file alone would vouch for them.
+func TestAnIntermediateInTheFileOfAuthoritiesCanBeRevoked(t *testing.T) {
+	root := newAuthority(t)
+	server := root.pair("server", "server.test", 2)
+	mine, err := root.intermediate("upper", 10).intermediate("lower", 11).pair("client", "client.test", 3).Load("")
+	root.must(err)
+	for _, trusts := range []func(*x509.Certificate) bool{nil, func(*x509.Certificate) bool { return false }} {
+		for revoked, admitted := range map[string]bool{"nobody": true, "client.test": false, "lower": false, "upper": false} {
+			l := echo(t, Spec{TLS: certificates(t, Identity{
+				Pair: server, Authorities: root.bundle("lower.pem", "ca.pem", "upper.pem"), Verify: true, Require: true, Trusts: trusts,
+				Revoked: func(chain []*x509.Certificate) error { // the last has no issuer to ask
+					if slices.ContainsFunc(chain[:len(chain)-1], func(c *x509.Certificate) bool { return c.Subject.CommonName == revoked }) {
+						return errors.New("revoked")
+					}
+					return nil
+				},
+			})})
+			config := root.client("server.test")
+			config.Certificates = []tls.Certificate{mine}
+			if answer, _ := ask(t, l, "", config); (answer != "") != admitted {
+				t.Errorf("%s is revoked, with a trust store %v: answer %q", revoked, trusts != nil, answer)
+			}
+		}
+	}
+}
