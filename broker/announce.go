@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
@@ -9,6 +12,7 @@ import (
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -37,13 +41,30 @@ func (b *Broker) hook() {
 func (b *Broker) announce(inboxes *group.Inboxes, session uint64) *events.Announcer {
 	c := &b.config
 	a := events.New(events.Env{
-		Node: c.Node, Session: session, Name: c.NodeName, VHost: c.Defaults.VHost, Catalog: b.editor.Catalog, Groups: &b.groups,
+		Node: c.Node, Session: session, Name: c.NodeName, VHosts: c.announcedIn(), Catalog: b.editor.Catalog, Groups: &b.groups,
 		Inboxes: inboxes, Clock: c.Clock, Keys: b.keys, Logger: b.ownLogger,
 		Renew: func(key queue.SessionKey) { b.groups.links.Renew(key) }, // the links are created later
 	})
 	b.announcer.announcer.Store(a)
 	b.editor.Changed = a.Done
 	return a
+}
+
+// announcedIn returns the vhosts of the exchanges for events and for the log.
+func (c *Config) announcedIn() events.VHosts {
+	return events.VHosts{Events: cmp.Or(c.EventVHost, c.Defaults.VHost), Log: c.Defaults.VHost}
+}
+
+// makeEventVHost creates Config.EventVHost if it is missing.
+func (b *Broker) makeEventVHost(ctx context.Context) error {
+	name := b.config.EventVHost
+	if name == "" || b.editor.Catalog().VHost(name) != nil {
+		return nil
+	}
+	if _, err := b.editor.PutVHost(ctx, name, func(*topology.VHostRecord) {}); err != nil {
+		return fmt.Errorf("making the vhost for events: %w", err)
+	}
+	return nil
 }
 
 // tellAlarm announces that an alarm was raised or cleared.

@@ -21,7 +21,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/warrenmq/warren/broker/auth"
-	"github.com/warrenmq/warren/broker/events"
 	"github.com/warrenmq/warren/broker/forward"
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/jobs"
@@ -110,7 +109,7 @@ func (b *Broker) start(ctx context.Context) error {
 		Node: c.Node, Place: b.groups.place, Copies: b.groups.copiesOf, Prepare: b.groups.prepare,
 		DefaultQueueType: c.DefaultQueueType, ConsumerTimeoutMs: c.consumerTimeoutMs(), Forbidden: check.Forbidden(c.Permit),
 		Shared: c.Cluster != nil, Others: others, Old: c.old, Churned: b.countQueues,
-		AwaitRouted: b.awaitRouted, AwaitReplay: b.awaitReplay,
+		AwaitRouted: b.awaitRouted, AwaitReplay: b.awaitReplay, RelaxedRedeclaration: c.RelaxedRedeclaration, OwnExchanges: c.announcedIn().Exchanges(),
 		Newcomers: c.Newcomers, VHostLimits: c.VHostLimits, VHostPolicies: c.VHostPolicies,
 		Encryption: topology.Encryption{NewKey: b.newVHostKey, Deleted: b.forgetVHostKeys, Always: c.Encryption.Always},
 		VHostLimit: c.Caps.VHosts, ExchangeLimit: c.Caps.Exchanges, QueueLimit: c.Caps.Queues,
@@ -143,7 +142,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.bootstrap(ctx); err != nil {
 		return fmt.Errorf("making the first vhost and user: %w", err)
 	}
-	if err := editor.EnsureInternalExchanges(ctx, c.Defaults.VHost, events.Exchanges...); err != nil {
+	if err := editor.EnsureOwnExchanges(ctx); err != nil {
 		return fmt.Errorf("making the exchanges for events: %w", err)
 	}
 	b.watch(c.MemoryLimit, c.DiskFreeLimit)
@@ -151,6 +150,14 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.importDefinitions(ctx); err != nil {
 		return err
 	}
+	if err := b.makeEventVHost(ctx); err != nil {
+		return err
+	}
+	return b.serveAll(ctx)
+}
+
+// serveAll opens the listeners, those for AMQP first.
+func (b *Broker) serveAll(ctx context.Context) error {
 	if err := b.listen(ctx); err != nil {
 		return err
 	}

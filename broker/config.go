@@ -57,6 +57,12 @@ type Config struct {
 	NodeName string
 	// ClusterName is shown to clients. Default NodeName.
 	ClusterName string
+	// ClusterTags and NodeTags are labels that the HTTP API shows. Default: none.
+	ClusterTags, NodeTags map[string]string
+	// EventVHost is the vhost of the exchange for events. It is created if need be. Default: that of Defaults.
+	EventVHost string
+	// RelaxedRedeclaration lets clients declare an existing quorum queue as a classic one. Default: that is refused.
+	RelaxedRedeclaration bool
 
 	// Log stores the messages of durable queues. Default: memory, so they are lost when the broker stops.
 	Log oplog.Host

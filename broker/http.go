@@ -32,6 +32,7 @@ func (b *Broker) makeHTTP() {
 				Node: c.NodeName, Cluster: c.ClusterName, Product: c.Session.Product, Version: c.Session.Version, Own: c.OwnVersion,
 				DataDir: c.DataDir, DefaultQueueType: cmp.Or(c.DefaultQueueType, "classic"), MaxConnections: c.MaxConnections, TargetNodes: c.TargetNodes,
 				LogFiles: c.LogFiles, ConfigFiles: c.ConfigFiles, Settings: c.Settings, Forbidden: b.editor.Forbidden, Started: time.Now(),
+				ClusterTags: c.ClusterTags, NodeTags: c.NodeTags,
 			},
 		},
 	})

@@ -28,6 +28,12 @@ func AppendWithDeliveryMode(dst []byte, p Properties, mode uint8) []byte {
 	return append(append(dst, mode), rest...)
 }
 
+// AppendWithTimestamp replaces or adds the timestamp, in seconds since 1970.
+func AppendWithTimestamp(dst []byte, p Properties, seconds uint64) []byte {
+	dst, rest := appendUpTo(dst, p, FlagTimestamp, true)
+	return append(binary.BigEndian.AppendUint64(dst, seconds), rest...)
+}
+
 // AppendWithout drops a property, such as FlagExpiration.
 func AppendWithout(dst []byte, p Properties, flag PropertyFlags) []byte {
 	dst, rest := appendUpTo(dst, p, flag, false)

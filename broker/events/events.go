@@ -27,22 +27,29 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// Names of the exchanges. The event and log exchanges exist in one vhost, the trace exchange in every vhost.
+// Names of the exchanges. The event and log exchanges exist in one vhost each, the trace exchange in every vhost.
 const (
 	eventExchange = "amq.rabbitmq.event"
 	logExchange   = "amq.rabbitmq.log"
 	traceExchange = "amq.rabbitmq.trace"
 )
 
-// Exchanges are the event and log exchanges, which must be created in Env.VHost.
-var Exchanges = []string{eventExchange, logExchange}
+// VHosts are where the exchanges for events and for the log are.
+type VHosts struct{ Events, Log string }
+
+// Exchanges returns the names of these two exchanges by vhost. They must be created there.
+func (v VHosts) Exchanges() map[string][]string {
+	names := map[string][]string{v.Events: {eventExchange}}
+	names[v.Log] = append(names[v.Log], logExchange)
+	return names
+}
 
 // Env is what an Announcer needs.
 type Env struct {
 	Node    uint64
 	Session uint64 // a session number reserved for the Announcer
 	Name    string // of the node, as clients see it
-	VHost   string // of the exchanges for events and for the log
+	VHosts  VHosts
 	Catalog func() *topology.Catalog
 	Groups  dispatch.Groups
 	Inboxes *group.Inboxes
@@ -148,7 +155,7 @@ func (a *Announcer) hasBindings(vhost, exchange string) bool {
 
 // Tell publishes an event if the event exchange has bindings. fields builds its headers.
 func (a *Announcer) Tell(name, user string, fields func() protocol.Table) {
-	if a == nil || !a.hasBindings(a.VHost, eventExchange) {
+	if a == nil || !a.hasBindings(a.VHosts.Events, eventExchange) {
 		return
 	}
 	a.offer(a.event(name, user, a.Clock(), fields()))
@@ -164,12 +171,12 @@ func (a *Announcer) event(name, user string, now int64, headers protocol.Table) 
 		Present: protocol.FlagHeaders | protocol.FlagDeliveryMode | protocol.FlagTimestamp, Headers: fitted(headers), DeliveryMode: 2,
 		Timestamp: uint64(now / 1000),
 	}
-	return announcement{vhost: a.VHost, exchange: eventExchange, key: name, props: list.Append(nil)}
+	return announcement{vhost: a.VHosts.Events, exchange: eventExchange, key: name, props: list.Append(nil)}
 }
 
 // Done publishes the events of a metadata change.
 func (a *Announcer) Done(by string, done func() []topology.Event) {
-	if a == nil || !a.hasBindings(a.VHost, eventExchange) {
+	if a == nil || !a.hasBindings(a.VHosts.Events, eventExchange) {
 		return
 	}
 	if events := done(); len(events) > 0 {
@@ -180,7 +187,7 @@ func (a *Announcer) Done(by string, done func() []topology.Event) {
 // Run implements zerolog.Hook: it publishes log lines to the log exchange.
 func (a *Announcer) Run(e *zerolog.Event, level zerolog.Level, text string) {
 	key, known := levels[level]
-	if a == nil || !known || !a.hasBindings(a.VHost, logExchange) {
+	if a == nil || !known || !a.hasBindings(a.VHosts.Log, logExchange) {
 		return
 	}
 	now := time.UnixMilli(a.Clock())
@@ -189,7 +196,7 @@ func (a *Announcer) Run(e *zerolog.Event, level zerolog.Level, text string) {
 		Present:     protocol.FlagContentType | protocol.FlagTimestamp | protocol.FlagHeaders,
 		ContentType: "text/plain", Timestamp: uint64(now.Unix()), Headers: protocol.Table{{Key: "node", Value: a.Name}}.Raw(),
 	}
-	a.offer(announcement{vhost: a.VHost, exchange: logExchange, key: key, props: list.Append(nil), body: []byte(line)})
+	a.offer(announcement{vhost: a.VHosts.Log, exchange: logExchange, key: key, props: list.Append(nil), body: []byte(line)})
 }
 
 // levels are RabbitMQ's names.

@@ -146,6 +146,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.Set("Allow", place.Allowed())
+	s.Origins.admit(h, r)
 	route := place.Route(r.Method)
 	switch {
 	case r.Method == http.MethodOptions:

@@ -90,13 +90,22 @@ func overviewRoutes() []route {
 // retention is how many seconds samples are kept, by kind of sample.
 var retention = api.Object{"global": []int{600, 3600, 28800, 86400}, "basic": []int{600, 3600}, "detailed": []int{600}}
 
+// labels returns tags as an object, also if there are none.
+func labels(tags map[string]string) api.Object {
+	o := api.Object{}
+	for name, value := range tags {
+		o[name] = value
+	}
+	return o
+}
+
 func (q *request) overview() (*api.Answer, error) {
 	s := q.Server
 	o := s.platform()
 	maps.Copy(o, api.Object{
 		"management_version": s.Version, "rates_mode": "basic", "sample_retention_policies": retention,
 		"exchange_types": exchangeTypes(), "product_version": s.Version, "product_name": s.Product,
-		"cluster_name": q.Catalog.ClusterName(s.Cluster), "cluster_tags": api.Object{}, "node_tags": api.Object{}, "node": s.Node,
+		"cluster_name": q.Catalog.ClusterName(s.Cluster), "cluster_tags": labels(s.ClusterTags), "node_tags": labels(s.NodeTags), "node": s.Node,
 		"disable_stats": q.Asked("disable_stats"), "default_queue_type": s.DefaultQueueType,
 		"is_op_policy_updating_enabled": true, "enable_queue_totals": false, "require_definition_json_extension": false,
 	})

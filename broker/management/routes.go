@@ -45,6 +45,8 @@ type Rules struct {
 	BodyMax int64
 	// Headers are set in every response.
 	Headers map[string]string
+	// Origins are the other sites whose pages may use the API.
+	Origins Origins
 	// PrivateReference restricts the API description to logged-in users.
 	PrivateReference bool
 	// FixedOperatorPolicies allows only the local operator to change operator policies.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/warrenmq/warren/broker/erlang"
@@ -44,6 +45,9 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 		if more, refusal = r.inspect(c, m); refusal != nil {
 			return nil, refusal
 		}
+	}
+	if r.env.Stamps.any() {
+		m.Props = r.env.Stamps.apply(m.Props, time.Now())
 	}
 	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
 	if refusal == nil && route.Held {

@@ -88,6 +88,7 @@ func (e *Env) old() bool { return e.Old != nil && e.Old() }
 // Settings are the values offered to connections, and their limits.
 type Settings struct {
 	FrameMax         uint32        // bytes; offered in connection.tune
+	InitialFrameMax  uint32        // bytes; the limit until then, if it is above protocol.FrameMinSize
 	ChannelMax       uint16        // offered in connection.tune
 	Heartbeat        uint16        // seconds; offered in connection.tune
 	MaxMessageSize   uint64        // bytes of a body
@@ -102,6 +103,8 @@ type Settings struct {
 	AddressConnectionMax int
 	// ConnectionRates are per-connection limits, per second; 0: none.
 	ConnectionRates [topology.Rates]int64
+	// Stamps are added to published messages.
+	Stamps Stamps
 }
 
 // Session is one connection.
@@ -161,7 +164,7 @@ func New(env *Env, conn net.Conn) *Session {
 	}
 	s.room = sync.NewCond(&s.mu)
 	s.logger = env.Logger.With().Uint64("conn", id).Str("peer", conn.RemoteAddr().String()).Logger()
-	s.frameMax = protocol.FrameMinSize
+	s.frameMax = max(env.InitialFrameMax, protocol.FrameMinSize)
 	s.reader.init(s)
 	s.writer.init(s)
 	return s

@@ -163,7 +163,7 @@ var loginSettings = slices.Concat([]Setting{
 },
 	audience("auth_oauth2"), audience("auth_oauth2.resource_servers.$name"), issuer("auth_oauth2"), issuer("auth_oauth2.oauth_providers.$provider"),
 	client("auth_http.ssl_options", "the HTTP service"), client("auth_ldap.ssl_options", "the LDAP servers"),
-	trustStore, client("trust_store.ssl_options", "the server of trust_store.url"),
+	trustStore, client("trust_store.ssl_options", "the server of trust_store.url"), client("definitions.tls", "the server of definitions"),
 	tlsRestrictions("ssl_options"), tlsRestrictions("management.ssl"), tlsRestrictions("prometheus.ssl"),
 )
 

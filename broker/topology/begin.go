@@ -43,6 +43,9 @@ func (e *Editor) createVHost(c *Catalog, name string, record *VHostRecord) meta.
 		record := ExchangeRecord{Type: x.kind, Durable: true, Internal: x.internal, User: internalUser}
 		txn.Ops = append(txn.Ops, put(key(sectionExchange, name, x.name), &record, false))
 	}
+	for _, own := range e.OwnExchanges[name] {
+		txn.Ops = append(txn.Ops, putOwnExchange(name, own))
+	}
 	for _, p := range e.VHostPolicies {
 		if p.VHosts.Match(name) {
 			txn.Ops = append(txn.Ops, put(key(sectionOperator, name, p.Name), &p.Record, false))

@@ -19,23 +19,24 @@ type Defaults struct {
 // ClusterID is the global parameter that uniquely identifies this cluster.
 const ClusterID = "internal_cluster_id"
 
-// EnsureInternalExchanges creates the internal topic exchanges of a vhost to which the broker itself publishes, unless they exist.
-func (e *Editor) EnsureInternalExchanges(ctx context.Context, vhost string, names ...string) error {
+// EnsureOwnExchanges creates those of Options.OwnExchanges that are missing in existing vhosts.
+func (e *Editor) EnsureOwnExchanges(ctx context.Context) error {
 	return e.edit(ctx, nil, func(c *Catalog) (meta.Txn, error) {
 		var txn meta.Txn
-		v := c.VHost(vhost)
-		if v == nil {
-			return txn, nil
-		}
-		for _, name := range names {
-			if k := key(sectionExchange, vhost, name); v.Exchange(name) == nil {
-				txn.Guards = append(txn.Guards, meta.Guard{Key: k})
-				record := ExchangeRecord{Type: "topic", Durable: true, Internal: true, User: internalUser}
-				txn.Ops = append(txn.Ops, put(k, &record, false))
+		for vhost, names := range e.OwnExchanges {
+			for _, name := range names {
+				if v := c.VHost(vhost); v != nil && v.Exchange(name) == nil {
+					txn.Guards = append(txn.Guards, meta.Guard{Key: key(sectionExchange, vhost, name)})
+					txn.Ops = append(txn.Ops, putOwnExchange(vhost, name))
+				}
 			}
 		}
 		return txn, nil
 	})
+}
+
+func putOwnExchange(vhost, name string) meta.Op {
+	return put(key(sectionExchange, vhost, name), &ExchangeRecord{Type: "topic", Durable: true, Internal: true, User: internalUser}, false)
 }
 
 // Bootstrap creates the first vhost and user, and the user's permissions, on a broker that has neither vhosts nor users. It is atomic: a

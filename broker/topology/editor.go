@@ -52,6 +52,10 @@ type Options struct {
 	Prepare func(ctx context.Context, copies int64) error
 	// DefaultQueueType is the type of a queue declared without one; "" is classic.
 	DefaultQueueType string
+	// RelaxedRedeclaration lets a declaration of a classic queue succeed if a quorum queue has that name.
+	RelaxedRedeclaration bool
+	// OwnExchanges are the names of the internal topic exchanges to which the broker itself publishes, by vhost. They are created with it.
+	OwnExchanges map[string][]string
 	// ConsumerTimeoutMs is how long a consumer of a quorum queue may take to acknowledge if neither queue nor policy specifies it: 0 is
 	// ConsumerTimeoutDefault, negative is unlimited.
 	ConsumerTimeoutMs int64

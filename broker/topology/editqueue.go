@@ -70,7 +70,7 @@ func (e *Editor) DeclareQueue(ctx context.Context, d QueueDeclaration, by Actor,
 		}
 		if have := v.Queue(name); have != nil {
 			found = have
-			return existsPlan(key(sectionQueue, v.Name, name), have.Revision), orNil(equivalentQueue(have, want))
+			return existsPlan(key(sectionQueue, v.Name, name), have.Revision), orNil(e.equivalentQueue(have, want))
 		}
 		if refusal := check.Overlong("queue name", name); refusal != nil {
 			return meta.Txn{}, refusal
@@ -164,10 +164,13 @@ func (q *Queue) Locked(by Owner) *protocol.Error {
 	return nil
 }
 
-func equivalentQueue(have, want *Queue) *protocol.Error {
+func (e *Editor) equivalentQueue(have, want *Queue) *protocol.Error {
 	where := check.QueueName(have.VHost, have.Name)
 	if have.Exclusive != want.Exclusive || have.Exclusive && have.Owner != want.Owner {
 		return locked(have)
+	}
+	if e.RelaxedRedeclaration && have.Type == "quorum" && want.Type == "classic" {
+		return check.EquivalentAcrossTypes(where, have.Table, want.Table)
 	}
 	return cmp.Or(
 		check.EquivalentFlag("durable", where, have.Durable, want.Durable),

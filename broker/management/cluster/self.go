@@ -90,6 +90,8 @@ type Identity struct {
 	Settings         func() map[string]string // what the operator has set, without secrets
 	Forbidden        map[string]bool          // deprecated features that are not permitted
 	Started          time.Time
+
+	ClusterTags, NodeTags map[string]string // the operator's labels
 }
 
 // Listener is an address that a node listens on.

@@ -21,6 +21,18 @@ func EquivalentArguments(queueType, where string, have, want protocol.Table) *pr
 	return nil
 }
 
+// EquivalentAcrossTypes compares the arguments that matter when a quorum queue is redeclared as a classic one.
+func EquivalentAcrossTypes(where string, have, want protocol.Table) *protocol.Error {
+	for _, name := range []string{
+		"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-expires", "x-max-length", "x-max-length-bytes", "x-single-active-consumer", "x-message-ttl",
+	} {
+		if refusal := EquivalentArgument(name, where, have, want); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
 // EquivalentArgument compares one argument of a redeclaration.
 func EquivalentArgument(name, where string, have, want protocol.Table) *protocol.Error {
 	old, hadOne := have.Get(name)

@@ -40,11 +40,8 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), DefaultQueueType: v.Text("default_queue_type"),
 		MaxConnections: v.Int("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
 		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
-		Session: session.Settings{
-			FrameMax: uint32(v.Bytes("frame_max")), ChannelMax: channelMax(v), MaxMessageSize: v.Size("max_message_size"),
-			HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: v.Int("consumer_max_per_channel"),
-			AddressConnectionMax: v.Int("max_connections_per_address"),
-		},
+		ClusterTags: named(v, "cluster_tags.$name"), NodeTags: named(v, "node_tags.$name"), EventVHost: v.Text("event_exchange.vhost"),
+		RelaxedRedeclaration: v.Boolean("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration"), Session: connections(v),
 		Caps: broker.Caps{
 			VHosts: v.Number("vhost_max"), Exchanges: v.Number("cluster_exchange_limit"), Queues: v.Number("cluster_queue_limit"),
 			Channels: v.Int("channel_max_per_node"),
@@ -55,10 +52,8 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	if c.ConsumerTimeout = milliseconds(v.Number("consumer_timeout")); c.ConsumerTimeout == 0 {
 		c.ConsumerTimeout = -time.Millisecond // undefined, infinity
 	}
-	c.Session.Heartbeat = uint16(v.Number("heartbeat"))
 	c.NoHeartbeat = c.Session.Heartbeat == 0
 	c.Mechanisms = texts(v, "auth_mechanisms.$name")
-	c.Session.ConnectionRates = connectionRates(v)
 	c.Usage = broker.UsageSettings{On: v.Boolean("usage.enabled"), Keep: v.Duration("usage.keep")}
 	c.Encryption.Always = v.Boolean("encryption.new_vhosts")
 	defaults(v, &c)
@@ -98,6 +93,28 @@ func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(e
 	return c, err
 }
 
+// connections returns the settings of AMQP connections.
+func connections(v *settings.Values) session.Settings {
+	return session.Settings{
+		FrameMax: uint32(v.Bytes("frame_max")), InitialFrameMax: uint32(v.Bytes("initial_frame_max")), ChannelMax: channelMax(v),
+		MaxMessageSize: v.Size("max_message_size"), Heartbeat: uint16(v.Number("heartbeat")), ConnectionRates: connectionRates(v),
+		HandshakeTimeout: milliseconds(v.Number("handshake_timeout")), ConsumerMax: v.Int("consumer_max_per_channel"),
+		AddressConnectionMax: v.Int("max_connections_per_address"),
+		Stamps:               session.Stamps{Time: stamping(v, "set_header_timestamp"), Node: stamping(v, "set_header_routing_node"), NodeName: v.Text("node_name")},
+	}
+}
+
+// stamping returns what an incoming message interceptor does. Setting it to either value turns it on.
+func stamping(v *settings.Values, interceptor string) session.Stamping {
+	switch key := "message_interceptors.incoming." + interceptor + ".overwrite"; {
+	case !v.Said(key):
+		return session.StampNever
+	case v.Boolean(key):
+		return session.StampAlways
+	}
+	return session.StampIfAbsent
+}
+
 // PathPrefix returns the prefix of the HTTP API's paths, with a leading slash and no trailing one; "" if there is none.
 func PathPrefix(v *settings.Values) string {
 	return strings.TrimSuffix("/"+strings.Trim(v.Text("management.path_prefix"), "/"), "/")
@@ -110,6 +127,16 @@ func texts(v *settings.Values, name string) (list []string) {
 		list = append(list, values[word].Text)
 	}
 	return list
+}
+
+// named returns the values of such a setting by those words.
+func named(v *settings.Values, name string) map[string]string {
+	all := map[string]string{}
+	_, values := v.Each(name)
+	for word, value := range values {
+		all[word] = value.Text
+	}
+	return all
 }
 
 // anonymous returns the user that ANONYMOUS logs in as; "none" if the user or the password is empty.

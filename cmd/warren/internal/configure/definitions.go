@@ -5,7 +5,6 @@ import (
 	"crypto/sha1" //nolint:gosec // an operator may want it, and it guards nothing
 	"crypto/sha256"
 	"crypto/sha512"
-	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -110,8 +109,8 @@ func markOf(list []broker.Definitions, algorithm string) string {
 
 // fetchDefinitions downloads the definitions. The server's certificate is verified unless the settings say otherwise.
 func fetchDefinitions(ctx context.Context, v *settings.Values) ([]byte, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: v.Text("definitions.tls.verify") == "verify_none"} //nolint:gosec // the operator says so
-	if _, err := loadFiles(v, "definitions.tls", config); err != nil {
+	config, err := clientTLS(v, "definitions.tls")
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, definitionTime)

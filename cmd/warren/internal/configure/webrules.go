@@ -19,6 +19,9 @@ func managementRules(v *settings.Values, failed func(error)) (r management.Rules
 		FixedOperatorPolicies: v.Boolean("management.restrictions.operator_policy_changes.disabled"), Headers: map[string]string{},
 		FixedReplicas: v.Boolean("management.restrictions.quorum_queue_replica_operations.disabled"),
 	}
+	if !v.Said("management.cors.allow_origins") {
+		r.Origins = management.Origins{Allowed: texts(v, "management.cors.allow_origins.$name"), MaxAge: v.Number("management.cors.max_age")}
+	}
 	var proxy *tokenProxy
 	if r.Login, proxy, err = pageLogin(v, failed); proxy != nil {
 		r.Tokens = proxy

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -212,6 +214,10 @@ func clusterStatus(c *call) (output, error) {
 	}
 	var b strings.Builder
 	section(&b, "Basics", "Cluster name: "+o.Cluster, fmt.Sprintf("Total CPU cores available cluster-wide: %d", s.allCores))
+	tags := each(slices.Sorted(maps.Keys(o.Tags)), func(name string) []string { return []string{name, o.Tags[name]} })
+	if len(tags) > 0 {
+		section(&b, "Cluster Tags", each(tags, func(tag []string) string { return strings.Join(tag, ": ") })...)
+	}
 	section(&b, "Disk Nodes", s.disk...)
 	section(&b, "Running Nodes", s.running...)
 	section(&b, "Versions", s.versionLines...)
@@ -238,7 +244,7 @@ func clusterStatus(c *call) (output, error) {
 		section(&b, "Groups", lines...)
 	}
 	return output{text: b.String(), value: object{
-		"cluster_name": o.Cluster, "disk_nodes": s.disk, "running_nodes": s.running, "alarms": s.alarms, "partitions": object{}, "cluster_tags": []string{},
+		"cluster_name": o.Cluster, "disk_nodes": s.disk, "running_nodes": s.running, "alarms": s.alarms, "partitions": object{}, "cluster_tags": append([][]string{}, tags...),
 		"listeners": s.listeners, "cpu_cores": s.cores, "maintenance_status": s.maintenance, "versions": s.versions, "groups": groups,
 		"feature_flags": features,
 	}}, nil

@@ -61,7 +61,10 @@ func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (str
 		}
 		over = duration(seconds)
 	}
-	const vhost = "/"
+	vhost, err := c.vhostOfExchange(exchange)
+	if err != nil {
+		return err
+	}
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())
 	queue := api("queues", vhost, name)
 	// Durable, because a broker may forbid transient queues.
@@ -142,4 +145,16 @@ func (m *peekedMessage) table() output {
 		}
 	}
 	return o
+}
+
+// vhostOfExchange finds one of the broker's own exchanges. If settings have moved it, the one in / is left over.
+func (c *call) vhostOfExchange(name string) (string, error) {
+	var list []struct{ VHost, Name string }
+	err := c.client.get(api("exchanges")+"?columns=vhost,name", &list)
+	for _, x := range list {
+		if x.Name == name && x.VHost != "/" {
+			return x.VHost, nil
+		}
+	}
+	return "/", err
 }

@@ -93,6 +93,7 @@ const diskLimit = "disk_free_limit.absolute"
 type overviewOf struct {
 	Node      string                                       `json:"node"`
 	Cluster   string                                       `json:"cluster_name"`
+	Tags      map[string]string                            `json:"cluster_tags"`
 	Version   string                                       `json:"rabbitmq_version"`
 	Product   string                                       `json:"product_version"`
 	Totals    struct{ Connections, Exchanges, Queues int } `json:"object_totals"`

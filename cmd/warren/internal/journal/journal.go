@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -36,7 +38,8 @@ func Open(v *settings.Values) (*Journal, error) {
 		j.outputs = append(j.outputs, key+".level")
 		outputs = append(outputs, logs.Output{Writer: w, JSON: v.Text(key+".formatter") == "json"})
 	}
-	if v.Boolean("log.console") {
+	var ignored error
+	if v.Boolean("log.console") || v.Boolean("log.journald") || v.Boolean("log.syslog") {
 		add(j.outlet(os.Stdout, "<stdout>"), "log.console")
 		j.Names = append(j.Names, "<stdout>")
 	}
@@ -45,6 +48,7 @@ func Open(v *settings.Values) (*Journal, error) {
 		if err != nil {
 			return nil, err
 		}
+		file.rotation, ignored = readRotation(v)
 		add(j.outlet(file, file.name), "log.file")
 		j.Names = append(j.Names, file.name)
 	}
@@ -60,7 +64,15 @@ func Open(v *settings.Values) (*Journal, error) {
 		}
 		j.Audit = audit.New(j.outlet(file, file.name))
 	}
-	return j, j.Reload(v)
+	err := j.Reload(v)
+	logger := j.Area("default")
+	if ignored != nil {
+		logger.Warn().Msg(ignored.Error())
+	}
+	if v.Boolean("log.syslog") {
+		logger.Warn().Msg("log.syslog: nothing is sent to a syslog server; the log goes to standard output, from where systemd or a collector can pass it on")
+	}
+	return j, err
 }
 
 // outlet wraps an output. Its failure is reported on standard error, and the lines that it missed in the log.
@@ -150,9 +162,13 @@ func (j *Journal) Close() (err error) {
 
 // logFile is a file that lines are appended to. It may be a pipe without a reader: reopen waits neither for a write nor for a reader.
 type logFile struct {
-	name string
-	file atomic.Pointer[os.File]
+	name     string
+	file     atomic.Pointer[os.File]
+	rotation *rotation // nil: none
+	stuck    bool      // the last rotation has failed. owner: Write
 }
+
+const fileMode = 0o640
 
 // reopen opens or reopens the file by its name. If that fails, the previous file stays in use.
 func (f *logFile) reopen() error {
@@ -163,7 +179,7 @@ func (f *logFile) reopen() error {
 	}
 	err := os.MkdirAll(filepath.Dir(f.name), 0o750)
 	if err == nil {
-		file, err = os.OpenFile(f.name, flags, 0o640) //nolint:gosec // the operator names it
+		file, err = os.OpenFile(f.name, flags, fileMode)
 	}
 	if err != nil {
 		return fmt.Errorf("the log file %s (log.file, log.audit, log.dir): %w", f.name, err)
@@ -176,6 +192,9 @@ func (f *logFile) reopen() error {
 
 // Write implements io.Writer. If the file is replaced during a write, the rest goes to the new one.
 func (f *logFile) Write(line []byte) (written int, err error) {
+	if f.rotation != nil {
+		f.rotateIfDue()
+	}
 	for {
 		file := f.file.Load()
 		n, err := file.Write(line[written:])
@@ -183,6 +202,27 @@ func (f *logFile) Write(line []byte) (written int, err error) {
 			return written, err
 		}
 	}
+}
+
+// rotateIfDue rotates the file. While that fails, lines go to the file that is open.
+func (f *logFile) rotateIfDue() {
+	open, err := f.file.Load().Stat()
+	if err != nil || !f.rotation.isDue(open, time.Now()) {
+		return
+	}
+	switch named, unknown := os.Lstat(f.name); {
+	case unknown == nil && named.Mode()&fs.ModeSymlink != 0: // such as /dev/stdout
+		return
+	case unknown == nil && os.SameFile(open, named): // otherwise it has been moved aside already
+		err = f.rotation.rotate(f.name)
+	}
+	if err == nil {
+		err = f.reopen()
+	}
+	if err != nil && !f.stuck {
+		fmt.Fprintln(os.Stderr, "warren: the log file cannot be rotated:", err)
+	}
+	f.stuck = err != nil
 }
 
 // SetNamedLevel changes the level of an area, by the names that settings have.

@@ -1,0 +1,55 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// Stamps say what is added to every published message, like RabbitMQ's incoming message interceptors. The zero value adds nothing.
+type Stamps struct {
+	// Time is for the header timestamp_in_ms and the property timestamp.
+	Time Stamping
+	// Node is for the header x-routed-by, whose value is NodeName.
+	Node     Stamping
+	NodeName string
+}
+
+// Stamping says whether a value is added to a message.
+type Stamping uint8
+
+// The ways of stamping.
+const (
+	StampNever    Stamping = iota
+	StampIfAbsent          // the publisher's own value stays
+	StampAlways
+)
+
+func (s *Stamps) any() bool { return s.Time != StampNever || s.Node != StampNever }
+
+// apply returns a copy of the properties that has the stamps.
+func (s *Stamps) apply(p protocol.Properties, now time.Time) protocol.Properties {
+	headers, _ := p.Headers()
+	headers = s.Time.header(headers, "timestamp_in_ms", now.UnixMilli())
+	headers = s.Node.header(headers, "x-routed-by", s.NodeName)
+	p = protocol.AppendWithHeaders(nil, p, headers)
+	if _, present := p.Timestamp(); s.Time.sets(present) {
+		p = protocol.AppendWithTimestamp(nil, p, uint64(now.Unix()))
+	}
+	return p
+}
+
+func (s Stamping) sets(present bool) bool { return s == StampAlways || s == StampIfAbsent && !present }
+
+// header returns the headers with a stamp. The given ones are borrowed, and not changed.
+func (s Stamping) header(headers protocol.RawTable, name string, value any) protocol.RawTable {
+	_, present := headers.Lookup(name)
+	if !s.sets(present) {
+		return headers
+	}
+	if present {
+		headers = without(headers, name)
+	}
+	return protocol.AppendField(slices.Clip(headers), name, value)
+}
