@@ -75,5 +75,31 @@ func (s *Store) copyTo(dir string, further []string) error {
 			return err
 		}
 	}
+	if err := markCopy(fs, dir); err != nil {
+		return err
+	}
 	return syncDirIn(fs, dir)
+}
+
+// markCopy writes the synced mark of a new copy: the end of its log. Without it, a log that is cut off later would pass for a crash.
+func markCopy(fs vfs.FS, dir string) error {
+	known, err := readManifest(fs, dir)
+	if err != nil {
+		return err
+	}
+	files, err := readWALsFrom(fs, dir, known.log)
+	if err != nil {
+		return err
+	}
+	var end syncPoint
+	for i := range files {
+		if f := &files[i]; f.Records > 0 {
+			end = syncPoint{end: f.End, file: f.Number}
+		}
+	}
+	mark, err := openSynced(fs, dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(mark.note(end), mark.file.Sync(), mark.file.Close())
 }

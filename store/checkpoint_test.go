@@ -2,7 +2,11 @@ package store
 
 import (
 	"errors"
+	"io"
+	"os"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -71,4 +75,59 @@ func TestACloseEndsACheckpoint(t *testing.T) {
 			t.Errorf("there are %q", names)
 		}
 	})
+}
+
+// TestACheckpointThatLosesItsEndIsRefused, as after an interrupted transfer.
+func TestACheckpointThatLosesItsEndIsRefused(t *testing.T) {
+	for what, harm := range map[string]func(fs vfs.FS, log string){
+		"removed": func(fs vfs.FS, log string) { must(t, fs.Remove(log)) },
+		"cut": func(fs vfs.FS, log string) {
+			must(t, vfs.LimitedCopy(fs, log, "shorter", 2000))
+			must(t, fs.Rename("shorter", log))
+		},
+	} {
+		fs := vfs.NewMem()
+		s := openAt(t, fs)
+		for _, key := range []string{"x1", "x2", "x3"} {
+			s.set(t, key, strings.Repeat("v", 1000))
+		}
+		must(t, s.Checkpoint("copy"))
+		must(t, s.Close())
+		harm(fs, fs.PathJoin("copy", fs.PathBase(slices.Max(filesOf(t, fs, ".log")))))
+		found, err := Verify(fs, "copy")
+		must(t, err)
+		if _, err := Open("copy", Options{FS: fs}); !errors.Is(err, ErrDamaged) || len(found.Damage) == 0 {
+			t.Errorf("its log is %s: opening: %v; verifying: %v", what, err, found.Damage)
+		}
+	}
+}
+
+// unwritable is a file system that was mounted read-only.
+type unwritable struct{ vfs.FS }
+
+func (unwritable) Lock(name string) (io.Closer, error) {
+	return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EROFS}
+}
+
+// TestReadingNeedsNoNewLock: it leaves none in a copy, and works where none can be taken. A directory that is in use is still refused.
+func TestReadingNeedsNoNewLock(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	s.set(t, "x", "y")
+	must(t, s.Checkpoint("copy"))
+	if _, err := Verify(fs, "data"); !errors.Is(err, ErrInUse) {
+		t.Errorf("while it is in use: %v", err)
+	}
+	must(t, s.Close())
+	for dir, in := range map[string]vfs.FS{"copy": fs, "data": unwritable{fs}} {
+		_, err := Verify(in, dir)
+		must(t, err)
+		s, err := Open(dir, Options{FS: in, ReadOnly: true})
+		must(t, err)
+		s.want(t, "x", "y")
+		must(t, s.Close())
+	}
+	if _, err := fs.Stat(fs.PathJoin("copy", lockFile)); err == nil {
+		t.Error("the copy has a lock file")
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -87,9 +86,6 @@ type commit struct {
 // pendingMax bounds the batches that wait for their sync; beyond it Commit blocks.
 const pendingMax = 256
 
-// ErrInUse is returned for a directory that another process holds.
-var ErrInUse = errors.New("the data directory is in use by another process")
-
 // Open opens a data directory, and creates it if necessary.
 func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
@@ -107,7 +103,11 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := makeDir(dir, &o); err != nil {
 		return nil, err
 	}
-	lock, err := checkAndLock(dir, o.FS)
+	locking := o.FS
+	if o.ReadOnly {
+		locking = onlyReading{o.FS}
+	}
+	lock, err := checkAndLock(dir, locking)
 	if err != nil {
 		return nil, err
 	}
@@ -147,38 +147,6 @@ func makeDir(dir string, o *Options) error {
 	return nil
 }
 
-// checkAndLock checks and locks a directory. A rejected directory is left unchanged: it does not even get a lock file.
-func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
-	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // not in use
-		if err := checkFiles(fs, dir); err != nil {
-			return nil, err
-		}
-	}
-	lock, err := lockDir(dir, fs)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkFiles(fs, dir); err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	return lock, nil
-}
-
-// lockFile is what Pebble locks.
-const lockFile = "LOCK"
-
-func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
-	lock, err := pebble.LockDirectory(dir, fsys)
-	var path *fs.PathError
-	switch {
-	case errors.As(err, &path): // the lock file could not be created
-		return nil, fmt.Errorf("locking the data directory %s: %w", dir, err)
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
-	}
-	return lock, nil
-}
-
 func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	var promised syncPoint
 	known, err := readManifest(o.FS, dir)
@@ -193,7 +161,7 @@ func open(dir string, o *Options, lock *pebble.Lock) (*Store, error) {
 	s := &Store{dir: dir, lock: lock, say: o.Log, readOnly: o.ReadOnly, failure: &failure{fatal: o.Fatal}, pending: make(chan commit, pendingMax), pacer: newPacer()}
 	s.stall.opened, s.stall.now = o.now(), o.now
 	d := &disk{FS: o.FS, dir: dir, failure: s.failure, now: o.now}
-	if err == nil && o.FS == vfs.Default {
+	if err == nil && o.FS == vfs.Default && !o.ReadOnly {
 		d.lock, err = identifyPath(o.FS.PathJoin(dir, lockFile))
 	}
 	if err == nil {

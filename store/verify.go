@@ -25,10 +25,10 @@ type Findings struct {
 // Verify reads the write-ahead log and the tables of a directory that is not in use, block by block. Values in blob files are checked when
 // they are read: see package entries.
 func Verify(fs vfs.FS, dir string) (f Findings, err error) {
-	lock, err := checkAndLock(dir, fs)
+	lock, err := checkAndLock(dir, onlyReading{fs})
 	if errors.Is(err, ErrDamaged) {
 		f.Damage = append(f.Damage, err)
-		lock, err = lockDir(dir, fs)
+		lock, err = lockDir(dir, onlyReading{fs})
 	}
 	if err != nil {
 		return f, err

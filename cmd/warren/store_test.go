@@ -403,3 +403,15 @@ func TestADamagedGroupRefusesAndOthersServe(t *testing.T) {
 		t.Errorf("%d queues of %d are found, exit code %d, said %q", len(found), want, code, said)
 	}
 }
+
+// TestBackupsLeaveTheRoomThatTheBrokerWants, which the command's own settings do not tell.
+func TestBackupsLeaveTheRoomThatTheBrokerWants(t *testing.T) {
+	dir := t.TempDir()
+	p := run(t, dir, "--data-dir", "data", "--disk-free-limit-absolute", "1PB")
+	for _, args := range [][]string{{"store", "backup", "--data-dir", "data", "copy"}, {"backup", "--data-dir", "data", "file"}} {
+		if b := launch(t, dir, args...); b.ends() != 1 || !strings.Contains(b.stderr.String(), "have to stay so") {
+			t.Errorf("%q: %s", args, b.stderr.String())
+		}
+	}
+	p.stop()
+}

@@ -44,7 +44,7 @@ func Backup(args []string) error {
 	}
 	nodes, end, err := stores(ctx, values)
 	if err == nil {
-		err = errors.Join(writeBackup(ctx, nodes, file, leaveFree(values, file)), end())
+		err = errors.Join(writeBackup(ctx, nodes, file, leaveFree(ctx, values, file)), end())
 	}
 	return orInterrupted(ctx, err, "there is no backup")
 }

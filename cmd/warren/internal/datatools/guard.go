@@ -74,14 +74,14 @@ func existing(dir string) string {
 	}
 }
 
-// leaveFree returns how much space a backup must leave free where it is written: on the disk of the broker's own data, one and a half times
+// LeaveFree returns how much space a backup must leave free where it is written: on the disk of the broker's own data, one and a half times
 // the limit at which publishers are blocked.
-func leaveFree(values *settings.Values, file string) uint64 {
+func LeaveFree(values *settings.Values, file string) uint64 {
 	data, err := os.Stat(values.Text("data_dir"))
 	if err != nil || file == "-" {
 		return 0
 	}
-	to, err := os.Stat(filepath.Dir(file))
+	to, err := os.Stat(existing(filepath.Dir(file)))
 	if err != nil || !backup.SameDisk(data, to) {
 		return 0
 	}

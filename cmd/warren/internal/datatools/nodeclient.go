@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -135,4 +136,14 @@ func (w *nodeClient) askQuickly(ctx context.Context, step string, with url.Value
 	ctx, cancel := context.WithTimeout(ctx, HoldMost)
 	defer cancel()
 	return w.ask(ctx, http.MethodPost, step, with, answer)
+}
+
+// leaveFree is LeaveFree by the settings of the running broker, or by this command's if they ask for more or no broker tells.
+func leaveFree(ctx context.Context, values *settings.Values, file string) (bytes uint64) {
+	client, _ := operatorClient(values)
+	path, err := filepath.Abs(file)
+	if err != nil || file == "-" || (&nodeClient{client: client}).ask(ctx, http.MethodGet, "leave-free", url.Values{"file": {path}}, &bytes) != nil {
+		return LeaveFree(values, file)
+	}
+	return max(bytes, LeaveFree(values, file))
 }

@@ -1,0 +1,63 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// ErrInUse is returned for a directory that another process holds.
+var ErrInUse = errors.New("the data directory is in use by another process")
+
+// checkAndLock checks and locks a directory. A rejected directory is left unchanged: it does not even get a lock file.
+func checkAndLock(dir string, fs vfs.FS) (*pebble.Lock, error) {
+	if _, err := fs.Stat(fs.PathJoin(dir, lockFile)); err != nil { // not in use
+		if err := checkFiles(fs, dir); err != nil {
+			return nil, err
+		}
+	}
+	lock, err := lockDir(dir, fs)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkFiles(fs, dir); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
+// lockFile is what Pebble locks.
+const lockFile = "LOCK"
+
+func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
+	lock, err := pebble.LockDirectory(dir, fsys)
+	var path *fs.PathError
+	switch {
+	case errors.As(err, &path): // the lock file could not be created
+		return nil, fmt.Errorf("locking the data directory %s: %w", dir, err)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
+	}
+	return lock, nil
+}
+
+// onlyReading is a file system for locking a directory that is not to be changed. It creates no lock file, which the broker's user might
+// not be allowed to open. Without that file, or on a read-only file system, no broker writes to the directory.
+type onlyReading struct{ vfs.FS }
+
+// Lock implements vfs.FS.
+func (r onlyReading) Lock(name string) (io.Closer, error) {
+	if _, err := r.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return io.NopCloser(nil), nil
+	}
+	lock, err := r.FS.Lock(name)
+	if errors.Is(err, syscall.EROFS) {
+		return io.NopCloser(nil), nil
+	}
+	return lock, err
+}
