@@ -286,6 +286,7 @@ func (b *Broker) startGroups() error {
 		env.Replies.Send, env.Replies.Ask = b.peers.Reply, b.waits
 		env.Replies.Old = env.Old
 		b.editor.Listen(env.DropOwnerless)
+		b.watchOrphans()
 		stirred := b.registry.Share(b.config.Cluster.FirstSession, b.peers.TellCounts)
 		b.sessions.Go(func() { b.tellTallies(stirred) })
 		b.sessions.Go(b.exchangeShares)

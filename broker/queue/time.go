@@ -11,6 +11,9 @@ func (s *Set) elapse(before int64) {
 	for q := s.alarms.first(); q != nil && q.armed <= s.now; q = s.alarms.first() {
 		missed := q.armed > before && s.now-q.armed > lateMs
 		s.alarms.remove(q)
+		if missed {
+			s.awaitAcks(q)
+		}
 		if missed && s.awaitsMetadata(q) {
 			s.alarms.set(q, s.now+graceMs)
 			continue
@@ -38,6 +41,14 @@ const (
 func (s *Set) awaitsMetadata(q *queue) bool {
 	c := q.config
 	return s.configured != 0 && (s.unusedTooLong(q) || !c.DeadLetter && c.Type != Relay && !c.Dedup && !q.refuses())
+}
+
+// awaitAcks gives that grace period to a queue's consumer timeouts, in a cluster: acknowledgements that were sent in time may have waited on
+// their node for a leader.
+func (s *Set) awaitAcks(q *queue) {
+	if s.configured != 0 && q.overdue != 0 {
+		q.overdue = max(q.overdue, s.now+graceMs)
+	}
 }
 
 // endUnused deletes a queue that has expired. The log may get to this late; from format.V3 on, messages that had expired by the queue's
@@ -70,6 +81,7 @@ func (s *Set) renewLeases() {
 		if q.config.Type != Quorum {
 			q.use(s.now)
 		}
+		s.awaitAcks(q)
 	}
 }
 

@@ -42,6 +42,30 @@ func TestCountsAfterAGroupHadNoLeader(t *testing.T) {
 	}
 }
 
+// TestConsumersOfAQueueDeletedWithoutALeader are cancelled, so that they can consume from the next of that name. Others stay.
+func TestConsumersOfAQueueDeletedWithoutALeader(t *testing.T) {
+	c := startTrio(t)
+	home, ch := c.nodes[1].channel(), c.nodes[2].channel()
+	cancelled := ch.NotifyCancel(make(chan string, 2))
+	for _, name := range []string{"deleted", "kept"} {
+		declared(t, home, name, amqp.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1, "x-queue-leader-locator": "client-local"})
+		_, err := ch.Consume(name, name, false, false, false, false, nil)
+		must(t, err)
+	}
+	c.nodes[1].kill()
+	_, err := c.nodes[0].channel().QueueDelete("deleted", false, false, false)
+	must(t, err)
+	if tag := soon(t, "a consumer is cancelled", cancelled); tag != "deleted" {
+		t.Errorf("the consumer of %q is cancelled", tag)
+	}
+	c.begin(1)
+	c.nodes[1].ready()
+	within(t, clusterPatience, "the other consumer is still there", func() bool {
+		q, err := c.nodes[2].channel().QueueDeclarePassive("kept", true, false, false, false, nil)
+		return err == nil && q.Consumers == 1
+	})
+}
+
 // TestNoDeclareOkForAQueueThatEndsWithItsNode: the node of a queue that is not durable is killed, and before anybody has noticed, clients
 // of another declare the queue, as those do that have just lost their connection. Who is told that it is there can use it.
 func TestNoDeclareOkForAQueueThatEndsWithItsNode(t *testing.T) {
