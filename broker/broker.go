@@ -363,7 +363,7 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 		}
 		conn = wrapped
 	}
-	ready, err := l.Prepare(b.running, conn)
+	ready, err := l.Prepare(b.running, listen.Direct(conn))
 	if err != nil {
 		env.Logger.Warn().Err(err).Str("peer", conn.RemoteAddr().String()).Msg("connection refused")
 		return

@@ -9,3 +9,6 @@ func HungUp(net.Conn) bool { return false }
 
 // Unread always returns 0: this system cannot report unread bytes.
 func Unread(net.Conn) int { return 0 }
+
+// Direct returns the connection as it is.
+func Direct(conn net.Conn) net.Conn { return conn }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/warrenmq/warren/broker/routing"
@@ -46,7 +47,7 @@ func (t *traffic) wrote(bytes int64) {
 
 // gathers reports whether the connection supports vectored writes.
 func (t *traffic) gathers() bool {
-	_, plain := t.Conn.(*net.TCPConn)
+	_, plain := t.Conn.(syscall.Conn) // the socket itself, not TLS or a proxy's header above it
 	return plain
 }
 
