@@ -136,7 +136,7 @@ func TestKeysThatHaveMovedAreFound(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch id := fmt.Sprint(current.Load()); r.URL.Path {
 		case "/.well-known/openid-configuration":
-			_, _ = io.WriteString(w, `{"jwks_uri": "https://`+r.Host+"/"+id+`"}`) //nolint:gosec // no browser reads it
+			_, _ = io.WriteString(w, `{"jwks_uri": "https://`+r.Host+"/"+id+`"}`)
 		case "/" + id:
 			_, _ = io.WriteString(w, s.set(id, ""))
 		default:
