@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
@@ -55,16 +54,15 @@ func (c *Config) announcedIn() events.VHosts {
 	return events.VHosts{Events: cmp.Or(c.EventVHost, c.Defaults.VHost), Log: c.Defaults.VHost}
 }
 
-// makeEventVHost creates Config.EventVHost if it is missing.
-func (b *Broker) makeEventVHost(ctx context.Context) error {
+// makeEventVHost creates Config.EventVHost if it is missing. The broker can do without it. Definitions come first: they may say how it is made.
+func (b *Broker) makeEventVHost(ctx context.Context) {
 	name := b.config.EventVHost
 	if name == "" || b.editor.Catalog().VHost(name) != nil {
-		return nil
+		return
 	}
 	if _, err := b.editor.PutVHost(ctx, name, func(*topology.VHostRecord) {}); err != nil {
-		return fmt.Errorf("making the vhost for events: %w", err)
+		b.config.Logger.Warn().Err(err).Str("vhost", name).Msg("the vhost for events cannot be made: there are no events until it exists")
 	}
-	return nil
 }
 
 // tellAlarm announces that an alarm was raised or cleared.

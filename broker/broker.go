@@ -147,9 +147,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.importDefinitions(ctx); err != nil {
 		return err
 	}
-	if err := b.makeEventVHost(ctx); err != nil {
-		return err
-	}
+	b.makeEventVHost(ctx)
 	return b.serveAll(ctx)
 }
 

@@ -21,6 +21,8 @@ const (
 const (
 	// FrameOverhead is the size of a frame without its payload: type, channel, size and end octet. A body frame carries at most frame-max minus this.
 	FrameOverhead = frameHead + 1
+	// HeaderOverhead is the size of a content header frame without its properties: the frame's own bytes, class, weight and body size.
+	HeaderOverhead = FrameOverhead + 12
 	// FrameMinSize is the smallest frame-max a peer may ask for, and the frame size limit before connection.tune (RabbitMQ's value; spec 4.2.3 has 4096).
 	FrameMinSize = 8192
 

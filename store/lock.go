@@ -47,7 +47,7 @@ func lockDir(dir string, fsys vfs.FS) (*pebble.Lock, error) {
 }
 
 // onlyReading is a file system for locking a directory that is not to be changed. It creates no lock file, which the broker's user might
-// not be allowed to open. Without that file, or on a read-only file system, no broker writes to the directory.
+// not be allowed to open. Without that file no broker uses the directory.
 type onlyReading struct{ vfs.FS }
 
 // Lock implements vfs.FS.
@@ -57,7 +57,7 @@ func (r onlyReading) Lock(name string) (io.Closer, error) {
 	}
 	lock, err := r.FS.Lock(name)
 	if errors.Is(err, syscall.EROFS) {
-		return io.NopCloser(nil), nil
+		return lockShared(name)
 	}
 	return lock, err
 }

@@ -47,7 +47,7 @@ func (r *reader) resolve(c *channel, m *message.Message) (*routing.Route, *proto
 		}
 	}
 	if r.env.Stamps.any() {
-		m.Props = r.env.Stamps.apply(m.Props, time.Now())
+		m.Props = r.env.Stamps.apply(m.Props, time.Now(), r.env.FrameMax)
 	}
 	route, refusal := r.publisher.Route(m.RoutingKey, more, protocol.Properties(m.Props))
 	if refusal == nil && route.Held {

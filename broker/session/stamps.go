@@ -28,14 +28,17 @@ const (
 
 func (s *Stamps) any() bool { return s.Time != StampNever || s.Node != StampNever }
 
-// apply returns a copy of the properties that has the stamps.
-func (s *Stamps) apply(p protocol.Properties, now time.Time) protocol.Properties {
-	headers, _ := p.Headers()
+// apply returns a copy of the properties that has the stamps; or the properties themselves, if no client could receive the copy.
+func (s *Stamps) apply(own protocol.Properties, now time.Time, frameMax uint32) protocol.Properties {
+	headers, _ := own.Headers()
 	headers = s.Time.header(headers, "timestamp_in_ms", now.UnixMilli())
 	headers = s.Node.header(headers, "x-routed-by", s.NodeName)
-	p = protocol.AppendWithHeaders(nil, p, headers)
+	p := protocol.Properties(protocol.AppendWithHeaders(nil, own, headers))
 	if _, present := p.Timestamp(); s.Time.sets(present) {
 		p = protocol.AppendWithTimestamp(nil, p, uint64(now.Unix()))
+	}
+	if int64(len(p))+protocol.HeaderOverhead > int64(frameMax) {
+		return own
 	}
 	return p
 }

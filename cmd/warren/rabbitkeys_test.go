@@ -45,6 +45,7 @@ func TestPublishedMessagesAreStamped(t *testing.T) {
 		{fmt.Sprintf(lines, false), amqp.Publishing{}, "now rabbit@localhost now <nil>  "},
 		{fmt.Sprintf(lines, false), own, "7 me 8 yes t m"},
 		{fmt.Sprintf(lines, true), own, "now rabbit@localhost now yes t m"},
+		{fmt.Sprintf(lines, true) + "frame_max = 8192\n", amqp.Publishing{Headers: amqp.Table{"fills": strings.Repeat("x", 8140)}}, "<nil> <nil> none <nil>  "}, // not RabbitMQ's
 		{"message_interceptors.incoming.set_header_routing_node.overwrite = true\n", own, "7 rabbit@localhost 8 yes t m"},
 	} {
 		ch := enter(t, c.file).channel("/")
@@ -188,6 +189,7 @@ func TestDefinitionsMayBindToTheExchangeOfEvents(t *testing.T) {
 		i.must("rabbitmq-diagnostics consume_event_stream --duration 0.01")
 		p.stop()
 	}
+	enter(t, "event_exchange.vhost = audit\nvhost_max = 1\n").logs("the vhost for events cannot be made")
 	e := enter(t, "event_exchange.vhost = audit\n")
 	if status, said := e.api("app", "app", http.MethodGet, "/exchanges/audit/amq.rabbitmq.event", ""); status != http.StatusOK {
 		t.Errorf("without definitions: %d %s", status, said)

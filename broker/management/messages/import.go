@@ -35,8 +35,7 @@ const (
 
 // A message's properties must fit into one frame.
 const (
-	headerOverhead = protocol.FrameOverhead + 12 // the frame's own bytes, and the class, weight and body size
-	deathsRoom     = 4096                        // for what dead-lettering has added to properties that just fitted
+	deathsRoom = 4096 // for what dead-lettering has added to properties that just fitted
 )
 
 // refusedLine is a line whose message was rejected.
@@ -173,7 +172,7 @@ func (in *messageImport) check(m *jsonline.Message) error {
 	if size, most := uint64(len(m.Body)), in.MessageMax(); size > most {
 		return fmt.Errorf("the message has %d bytes; %d are the most", size, most)
 	}
-	room := int64(in.FrameMax()) - headerOverhead
+	room := int64(in.FrameMax()) - protocol.HeaderOverhead
 	if _, died := forward.HomeOf(&m.Message); died {
 		room += deathsRoom
 	}

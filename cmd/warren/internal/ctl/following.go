@@ -11,12 +11,14 @@ import (
 	"time"
 )
 
+const eventExchange = "amq.rabbitmq.event"
+
 // Commands that stream a broker's events or its log. They read from a temporary queue, over the HTTP API.
 var followCommands = []*command{
 	{name: "consume_event_stream", group: healthGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
 		help: "Prints what happens in the broker, an object of JSON each; the pattern is that of a topic",
 		run: func(c *call) (output, error) {
-			return output{}, c.follow("amq.rabbitmq.event", cmp.Or(c.more["pattern"], "#"), eventLine)
+			return output{}, c.follow(eventExchange, cmp.Or(c.more["pattern"], "#"), eventLine)
 		}},
 	{name: "log_tail_stream", group: healthGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
 		run: func(c *call) (output, error) {
@@ -61,10 +63,7 @@ func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (str
 		}
 		over = duration(seconds)
 	}
-	vhost, err := c.vhostOfExchange(exchange)
-	if err != nil {
-		return err
-	}
+	vhost := c.vhostOfExchange(exchange)
 	name := fmt.Sprintf("%s.%d.%d", c.cmd.name, os.Getpid(), time.Now().UnixNano())
 	queue := api("queues", vhost, name)
 	// Durable, because a broker may forbid transient queues.
@@ -147,14 +146,12 @@ func (m *peekedMessage) table() output {
 	return o
 }
 
-// vhostOfExchange finds one of the broker's own exchanges. If settings have moved it, the one in / is left over.
-func (c *call) vhostOfExchange(name string) (string, error) {
-	var list []struct{ VHost, Name string }
-	err := c.client.get(api("exchanges")+"?columns=vhost,name", &list)
-	for _, x := range list {
-		if x.Name == name && x.VHost != "/" {
-			return x.VHost, nil
-		}
+// vhostOfExchange returns where the broker has one of its own exchanges. If it does not tell its settings, that is /.
+func (c *call) vhostOfExchange(name string) string {
+	settings, _ := c.settingsInForce()
+	vhost, _ := settings["default_vhost"].(string)
+	if moved, _ := settings["event_exchange.vhost"].(string); name == eventExchange && moved != "" {
+		return moved
 	}
-	return "/", err
+	return cmp.Or(vhost, "/")
 }

@@ -251,17 +251,23 @@ func nodeStatus(c *call) (output, error) {
 
 // environment shows the settings as the broker reports them, with secrets masked.
 func environment(c *call) (output, error) {
-	var settings object
-	if err := c.client.get("/control/settings", &settings); err != nil {
-		if err := c.client.get(api("config", "effective"), &settings); err != nil {
-			return output{}, asData(err)
-		}
+	settings, err := c.settingsInForce()
+	if err != nil {
+		return output{}, asData(err)
 	}
 	var b strings.Builder
 	for _, key := range sorted(settings) {
 		fmt.Fprintf(&b, "%s = %s\n", key, text(settings[key]))
 	}
 	return output{text: b.String(), value: settings}, nil
+}
+
+// settingsInForce asks the control socket, or else the HTTP API.
+func (c *call) settingsInForce() (settings object, err error) {
+	if err = c.client.get("/control/settings", &settings); err != nil {
+		err = c.client.get(api("config", "effective"), &settings)
+	}
+	return settings, err
 }
 
 // control sends a command that only the local operator may use.

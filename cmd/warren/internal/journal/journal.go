@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -53,10 +52,12 @@ func Open(v *settings.Values) (*Journal, error) {
 		j.Names = append(j.Names, file.name)
 	}
 	j.Book = logs.New(nil, outputs...)
-	switch name := v.Text("log.audit"); name {
-	case "":
-	case "-":
+	switch name := v.Text("log.audit"); {
+	case name == "":
+	case name == "-":
 		j.Audit = audit.New(j.Book)
+	case len(j.files) > 0 && j.files[0].isAt(pathOf(v, name)): // one writer, which may rotate the file
+		j.Audit = audit.New(j.outlets[len(j.outlets)-1])
 	default:
 		file, err := j.open(v, name)
 		if err != nil {
@@ -87,11 +88,16 @@ func (j *Journal) outlet(to io.Writer, name string) *outlet {
 	return o
 }
 
-func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
+// pathOf returns where a log file of a name is.
+func pathOf(v *settings.Values, name string) string {
 	if dir := v.Text("log.dir"); dir != "" && !filepath.IsAbs(name) {
-		name = filepath.Join(dir, name)
+		return filepath.Join(dir, name)
 	}
-	file := &logFile{name: name}
+	return name
+}
+
+func (j *Journal) open(v *settings.Values, name string) (*logFile, error) {
+	file := &logFile{name: pathOf(v, name)}
 	if err := file.reopen(); err != nil {
 		return nil, err
 	}
@@ -204,16 +210,23 @@ func (f *logFile) Write(line []byte) (written int, err error) {
 	}
 }
 
+// isAt reports whether a path names the file that is open.
+func (f *logFile) isAt(path string) bool {
+	open, unknown := f.file.Load().Stat()
+	named, err := os.Stat(path)
+	return unknown == nil && err == nil && os.SameFile(open, named)
+}
+
 // rotateIfDue rotates the file. While that fails, lines go to the file that is open.
 func (f *logFile) rotateIfDue() {
 	open, err := f.file.Load().Stat()
 	if err != nil || !f.rotation.isDue(open, time.Now()) {
 		return
 	}
-	switch named, unknown := os.Lstat(f.name); {
-	case unknown == nil && named.Mode()&fs.ModeSymlink != 0: // such as /dev/stdout
+	if _, err := os.Readlink(f.name); err == nil { // such as /dev/stdout
 		return
-	case unknown == nil && os.SameFile(open, named): // otherwise it has been moved aside already
+	}
+	if f.isAt(f.name) { // otherwise it has been moved aside already
 		err = f.rotation.rotate(f.name)
 	}
 	if err == nil {

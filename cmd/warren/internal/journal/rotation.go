@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type rotation struct {
 	count    int       // of files that are kept
 	compress bool
 
+	checked     time.Time // before the last line; zero: none was written yet
 	compressing sync.WaitGroup
 }
 
@@ -37,12 +39,15 @@ func readRotation(v *settings.Values) (*rotation, error) {
 	return &rotation{size: v.Number(prefix + "size"), schedule: at, count: v.Int(prefix + "count"), compress: v.Boolean(prefix + "compress")}, err
 }
 
-// isDue reports whether a file is to be rotated before the next line.
+// isDue reports whether a file is to be rotated before the next line. The file's own time counts only for the lines of an earlier process:
+// the file system's clock may be behind, and the moment would then come again and again.
 func (r *rotation) isDue(file fs.FileInfo, now time.Time) bool {
+	since := cmp.Or(r.checked, file.ModTime())
+	r.checked = now
 	if !file.Mode().IsRegular() || file.Size() == 0 {
 		return false
 	}
-	return r.size > 0 && file.Size() >= r.size || r.schedule != nil && r.schedule.strikes(file.ModTime(), now)
+	return r.size > 0 && file.Size() >= r.size || r.schedule != nil && r.schedule.strikes(since, now)
 }
 
 // rotate moves a file aside, and removes the oldest.

@@ -11,13 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/warrenmq/warren/broker/audit"
 	"github.com/warrenmq/warren/broker/settings"
 )
 
 // rotated opens a journal in a directory, with settings of log.file.rotation as pairs of key and value.
 func rotated(t *testing.T, dir string, pairs ...string) *Journal {
 	t.Helper()
-	flags := map[string]string{"log.console": "false", "log.file": filepath.Join(dir, "log")}
+	flags := map[string]string{"log.console": "false", "log.dir": dir, "log.file": "log", "log.audit": "./log"}
 	for i := 0; i < len(pairs); i += 2 {
 		flags["log.file.rotation."+pairs[i]] = pairs[i+1]
 	}
@@ -89,6 +90,34 @@ func TestALogOfYesterdayIsRotated(t *testing.T) {
 	}
 }
 
+// TestAFileSystemsClockMayBeBehind: the moment still comes once.
+func TestAFileSystemsClockMayBeBehind(t *testing.T) {
+	dir := t.TempDir()
+	f := rotated(t, dir, "date", "$ML", "count", "5").files[0]
+	must(t, os.WriteFile(f.name, []byte("old"), 0o600))
+	must(t, os.Chtimes(f.name, time.Time{}, time.Date(2028, time.February, 28, 23, 59, 0, 0, time.UTC)))
+	file, err := os.Stat(f.name)
+	must(t, err)
+	now := time.Date(2028, time.February, 29, 0, 0, 0, 0, time.UTC)
+	if first, second := f.rotation.isDue(file, now), f.rotation.isDue(file, now.Add(time.Millisecond)); !first || second {
+		t.Errorf("due: %v, and then %v", first, second)
+	}
+}
+
+// TestAnAuditLogInTheSameFileIsRotatedWithIt.
+func TestAnAuditLogInTheSameFileIsRotatedWithIt(t *testing.T) {
+	dir := t.TempDir()
+	j := rotated(t, dir, "size", "1")
+	logger := j.Area("default")
+	logger.Info().Msg("one")
+	logger.Info().Msg("two")
+	j.Audit.Record(audit.Event{Action: "user.login"})
+	j.outlets[0].flush()
+	if got := contents(t, dir); !strings.Contains(got["log"], "user.login") {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestWhenALogIsRotated(t *testing.T) {
 	zone := time.FixedZone("", 5*3600+1800)
 	since := time.Date(2028, time.February, 9, 10, 20, 30, 0, zone) // a Wednesday
@@ -106,7 +135,7 @@ func TestWhenALogIsRotated(t *testing.T) {
 	}
 	for _, text := range []string{"$", "daily", "$D24", "$W7", "$M0", "$M32", "$H60", "$D0 "} {
 		dir := t.TempDir()
-		rotated(t, dir, "date", text+"x")
+		rotated(t, dir, "date", text+"x").outlets[0].flush()
 		if _, err := parseSchedule(text); err == nil || !strings.Contains(contents(t, dir)["log"], "log.file.rotation.date") {
 			t.Errorf("%q: %v; the log: %q", text, err, contents(t, dir))
 		}
