@@ -144,6 +144,7 @@ func (b *Broker) start(ctx context.Context) error {
 	}
 	b.watch(c.MemoryLimit, c.DiskFreeLimit)
 	b.makeHTTP()
+	b.nameCluster(ctx)
 	if err := b.importDefinitions(ctx); err != nil {
 		return err
 	}
@@ -161,6 +162,17 @@ func (b *Broker) bootstrap(ctx context.Context) error {
 		return err
 	}
 	return b.editor.Bootstrap(ctx, c.Defaults)
+}
+
+// nameCluster replaces a stored name of the cluster by the configured one, if there is one. The broker can do without that.
+func (b *Broker) nameCluster(ctx context.Context) {
+	name := b.config.ClusterName
+	if name == b.config.NodeName || b.editor.Catalog().ClusterName(name) == name {
+		return
+	}
+	if _, err := b.editor.PutGlobal(ctx, topology.ClusterNameParameter, name); err != nil {
+		b.config.Logger.Warn().Err(err).Msg("the cluster keeps its stored name")
+	}
 }
 
 // watch starts the monitor that raises and clears alarms, replacing the previous one and its limits.

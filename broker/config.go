@@ -55,7 +55,7 @@ type Config struct {
 	Node uint64
 	// NodeName is the node's name. Default rabbit@localhost, because the tests of client libraries expect a name that begins that way.
 	NodeName string
-	// ClusterName is shown to clients. Default NodeName.
+	// ClusterName is shown to clients. At the start it replaces a name that was set otherwise. Default NodeName, which does not.
 	ClusterName string
 	// ClusterTags and NodeTags are labels that the HTTP API shows. Default: none.
 	ClusterTags, NodeTags map[string]string

@@ -92,10 +92,22 @@ func New(o Options) *Server {
 		answers = o.Page(answers)
 	}
 	s.web = &http.Server{
-		Handler: http.StripPrefix(o.PathPrefix, answers), ReadHeaderTimeout: headerTime, ReadTimeout: api.ReadTime, WriteTimeout: api.WriteTime, IdleTimeout: idleTime,
+		Handler: below(o.PathPrefix, answers), ReadHeaderTimeout: headerTime, ReadTimeout: api.ReadTime, WriteTimeout: api.WriteTime, IdleTimeout: idleTime,
 		MaxHeaderBytes: headerMax, ConnContext: WithConn, ErrorLog: log.New(o.Logger, "", 0),
 	}
 	return s
+}
+
+// below serves the paths below a prefix, and sends whoever asks for the root there.
+func below(prefix string, h http.Handler) http.Handler {
+	h = http.StripPrefix(prefix, h)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if prefix != "" && r.URL.Path == "/" {
+			http.Redirect(w, r, prefix+"/", http.StatusMovedPermanently)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // Serve serves the listener's connections until Close.
@@ -168,8 +180,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		(&api.Failure{Status: http.StatusTooManyRequests, Kind: "too_many_requests", Reason: by.With(by.Limit()) + " is reached"}).Send(w)
 		return
 	}
-	if q.isFixed(route) {
-		w.WriteHeader(http.StatusMethodNotAllowed)
+	if f := q.refuseFixed(route); f != nil {
+		f.Send(w)
 		return
 	}
 	q.countRequest()

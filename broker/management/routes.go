@@ -87,11 +87,20 @@ func (q *request) need(r *api.Route) api.Need {
 
 const referencePath = "/openapi.json"
 
-// isFixed reports whether the request would make a change that FixedOperatorPolicies or FixedReplicas forbids.
-func (q *request) isFixed(r *api.Route) bool {
-	operatorPolicy := strings.HasPrefix(r.Path, "/operator-policies/") || q.Values["component"] == topology.ComponentOperator
-	fixed := q.FixedOperatorPolicies && operatorPolicy || q.FixedReplicas && strings.Contains(r.Path, "/replicas/")
-	return fixed && r.Method != http.MethodGet && !q.Principal.IsOperator()
+// refuseFixed returns a failure if the request would make a change that FixedOperatorPolicies or FixedReplicas forbids.
+func (q *request) refuseFixed(r *api.Route) *api.Failure {
+	what := ""
+	switch {
+	case r.Method == http.MethodGet || q.Principal.IsOperator():
+		return nil
+	case q.FixedOperatorPolicies && (strings.HasPrefix(r.Path, "/operator-policies/") || q.Values["component"] == topology.ComponentOperator):
+		what = "editing of operator policies"
+	case q.FixedReplicas && strings.Contains(r.Path, "/replicas/"):
+		what = "quorum queue replica operations"
+	default:
+		return nil
+	}
+	return &api.Failure{Status: http.StatusMethodNotAllowed, Kind: "method_not_allowed", Reason: "Broker settings disallow " + what + "."}
 }
 
 // howToLogIn tells the web page how its user logs in.

@@ -11,6 +11,7 @@ import (
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
+	"github.com/warrenmq/warren/broker/topology/check"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -58,11 +59,14 @@ func (q *request) vhostObject(v *topology.VHost) api.Object {
 	if q.Keys.IsClosed(v) {
 		state[q.Node] = "stopped"
 	}
+	metadata := api.Object{"description": v.Description, "tags": tags, "default_queue_type": queueType}
+	if v.Protected {
+		metadata["protected_from_deletion"] = true
+	}
 	o := api.Object{
 		"name": v.Name, "description": v.Description, "tags": tags, "default_queue_type": queueType,
 		"protected_from_deletion": v.Protected, "tracing": v.Tracing,
-		"cluster_state": state,
-		"metadata":      api.Object{"description": v.Description, "tags": tags, "default_queue_type": queueType},
+		"cluster_state": state, "metadata": metadata,
 	}
 	if v.Encrypted() {
 		o["encrypted"] = true
@@ -148,6 +152,11 @@ func readQueueType(value any) (string, error) {
 		return "", api.BadRequest(erlang.Term(value) + " is not a valid default_queue_type value")
 	case name == "":
 		return "", api.BadRequest("default_queue_type must not be an empty string")
+	}
+	for short, module := range check.QueueTypes {
+		if name == module {
+			return short, nil
+		}
 	}
 	return name, nil
 }

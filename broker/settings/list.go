@@ -4,13 +4,14 @@ import "slices"
 
 // Choices that several settings share.
 var (
-	outputs   = []string{"plaintext", "json"}
-	verify    = []string{"verify_none", "verify_peer"}
-	queueOf   = []string{"classic", "quorum", "stream"}
-	appliesTo = []string{"all", "exchanges", "queues", "classic_queues", "quorum_queues", "streams"}
-	protocol  = []string{"tlsv1.2", "tlsv1.3"}
-	noBound   = map[string]string{"0": "65535", "infinity": "65535"} // for channels: the highest channel number
-	endless   = map[string]string{"infinity": "9007199254740992"}    // beyond any real count
+	outputs      = []string{"plaintext", "json"}
+	verify       = []string{"verify_none", "verify_peer"}
+	queueOf      = []string{"classic", "quorum", "stream"}
+	queueModules = map[string]string{"rabbit_classic_queue": "classic", "rabbit_quorum_queue": "quorum", "rabbit_stream_queue": "stream"}
+	appliesTo    = []string{"all", "exchanges", "queues", "classic_queues", "quorum_queues", "streams"}
+	protocol     = []string{"tlsv1.2", "tlsv1.3"}
+	noBound      = map[string]string{"0": "65535", "infinity": "65535"} // for channels: the highest channel number
+	endless      = map[string]string{"infinity": "9007199254740992"}    // beyond any real count
 	// As in RabbitMQ, 0 allows no more to be created. It maps to 1, which has the same effect because one exists from the start.
 	noneOrEndless = map[string]string{"0": "1", "infinity": endless["infinity"]}
 )
@@ -221,7 +222,7 @@ var furtherSettings = []Setting{
 	{Name: "definitions.https.url", Secret: true, Text: "URL of definitions, with definitions.import_backend = https"},
 	{Name: "definitions.skip_if_unchanged", Kind: Boolean, Default: "false", Text: "skip the import if the definitions have not changed since the last one"},
 	{Name: "definitions.hashing.algorithm", Kind: Choice, Choices: []string{"sha", "sha224", "sha256", "sha384", "sha512"}, Default: "sha256", Text: "hash that detects changed definitions"},
-	{Name: "default_queue_type", Kind: Choice, Choices: queueOf, Default: "classic", Text: "type of queues that are declared without one"},
+	{Name: "default_queue_type", Kind: Choice, Choices: queueOf, Default: "classic", Means: queueModules, Text: "type of queues that are declared without one, in vhosts that are created from now on"},
 
 	// Access control and its limits.
 	{Name: "loopback_users.$user", Kind: Boolean, Reload: true, Text: "the user may connect only from this machine; default: guest"},
@@ -269,7 +270,7 @@ var furtherSettings = []Setting{
 	{Name: "log.console", Kind: Boolean, Default: "true", Text: "log to standard output"},
 	{Name: "log.console.level", Kind: Level, Reload: true, Text: "minimum level of the log on standard output"},
 	{Name: "log.console.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},
-	{Name: "log.dir", Also: []string{"RABBITMQ_LOG_BASE"}, Text: "directory of log files"},
+	{Name: "log.dir", Also: []string{"RABBITMQ_LOG_BASE"}, Text: "directory of log files; without log.file, the log also goes to NODE.log there"},
 	{Name: "log.file", Also: []string{"RABBITMQ_LOGS"}, Text: "also log to this file; false, or - in the environment, for none"},
 	{Name: "log.file.level", Kind: Level, Reload: true, Text: "minimum level of the log file"},
 	{Name: "log.file.formatter", Kind: Choice, Choices: outputs, Default: "plaintext", Text: "format of the log lines"},

@@ -27,6 +27,7 @@ func OperatorPolicy(w PolicyWish) (PolicyRecord, error) {
 
 // createVHost returns the transaction that creates a vhost with its initial exchanges, limits and operator policies.
 func (e *Editor) createVHost(c *Catalog, name string, record *VHostRecord) meta.Txn {
+	record.DefaultQueueType = e.queueTypeOf(record) // if it followed the node's setting, a change of that would fail every redeclaration
 	for _, l := range e.VHostLimits {
 		if l.VHosts.Match(name) {
 			record.Limits = l.Limits

@@ -107,7 +107,7 @@ func (e *Editor) requestedQueue(v *VHost, d QueueDeclaration) (*Queue, *protocol
 	q.Table = d.Arguments.Decode()
 	value, given := q.Table.Get("x-queue-type")
 	text, isText := value.(string)
-	if !given || isText && text == "" { // make the default type explicit
+	if !given || isText && (text == "" || text == "undefined") { // make the default type explicit
 		text = e.defaultType(v, q)
 		q.Table = withType(q.Table, text)
 	}
@@ -139,16 +139,22 @@ func wrongType(where string, q *Queue) *protocol.Error {
 	return protocol.PreconditionFailed(`invalid arg 'x-queue-type' for %s: "unsupported queue type '%s'"`, where, q.Type)
 }
 
-// defaultType returns the default queue type of the vhost or else the node, if the queue's flags allow that type.
+// defaultType returns the vhost's default queue type, if the queue's flags allow that type.
 func (e *Editor) defaultType(v *VHost, q *Queue) string {
-	text := v.DefaultQueueType
-	if _, known := check.QueueTypes[text]; !known {
-		text = e.DefaultQueueType
-	}
-	if _, known := check.QueueTypes[text]; !known || q.Name == "" || !q.Durable || q.Exclusive || q.AutoDelete {
+	if q.Name == "" || !q.Durable || q.Exclusive || q.AutoDelete {
 		return "classic"
 	}
-	return text
+	return e.queueTypeOf(&v.VHostRecord)
+}
+
+// queueTypeOf returns the default queue type of a vhost, or else of the node. Vhosts of the first release may have none.
+func (e *Editor) queueTypeOf(r *VHostRecord) string {
+	for _, name := range [...]string{r.DefaultQueueType, e.DefaultQueueType} {
+		if _, known := check.QueueTypes[name]; known {
+			return name
+		}
+	}
+	return "classic"
 }
 
 // locked is the error for a connection that does not own an exclusive queue.

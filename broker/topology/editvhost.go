@@ -50,6 +50,9 @@ func (e *Editor) PutVHost(ctx context.Context, name string, change func(*VHostRe
 		if _, known := check.QueueTypes[record.DefaultQueueType]; !known && record.DefaultQueueType != "" {
 			return meta.Txn{}, protocol.PreconditionFailed("%s is not a valid queue type", record.DefaultQueueType)
 		}
+		if v != nil && v.DefaultQueueType != "" { // a change does not make it follow the node
+			record.DefaultQueueType = e.queueTypeOf(&record)
+		}
 		if refusal := check.Overlong("vhost name", name); created && refusal != nil {
 			return meta.Txn{}, refusal
 		}

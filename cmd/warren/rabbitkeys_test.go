@@ -195,3 +195,39 @@ func TestDefinitionsMayBindToTheExchangeOfEvents(t *testing.T) {
 		t.Errorf("without definitions: %d %s", status, said)
 	}
 }
+
+// TestWhatOutlastsAChangeOfSettings: a vhost keeps its default type, so that applications can declare their queues as before. The
+// cluster's name follows the file.
+func TestWhatOutlastsAChangeOfSettings(t *testing.T) {
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	write(t, i.dir, "rabbitmq.conf", "default_queue_type = rabbit_quorum_queue\ncluster_name = hive\n")
+	p := i.start()
+	declared(t, p.channel(), "q", nil)
+	i.must("rabbitmqctl set_cluster_name renamed")
+	p.stop()
+	write(t, i.dir, "rabbitmq.conf", "cluster_name = hive\n")
+	p = i.start()
+	declared(t, p.channel(), "q", nil)
+	declared(t, p.channel(), "new", amqp.Table{"x-queue-type": "undefined"})
+	i.must("rabbitmqctl add_vhost later")
+	p.same("/vhosts?columns=name,default_queue_type", `[{"name": "/", "default_queue_type": "quorum"}, {"name": "later", "default_queue_type": "classic"}]`)
+	p.same("/queues?columns=type", `[{"type": "quorum"}, {"type": "quorum"}]`)
+	p.same("/cluster-name", `{"name": "hive"}`)
+	p.stop()
+}
+
+// TestAnswersThatDependOnSettings of the HTTP API.
+func TestAnswersThatDependOnSettings(t *testing.T) {
+	e := enter(t, "management.path_prefix = /mq\nmanagement.restrictions.operator_policy_changes.disabled = true\n")
+	for _, c := range []struct{ method, path, body, want string }{
+		{http.MethodGet, "/", "", "/api/openapi.json"},
+		{http.MethodPut, "/mq/api/operator-policies/%2f/o", "{}", `"Broker settings disallow editing of operator policies."`},
+		{http.MethodPut, "/mq/api/vhosts/v", `{"default_queue_type": "rabbit_stream_queue", "protected_from_deletion": true}`, ""},
+		{http.MethodGet, "/mq/api/vhosts/v?columns=metadata", "", `"default_queue_type":"stream","description":"","protected_from_deletion":true`},
+	} {
+		status, said := e.get(http.DefaultClient, c.method, "http://"+e.address("http")+c.path, c.body, func(r *http.Request) { r.SetBasicAuth("app", "app") })
+		if !strings.Contains(said, c.want) {
+			t.Errorf("%s %s: %d %s", c.method, c.path, status, said)
+		}
+	}
+}

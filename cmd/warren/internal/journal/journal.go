@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -42,14 +44,17 @@ func Open(v *settings.Values) (*Journal, error) {
 		add(j.outlet(os.Stdout, "<stdout>"), "log.console")
 		j.Names = append(j.Names, "<stdout>")
 	}
-	if name := v.Text("log.file"); name != "" && name != "false" && name != "-" && name != "none" {
-		file, err := j.open(v, name)
-		if err != nil {
+	if name := fileName(v); name != "" {
+		switch file, err := j.open(v, name); {
+		case err == nil:
+			file.rotation, ignored = readRotation(v)
+			add(j.outlet(file, file.name), "log.file")
+			j.Names = append(j.Names, file.name)
+		case v.Said("log.file"):
 			return nil, err
+		default: // nobody has asked for this file by name
+			fmt.Fprintln(os.Stderr, "warren:", err)
 		}
-		file.rotation, ignored = readRotation(v)
-		add(j.outlet(file, file.name), "log.file")
-		j.Names = append(j.Names, file.name)
 	}
 	j.Book = logs.New(nil, outputs...)
 	switch name := v.Text("log.audit"); {
@@ -74,6 +79,22 @@ func Open(v *settings.Values) (*Journal, error) {
 		logger.Warn().Msg("log.syslog: nothing is sent to a syslog server; the log goes to standard output, from where systemd or a collector can pass it on")
 	}
 	return j, err
+}
+
+// fileName returns the name of the log file; "" if there is none. As in RabbitMQ, a directory for logs is enough to get one, unless the
+// settings ask for the console and say nothing of a file.
+func fileName(v *settings.Values) string {
+	switch name := v.Text("log.file"); {
+	case name == "false" || name == "-" || name == "none":
+		return ""
+	case v.Said("log.file") || v.Text("log.dir") == "":
+		return name
+	}
+	wanted := slices.ContainsFunc(v.All(), func(s settings.Value) bool { return strings.HasPrefix(s.Key, "log.file.") && v.Said(s.Key) })
+	if !wanted && v.Said("log.console") && v.Boolean("log.console") {
+		return ""
+	}
+	return v.Text("node_name") + ".log"
 }
 
 // outlet wraps an output. Its failure is reported on standard error, and the lines that it missed in the log.

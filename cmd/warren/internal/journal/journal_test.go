@@ -4,8 +4,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/warrenmq/warren/broker/settings"
 )
 
 // piped is a log file that is a named pipe, and its reader.
@@ -49,5 +52,23 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestWhichFileTheLogGoesTo.
+func TestWhichFileTheLogGoesTo(t *testing.T) {
+	for text, want := range map[string]string{
+		"": "", "log.file.level=info": "", "log.dir=d": "n@h.log", "log.dir=d log.console=false": "n@h.log", "log.dir=d log.console=true": "",
+		"log.dir=d log.console=true log.file.level=info": "n@h.log", "log.dir=d log.file=-": "", "log.dir=d log.file=false": "", "log.file=f": "f",
+	} {
+		flags := map[string]string{"node_name": "n@h"}
+		for pair := range strings.FieldsSeq(text) {
+			key, value, _ := strings.Cut(pair, "=")
+			flags[key] = value
+		}
+		v, err := settings.Load(settings.Sources{Flags: flags})
+		if must(t, err); fileName(v) != want {
+			t.Errorf("%s: %q, want %q", text, fileName(v), want)
+		}
 	}
 }
