@@ -103,7 +103,7 @@ func (w *writer) Post(events []group.Event) {
 // earlier requests have taken effect.
 func (w *writer) cutOff() {
 	if !w.forgotten.Swap(true) {
-		w.logger.Warn().Msg("connection is cut: this node was taken for gone, and what the connection held is back in its queues")
+		w.logger.Warn().Msg("connection is cut: a group no longer knows it, since this node was taken for gone, or the group was recovered or given up")
 		go w.Abort() // with TLS, Abort may block on the client
 	}
 }

@@ -52,7 +52,16 @@ func Open(files Files) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &Identity{files: files, pool: pool, seen: pemfile.Sum(files.Certificate, files.Key)}
+	i, err := OpenOwn(files)
+	if err == nil {
+		i.pool = pool
+	}
+	return i, err
+}
+
+// OpenOwn reads only the certificate and the key. The Identity trusts nobody.
+func OpenOwn(files Files) (*Identity, error) {
+	i := &Identity{files: files, pool: x509.NewCertPool(), seen: pemfile.Sum(files.Certificate, files.Key)}
 	if err := i.read(); err != nil {
 		return nil, err
 	}

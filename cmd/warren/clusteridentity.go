@@ -16,6 +16,7 @@ import (
 	"github.com/warrenmq/warren/cluster/authority"
 	"github.com/warrenmq/warren/cluster/transport"
 	"github.com/warrenmq/warren/cmd/warren/internal/clustered"
+	"github.com/warrenmq/warren/store/pemfile"
 )
 
 // clusterDir returns the directory of a node's cluster credentials.
@@ -31,6 +32,9 @@ func namedFiles(v *settings.Values, prefix string) authority.Files {
 // clusterIdentity opens the files that the settings name, or else those of warren cluster init and join, in which case own is true; nil if there are none.
 func clusterIdentity(v *settings.Values) (i *authority.Identity, own bool, err error) {
 	if f := namedFiles(v, "cluster_tls"); f != (authority.Files{}) {
+		if f.CA == "" || f.Certificate == "" || f.Key == "" {
+			return nil, false, errors.New("give all of cacertfile, certfile and keyfile")
+		}
 		i, err = authority.Open(f)
 		return i, false, err
 	}
@@ -58,18 +62,50 @@ func (s *server) reissue() {
 	}
 }
 
-// etcdTLS returns the TLS configuration for etcd: that between nodes, unless the settings name other files.
-func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (*tls.Config, error) {
+// watchIdentity has failed called for a cluster certificate that other nodes would refuse, now or after a change of its files.
+func watchIdentity(v *settings.Values, i *authority.Identity, failed func(error)) {
+	if failed == nil {
+		return
+	}
+	host, _, _ := net.SplitHostPort(clusterAddress(v)) // an invalid address is reported by whoever listens
+	if err := i.Certificate().Leaf.VerifyHostname(host); err != nil {
+		failed(fmt.Errorf("other nodes cannot connect to this one: its cluster certificate is not for its address: %w", err))
+	}
+	i.Failed = func(err error) {
+		if v.Boolean("etcd_embed") {
+			err = fmt.Errorf("%w. But the embedded etcd reads the files itself, and may take no new connections until they are mended", err)
+		}
+		failed(err)
+	}
+}
+
+// etcdTLS returns the TLS configuration for etcd. What the settings do not name is taken from that between nodes, if there is one.
+func etcdTLS(v *settings.Values, nodes *tls.Config, failed func(error)) (config *tls.Config, err error) {
 	f := namedFiles(v, "etcd_tls")
 	if f == (authority.Files{}) {
 		return nodes, nil
 	}
-	i, err := authority.Open(f)
+	config = &tls.Config{MinVersion: tls.VersionTLS12}
+	if nodes != nil {
+		config.RootCAs, config.GetClientCertificate = nodes.RootCAs, nodes.GetClientCertificate
+	}
+	if f.CA != "" {
+		if config.RootCAs, err = pemfile.Authorities(f.CA); err != nil {
+			return nil, fmt.Errorf("etcd_tls.cacertfile: %w", err)
+		}
+	}
+	switch {
+	case f.Certificate == "" && f.Key == "":
+		return config, nil
+	case f.Certificate == "" || f.Key == "":
+		return nil, errors.New("etcd_tls: give both certfile and keyfile")
+	}
+	i, err := authority.OpenOwn(f)
 	if err != nil {
 		return nil, fmt.Errorf("etcd_tls: %w", err)
 	}
-	i.Failed = failed
-	return i.TLS(), nil
+	i.Failed, config.GetClientCertificate = failed, i.TLS().GetClientCertificate
+	return config, nil
 }
 
 // exposedPlaintext describes an unencrypted listener or endpoint that is not on loopback; "" if there is none.
@@ -147,6 +183,29 @@ func (s *signing) tell() authority.Joined {
 	ctx, cancel := context.WithTimeout(context.Background(), tellTime)
 	defer cancel()
 	return authority.Joined{Prefix: s.node.Prefix, Endpoints: s.node.EtcdURLs(ctx), Signers: []string{s.node.Advertise}}
+}
+
+// followEvery is how often a node without a member of etcd looks at where the members are.
+const followEvery = 5 * time.Second
+
+// followEtcd keeps the endpoints that the node was told when it joined up to date, for its next start: those members may be gone by then.
+func (s *signing) followEtcd(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(followEvery):
+		case <-ctx.Done():
+			return
+		}
+		asking, cancel := context.WithTimeout(ctx, tellTime)
+		urls := s.node.EmbeddedURLs(asking)
+		cancel()
+		if joined, err := s.dir.Joined(); err == nil && len(urls) > 0 && !slices.Equal(urls, joined.Endpoints) {
+			joined.Endpoints = urls
+			if err := s.dir.Learn(joined); err != nil {
+				s.logger.Warn().Err(err).Msg("where the members of etcd are now is not kept for the next start")
+			}
+		}
+	}
 }
 
 // run renews the certificate until ctx ends.

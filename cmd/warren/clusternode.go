@@ -74,6 +74,9 @@ func (s *server) openCluster(ctx context.Context, local meta.Store, logs raftlog
 	if identity != nil {
 		s.closeAll = append(s.closeAll, inBackground(signing.run))
 	}
+	if identity != nil && o.Embed == nil && s.values.Text("etcd_endpoints") == "" {
+		s.closeAll = append(s.closeAll, inBackground(signing.followEtcd))
+	}
 	node.Configure(config)
 	config.Cluster.Patience, config.Cluster.Backlog = s.values.Duration("cluster_patience"), backlogBytes(s.values)
 	s.logger.Info().Uint64("node", node.Self.ID).Str("address", node.Self.Address).Msg("joined the cluster")
@@ -180,7 +183,8 @@ func clusterOptions(v *settings.Values, failed func(error)) (o clustered.Options
 		return o, nil, fmt.Errorf("cluster_tls: %w", err)
 	}
 	if identity != nil {
-		o.TLS, identity.Failed = identity.TLS(), failed
+		o.TLS = identity.TLS()
+		watchIdentity(v, identity, failed)
 	}
 	if ours {
 		own = identity

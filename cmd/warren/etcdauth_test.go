@@ -2,10 +2,15 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
+	"io"
+	"log"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,6 +27,7 @@ const tokenTime = 2 * time.Second
 
 // guarded is an etcd outside that wants certificates, and passwords whose tokens last for seconds.
 type guarded struct {
+	stop  func()
 	url   string
 	files authority.Files
 	flags []string // for a node that uses it, but for its password
@@ -45,7 +51,8 @@ func guardedEtcd(t *testing.T) *guarded {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(server.Close)
+	g.stop = sync.OnceFunc(server.Close)
+	t.Cleanup(g.stop)
 	<-server.Server.ReadyNotify()
 	g.allow(t, "warren", "secret")
 	g.flags = []string{
@@ -111,4 +118,48 @@ func TestAnEtcdThatAsksWhoIsThere(t *testing.T) {
 			t.Error(said)
 		}
 	}
+}
+
+// TestPartsOfEtcdTLS: what is left out comes from the cluster's files, or is named. The doctor knows when the certificate for etcd ends,
+// and says so when it is refused.
+func TestPartsOfEtcdTLS(t *testing.T) {
+	g, dir := guardedEtcd(t), t.TempDir()
+	node := func(name string, more ...string) []string {
+		return append([]string{
+			"--node-name", name, "--data-dir", filepath.Join(dir, name), "--cluster-listen", "127.0.0.1:0", "--metrics-listen", "",
+			"--etcd-endpoints", g.url, "--etcd-prefix", "/prod/" + name + "/", "--etcd-user", "warren", "--etcd-password", "secret",
+		}, more...)
+	}
+	command(t, "cluster", "init", "--data-dir", filepath.Join(dir, "brief"), "--cluster-address", "elsewhere.test:1", "--cluster-tls-lifetime", "24h",
+		"--authority", filepath.Join(filepath.Dir(g.files.CA), "authority.pem"))
+	brief := authority.Dir(filepath.Join(dir, "brief", "cluster")).NodeFile()
+	cluster := func(file string) []string {
+		return []string{"--cluster-tls-cacertfile", g.files.CA, "--cluster-tls-certfile", file, "--cluster-tls-keyfile", file}
+	}
+	for want, more := range map[string][]string{
+		"etcd_tls: give both certfile and keyfile": {"--etcd-tls-certfile", brief}, "cluster_tls: give all of": {"--cluster-tls-certfile", brief},
+	} {
+		if said := refusal(t, node("n0", append(more, "--listen", "127.0.0.1:0", "--management-listen", "")...)...); !strings.Contains(said, want) {
+			t.Error(said)
+		}
+	}
+	misnamed := run(t, dir, node("n1", append(cluster(brief), "--etcd-tls-cacertfile", g.files.CA)...)...)
+	eventually(t, "the wrong name is logged", func() bool { return strings.Contains(misnamed.stdout.String(), "is not for its address") })
+	misnamed.stop()
+
+	p := run(t, dir, node("n2", append(cluster(g.files.Certificate), "--etcd-tls-certfile", brief, "--etcd-tls-keyfile", brief)...)...)
+	if _, said := p.ask("/warren/doctor"); !strings.Contains(said, "the certificate of node n2 for etcd ends at") {
+		t.Error(said)
+	}
+	g.stop()
+	stranger, err := tls.Listen("tcp", strings.TrimPrefix(g.url, "https://"), &tls.Config{Certificates: []tls.Certificate{newSigner(t).server()}})
+	must(t, err)
+	defer stranger.Close()
+	go func() {
+		_ = (&http.Server{ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: time.Minute}).Serve(stranger)
+	}()
+	eventually(t, "the doctor blames certificates", func() bool {
+		_, said := p.ask("/warren/doctor")
+		return strings.Contains(said, "do not know each other's certificates")
+	})
 }

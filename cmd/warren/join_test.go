@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/warrenmq/warren/cluster/authority"
 )
 
 // command runs a command to its end, and gives what it says.
@@ -149,4 +151,29 @@ func TestImpostorsDoNotStart(t *testing.T) {
 		}
 		eventually(t, "the other side says why", func() bool { return strings.Contains(p.stdout.String()[from:], c.there) })
 	}
+}
+
+// TestAFrontendOutlivesTheMemberOfEtcdThatItJoinedBy: it starts again while that one is down.
+func TestAFrontendOutlivesTheMemberOfEtcdThatItJoinedBy(t *testing.T) {
+	c := &trio{t: t, dir: t.TempDir(), nodes: make([]*process, 3)}
+	c.hold(4)
+	data := filepath.Join(c.dir, "front")
+	front := []string{"--node-name", "front", "--data-dir", data, "--cluster-listen", c.ports[3*portsOfNode]}
+	for i := range c.nodes {
+		c.join(i)
+		c.begin(i)
+		if c.nodes[i].ready(); i == 0 {
+			token := strings.TrimSpace(command(t, "cluster", "token", "--data-dir", filepath.Join(c.dir, "n1")))
+			command(t, append([]string{"cluster", "join", token, c.ports[1]}, front...)...)
+		}
+	}
+	front = append(front, "--role", "frontend", "--metrics-listen", "")
+	p := run(t, c.dir, front...)
+	within(t, clusterPatience, "it knows all members", func() bool {
+		joined, err := authority.Dir(filepath.Join(data, "cluster")).Joined()
+		return err == nil && len(joined.Endpoints) == len(c.nodes)
+	})
+	p.stop()
+	c.nodes[0].kill()
+	run(t, c.dir, front...)
 }

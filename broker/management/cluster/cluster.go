@@ -40,6 +40,8 @@ type Cluster struct {
 	Unreadable func() []string
 	// Expiry returns when the inter-node certificate and the authority that signed it expire; zero if unknown.
 	Expiry func() (own, authority time.Time)
+	// EtcdExpiry returns when a separate certificate for etcd expires; zero if there is none. It may be nil.
+	EtcdExpiry func() time.Time
 	// Forget permanently removes a node that is down from the cluster.
 	Forget func(ctx context.Context, node uint64) error
 	// ForgetRest removes the remains of a node that is not among Nodes, and reports whether there were any. It may be nil.

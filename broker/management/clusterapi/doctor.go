@@ -77,6 +77,9 @@ func (s *API) conditionHere(ctx context.Context, _ struct{}) (condition, error) 
 	}
 	if !s.Nodes.Single() {
 		c.noteExpiry(s.Nodes.Expiry())
+		if ends := s.Nodes.EtcdExpiry; ends != nil && !ends().IsZero() {
+			c.Expiry["etcd"] = ends().UnixMilli()
+		}
 		c.Bypassed, c.Standby = s.bypassed(), s.Nodes.Standby()
 		ctx, cancel := context.WithTimeout(ctx, reachTime)
 		defer cancel()
@@ -359,7 +362,7 @@ func expiring(n cluster.Node, c *condition) (list []complaint) {
 	for _, what := range slices.Sorted(maps.Keys(c.Expiry)) {
 		do := "put a new one in place of its files, and rabbitmqctl rotate_logs, or SIGHUP"
 		if what == "other nodes" {
-			do = "see that a node that can sign is running (warren cluster init); or warren cluster join with a new token"
+			do = "see that a node that can sign is running (warren cluster init); or warren cluster join with a new token; with cluster_tls, replace its files"
 		}
 		say("the certificate of node "+n.Name+" for "+what, c.Expiry[what], expiresSoon, do)
 	}

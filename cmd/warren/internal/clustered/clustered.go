@@ -259,7 +259,7 @@ func (n *Node) retryEtcd(ctx context.Context, do func() error) error {
 		case errors.Is(err, etcdmeta.ErrDiffers):
 			n.Logger.Error().Err(err).Msg("the node waits for two members that agree before it starts")
 		case etcdmeta.Away(err):
-			n.Logger.Warn().Err(err).Msg("etcd does not answer: the node waits for it before it starts")
+			n.Logger.Warn().Err(err).Strs("endpoints", n.Endpoints).Msg("etcd does not answer: the node waits for it before it starts")
 		default:
 			return err
 		}

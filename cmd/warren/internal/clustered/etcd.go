@@ -3,6 +3,7 @@ package clustered
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -141,6 +142,23 @@ func (n *Node) EtcdURLs(ctx context.Context) []string {
 		n.Logger.Warn().Err(err).Msg("joining nodes are given only this node's etcd endpoint")
 		return n.Endpoints
 	}
+	return urls
+}
+
+// EmbeddedURLs are where the voters of etcd are that run in nodes, sorted; none if etcd is external, or does not answer.
+func (n *Node) EmbeddedURLs(ctx context.Context) (urls []string) {
+	list, err := n.client.MemberList(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, node := range n.registry.View().Nodes {
+		for _, m := range list.Members {
+			if m.Name == node.Name && !m.IsLearner {
+				urls = append(urls, m.ClientURLs...)
+			}
+		}
+	}
+	slices.Sort(urls)
 	return urls
 }
 

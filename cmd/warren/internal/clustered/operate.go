@@ -25,7 +25,7 @@ import (
 // clusterAPI returns the cluster's interface for the broker's HTTP API.
 func (n *Node) clusterAPI() cluster.Cluster {
 	return cluster.Cluster{
-		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Unreadable: n.registry.Unreadable, Expiry: n.expiry,
+		Nodes: n.nodes, Groups: n.members, Wanted: n.wanted, Reach: n.reach, Crowded: n.crowded, Unreadable: n.registry.Unreadable, Expiry: n.expiry, EtcdExpiry: n.etcdExpiry,
 		Forget: n.forget, ForgetRest: n.forgetRest, Drain: n.drain, Vacate: n.vacate, SetMember: n.setMember, Transfer: n.transfer, Renew: n.renew,
 		Thawed: n.current.rights.Thawed, Bypassed: n.network.Bypassed, Standby: n.standby,
 		Rebalance: func() int { return n.rebalance(func(uint64) bool { return true }) },
@@ -35,10 +35,32 @@ func (n *Node) clusterAPI() cluster.Cluster {
 	}
 }
 
-// reach checks that the cluster's metadata can be reached.
+// reach checks that the cluster's metadata can be reached. If certificates are the reason why not, it says so: etcd's client only times out.
 func (n *Node) reach(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	probed := make(chan error, 1)
+	probe := time.AfterFunc(probeAfter, func() { probed <- etcdmeta.Probe(ctx, n.client.Endpoints(), n.EtcdTLS) })
 	_, err := n.client.Get(ctx, n.Prefix+"reach")
-	return err
+	if probe.Stop() || err == nil {
+		return err
+	}
+	return cmp.Or(<-probed, err)
+}
+
+// probeAfter is how long reach waits for etcd before it also looks at the certificates.
+const probeAfter = 200 * time.Millisecond
+
+// etcdExpiry returns when the certificate that the node shows to etcd expires; zero if there is none, or it is the cluster certificate.
+func (n *Node) etcdExpiry() (end time.Time) {
+	if n.EtcdTLS == nil || n.EtcdTLS.GetClientCertificate == nil {
+		return end
+	}
+	c, err := n.EtcdTLS.GetClientCertificate(&tls.CertificateRequestInfo{})
+	if own, _ := n.expiry(); err != nil || c.Leaf == nil || c.Leaf.NotAfter.Equal(own) {
+		return end
+	}
+	return c.Leaf.NotAfter
 }
 
 // Bounds of etcd's database.
