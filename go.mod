@@ -2,6 +2,9 @@ module github.com/warrenmq/warren
 
 go 1.26.0
 
+// RabbitMQ admits clients whose certificates have such serial numbers.
+godebug x509negativeserial=1
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/MicahParks/jwkset v0.11.4

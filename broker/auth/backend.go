@@ -33,7 +33,10 @@ type Credentials struct {
 	Password Secret
 	// Vouched means that the user is already authenticated, by a certificate or by the preceding back end.
 	Vouched bool
-	Peer    net.Addr
+	// Authenticated means that it was the preceding back end, which has given the user these Tags.
+	Authenticated bool
+	Tags          []string
+	Peer          net.Addr
 	// VHost is the vhost that an HTTP request refers to; "" if none.
 	VHost string
 }

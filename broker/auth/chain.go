@@ -91,7 +91,10 @@ func (a *Authority) try(ctx context.Context, step Step, c *Credentials) (Princip
 	may := who
 	if step.May != nil && step.May != step.Who {
 		vouched := *c
-		vouched.User, vouched.Vouched = who.Name, true
+		vouched.User, vouched.Vouched, vouched.Authenticated, vouched.Tags = who.Name, true, true, who.Tags
+		if u := a.Catalog().User(who.Name); who.kept && u != nil {
+			vouched.Tags = u.Tags
+		}
 		if may, err = a.account(ctx, step.May, &vouched); err != nil {
 			return Principal{}, err
 		}

@@ -194,8 +194,8 @@ func (l *Listener) trusts(peer net.Addr) bool {
 // proxied is a connection through a proxy. Bytes that were buffered while reading the header are read first.
 type proxied struct {
 	net.Conn
-	in     *bufio.Reader
-	client net.Addr
+	in             *bufio.Reader
+	client, server net.Addr
 }
 
 // headerMax is the longest PROXY header that is read: the addresses and the proxy's extensions.
@@ -213,9 +213,9 @@ func readProxyHeader(conn net.Conn) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("PROXY header: %w", err)
 	}
-	p := &proxied{conn, in, conn.RemoteAddr()}
+	p := &proxied{conn, in, conn.RemoteAddr(), conn.LocalAddr()}
 	if header.Command.IsProxy() && header.SourceAddr != nil {
-		p.client = header.SourceAddr // otherwise it is the proxy's own health check
+		p.client, p.server = header.SourceAddr, cmp.Or(header.DestinationAddr, p.server) // otherwise it is the proxy's own health check
 	}
 	return p, nil
 }
@@ -246,3 +246,6 @@ func (p *proxied) NetConn() net.Conn { return p.Conn }
 
 // RemoteAddr implements net.Conn.
 func (p *proxied) RemoteAddr() net.Addr { return p.client }
+
+// LocalAddr implements net.Conn: where the client has connected to.
+func (p *proxied) LocalAddr() net.Addr { return p.server }

@@ -396,6 +396,11 @@ func (q *request) importBinding(o api.Object, w []string) error {
 		q.Logger.Warn().Str("vhost", w[0]).Str("queue", w[2]).Msg("a binding of the definitions leads to a queue that a broker has named, and is left out")
 		return nil
 	}
+	helper := func(name string) bool { return strings.HasPrefix(name, "federation: ") && v.Exchange(name) == nil }
+	if v != nil && (helper(w[1]) || w[3] == "exchange" && helper(w[2])) { // RabbitMQ exports its bindings without it
+		q.Logger.Warn().Str("vhost", w[0]).Str("source", w[1]).Str("destination", w[2]).Msg("a binding of the definitions belongs to a federation link, and is left out")
+		return nil
+	}
 	if err := checkEndpoints(v, w); err != nil {
 		return err
 	}

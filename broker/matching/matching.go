@@ -80,6 +80,7 @@ type Kind struct {
 	Description string
 	Memory      Memory
 	Ranked      bool // routing depends on the order in which the bindings were created
+	Helper      bool // only other brokers declare it. The first release does not know it
 	make        func(arguments protocol.RawTable) (Index, *protocol.Error)
 	bind        func(b *Binding) *protocol.Error
 }
@@ -92,6 +93,7 @@ var kinds = []Kind{
 	{Name: "topic", Description: "AMQP topic exchange, as per the AMQP specification", make: plain(Index(&topic{})), bind: bindTopic},
 	{Name: "x-consistent-hash", Description: "Consistent Hashing Exchange", Ranked: true, make: newConsistentHash, bind: bindWeight},
 	{Name: "x-delayed-message", Description: "Delayed Message Exchange.", Memory: Delays},
+	{Name: "x-federation-upstream", Description: "Federation upstream helper exchange", Helper: true, make: newFederated},
 	{Name: "x-local-random", Description: "Picks one random local binding (queue) to route via (to).", make: plain(Index(&random{local: true})), bind: bindLocal},
 	{Name: "x-message-deduplication", Description: "Message Deduplication Exchange.", Memory: Deduplicates, make: newDeduplicating},
 	{Name: "x-modulus-hash", Description: "Modulus Hashing Exchange", make: plain(Index(newModulus(list{})))},
@@ -112,8 +114,10 @@ func Lookup(name string) (Kind, bool) {
 	return kinds[i], true
 }
 
-// Kinds returns all exchange types, ordered by name.
-func Kinds() []Kind { return slices.Clone(kinds) }
+// Kinds returns the exchange types that users choose from, ordered by name.
+func Kinds() []Kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.Helper })
+}
 
 // New returns the empty index of an exchange with these arguments, or an error if they are invalid.
 func (k Kind) New(arguments protocol.RawTable) (Index, *protocol.Error) {

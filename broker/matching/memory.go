@@ -37,7 +37,7 @@ func inner(arguments protocol.RawTable) (Kind, *protocol.Error) {
 		return Kind{}, protocol.PreconditionFailed("Invalid argument, 'x-delayed-message' can't be used for 'x-delayed-type'")
 	}
 	kind, known := Lookup(string(name))
-	if !isText || !known || kind.Memory != NoMemory {
+	if !isText || !known || kind.Memory != NoMemory || kind.Helper {
 		return Kind{}, protocol.PreconditionFailed("Invalid argument, 'x-delayed-type' must be an existing exchange type")
 	}
 	return kind, nil

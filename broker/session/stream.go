@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -82,16 +83,15 @@ func streamFilters(value protocol.RawValue) (hashes []uint32) {
 }
 
 // streamed returns a message's properties as a stream consumer receives them: with the offset, always with a delivery mode, and without
-// what a RabbitMQ stream drops (the cluster id, and tables and arrays other than CC and a dead letter's x-death).
+// what a RabbitMQ stream drops (the cluster id, a publisher's x-death, and tables and arrays other than CC whose names do not begin with x-).
 func streamed(props []byte, offset uint64, deadLetter bool) []byte {
 	p := protocol.Properties(props)
 	headers, _ := p.Headers()
 	kept := protocol.RawTable{}
 	for key, value := range headers.Each {
+		nested := value.Tag == 'F' || value.Tag == 'A' && string(key) != "CC"
 		switch {
-		case value.Tag == 'A' && string(key) == "x-death" && deadLetter:
-			kept = protocol.AppendField(kept, string(key), value.Decode())
-		case value.Tag == 'F', value.Tag == 'A' && string(key) != "CC", string(key) == "x-stream-offset":
+		case nested && (!bytes.HasPrefix(key, []byte("x-")) || string(key) == "x-death" && !deadLetter), string(key) == "x-stream-offset":
 		case value.Tag == 'x':
 			octets, _ := value.Bytes()
 			kept = protocol.AppendField(kept, string(key), string(octets))

@@ -40,7 +40,7 @@ func (e *Editor) DeclareExchange(ctx context.Context, d ExchangeDeclaration, by 
 			return meta.Txn{}, protocol.NotFound("no vhost '%s'", d.VHost)
 		}
 		kind, known := matching.Lookup(d.Type)
-		if !known {
+		if !known || kind.Helper && !e.finalised() {
 			return meta.Txn{}, protocol.PreconditionFailed("unknown exchange type '%s'", d.Type)
 		}
 		if refusal := DefaultExchange(d.Name); refusal != nil {

@@ -369,3 +369,21 @@ func TestOneKnowsWhoAnotherSaysWhatTheyMay(t *testing.T) {
 		t.Error("somebody whom the broker does not know is in")
 	}
 }
+
+// TestAServiceThatOnlyAuthorisesGivesNoTags, and is told the broker's.
+func TestAServiceThatOnlyAuthorisesGivesNoTags(t *testing.T) {
+	j := newJudge(t, func(_ string, r *http.Request) string {
+		if r.Form.Get("username") == "bob" && r.Form.Has("vhost") && r.Form.Has("tags") && r.Form.Get("tags") != "management" {
+			return "deny"
+		}
+		return map[bool]string{true: "allow", false: "allow administrator"}[r.Form.Has("tags")]
+	})
+	e := enter(t, "auth_backends.1.authn = internal\nauth_backends.1.authz = http\n"+j.paths())
+	if status, body := e.api("app", "app", "PUT", "/users/bob", `{"password":"p","tags":"management"}`); status != 201 {
+		t.Fatalf("making bob: %d %s", status, body)
+	}
+	if _, body := e.api("bob", "p", "GET", "/whoami", ""); !strings.Contains(body, `"tags":["management"]`) {
+		t.Errorf("bob is %s", body)
+	}
+	e.mustDial("bob", "p", "/")
+}

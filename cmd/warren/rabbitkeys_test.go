@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -230,4 +231,45 @@ func TestAnswersThatDependOnSettings(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.method, c.path, status, said)
 		}
 	}
+}
+
+// TestAConnectionThroughAProxyIsNamedByItsHeader.
+func TestAConnectionThroughAProxyIsNamedByItsHeader(t *testing.T) {
+	e := enter(t, "proxy_protocol = true\n")
+	conn, err := net.Dial("tcp", e.address("amqp"))
+	must(t, err)
+	_, err = conn.Write([]byte("PROXY TCP4 192.0.2.1 192.0.2.2 1111 2222\r\n"))
+	must(t, err)
+	client, err := amqp.Open(conn, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "app", Password: "app"}}, Vhost: "/"})
+	must(t, err)
+	defer client.Close()
+	if _, said := e.api("app", "app", http.MethodGet, "/connections?columns=name,port", ""); !contains(decoded(t, said), decoded(t, `[{"name": "192.0.2.1:1111 -> 192.0.2.2:2222", "port": 2222}]`)) {
+		t.Error(said)
+	}
+}
+
+// TestOptionalCertificatesAreNotLeftToChance: with verify_peer alone RabbitMQ demands a certificate, and Warren never has.
+func TestOptionalCertificatesAreNotLeftToChance(t *testing.T) {
+	s := newSigner(t)
+	s.server()
+	lines := fmt.Sprintf("listeners.ssl.1 = 127.0.0.1:0\nssl_options.certfile = %s\nssl_options.keyfile = %s\nssl_options.cacertfile = %s\nssl_options.verify = verify_peer\n",
+		s.file("server.pem"), s.file("server.key"), s.file("ca.pem"))
+	for more, warned := range map[string]bool{"": true, "ssl_options.fail_if_no_peer_cert = false\n": false} {
+		if said := enter(t, lines+more).log.String(); strings.Contains(said, "fail_if_no_peer_cert is not set") != warned {
+			t.Errorf("with %q: %s", more, said)
+		}
+	}
+}
+
+// TestBindingsOfAFederationLinkAreLeftOut: RabbitMQ exports them without their exchange.
+func TestBindingsOfAFederationLinkAreLeftOut(t *testing.T) {
+	file := write(t, t.TempDir(), "definitions.json", `{"queues": [{"vhost": "/", "name": "q"}], "bindings": [
+		{"vhost": "/", "source": "amq.topic", "destination": "federation: x -> y A", "destination_type": "exchange", "routing_key": "#"},
+		{"vhost": "/", "source": "federation: x -> y A", "destination": "q", "destination_type": "queue", "routing_key": ""},
+		{"vhost": "/", "source": "amq.topic", "destination": "q", "destination_type": "queue", "routing_key": "kept"}]}`)
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	p := i.start()
+	i.must("rabbitmqctl import_definitions " + file)
+	p.same("/exchanges/%2f/amq.topic/bindings/source?columns=routing_key", `[{"routing_key": "kept"}]`)
+	p.stop()
 }

@@ -252,6 +252,17 @@ func TestStreamKeepsProperties(t *testing.T) {
 	equal(t, "headers", fmt.Sprint(d.Headers), "map[n:7 s:text x-stream-offset:0 yes:true]")
 }
 
+// Of tables and arrays, a stream keeps those whose names begin with x-, such as a shovel's.
+func TestStreamKeepsNestedHeaders(t *testing.T) {
+	t.Parallel()
+	connect(t).since4()
+	c := connect(t)
+	s := c.stream()
+	table, list := amqp.Table{"a": "b"}, []any{"c", amqp.Table{"d": "e"}}
+	c.send("", s, amqp.Publishing{Headers: amqp.Table{"table": table, "x-table": table, "list": list, "x-list": list, "x-death": list}})
+	equal(t, "headers", fmt.Sprint(c.next(c.read(s, "first")).Headers), "map[x-list:[c map[d:e]] x-stream-offset:0 x-table:map[a:b]]")
+}
+
 // The value "" is none: who publishes it publishes without one, who asks for it asks for messages without one.
 func TestStreamFilterThatIsEmpty(t *testing.T) {
 	t.Parallel()

@@ -125,7 +125,7 @@ func (b *Backend) digest(c *auth.Credentials) (sum [sha256.Size]byte) {
 		host = tcp.IP.String()
 	}
 	h := hmac.New(sha256.New, b.key)
-	_, _ = fmt.Fprintf(h, "%q %q %t %q %q", c.User, string(c.Password), c.Vouched, c.VHost, host)
+	_, _ = fmt.Fprintf(h, "%q %q %t %t %q %q %q", c.User, string(c.Password), c.Vouched, c.Authenticated, c.Tags, c.VHost, host)
 	copy(sum[:], h.Sum(nil))
 	return sum
 }

@@ -79,8 +79,12 @@ func (s *Service) Login(ctx context.Context, c *auth.Credentials) (*auth.Account
 	if tcp, is := c.Peer.(*net.TCPAddr); is {
 		host = tcp.IP.String()
 	}
+	shown := tags
+	if c.Authenticated { // as in RabbitMQ, a service that only authorises gives no tags
+		shown, tags = c.Tags, nil
+	}
 	return &auth.Account{Name: c.User, Tags: tags, Check: func(ctx context.Context, q auth.Question) error {
-		return s.check(ctx, c.User, host, strings.Join(tags, " "), q)
+		return s.check(ctx, c.User, host, strings.Join(shown, " "), q)
 	}}, nil
 }
 

@@ -37,6 +37,8 @@ func certificates(v *settings.Values, own string, trusted *truststore.Store, fai
 		identity.Trusts, identity.Require = trusted.Trusts, identity.Require || !v.Said(own+".fail_if_no_peer_cert")
 	case !identity.Verify && (v.Boolean(own+".fail_if_no_peer_cert") || v.Text(own+".crl_check") != "false"):
 		return nil, fmt.Errorf("%[1]s.fail_if_no_peer_cert and %[1]s.crl_check want %[1]s.verify = verify_peer: without it no client is asked for a certificate", own)
+	case identity.Verify && !v.Said(key(".fail_if_no_peer_cert")) && failed != nil:
+		failed(fmt.Errorf("%s.fail_if_no_peer_cert is not set: clients without a certificate are admitted, which RabbitMQ would refuse. Set it to true or false", own))
 	}
 	spoken, err := readTLSParams(v, own, "ssl_options")
 	if err != nil {
