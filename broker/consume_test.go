@@ -2,7 +2,10 @@ package broker_test
 
 import (
 	"fmt"
+	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/warrenmq/warren/broker"
@@ -304,4 +307,51 @@ func TestCancelComesBehindDeleteOk(t *testing.T) {
 		}
 		expect[*protocol.BasicQosOk](c, 1)
 	}
+}
+
+// pausing is a connection whose writer, once it is armed, stops behind its next write until it is released.
+type pausing struct {
+	net.Conn
+	armed    *atomic.Bool
+	released chan struct{}
+}
+
+func (s pausing) Write(b []byte) (int, error) {
+	stalls := s.armed.CompareAndSwap(true, false)
+	n, err := s.Conn.Write(b)
+	if stalls {
+		<-s.released
+	}
+	return n, err
+}
+
+// TestAnAnswerMeansThatEarlierAcksCount: a message that is published behind it finds room at the consumer of the highest priority.
+func TestAnAnswerMeansThatEarlierAcksCount(t *testing.T) {
+	var armed atomic.Bool
+	released := make(chan struct{})
+	release := sync.OnceFunc(func() { close(released) })
+	defer release()
+	b := start(t, func(c *broker.Config) {
+		c.Wrap = func(conn net.Conn) net.Conn { return pausing{conn, &armed, released} }
+	})
+	high, low, publisher := connect(t, b), connect(t, b), connect(t, b)
+	high.channel(1)
+	low.channel(1)
+	publisher.confirming(1)
+	high.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	high.send(1, &protocol.BasicQos{PrefetchCount: 1})
+	expect[*protocol.BasicQosOk](high, 1)
+	high.consume(1, protocol.BasicConsume{Queue: "q", Arguments: protocol.Table{{Key: "x-priority", Value: int32(10)}}.Raw()})
+	low.consume(1, protocol.BasicConsume{Queue: "q"})
+	publisher.publish(1, message{key: "q", body: "first"})
+	publisher.confirms(1, 1, 1)
+	high.wantDelivery(1, "first", 1, false)
+
+	armed.Store(true)
+	high.send(1, &protocol.BasicAck{DeliveryTag: 1}, &protocol.ConfirmSelect{})
+	expect[*protocol.ConfirmSelectOk](high, 1)
+	publisher.publish(1, message{key: "q", body: "second"})
+	publisher.confirms(1, 2, 1)
+	release()
+	high.wantDelivery(1, "second", 2, false)
 }

@@ -36,6 +36,8 @@ type writer struct {
 	pruneAt       int  // size of exclusive at which deleted queues are next dropped from it
 	ownsMore      bool // it may own exclusive queues not listed above: see exclusive.go
 	settling      settling
+	acked         bool               // acks have been handled since the last flush
+	answersAcks   bool               // and so has a request that came behind them
 	rejected      time.Time          // last rejection on a queue with a dead-letter exchange
 	telling       func(group uint64) // called for each group that is sent an ack; may be nil
 	opener        *sealing.Opener    // nil until a sealed record is read
@@ -167,11 +169,13 @@ func (w *writer) carryOut(o *order) {
 	case o.do != nil:
 		w.closeSettling()
 		w.door.Hasten() // the client's next request may depend on its acks
+		w.answersAcks = w.acked
 		o.do(w)
 	case o.unrouted.count > 0:
 		w.confirmed(o.unrouted.channel, 0, o.unrouted.first, o.unrouted.count)
 	}
 	for i := range o.acks {
+		w.acked = true
 		w.acknowledge(&o.acks[i])
 	}
 	if len(w.out) >= outMax {
@@ -221,13 +225,18 @@ func (w *writer) finish() {
 
 // flush submits the batches of the consumer half.
 func (w *writer) flush() {
+	w.acked, w.answersAcks = false, false
 	if err := w.door.Flush(); err != nil {
 		w.logger.Error().Err(err).Msg("a batch was not taken")
 	}
 }
 
-// write writes the buffered output.
+// write writes the buffered output. Acks are submitted before the answer to a later request leaves: what the client does then must not
+// overtake them.
 func (w *writer) write() {
+	if w.answersAcks {
+		w.flush()
+	}
 	if len(w.out) > 0 {
 		w.transmit(func() error { _, err := w.conn.Write(w.out); return err })
 	}
