@@ -164,10 +164,10 @@ func (b *Broker) bootstrap(ctx context.Context) error {
 	return b.editor.Bootstrap(ctx, c.Defaults)
 }
 
-// nameCluster replaces a stored name of the cluster by the configured one, if there is one. The broker can do without that.
+// nameCluster replaces a stored name of the cluster if Config.RenameCluster says so. The broker can do without that.
 func (b *Broker) nameCluster(ctx context.Context) {
 	name := b.config.ClusterName
-	if name == b.config.NodeName || b.editor.Catalog().ClusterName(name) == name {
+	if !b.config.RenameCluster || b.editor.Catalog().ClusterName(name) == name {
 		return
 	}
 	if _, err := b.editor.PutGlobal(ctx, topology.ClusterNameParameter, name); err != nil {

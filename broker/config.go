@@ -55,8 +55,10 @@ type Config struct {
 	Node uint64
 	// NodeName is the node's name. Default rabbit@localhost, because the tests of client libraries expect a name that begins that way.
 	NodeName string
-	// ClusterName is shown to clients. At the start it replaces a name that was set otherwise. Default NodeName, which does not.
+	// ClusterName is shown to clients. Default NodeName.
 	ClusterName string
+	// RenameCluster makes ClusterName replace, at the start, a name that was set over the HTTP API or by definitions. Default: that stays.
+	RenameCluster bool
 	// ClusterTags and NodeTags are labels that the HTTP API shows. Default: none.
 	ClusterTags, NodeTags map[string]string
 	// EventVHost is the vhost of the exchange for events. It is created if need be. Default: that of Defaults.

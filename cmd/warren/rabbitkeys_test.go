@@ -273,3 +273,15 @@ func TestBindingsOfAFederationLinkAreLeftOut(t *testing.T) {
 	p.same("/exchanges/%2f/amq.topic/bindings/source?columns=routing_key", `[{"routing_key": "kept"}]`)
 	p.stop()
 }
+
+// TestTheClusterKeepsItsNameWhenANodeRestarts that has none in its settings.
+func TestTheClusterKeepsItsNameWhenANodeRestarts(t *testing.T) {
+	c := startTrio(t)
+	if said, code := c.ctl(0, "set_cluster_name", "production"); code != 0 {
+		t.Fatal(said)
+	}
+	c.nodes[1].stop()
+	c.begin(1)
+	c.nodes[1].ready()
+	c.nodes[1].same("/cluster-name", `{"name": "production"}`)
+}

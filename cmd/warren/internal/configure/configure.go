@@ -37,7 +37,7 @@ func Broker(v *settings.Values, failed func(error)) (broker.Config, error) {
 // BrokerTrusting is like Broker, with a given trust store; nil for none.
 func BrokerTrusting(v *settings.Values, trusted *truststore.Store, failed func(error)) (broker.Config, error) {
 	c := broker.Config{
-		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), DefaultQueueType: v.Text("default_queue_type"),
+		NodeName: v.Text("node_name"), ClusterName: v.Text("cluster_name"), RenameCluster: v.Text("cluster_name") != "", DefaultQueueType: v.Text("default_queue_type"),
 		MaxConnections: v.Int("max_connections"), Anonymous: anonymous(v), AnonymousPassword: v.Text("anonymous_login_pass"),
 		TargetNodes: v.Int("cluster_formation.target_cluster_size_hint"), DataDir: v.Text("data_dir"), WithoutDefaults: HasDefinitions(v),
 		ClusterTags: named(v, "cluster_tags.$name"), NodeTags: named(v, "node_tags.$name"), EventVHost: v.Text("event_exchange.vhost"),
