@@ -42,7 +42,7 @@ type EmbedOptions struct {
 	MaxOps uint
 	// MaxBytes is the member's limit of bytes in one transaction. Default EmbeddedMaxBytes.
 	MaxBytes uint
-	// Quota is how many bytes the member's database may have. Default 8 GiB.
+	// Quota is how many bytes the member's database may have. Default 8 GiB; with 32 bits, 224 MiB.
 	Quota  int64
 	Logger zerolog.Logger
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -32,8 +33,13 @@ import (
 // CanEmbed reports whether this build includes an etcd server.
 const CanEmbed = true
 
-// embeddedQuota is the largest quota that etcd recommends.
-const embeddedQuota = 8 << 30
+// embeddedQuota returns the largest quota that etcd recommends. It maps a tenth more than that into memory, for which 32 bits are too few.
+func embeddedQuota() int64 {
+	if strconv.IntSize == 32 {
+		return 224 << 20
+	}
+	return 8 << 30
+}
 
 // Embedded is a member of etcd in this process.
 type Embedded struct {
@@ -140,7 +146,7 @@ func (o *EmbedOptions) config() (*embed.Config, error) {
 	c.Name, c.Dir = o.Name, o.Dir
 	c.MaxTxnOps, c.MaxRequestBytes = cmp.Or(o.MaxOps, EmbeddedMaxOps), cmp.Or(o.MaxBytes, EmbeddedMaxBytes)
 	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModeRevision, "100000"
-	c.QuotaBackendBytes = cmp.Or(o.Quota, embeddedQuota)
+	c.QuotaBackendBytes = cmp.Or(o.Quota, embeddedQuota())
 	client, err := urls(o.ClientURL)
 	if err != nil {
 		return nil, err

@@ -283,5 +283,7 @@ func TestTheClusterKeepsItsNameWhenANodeRestarts(t *testing.T) {
 	c.nodes[1].stop()
 	c.begin(1)
 	c.nodes[1].ready()
-	c.nodes[1].same("/cluster-name", `{"name": "production"}`)
+	if said, _ := c.ctl(1, "cluster_status"); !strings.Contains(said, "Cluster name: production") {
+		t.Error(said)
+	}
 }
