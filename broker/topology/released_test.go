@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/pattern"
+	"github.com/warrenmq/warren/protocol"
 )
 
 // TestNewPatternsWaitForTheUpgrade: by no way is a pattern stored that the first release cannot read, as long as it may have to.
@@ -58,6 +59,20 @@ func TestAMasterLocatorWaitsForTheUpgrade(t *testing.T) {
 				if (err != nil) != old || old && !strings.Contains(err.Error(), "finalise the upgrade") {
 					t.Errorf("not finalised: %v; operator policy: %v; %v", old, operator, err)
 				}
+			}
+		}
+	}
+}
+
+// TestAnExchangeOfFederationWaitsForTheUpgrade: the first release could not load its type, alone or within a delaying exchange.
+func TestAnExchangeOfFederationWaitsForTheUpgrade(t *testing.T) {
+	arguments := protocol.Table{field("x-max-hops", int64(1)), field("x-delayed-type", "x-federation-upstream")}.Raw()
+	for _, old := range []bool{true, false} {
+		w := newWorld(t, func(o *Options) { o.Old = func() bool { return old } })
+		for kind, accepted := range map[string]bool{"x-federation-upstream": !old, "x-delayed-message": false} {
+			d := ExchangeDeclaration{VHost: "/", Name: kind, Type: kind, Durable: true, Arguments: arguments}
+			if err := w.DeclareExchange(t.Context(), d, Unlimited("u"), func(error) {}); (err == nil) != accepted {
+				t.Errorf("%s, before the upgrade is finalised %v: %v", kind, old, err)
 			}
 		}
 	}

@@ -33,10 +33,8 @@ const (
 	lineHead    = 1 << 20     // bytes allowed in a line in addition to the body
 )
 
-// A message's properties must fit into one frame.
-const (
-	deathsRoom = 4096 // for what dead-lettering has added to properties that just fitted
-)
+// deathsRoom is by how many bytes a dead letter's properties may exceed a frame: dead-lettering adds to those that just fitted.
+const deathsRoom = 4096
 
 // refusedLine is a line whose message was rejected.
 type refusedLine struct {
