@@ -191,6 +191,9 @@ func TestWhatIsInOtherVHostsIsNotShown(t *testing.T) {
 func TestTheOverviewAddsUpWhatOneMaySee(t *testing.T) {
 	w := crowd(t)
 	w.permit("guest", "theirs")
+	w.client(api.TagManagement, "mine")
+	w.Registry.Board.VHost("mine") // so that the first sample has it
+	w.history.Sample(t.Context())
 	for vhost, messages := range map[string]int{"mine": 2, "theirs": 3} {
 		w.do(201, "PUT", "/queues/"+vhost+"/q", `{"durable":true}`)
 		c := w.client("guest", vhost)
@@ -200,7 +203,7 @@ func TestTheOverviewAddsUpWhatOneMaySee(t *testing.T) {
 			}
 		}
 	}
-	w.client(api.TagManagement, "mine")
+	w.eventually("they are counted", func() bool { return at(w.get("/overview"), "message_stats", "publish") == 5.0 })
 	w.now.Add(stats.Interval.Milliseconds())
 	w.history.Sample(t.Context())
 	for tag, want := range map[string][3]float64{
@@ -210,6 +213,9 @@ func TestTheOverviewAddsUpWhatOneMaySee(t *testing.T) {
 		w.must(json.Unmarshal([]byte(w.as(tag, "GET", "/overview", "").body), &o))
 		if got := [3]any{at(o, "queue_totals", "messages"), at(o, "object_totals", "queues"), at(o, "object_totals", "connections")}; got != [3]any{want[0], want[1], want[2]} {
 			t.Errorf("%s: %v messages, queues and connections, want %v", tag, got, want)
+		}
+		if rate := at(o, "message_stats", "publish_details", "rate"); rate != want[0]/stats.Interval.Seconds() {
+			t.Errorf("%s: %v messages a second after %v in one interval", tag, rate, want[0])
 		}
 	}
 }

@@ -43,12 +43,21 @@ func bindingObject(e *topology.Edge) api.Object {
 
 // propertiesKey identifies a binding in a path, among the bindings with the same source and destination.
 func propertiesKey(e *topology.Edge) string {
-	key := strings.ReplaceAll(url.QueryEscape(e.Key), "~", "%7E")
+	key := escapeKey(e.Key)
 	if len(e.Arguments) == 0 {
 		return cmp.Or(key, "~")
 	}
 	hash := fields.Hash(e.Arguments.Decode().Sorted())
 	return key + "~" + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, hash))
+}
+
+func escapeKey(key string) string { return strings.ReplaceAll(url.QueryEscape(key), "~", "%7E") }
+
+// isPropertiesKey reports whether propertiesKey could return name.
+func isPropertiesKey(name string) bool {
+	escaped, hash, _ := strings.Cut(name, "~")
+	key, err := url.QueryUnescape(escaped)
+	return err == nil && escapeKey(key) == escaped && (name == "~" || name == escaped || len(hash) == base64.RawURLEncoding.EncodedLen(4))
 }
 
 func bindingList(edges []*topology.Edge) *api.List {
@@ -144,9 +153,10 @@ func (q *request) binding() (*topology.Edge, error) {
 }
 
 // findBinding returns the index of the binding named by the last segment of path, or -1; decoded is that segment unescaped. A
-// properties_key that the client did not escape a second time is accepted too, unless the decoded form matches another binding.
+// properties_key that the client did not escape a second time is accepted too, unless the decoded form could name another binding: a
+// DELETE that is repeated would hit that one.
 func findBinding(edges []*topology.Edge, decoded, path string) int {
-	if i := slices.IndexFunc(edges, func(e *topology.Edge) bool { return propertiesKey(e) == decoded }); i >= 0 {
+	if i := slices.IndexFunc(edges, func(e *topology.Edge) bool { return propertiesKey(e) == decoded }); i >= 0 || isPropertiesKey(decoded) {
 		return i
 	}
 	return slices.IndexFunc(edges, func(e *topology.Edge) bool { return strings.HasSuffix(path, "/"+propertiesKey(e)) })

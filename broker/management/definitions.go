@@ -278,7 +278,11 @@ func (q *importing) importUserLimits(o api.Object, w []string) error {
 		q.Logger.Warn().Str("user", w[0]).Msg("a user of the definitions has the tag protected here, and keeps its limits")
 		return nil
 	}
-	return q.setUserLimits(w[0], o["limits"])
+	limits, err := readLimits(o)
+	if err != nil || len(limits) == 0 {
+		return err
+	}
+	return q.Editor.SetUserLimits(q.Context(), w[0], limits)
 }
 
 func (q *request) importVHostLimits(o api.Object, w []string) error {

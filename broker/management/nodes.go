@@ -58,7 +58,13 @@ func (q *request) listNodes() (*api.Answer, error) {
 }
 
 func (q *request) getNode(n cluster.Node) (*api.Answer, error) {
-	return api.OK(q.nodeObjects([]cluster.Node{n})[0])
+	o := q.nodeObjects([]cluster.Node{n})[0]
+	if q.Asked("memory") {
+		if parts, total, err := q.memoryOf(n); err == nil { // a node that is down is described without it
+			o["memory"] = memoryObject(parts, total)
+		}
+	}
+	return api.OK(o)
 }
 
 // memoryOf returns the memory breakdown of a node, in bytes.
@@ -238,9 +244,13 @@ func (q *request) nodeMemory(n cluster.Node) (*api.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	return api.OK(api.Object{"memory": memoryObject(parts, total)})
+}
+
+func memoryObject(parts api.Object, total uint64) api.Object {
 	o := api.Object{"strategy": "rss", "total": api.Object{"rss": total, "allocated": total, "erlang": total}}
 	maps.Copy(o, parts)
-	return api.OK(api.Object{"memory": o})
+	return o
 }
 
 func (q *request) nodeMemoryShares(n cluster.Node) (*api.Answer, error) {

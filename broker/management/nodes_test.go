@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
@@ -59,5 +60,53 @@ func TestAKeyIsNotRenewedWhileANodeIsSilent(t *testing.T) {
 	want := []cluster.Resealing{{Node: "a", Done: true}, {Node: "b", Done: true}, {Node: "c", Silent: true}}
 	if got := answer.Body.(api.Object)["nodes"]; !reflect.DeepEqual(got, want) {
 		t.Errorf("the nodes are %+v", got)
+	}
+}
+
+func TestAnAlarmShowsInTheCheckOfItsNodeAndInConnections(t *testing.T) {
+	a, _ := threeNodes(t)
+	a.client("guest", "/")
+	for _, c := range []struct {
+		raised bool
+		status int
+		state  string
+	}{{true, 503, "blocking"}, {false, 200, "running"}} {
+		a.Alarms.Set(limits.Disk, c.raised)
+		a.do(c.status, "GET", "/healthchecks/node", "")
+		a.do(c.status, "GET", "/healthchecks/node/a", "")
+		a.do(200, "GET", "/healthchecks/node/b", "")
+		if got := at(a.get("/connections"), 0, "state"); got != c.state {
+			t.Errorf("the connection is %v, want %s", got, c.state)
+		}
+	}
+}
+
+func TestANodeShowsItsMemoryOnRequest(t *testing.T) {
+	a, _ := threeNodes(t)
+	for path, shown := range map[string]bool{"b": false, "b?memory=true": true, "c?memory=true": false} {
+		if total, _ := at(a.get("/nodes/"+path), "memory", "total", "rss").(float64); total > 0 != shown {
+			t.Errorf("%s: %v bytes", path, total)
+		}
+	}
+}
+
+func TestAHealthCheckNamesNoQueuesOfOtherTenants(t *testing.T) {
+	a, b := threeNodes(t)
+	a.Nodes.Groups = func() []cluster.GroupMember { return nil }
+	b.Nodes.Groups = a.Nodes.Groups
+	a.user("tenant", api.TagManagement)
+	for _, vhost := range []string{"mine", "theirs"} {
+		a.do(201, "PUT", "/vhosts/"+vhost, "")
+		a.do(201, "PUT", "/queues/"+vhost+"/q", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
+	}
+	a.permit("tenant", "mine")
+	a.Nodes.Wanted = func() map[uint64]cluster.GroupWish {
+		return map[uint64]cluster.GroupWish{1: {Members: []uint64{3}, Size: 1}}
+	}
+	for user, sees := range map[string]bool{"tenant": false, "guest": true} {
+		r := a.as(user, "GET", "/health/checks/quorum-queues-without-elected-leaders/all-vhosts", "")
+		if r.status != 503 || !strings.Contains(r.body, "mine") || strings.Contains(r.body, "theirs") != sees {
+			t.Errorf("%s: %d %s", user, r.status, r.body)
+		}
 	}
 }

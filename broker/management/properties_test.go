@@ -65,3 +65,21 @@ func TestABindingIsNotTakenForAnother(t *testing.T) {
 		}
 	}
 }
+
+// TestARepeatedDeleteHitsNoOtherBinding: the path of the first key, read as if it were escaped only once, names the second.
+func TestARepeatedDeleteHitsNoOtherBinding(t *testing.T) {
+	for _, keys := range [][2]string{{"a b", "a+b"}, {"a/b", "a%2Fb"}, {"#", "%23"}} {
+		for _, arguments := range []string{`{}`, `{"x":1}`} {
+			w := newWorld(t)
+			w.do(201, "PUT", "/queues/%2F/q", "")
+			var paths []string
+			for _, key := range keys {
+				made := w.do(201, "POST", "/bindings/%2F/e/amq.direct/q/q", fmt.Sprintf(`{"routing_key":%q,"arguments":%s}`, key, arguments))
+				paths = append(paths, "/bindings/%2F/e/amq.direct/q/"+made.header.Get("Location"))
+			}
+			w.do(204, "DELETE", paths[0], "")
+			w.do(404, "DELETE", paths[0], "")
+			w.do(200, "GET", paths[1], "")
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"slices"
@@ -65,6 +66,9 @@ func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	if q.protects(q.Values["user"]) {
 		return nil, errProtected
 	}
+	if only := q.HTTP.URL.Query().Get("only"); only != "" {
+		return api.Done(q.changeOnly(only, body))
+	}
 	first, err := q.readFirstPermissions(body["permissions"])
 	if err != nil {
 		return nil, err
@@ -78,16 +82,38 @@ func (q *request) putUser(body api.Object) (*api.Answer, error) {
 	return api.Created(created, err)
 }
 
-// setUser creates or updates a user from its JSON description.
+// changeOnly takes the tags or the password of an existing user from body, so that it undoes no change that was made meanwhile to the other.
+func (q *request) changeOnly(part string, body api.Object) error {
+	change, err := readUser(body, q.Authority)
+	if err != nil {
+		return err
+	}
+	return q.Editor.ChangeUser(q.Context(), q.Values["user"], func(r *topology.UserRecord) error {
+		var wish topology.UserRecord
+		err := change(&wish)
+		switch part {
+		case "tags":
+			r.Tags = wish.Tags
+		case "password":
+			r.PasswordHash, r.Algorithm = wish.PasswordHash, wish.Algorithm
+		default:
+			return api.BadRequest("only should be tags or password")
+		}
+		return err
+	})
+}
+
+// setUser creates or updates a user from its JSON description. If any of it is refused, nothing changes.
 func (q *request) setUser(name string, body api.Object) (created bool, err error) {
 	change, err := readUser(body, q.Authority)
 	if err != nil {
 		return false, err
 	}
-	if created, err = q.Editor.PutUser(q.Context(), name, change); err == nil {
-		err = q.setUserLimits(name, body["limits"])
+	limits, err := readLimits(body)
+	if err != nil {
+		return false, err
 	}
-	return created, err
+	return q.Editor.PutUser(q.Context(), name, func(r *topology.UserRecord) error { return cmp.Or(change(r), r.SetLimits(limits)) })
 }
 
 // readFirstPermissions reads the initial permissions of a new user: configure, write and read, by vhost. They are validated up front,
@@ -117,18 +143,13 @@ func (q *request) readFirstPermissions(value any) (map[string][]string, error) {
 	return first, nil
 }
 
-// setUserLimits sets the limits that come with a user.
-func (q *request) setUserLimits(user string, value any) error {
-	limits, isObject := api.OrNone(value)
+// readLimits returns the limits that come with a user.
+func readLimits(user api.Object) (api.Object, error) {
+	limits, isObject := api.OrNone(user["limits"])
 	if !isObject {
-		return api.BadRequest("limits should be an object")
+		return nil, api.BadRequest("limits should be an object")
 	}
-	for name, limit := range limits {
-		if err := q.Editor.SetUserLimit(q.Context(), user, name, limit); err != nil {
-			return err
-		}
-	}
-	return nil
+	return limits, nil
 }
 
 // readUser reads a user's description: tags, and a password, a password hash, or neither for a user without password login. a supplies the

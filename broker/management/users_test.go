@@ -94,3 +94,44 @@ func TestAUserIsProtectedFromARequestThatHasBegun(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedUserChangesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.user("old", "management")
+	before := w.do(200, "GET", "/definitions", "").body
+	for _, limits := range []string{`{"max-channels":1,"max_connections":1}`, `{"max-channels":1,"max-connections":"x"}`, `7`} {
+		for _, name := range []string{"old", "new"} {
+			user := `{"name":"` + name + `","password":"p","tags":"administrator","limits":` + limits + `}`
+			w.do(400, "PUT", "/users/"+name, user)
+			w.do(400, "POST", "/definitions", `{"users":[`+user+`]}`)
+			if after := w.do(200, "GET", "/definitions", "").body; after != before {
+				t.Fatalf("after %s the definitions are %s", user, after)
+			}
+		}
+	}
+}
+
+func TestTagsInAListAreTrimmed(t *testing.T) {
+	w := newWorld(t)
+	w.do(201, "PUT", "/users/u", `{"password":"u","tags":["x"," management "]}`)
+	if r := w.as("u", "GET", "/whoami", ""); r.status != 200 {
+		t.Errorf("%d %s", r.status, r.body)
+	}
+}
+
+// TestAChangeOfOnePartUndoesNoOther: both requests were made from the same, older picture of the user.
+func TestAChangeOfOnePartUndoesNoOther(t *testing.T) {
+	requests := map[string]string{"tags": `{"password":"old","tags":"management"}`, "password": `{"password":"u","tags":"administrator"}`}
+	for _, order := range [][]string{{"tags", "password"}, {"password", "tags"}} {
+		w := newWorld(t)
+		w.do(404, "PUT", "/users/u?only="+order[0], requests[order[0]])
+		w.do(201, "PUT", "/users/u", `{"password":"old","tags":"administrator"}`)
+		w.do(400, "PUT", "/users/u?only=name", requests["tags"])
+		for _, part := range order {
+			w.do(204, "PUT", "/users/u?only="+part, requests[part])
+		}
+		if r := w.as("u", "GET", "/whoami", ""); !strings.Contains(r.body, `"tags":["management"]`) {
+			t.Errorf("%v: %d %s", order, r.status, r.body)
+		}
+	}
+}

@@ -129,13 +129,16 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 		return nil, err
 	}
 	_, traced := saysTracing["tracing"]
+	_, guarded := saysProtected["protected_from_deletion"]
 	_, decided := body["encrypted"]
 	return func(r *topology.VHostRecord) {
 		r.Description, r.Tags, r.DefaultQueueType = description, tags, queueType
 		if traced {
 			r.Tracing = tracing
 		}
-		r.Protected = r.Protected || protected
+		if guarded {
+			r.Protected = protected
+		}
 		if decided {
 			r.Encrypt = &encrypted
 		}
@@ -180,7 +183,7 @@ func readTags(value any) (tags []string, err error) {
 			if !isText {
 				return nil, api.BadRequest("tags should be strings")
 			}
-			tags = append(tags, tag)
+			tags = append(tags, strings.TrimSpace(tag))
 		}
 		return tags, nil
 	}

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/warrenmq/warren/broker/pattern"
 	"github.com/warrenmq/warren/protocol"
@@ -138,35 +140,49 @@ func (e *Editor) DeleteTopicPermissions(ctx context.Context, vhost, user string,
 // userLimits are the limits a user may have.
 var userLimits = append([]string{"max-connections", "max-channels"}, OwnLimits()...)
 
-// SetUserLimit sets one limit of a user; value is decoded JSON.
-func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any) error {
-	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
-		n, fault := readLimit(userLimits, limit, value, "user-limits")
+// SetLimits sets limits of a user, whose values are decoded JSON. Other limits stay.
+func (r *UserRecord) SetLimits(limits map[string]any) error {
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		n, fault := readLimit(userLimits, name, limits[name], "user-limits")
 		if fault != "" {
 			return &protocol.Error{Code: protocol.CodePreconditionFailed, Text: fault}
 		}
-		limits[limit] = n
-		return nil
-	})
+		if r.Limits == nil {
+			r.Limits = map[string]int64{}
+		}
+		r.Limits[name] = n
+	}
+	return nil
+}
+
+// SetUserLimits sets all of the given limits of a user, or none; their values are decoded JSON.
+func (e *Editor) SetUserLimits(ctx context.Context, user string, limits map[string]any) error {
+	return e.ChangeUser(ctx, user, func(r *UserRecord) error { return r.SetLimits(limits) })
+}
+
+// SetUserLimit sets one limit of a user; value is decoded JSON.
+func (e *Editor) SetUserLimit(ctx context.Context, user, limit string, value any) error {
+	return e.SetUserLimits(ctx, user, map[string]any{limit: value})
 }
 
 // ClearUserLimit removes a limit. An unset limit is not an error.
 func (e *Editor) ClearUserLimit(ctx context.Context, user, limit string) error {
-	return e.changeLimits(ctx, user, func(limits map[string]int64) error {
-		delete(limits, limit)
+	return e.ChangeUser(ctx, user, func(r *UserRecord) error {
+		delete(r.Limits, limit)
 		return nil
 	})
 }
 
-// ErrNoUser is returned for a limit of a user that does not exist.
+// ErrNoUser is returned for a change of a user that does not exist.
 var ErrNoUser = &protocol.Error{Code: protocol.CodeNotFound, Text: "no_such_user"}
 
-func (e *Editor) changeLimits(ctx context.Context, user string, change func(map[string]int64) error) error {
+// ChangeUser is PutUser for a user that has to exist.
+func (e *Editor) ChangeUser(ctx context.Context, user string, change func(*UserRecord) error) error {
 	_, err := e.PutUser(ctx, user, func(r *UserRecord) error {
 		if r.Limits == nil { // PutUser allocates the map for an existing user
 			return ErrNoUser
 		}
-		return change(r.Limits)
+		return change(r)
 	})
 	return err
 }

@@ -68,7 +68,7 @@ func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
 	name, _ := client.Get("connection_name")
 	o := api.Object{
 		"name": i.Name, "node": s.Node, "user": i.User, "user_who_performed_action": i.User, "vhost": i.VHost,
-		"protocol": "AMQP 0-9-1", "type": "network", "state": connectionState(&i), "auth_mechanism": i.Mechanism,
+		"protocol": "AMQP 0-9-1", "type": "network", "state": s.connectionState(&i), "auth_mechanism": i.Mechanism,
 		"host": host, "port": port, "peer_host": peerHost, "peer_port": peerPort, "timeout": int(i.Heartbeat / time.Second),
 		"frame_max": i.FrameMax, "channel_max": i.ChannelMax, "channels": i.Channels,
 		"client_properties": fields.Object(client), "connected_at": i.ConnectedAt.UnixMilli(),
@@ -93,12 +93,14 @@ func (s *API) connectionObject(c *session.Session, a history.Ages) api.Object {
 	return o
 }
 
-func connectionState(i *session.Info) string {
-	switch {
+func (s *API) connectionState(i *session.Info) string {
+	switch alarm, _ := s.Alarms.Cleared(); {
 	case i.Closing:
 		return "closing"
 	case i.Blocked:
 		return "blocked"
+	case alarm != nil:
+		return "blocking" // it will be blocked when it publishes
 	}
 	return "running"
 }

@@ -27,7 +27,7 @@ func (q *request) listConsumers(vhosts []*topology.VHost) (*api.Answer, error) {
 	return api.OK(api.ListOf(all))
 }
 
-func consumerObject(q *topology.Queue, c *queue.ConsumerInfo) api.Object {
+func (s *API) consumerObject(q *topology.Queue, c *queue.ConsumerInfo) api.Object {
 	status := "up"
 	switch {
 	case c.Waiting:
@@ -38,7 +38,7 @@ func consumerObject(q *topology.Queue, c *queue.ConsumerInfo) api.Object {
 	o := api.Object{
 		"consumer_tag": c.Tag, "queue": api.Object{"name": q.Name, "vhost": q.VHost}, "ack_required": !c.NoAck,
 		"exclusive": c.Exclusive, "prefetch_count": c.Prefetch, "active": c.Active, "activity_status": status,
-		"arguments": fields.Object(protocol.RawTable(c.Arguments).Decode()), "consumer_timeout": topology.ConsumerTimeoutDefault,
+		"arguments": fields.Object(protocol.RawTable(c.Arguments).Decode()), "consumer_timeout": max(s.Editor.ConsumerTimeoutMs, 0),
 		"channel_details": api.Object{},
 	}
 	if c.TimeoutMs > 0 {
@@ -88,7 +88,7 @@ func (s *API) consumersHere(ctx context.Context, asked consumersAsked) ([]Consum
 	cluster.AskParts(ctx, s.Self, slices.Collect(maps.Values(queues)), look, func(part []queue.ConsumerInfo) {
 		for i := range part {
 			c := &part[i]
-			o := consumerObject(queues[uint64(c.Queue)], c)
+			o := s.consumerObject(queues[uint64(c.Queue)], c)
 			all = append(all, Consumer{uint64(c.Queue), c.Key.Session.Node, c.Key.Session.Session, c.Channel, o})
 		}
 	})

@@ -82,7 +82,7 @@ func (s *API) Routes() []api.Route {
 		api.Get("/health/checks/ready-to-serve-clients", api.Nobody, (*request).checkReady, "Clients can be served"),
 		api.Get("/health/checks/reached-target-cluster-size", api.Nobody, (*request).checkTarget, "All nodes are there, and all groups have their size"),
 		api.Get("/aliveness-test/{vhost}", api.VHostUser, (*request).aliveness, "A vhost can be used"),
-		api.Get("/healthchecks/node", api.AnyUser, fine, "The node is up"),
-		api.Get("/healthchecks/node/{node}", api.AnyUser, api.Of((*request).runningNode, (*request).checkNode), "A node is up"),
+		api.Get("/healthchecks/node", api.AnyUser, (*request).checkThisNode, "The node is up, and has no alarm"),
+		api.Get("/healthchecks/node/{node}", api.AnyUser, api.Of((*request).runningNode, (*request).checkNode), "A node is up, and has no alarm"),
 	}, func(q *api.Request) *request { return &request{q, s} })
 }

@@ -298,17 +298,24 @@ func (q *request) members(one *topology.Queue) (*api.Answer, error) {
 // queuesNamed is the maximum number of queues that a health check lists.
 const queuesNamed = 100
 
-// affected returns the wanted queues of the given groups, in the format of health checks.
-func (s *API) affected(groups map[uint64]bool, wanted func(*topology.Queue) bool) []api.Object {
-	list := []api.Object{}
-	for _, q := range s.AllQueues() {
-		if groups[q.Group] && wanted(q) && len(list) < queuesNamed {
+// checkQueues fails if the given groups have a wanted queue. It names only those in vhosts that the user may see.
+func (q *request) checkQueues(reason string, groups map[uint64]bool, wanted func(*topology.Queue) bool) (*api.Answer, error) {
+	visible := map[string]bool{}
+	for _, v := range q.Visible(api.VHostMonitor) {
+		visible[v.Name] = true
+	}
+	well, list := true, []api.Object{}
+	for _, one := range q.AllQueues() {
+		if !groups[one.Group] || !wanted(one) {
+			continue
+		}
+		if well = false; visible[one.VHost] && len(list) < queuesNamed {
 			list = append(list, api.Object{
-				"name": q.Name, "virtual_host": q.VHost, "type": q.Type, "readable_name": "queue '" + q.Name + "' in vhost '" + q.VHost + "'",
+				"name": one.Name, "virtual_host": one.VHost, "type": one.Type, "readable_name": "queue '" + one.Name + "' in vhost '" + one.VHost + "'",
 			})
 		}
 	}
-	return list
+	return q.check(well, reason, api.Object{"queues": list})
 }
 
 // checkCritical fails if queues would lose their quorum without this node. Durable classic queues share groups with quorum queues. They
@@ -322,8 +329,9 @@ func (q *request) checkCritical() (*api.Answer, error) {
 	for _, g := range s.groupViews(q.Context()) {
 		groups[g.id], members[g.id] = g.critical(s.Nodes.Self), len(g.wanted.Members)
 	}
-	list := s.affected(groups, func(one *topology.Queue) bool { return one.Type != "classic" || members[one.Group] >= 3 })
-	return q.check(len(list) == 0, "There are quorum queues that would lose their quorum if the target node is shut down", api.Object{"queues": list})
+	return q.checkQueues("There are quorum queues that would lose their quorum if the target node is shut down", groups, func(one *topology.Queue) bool {
+		return one.Type != "classic" || members[one.Group] >= 3
+	})
 }
 
 // checkLeaders fails if any quorum queue selected by the path has no leader.
@@ -337,10 +345,9 @@ func (q *request) checkLeaders() (*api.Answer, error) {
 	for _, g := range q.groupViews(q.Context()) {
 		groups[g.id] = g.leader == 0
 	}
-	list := q.affected(groups, func(one *topology.Queue) bool {
+	return q.checkQueues("There are quorum queues without an elected leader", groups, func(one *topology.Queue) bool {
 		return one.Type == "quorum" && (!inVHost || one.VHost == vhost) && compiled.Match(one.Name)
 	})
-	return q.check(len(list) == 0, "There are quorum queues without an elected leader", api.Object{"queues": list})
 }
 
 // spread reports groups that span fewer zones than they could. A zone outage that other groups survive would make them unavailable.

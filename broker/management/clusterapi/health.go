@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -111,12 +110,6 @@ func (q *request) checkPort() (*api.Answer, error) {
 	return api.OK(api.Object{"status": "ok", "port": port})
 }
 
-// protocolNames maps aliases to protocol names.
-var protocolNames = map[string]string{
-	"amqp091": "amqp", "amqp10": "amqp", "amqps": "amqp/ssl", "amqp091s": "amqp/ssl", "amqp10s": "amqp/ssl",
-	"mqtts": "mqtt/ssl", "stomps": "stomp/ssl", "streams": "stream/ssl",
-}
-
 func (q *request) checkProtocols() (*api.Answer, error) {
 	var open, absent []string
 	for _, l := range q.Listeners() {
@@ -124,8 +117,8 @@ func (q *request) checkProtocols() (*api.Answer, error) {
 			open = append(open, l.Protocol)
 		}
 	}
-	for _, name := range strings.Split(strings.ToLower(q.Values["protocols"]), ",") {
-		if name = cmp.Or(protocolNames[name], name); !slices.Contains(open, name) {
+	for _, name := range strings.Split(q.Values["protocols"], ",") {
+		if name = api.Protocol(name); !slices.Contains(open, name) {
 			absent = append(absent, name)
 		}
 	}
@@ -152,8 +145,22 @@ func (q *request) checkVHosts() (*api.Answer, error) {
 	return q.check(len(closed) == 0, "Some virtual hosts are down", api.Object{"virtual-hosts": closed})
 }
 
-func (q *request) checkNode(_ cluster.Node) (*api.Answer, error) {
-	return q.fine()
+func (q *request) checkThisNode() (*api.Answer, error) {
+	return q.checkNode(cluster.Node{ID: q.Nodes.Self})
+}
+
+// checkNode fails if a node has an alarm.
+func (q *request) checkNode(n cluster.Node) (*api.Answer, error) {
+	var raised []limits.Kind
+	if n.ID == q.Nodes.Self {
+		raised = q.Alarms.Here()
+	}
+	q.Alarms.Others(func(node uint64, k limits.Kind) {
+		if node == n.ID {
+			raised = append(raised, k)
+		}
+	})
+	return q.check(len(raised) == 0, "resource alarm(s) in effect:["+strings.Join(api.Each(raised, limits.Kind.String), ",")+"]", nil)
 }
 
 // checkInService fails while the node is drained.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/warrenmq/warren/broker/auth"
 	"github.com/warrenmq/warren/broker/management/api"
 	"github.com/warrenmq/warren/broker/management/cluster"
 	"github.com/warrenmq/warren/broker/topology"
@@ -68,7 +69,12 @@ func (c scene) request(t *testing.T) *request {
 		}}))
 	}
 	values := map[string]string{"group": "7", "node": "n3"}
-	return &request{&api.Request{HTTP: httptest.NewRequest(http.MethodGet, "/", nil), Catalog: editor.Catalog(), Values: values}, apis[1]}
+	q, authority := &api.Request{HTTP: httptest.NewRequest(http.MethodGet, "/", nil), Values: values}, &auth.Authority{Catalog: editor.Catalog}
+	q.HTTP.SetBasicAuth(authority.Operator())
+	if f := q.Authorise(authority, api.Administrator); f != nil {
+		t.Fatal(f)
+	}
+	return &request{q, apis[1]}
 }
 
 // refusal is why a request has failed, "" if it has not.

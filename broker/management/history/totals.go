@@ -67,16 +67,15 @@ func (s *Sampler) shareHere(_ context.Context, asked shareAsked) (Share, error) 
 		Listeners: s.listeners(), Contexts: Contexts(s.self),
 	}
 	if !asked.Monitors {
-		var c stats.Counts
+		o.Messages = api.Object{}
 		for _, name := range asked.VHosts {
-			c.Add(s.self.Registry.Board.VHost(name).Load())
+			o.Messages = cluster.Sum(o.Messages, messageStats(s.self.Registry.Board.VHost(name).Load(), s.vhostCounts.View(name), a))
 			if v := s.vhostLengths.View(name); !v.Empty() {
 				lengths := api.Object{}
 				addSampled(lengths, lengthNames, v, a.lengths, 0)
 				o.Queues = cluster.Sum(o.Queues, lengths)
 			}
 		}
-		o.Messages = messageStats(c, stats.View{}, a)
 		return o, nil
 	}
 	v := s.total.View(thisNode)
