@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -19,6 +20,8 @@ func TestAVHostKeepsWhatIsNotChanged(t *testing.T) {
 		{"update_vhost_metadata v --description E", "v\tE\t[c]\tquorum\ttrue\tfalse"},
 		{"update_vhost_metadata v --protected-from-deletion true", "v\tE\t[c]\tquorum\ttrue\ttrue"},
 		{"trace_off -p v", "v\tE\t[c]\tquorum\tfalse\ttrue"},
+		{"update_vhost_metadata v --protected-from-deletion=false -d F", "v\tF\t[c]\tquorum\tfalse\tfalse"},
+		{"update_vhost_metadata --protected-from-deletion v -d E", "v\tE\t[c]\tquorum\tfalse\ttrue"},
 		{"update_vhost_metadata v --default-queue-type classic --protected-from-deletion false", "v\tE\t[c]\tclassic\tfalse\tfalse"},
 	} {
 		i.must("rabbitmqctl " + step.line)
@@ -36,4 +39,58 @@ func TestEventsAreFollowedWhereNoTransientQueueIsPermitted(t *testing.T) {
 	}
 	i.start()
 	i.must("rabbitmq-diagnostics consume_event_stream --duration 0.01")
+}
+
+// TestWhatScriptsReadAndWrite: the answers are those of RabbitMQ 4.3.6.
+func TestWhatScriptsReadAndWrite(t *testing.T) {
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	i.start()
+	for _, step := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{`set_policy p ^app\. {"dead-letter-exchange":"a\\b"}`, 0, ""},
+		{"-qs list_policies", 0, "/\tp\t^app\\.\tall\t" + `{"dead-letter-exchange":"a\\b"}`},
+		{"--silent=true list_policies --formatter CSV", 0, `"vhost","name",`},
+		{"-q --no-quiet list_policies", 0, "Listing policies"},
+		{"list_vhosts metadata cluster_state --formatter json", 0, `"tags":[]},"cluster_state":{"`},
+		{`set_vhost_limits {"max-connections":5,"max-queues":3}`, 0, ""},
+		{`set_vhost_limits {"max-connections":7}`, 0, ""},
+		{`set_vhost_limits {"max-connections":0,"max-queues":"x"}`, 69, ""},
+		{"-q list_vhost_limits", 0, `{"max-connections":7}`},
+		{"set_vhost_limits {}", 0, ""},
+		{"list_deprecated_features --used --formatter json", 0, "[\n]"},
+		{"enable_feature_flag --opt-in all", 0, ""},
+		{"hash_password x --hashing-algorithm sha3", 65, "unsupported"},
+	} {
+		if out, code := i.exec("rabbitmqctl " + step.line); code != step.code || !strings.Contains(out, step.want) {
+			t.Errorf("%s: exit code %d, %q", step.line, code, out)
+		}
+	}
+	if got := i.must("rabbitmqctl -q list_vhost_limits"); strings.Contains(got, "max-") {
+		t.Errorf("the limits are still %s", got)
+	}
+	for algorithm, want := range map[string]int{"md5": 28, "sha256": 48, "SHA-512": 92} {
+		if hash := strings.TrimSpace(i.must("rabbitmqctl -q hash_password x --hashing-algorithm " + algorithm)); len(hash) != want {
+			t.Errorf("the hash by %s is %s", algorithm, hash)
+		}
+	}
+}
+
+func TestScriptsThatWatchTheProcess(t *testing.T) {
+	i := newImage(t, "WARREN_LISTEN=127.0.0.1:0")
+	p := i.start()
+	pid := strconv.Itoa(p.cmd.Process.Pid)
+	i.must("rabbitmqctl wait --pid", pid)
+	i.must("rabbitmq-plugins is_enabled rabbitmq_management")
+	i.must("rabbitmqctl stop", write(t, i.dir, "written-by-a-script.pid", pid+"\n"))
+	for line, want := range map[string]int{
+		"rabbitmqctl wait -P " + pid: 69, "rabbitmqctl stop": 69, "rabbitmqctl stop --idempotent": 0, "rabbitmqctl -n rabbit stop --idempotent": 0,
+		"rabbitmq-plugins is_enabled rabbitmq_management": 69, "rabbitmq-plugins is_enabled rabbitmq_management --offline": 0,
+	} {
+		if out, code := i.exec(line); code != want {
+			t.Errorf("%s: exit code %d, %s", line, code, out)
+		}
+	}
 }

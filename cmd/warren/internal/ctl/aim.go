@@ -43,7 +43,7 @@ func (c *call) aim(home *client, timeout time.Duration) *client {
 			return home
 		}
 		if member.Name == "" {
-			return lostClient(wanted, fmt.Errorf("%s, this user runs no node of that name on this machine, and %w", whoIsHere(here), err))
+			return lostClient(wanted, fmt.Errorf("%s, %w, and %w", whoIsHere(here), errNotNearby, err))
 		}
 		home.notDirect = err
 	}
@@ -149,8 +149,10 @@ func whoIsHere(here string) string {
 	return fmt.Sprintf("the node here is '%s'", here)
 }
 
+var errNotNearby = errors.New("this user runs no node of that name on this machine")
+
 // lostClient returns a client that fails every request with the reason why the node cannot be reached.
 func lostClient(wanted string, why error) *client {
-	return &client{lost: failPlain(exitUnavailable, "Error: unable to perform an operation on node '%s': %v.\n\n"+
-		"Run the command on that node, with --data-dir if its data is elsewhere; or reach its HTTP API with --url or %s", wanted, why, variableURL)}
+	return &client{lost: &failure{code: exitUnavailable, plain: true, cause: why, text: fmt.Sprintf("Error: unable to perform an operation on node '%s': %v.\n\n"+
+		"Run the command on that node, with --data-dir if its data is elsewhere; or reach its HTTP API with --url or %s", wanted, why, variableURL)}}
 }

@@ -273,8 +273,8 @@ func (cl *client) unreachable(err error) error {
 		err = inner.Err
 	}
 	if cl.local {
-		return failPlain(exitUnavailable, "Error: unable to perform an operation on the local node: %v\n\n"+
-			"Is it running, and are you the same user or root? If its data is elsewhere: --data-dir or WARREN_DATA_DIR. To reach another one: --url or %s", err, variableURL)
+		return &failure{code: exitUnavailable, plain: true, cause: err, text: fmt.Sprintf("Error: unable to perform an operation on the local node: %v\n\n"+
+			"Is it running, and are you the same user or root? If its data is elsewhere: --data-dir or WARREN_DATA_DIR. To reach another one: --url or %s", err, variableURL)}
 	}
 	return &failure{code: exitUnavailable, text: fmt.Sprintf("Error: unable to perform an operation on %s: %v", cl.base, err), plain: true, cause: err}
 }

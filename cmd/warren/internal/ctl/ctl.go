@@ -9,6 +9,7 @@
 package ctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -100,6 +101,7 @@ func Run(i Invocation) int {
 		cmd.explain(i, i.Stdout)
 		return exitOK
 	}
+	i.PluginsFile = cmp.Or(o.more["enabled-plugins-file"], i.PluginsFile)
 	c := &call{Invocation: i, options: o, args: args[1:], cmd: cmd}
 	if problem := cmd.check(c); problem != "" {
 		return misuse(i, args, problem)

@@ -52,7 +52,7 @@ func (f *fakeAPI) run(tool string, args ...string) (stdout, stderr string, code 
 	f.t.Helper()
 	var out, errs strings.Builder
 	code = Run(Invocation{
-		Tool: tool, Args: args, Stdin: strings.NewReader("secret\n"), Stdout: &out, Stderr: &errs, Version: "v", Compatible: "4.3.6",
+		Tool: tool, Args: args, Stdin: strings.NewReader("secret \r\n"), Stdout: &out, Stderr: &errs, Version: "v", Compatible: "4.3.6",
 		Getenv: func(name string) string {
 			if name == variableURL {
 				return strings.Replace(f.server.URL, "http://", "http://guest:guest@", 1)
@@ -183,21 +183,21 @@ func TestExitCodes(t *testing.T) {
 // TestWhatIsAsked: what a command changes, it changes in the API's words.
 func TestWhatIsAsked(t *testing.T) {
 	f := newFake(t, map[string]string{
-		"GET /api/users/u": `{"name":"u","tags":["a"],"limits":{"x":1},"password_hash":"h","hashing_algorithm":"alg"}`,
-		"PUT /api/users/u": "204 ", "PUT /api/permissions/v%2F1/u": "204 ", "PUT /api/policies/%2F/p": "204 ", "GET /api/vhosts/v": "{}", "PUT /api/vhosts/v": "204 ",
-		"PUT /api/vhost-limits/v/max-queues": "204 ", "PUT /api/vhosts/new": "201 ", "POST /api/definitions": "204 ",
+		"GET /api/users/u":           `{"name":"u","tags":["a"],"limits":{"x":1},"password_hash":"h","hashing_algorithm":"alg"}`,
+		"PUT /api/users/u?only=tags": "204 ", "PUT /api/users/u?only=password": "204 ", "PUT /api/permissions/v%2F1/u": "204 ", "PUT /api/policies/%2F/p": "204 ", "GET /api/vhosts/v": "{}", "PUT /api/vhosts/v": "204 ",
+		"PUT /api/parameters/vhost-limits/v/limits": "204 ", "PUT /api/vhosts/new": "201 ", "POST /api/definitions": "204 ",
 	})
 	for args, want := range map[string]string{
-		"set_user_tags u x y":                      `PUT /api/users/u {"hashing_algorithm":"alg","password_hash":"h","tags":"x,y"}`,
-		"change_password u new":                    `PUT /api/users/u {"password":"new","tags":["a"]}`,
-		"change_password u":                        `PUT /api/users/u {"password":"secret","tags":["a"]}`,
-		"clear_password u":                         `PUT /api/users/u {"hashing_algorithm":"alg","password_hash":"","tags":["a"]}`,
+		"set_user_tags u x y":                      `PUT /api/users/u?only=tags {"hashing_algorithm":"alg","password_hash":"h","tags":"x,y"}`,
+		"change_password u new":                    `PUT /api/users/u?only=password {"password":"new","tags":["a"]}`,
+		"change_password u":                        `PUT /api/users/u?only=password {"password":"secret","tags":["a"]}`,
+		"clear_password u":                         `PUT /api/users/u?only=password {"hashing_algorithm":"alg","password_hash":"","tags":["a"]}`,
 		"set_permissions -p v/1 u a b c":           `PUT /api/permissions/v%2F1/u {"configure":"a","read":"c","write":"b"}`,
 		"trace_on -p v":                            `PUT /api/vhosts/v {"tracing":true}`,
-		`set_vhost_limits -p v {"max-queues":2}`:   `PUT /api/vhost-limits/v/max-queues {"value":2}`,
+		`set_vhost_limits -p v {"max-queues":2}`:   `PUT /api/parameters/vhost-limits/v/limits {"value":{"max-queues":2}}`,
 		"add_vhost new --description d --tags a,b": `PUT /api/vhosts/new {"description":"d","tags":"a,b"}`,
 		`set_policy --priority 7 --apply-to queues p ^q {"max-length":1}`: `PUT /api/policies/%2F/p {"apply-to":"queues","definition":{"max-length":1},"pattern":"^q","priority":7}`,
-		"import_definitions": "POST /api/definitions secret\n",
+		"import_definitions": "POST /api/definitions secret \r\n",
 	} {
 		f.asked, f.bodies = nil, nil
 		_, stderr, code := f.run("rabbitmqctl", strings.Fields(args)...)
@@ -254,7 +254,7 @@ func TestDiagnostics(t *testing.T) {
 }
 
 func TestPlugins(t *testing.T) {
-	f := newFake(t, nil)
+	f := newFake(t, map[string]string{"GET /api/overview": `{"node":"n"}`})
 	for _, c := range []struct {
 		args, says string
 		code       int
@@ -266,12 +266,13 @@ func TestPlugins(t *testing.T) {
 		{"enable nosuch", "do: nosuch\n", exitUnavailable},
 		{"disable rabbitmq_management", "They are built in", 0},
 		{"disable rabbitmq_shovel", "Warren has no plugins", 0},
-		{"list shovel", "[  ] rabbitmq_shovel\n[  ] rabbitmq_shovel_management\n[  ] rabbitmq_shovel_prometheus\n", 0},
+		{"list shovel", "[  ] rabbitmq_shovel            4.3.6\n[  ] rabbitmq_shovel_management 4.3.6\n[  ] rabbitmq_shovel_prometheus 4.3.6\n", 0},
 		{"is_enabled rabbitmq_management", "is enabled", 0},
 		{"is_enabled rabbitmq_mqtt", "is not enabled", exitUnavailable},
 		{"list -q -m -E", "rabbitmq_management\n", 0},
 		{"list -q -m -e mqtt|management$", "rabbitmq_management\n", 0},
-		{"list", "[E*] rabbitmq_management\n", 0},
+		{"list", "[E*] rabbitmq_management ", 0},
+		{"-q disable rabbitmq_management", "Nothing was disabled", 0},
 	} {
 		stdout, stderr, code := f.run(plugins, strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(stdout+stderr, c.says) {
@@ -282,7 +283,7 @@ func TestPlugins(t *testing.T) {
 
 // TestEveryPluginOfRabbitMQ: each plugin of RabbitMQ 4.3.6 is either built in or refused by its name; none is unknown.
 func TestEveryPluginOfRabbitMQ(t *testing.T) {
-	f := newFake(t, nil)
+	f := newFake(t, map[string]string{"GET /api/overview": `{"node":"n"}`})
 	listed, _, _ := f.run(plugins, "list", "-q", "-m")
 	for _, name := range strings.Fields("rabbitmq_amqp1_0 rabbitmq_auth_backend_cache rabbitmq_auth_backend_http rabbitmq_auth_backend_internal_loopback " +
 		"rabbitmq_auth_backend_ldap rabbitmq_auth_backend_oauth2 rabbitmq_auth_mechanism_ssl rabbitmq_consistent_hash_exchange rabbitmq_event_exchange " +

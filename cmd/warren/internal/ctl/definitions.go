@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/warrenmq/warren/broker/english"
 )
@@ -13,7 +14,7 @@ import (
 const definitionsGroup = "Definitions"
 
 var definitionCommands = []*command{
-	{name: "export_definitions", group: definitionsGroup, args: "<file_path | \"-\"> [--format <json>]", least: 1, most: 1, help: "Exports definitions in JSON", run: exportDefinitions,
+	{name: "export_definitions", group: definitionsGroup, args: "<file_path | \"-\"> [--format <json>]", least: 1, most: 1, help: "Exports definitions in JSON", needs: inJSON, run: exportDefinitions,
 		banner: func(c *call) string {
 			if c.args[0] == "-" {
 				return ""
@@ -21,12 +22,19 @@ var definitionCommands = []*command{
 			return fmt.Sprintf("Exporting definitions in JSON to a file at %q ...", c.args[0])
 		}},
 	{name: "import_definitions", group: definitionsGroup, args: "<file_path> [--format <json>] [--timeout <timeout>]", most: 1, help: "Imports definitions in JSON",
-		run: importDefinitions, banner: func(c *call) string {
+		needs: inJSON, run: importDefinitions, banner: func(c *call) string {
 			if c.first("-") == "-" {
 				return "Importing definitions in JSON from standard input ..."
 			}
 			return fmt.Sprintf("Importing definitions in JSON from a file at %q ...", c.args[0])
 		}},
+}
+
+func inJSON(c *call) error {
+	if format := c.more["format"]; format != "" && !strings.EqualFold(format, "json") {
+		return fail(exitUsage, "--format %s: definitions are written and read in JSON only", format)
+	}
+	return nil
 }
 
 func exportDefinitions(c *call) (output, error) {

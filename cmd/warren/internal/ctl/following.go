@@ -9,6 +9,8 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/warrenmq/warren/broker/pattern"
 )
 
 const eventExchange = "amq.rabbitmq.event"
@@ -16,13 +18,17 @@ const eventExchange = "amq.rabbitmq.event"
 // Commands that stream a broker's events or its log. They read from a temporary queue, over the HTTP API.
 var followCommands = []*command{
 	{name: "consume_event_stream", group: healthGroup, args: "[--duration|-d <seconds>] [--pattern <pattern>]", tools: "!" + diagnostics,
-		help: "Prints what happens in the broker, an object of JSON each; the pattern is that of a topic",
+		help: "Prints what happens in the broker, an object of JSON each; the pattern is a regular expression for names such as user.created",
 		run: func(c *call) (output, error) {
-			return output{}, c.follow(eventExchange, cmp.Or(c.more["pattern"], "#"), eventLine)
+			wanted, err := pattern.Compile(c.more["pattern"])
+			if err != nil {
+				return output{}, fail(exitUsage, "--pattern %s: %v", c.more["pattern"], err)
+			}
+			return output{}, c.follow(eventExchange, wanted.Match, eventLine)
 		}},
 	{name: "log_tail_stream", group: healthGroup, args: "[--duration|-d <seconds>]", tools: "!" + diagnostics, help: "Prints the log as it is written",
 		run: func(c *call) (output, error) {
-			return output{}, c.follow("amq.rabbitmq.log", "#", func(m *streamedMessage) (string, error) { return m.Payload, nil })
+			return output{}, c.follow("amq.rabbitmq.log", func(string) bool { return true }, func(m *streamedMessage) (string, error) { return m.Payload, nil })
 		}},
 }
 
@@ -54,7 +60,7 @@ const (
 )
 
 // follow prints the messages published to an exchange, for --duration seconds or until it is interrupted.
-func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (string, error)) error {
+func (c *call) follow(exchange string, wanted func(key string) bool, line func(*streamedMessage) (string, error)) error {
 	over := time.Duration(0)
 	if text := c.more["duration"]; text != "" && text != "infinity" {
 		seconds, err := strconv.ParseFloat(text, 64)
@@ -71,7 +77,7 @@ func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (str
 		return err
 	}
 	defer func() { _ = c.client.remove(queue) }() // if this fails, it expires
-	if err := c.client.do(http.MethodPost, api("bindings", vhost, "e", exchange, "q", name), object{"routing_key": pattern}, nil); err != nil {
+	if err := c.client.do(http.MethodPost, api("bindings", vhost, "e", exchange, "q", name), object{"routing_key": "#"}, nil); err != nil {
 		return err
 	}
 	for began := time.Now(); over == 0 || time.Since(began) < over; {
@@ -81,6 +87,9 @@ func (c *call) follow(exchange, pattern string, line func(*streamedMessage) (str
 			return err
 		}
 		for i := range list {
+			if !wanted(list[i].Key) {
+				continue
+			}
 			text, err := line(&list[i])
 			if err != nil {
 				return err

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	httpapi "github.com/warrenmq/warren/broker/management/api"
 )
 
 const healthGroup = "Monitoring, observability and health checks"
@@ -164,14 +166,8 @@ func checkPort(c *call) (output, error) {
 	return output{}, failedCheck(text, object{"missing": port, "listeners": each(list, listener.object)})
 }
 
-// aliases maps alternative names to protocol names.
-var aliases = map[string]string{
-	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/tls": "https",
-}
-
 func checkProtocol(c *call) (output, error) {
-	wanted := strings.ToLower(c.args[0])
-	wanted = cmp.Or(aliases[wanted], wanted)
+	wanted := httpapi.Protocol(c.args[0])
 	name, list, err := c.listeners()
 	if err != nil {
 		return output{}, err

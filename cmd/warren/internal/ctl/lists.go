@@ -39,7 +39,7 @@ const queueColumns = "arguments={} auto_delete consumer_capacity consumer_utilis
 // connectionColumns are those of list_connections.
 const connectionColumns = "pid=name name port host peer_port peer_host ssl ssl_protocol ssl_key_exchange ssl_cipher ssl_hash peer_cert_subject " +
 	"peer_cert_issuer peer_cert_validity state channels protocol=~{0,9,1} auth_mechanism user vhost timeout frame_max channel_max client_properties={} recv_oct " +
-	"recv_cnt send_oct send_cnt send_pend connected_at user_provided_name node held_back_by held_back_ms"
+	"recv_cnt send_oct send_cnt send_pend connected_at user_provided_name node held_back_by held_back_ms container_id"
 
 var listings = []listing{
 	{name: "list_queues", group: healthGroup, args: "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...] [--timeout <timeout>]",
@@ -81,7 +81,7 @@ var listings = []listing{
 		path: "users", banner: bannerOf("Listing users ..."), base: "user=name tags"},
 	{name: "list_vhosts", group: accessGroup, args: "[--no-table-headers] [<column> ...]", help: "Lists virtual hosts",
 		path: "vhosts", banner: bannerOf("Listing vhosts ..."), base: "name",
-		more: "description tags default_queue_type tracing cluster_state={} metadata={} protected_from_deletion"},
+		more: "description tags default_queue_type tracing cluster_state metadata protected_from_deletion"},
 	{name: "list_permissions", group: accessGroup, args: "[--vhost <vhost>] [--no-table-headers]", help: "Lists user permissions in a virtual host", fixed: true,
 		path:   "vhosts/{vhost}/permissions",
 		banner: bannerOf("Listing permissions for vhost {vhost:q} ..."),
@@ -120,8 +120,16 @@ var listings = []listing{
 	{name: "list_feature_flags", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists feature flags",
 		path: "feature-flags", banner: bannerOf("Listing feature flags ..."), base: "name state",
 		more: "stability provided_by desc doc_url"},
-	{name: "list_deprecated_features", group: "Feature flags", args: "[--no-table-headers] [<column> ...]", help: "Lists deprecated features",
-		path: "deprecated-features", banner: bannerOf("Listing deprecated features ..."), base: "name deprecation_phase state",
+	{name: "list_deprecated_features", group: "Feature flags", args: "[--used] [--no-table-headers] [<column> ...]", help: "Lists deprecated features",
+		rows: func(c *call) (rows []object, err error) {
+			path := api("deprecated-features")
+			if c.has("used") {
+				path += "/used"
+			}
+			err = c.client.get(path, &rows)
+			return rows, err
+		},
+		banner: bannerOf("Listing deprecated features ..."), base: "name deprecation_phase state",
 		more: "provided_by desc doc_url"},
 }
 
@@ -287,5 +295,9 @@ func (col column) of(row object) any {
 		text, _ := marshal(row[name]) // it was decoded from JSON
 		return json.RawMessage(text)
 	}
-	return httpapi.Dig(row, strings.Split(col.field, "."))
+	value := httpapi.Dig(row, strings.Split(col.field, "."))
+	if name, is := value.(string); is && (col.name == "pid" || col.name == "connection" || strings.HasSuffix(col.name, "_pid")) {
+		return strings.ReplaceAll(name, " ", "") // scripts expect a process ID to be one word
+	}
+	return value
 }

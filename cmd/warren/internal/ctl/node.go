@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,11 +66,11 @@ var nodeCommands = []*command{
 	{name: "resume_listeners", group: operationsGroup, help: "Accepts client connections again",
 		banner: bannerOf("Will resume client connection listeners on node {node}. The node will now accept client connections"),
 		run:    func(c *call) (output, error) { return output{}, c.control("resume-listeners", nil) }},
-	{name: "stop", direct: true, group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
+	{name: "stop", direct: true, group: nodesGroup, args: "[--idempotent] [<pidfile>]", most: 1, help: "Stops the broker, and waits for its end", run: stop,
 		banner: bannerOf("Stopping and halting node {process} ...")},
 	{name: "shutdown", direct: true, group: nodesGroup, help: "Stops the broker, and waits for its end", run: stop, banner: bannerOf("Shutting down node {process} ...")},
 	{name: "await_startup", group: nodesGroup, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
-	{name: "wait", group: nodesGroup, args: "[<pidfile>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
+	{name: "wait", group: nodesGroup, args: "[<pidfile>] [--pid|-P <pid>]", most: 1, help: "Waits for the node to be ready", tools: diagnostics, run: awaitStartup},
 	{name: "version", group: "Help", help: "Displays the version", tools: strings.Join([]string{diagnostics, plugins, queues, upgrade, streams}, " "), offline: true,
 		run: func(c *call) (output, error) {
 			version := cmp.Or(c.Compatible, c.Version)
@@ -286,24 +285,6 @@ func localOnly(err error) error {
 	return err
 }
 
-// stop ends the process and waits until it stops answering.
-func stop(c *call) (output, error) {
-	if _, _, err := c.process(); err != nil {
-		return output{}, err
-	}
-	if err := c.client.do(http.MethodPost, "/control/stop", nil, nil); err != nil {
-		return output{}, asData(localOnly(err))
-	}
-	err := c.until(func() bool {
-		err := c.client.get(api("overview"), nil)
-		return err != nil && asStopped(err) == nil
-	})
-	if len(c.args) == 1 {
-		err = errors.Join(err, c.until(func() bool { _, err := os.Stat(c.args[0]); return err != nil }))
-	}
-	return output{}, err
-}
-
 // pollEvery is the poll interval of waiting commands.
 const pollEvery = 50 * time.Millisecond
 
@@ -327,15 +308,6 @@ const awaitTime = 300
 func (c *call) await(holds func() bool) error {
 	c.timeout = cmp.Or(c.timeout, awaitTime)
 	return c.until(holds)
-}
-
-func awaitStartup(c *call) (output, error) {
-	return output{}, c.await(func() bool {
-		if c.client.lost != nil { // its process may not have started yet
-			c.client, _ = connect(c) // cannot fail: it succeeded before
-		}
-		return c.client.get(api("overview"), nil) == nil
-	})
 }
 
 // report collects everything that support would ask for.

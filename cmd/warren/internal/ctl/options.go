@@ -30,6 +30,8 @@ var (
 		"skip-if-unchanged": "skip-if-unchanged", "silent-wait": "silent-wait", "dry-run": "dry-run", "no-space-check": "no-space-check", "wait": "wait",
 		"implicitly-enabled": "implicitly-enabled", "force": "force", "table-headers": "table-headers",
 		"across-all-vhosts": "across-all-vhosts", "no-wait": "no-wait", "home": "home", "encrypted": "encrypted", "by-source": "by-source", "tracking": "tracking",
+		"idempotent": "idempotent", "opt-in": "opt-in", "o": "opt-in", "experimental": "opt-in", "used": "used", "protected-from-deletion": "protected-from-deletion",
+		"?": "help", "pad-to-header": "pad-to-header", "print-stacktrace": "print-stacktrace", "details": "details",
 		"watch": "watch", "errors-only": "errors-only", "disc": "disc", "ram": "ram", "proxy-protocol": "proxy-protocol",
 	}
 	values = map[string]string{
@@ -38,12 +40,19 @@ var (
 		"url": "url", "priority": "priority", "apply-to": "apply-to", "user": "user", "description": "description", "tags": "tags",
 		"default-queue-type": "default-queue-type", "format": "format", "per-connection-delay": "per-connection-delay", "limit": "limit",
 		"script-name": "script-name", "erlang-cookie": "erlang-cookie", "hashing-algorithm": "hashing-algorithm", "unit": "unit",
-		"protected-from-deletion": "protected-from-deletion", "address": "address", "address-family": "address-family", "within": "within", "vhost-pattern": "vhost-pattern", "queue-pattern": "queue-pattern",
+		"P": "pid", "pid": "pid", "a": "address", "address": "address", "address-family": "address-family", "within": "within", "vhost-pattern": "vhost-pattern", "queue-pattern": "queue-pattern",
 		"from": "from", "to": "to", "group-by": "group-by", "d": "duration", "duration": "duration", "pattern": "pattern",
 		"file": "file", "reload": "reload", "zone": "zone", "certificate": "certificate", "interface": "interface", "peers": "peers",
 		"preferred-leader-node": "preferred-leader-node", "membership": "membership", "cipher": "cipher", "hash": "hash", "iterations": "iterations",
+		"enabled-plugins-file": "enabled-plugins-file", "plugins-dir": "plugins-dir", "rabbitmq-home": "rabbitmq-home",
 	}
 )
+
+// ownLetters are the options of one letter that mean something else behind a certain command.
+var ownLetters = map[[2]string]string{
+	{"add_vhost", "d"}: "description", {"update_vhost_metadata", "d"}: "description", {"enable_feature_flag", "e"}: "opt-in",
+	{"list", "e"}: "implicitly-enabled", {"log_location", "a"}: "all", {"resolve_hostname", "a"}: "address-family",
+}
 
 // parse separates the options, at any position, from the arguments. Everything after "--" is an argument.
 func parse(args []string) (o options, rest []string, err error) {
@@ -61,9 +70,18 @@ func parse(args []string) (o options, rest []string, err error) {
 			continue
 		}
 		name, value, assigned := strings.Cut(strings.TrimLeft(text, "-"), "=")
+		if len(rest) > 0 {
+			name = cmp.Or(ownLetters[[2]string{rest[0], name}], name)
+		}
+		if name == "protected-from-deletion" && !assigned && len(args) > 0 && isTruth(args[0]) { // as the first release takes it
+			value, assigned, args = args[0], true, args[1:]
+		}
 		switch {
-		case switches[name] != "" && !assigned:
-			o.more[switches[name]] = "true"
+		case (!assigned || isTruth(value)) && o.setSwitch(name, value != "false"):
+		case strings.Trim(text[1:], "qsl") == "": // the letters that all commands have may be written together
+			for _, letter := range name {
+				o.setSwitch(string(letter), true)
+			}
 		case values[name] == "":
 			invalid = append(invalid, text)
 		case !assigned && len(args) == 0:
@@ -83,6 +101,22 @@ func parse(args []string) (o options, rest []string, err error) {
 	}
 	err = o.interpret()
 	return o, rest, err
+}
+
+func isTruth(text string) bool { return text == "true" || text == "false" }
+
+// setSwitch sets a switch, and its opposite, whose name begins with "no-". It returns false if there is neither.
+func (o *options) setSwitch(name string, on bool) bool {
+	opposite, negated := strings.CutPrefix(name, "no-")
+	if !negated {
+		opposite = "no-" + name
+	}
+	for long, value := range map[string]bool{switches[name]: on, switches[opposite]: !on} {
+		if long != "" {
+			o.more[long] = strconv.FormatBool(value)
+		}
+	}
+	return switches[name] != "" || switches[opposite] != ""
 }
 
 func isNumber(text string) bool {
@@ -107,7 +141,7 @@ func readTimeout(text string) (float64, error) {
 
 // interpret fills the fields from the given options, and rejects invalid values.
 func (o *options) interpret() (err error) {
-	o.node, o.vhost, o.formatter = o.more["node"], o.more["vhost"], o.more["formatter"]
+	o.node, o.vhost, o.formatter = o.more["node"], o.more["vhost"], strings.ToLower(o.more["formatter"])
 	o.quiet = o.has("silent") || o.has("quiet")
 	if text, given := o.more["timeout"]; text == "infinity" {
 		o.timeout = timeoutMax

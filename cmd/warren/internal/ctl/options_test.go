@@ -104,7 +104,7 @@ func TestATerminalObeysNoName(t *testing.T) {
 	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "arguments"); stdout != `[{"k\x1b",["\033\n"]}]`+"\n" {
 		t.Errorf("it shows the arguments as %q", stdout)
 	}
-	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "name"); stdout != `\033[2Jé\000\177\n\\`+"\n" {
+	if stdout, _, _ := f.run("rabbitmqctl", "-s", "list_queues", "name"); stdout != `\033[2Jé\000\177\n\`+"\n" {
 		t.Errorf("it shows %q", stdout)
 	}
 }
@@ -129,5 +129,31 @@ func TestFilesOfThisMachineAreNotShownAsAnotherNodes(t *testing.T) {
 		if _, err := c.cmd.run(c); err == nil || !strings.Contains(err.Error(), "run it on far.example") {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// TestAProcessIDIsOneWord, and close_connection takes it.
+func TestAProcessIDIsOneWord(t *testing.T) {
+	f := newFake(t, map[string]string{
+		"GET /api/connections": `[{"name":"a:1 -> b:2"}]`, "DELETE /api/connections/a:1%20-%3E%20b:2": "204 ",
+		"GET /api/channels": `[{"name":"a:1 -> b:2 (1)","connection_details":{"name":"a:1 -> b:2"}}]`,
+	})
+	pid := strings.TrimSpace(mustRun(t, f, "-s list_connections pid"))
+	mustRun(t, f, "close_connection "+pid+" why")
+	if got := mustRun(t, f, "-s list_channels connection pid name"); got != pid+"\t"+pid+"(1)\ta:1 -> b:2 (1)\n" {
+		t.Errorf("the connection is %q, its channel %q", pid, got)
+	}
+}
+
+func TestEventsAreChosenByARegularExpression(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/get") {
+			fmt.Fprint(w, `[{"routing_key":"queue.created"},{"routing_key":"user.created"}]`)
+		}
+	}))
+	defer server.Close()
+	out, _, _ := newFake(t, nil).run(diagnostics, "consume_event_stream", "--url", server.URL, "--pattern", "^user", "-d", "0.1")
+	if !strings.Contains(out, "user.created") || strings.Contains(out, "queue") {
+		t.Error(out)
 	}
 }

@@ -88,7 +88,7 @@ func (o output) writeRows(c *call) error {
 		return writeBox(c.Stdout, o.columns, o.texts(), false)
 	}
 	rows := o.texts()
-	if !c.has("silent") && !c.has("no-table-headers") {
+	if (!c.has("silent") || c.formatter == "csv") && !c.has("no-table-headers") {
 		rows = slices.Insert(rows, 0, o.columns)
 	}
 	var b strings.Builder
@@ -160,9 +160,10 @@ func text(value any) string {
 	return fmt.Sprint(value)
 }
 
-// escapes replaces control characters, so that a text stays on one line and cannot control the terminal.
+// escapes replaces control characters, so that a text stays on one line and cannot control the terminal. Backslashes stay as they are:
+// scripts compare the patterns that are listed with their own.
 var escapes = func() *strings.Replacer {
-	pairs := []string{`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`, "\x7f", `\177`}
+	pairs := []string{"\t", `\t`, "\n", `\n`, "\r", `\r`, "\x7f", `\177`}
 	for control := range ' ' {
 		pairs = append(pairs, string(control), fmt.Sprintf(`\%03o`, control))
 	}
@@ -175,7 +176,7 @@ func term(value any) string {
 	case nil:
 		return "undefined"
 	case string:
-		return `"` + escapes.Replace(v) + `"`
+		return `"` + escapes.Replace(strings.ReplaceAll(v, `\`, `\\`)) + `"`
 	case object:
 		parts := each(sorted(v), func(key string) string { return fmt.Sprintf("{%q,%s}", key, term(v[key])) })
 		return "[" + strings.Join(parts, ",") + "]"

@@ -48,7 +48,7 @@ var pluginCommands = []*command{
 	{name: "set", group: pluginsGroup, args: "<plugin1> [ <plugin2>] [--offline] [--online]", most: -1, help: "Enables one or more plugins, disables the rest",
 		tools: "!" + plugins, offline: true, run: func(c *call) (output, error) { return changePlugins(c, "Enabling", true) }},
 	{name: "is_enabled", group: pluginsGroup, args: "<plugin1> [ <plugin2>] [--offline] [--online]", least: 1, most: -1,
-		help: "Health check that exits with a non-zero code if provided plugins are not enabled on target node", tools: "!" + plugins, offline: true, run: pluginsEnabled},
+		help: "Health check that exits with a non-zero code if provided plugins are not enabled on target node", tools: "!" + plugins, run: pluginsEnabled},
 	{name: "directories", group: pluginsGroup, args: "[--offline] [--online]", help: "Displays plugin directory and enabled plugin file paths",
 		tools: "!" + plugins, offline: true, run: func(c *call) (output, error) {
 			return result("Plugins are built in.\nEnabled plugins file: "+c.PluginsFile, object{"enabled_plugins_file": c.PluginsFile}), nil
@@ -63,7 +63,7 @@ func listPlugins(c *call) (output, error) {
 	}
 	all := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere)))
 	all = slices.DeleteFunc(all, func(name string) bool { return !matches.MatchString(name) })
-	if c.has("enabled") || c.has("implicitly-enabled") || c.has("if-empty") { // -e is parsed as if-empty, for other commands
+	if c.has("enabled") || c.has("implicitly-enabled") || c.has("if-empty") { // -e, if it stands before the command
 		all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(builtIn, name) })
 	}
 	if c.formatter == "json" {
@@ -84,12 +84,13 @@ func listPlugins(c *call) (output, error) {
 	if !c.quiet {
 		fmt.Fprintf(&b, "Listing plugins with pattern %q ...\n Configured: E = explicitly enabled; e = implicitly enabled\n | Status: * = running\n |/\n", pattern)
 	}
+	width := slices.Max(append(each(all, func(name string) int { return len(name) }), 0))
 	for _, name := range all {
 		state := "  "
 		if slices.Contains(builtIn, name) {
 			state = "E*"
 		}
-		fmt.Fprintf(&b, "[%s] %s\n", state, name)
+		fmt.Fprintf(&b, "[%s] %-*s %s\n", state, width, name, c.Compatible)
 	}
 	return output{text: b.String()}, nil
 }
@@ -103,6 +104,9 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	}
 	written := enable && addPlugins(c.PluginsFile, c.args) == nil
 	if c.quiet {
+		if !enable && len(lacking) < len(c.args) {
+			fmt.Fprintln(c.Stderr, "Nothing was disabled: what is built in is always on.")
+		}
 		return output{}, nil
 	}
 	why := "They are built in, and always on."
@@ -164,6 +168,11 @@ func addPlugins(file string, names []string) error {
 }
 
 func pluginsEnabled(c *call) (output, error) {
+	if !c.has("offline") {
+		if _, err := c.node(); err != nil {
+			return output{}, err
+		}
+	}
 	if lacking := missing(c.args); len(lacking) > 0 {
 		return output{}, failedCheck(fmt.Sprintf("Plugin %s is not enabled", lacking[0]), nil)
 	}

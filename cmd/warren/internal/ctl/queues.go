@@ -27,10 +27,14 @@ var queueCommands = []*command{
 			}
 			return fmt.Sprintf("Deleting queue '%s' on vhost '%s' %s...", c.args[0], c.host(), strings.Join(only, "and "))
 		}, run: deleteQueue},
-	{name: "close_connection", group: operationsGroup, args: "<connection name> <explanation>", least: 2, most: 2, help: "Closes a connection, by its name",
+	{name: "close_connection", group: operationsGroup, args: "<connection name or pid> <explanation>", least: 2, most: 2, help: "Closes a connection",
 		banner: bannerOf("Closing connection {1}, reason: {2}..."),
 		run: func(c *call) (output, error) {
-			err := c.client.remove(api("connections", c.args[0]), "X-Reason", c.args[1])
+			name := c.args[0]
+			if !strings.Contains(name, " ") { // as the column pid shows it
+				name = strings.Replace(name, "->", " -> ", 1)
+			}
+			err := c.client.remove(api("connections", name), "X-Reason", c.args[1])
 			return output{}, ifMissing(err, fail(exitUnavailable, "there is no connection %q", c.args[0]))
 		}},
 	{name: "close_all_connections", group: operationsGroup, args: "[--vhost <vhost> --limit <limit>] [-n <node> --global] [--per-connection-delay <delay>] <explanation>",
@@ -60,7 +64,7 @@ func deleteQueue(c *call) (output, error) {
 		}
 	}
 	var q struct {
-		Messages any `json:"messages"`
+		Messages any `json:"messages_ready"`
 	}
 	err := c.client.get(path, &q)
 	if err == nil {

@@ -32,17 +32,17 @@ var userCommands = []*command{
 			if err != nil {
 				return output{}, err
 			}
-			return output{}, c.changeUser(func(u object) { delete(u, "password_hash"); delete(u, "hashing_algorithm"); u["password"] = password })
+			return output{}, c.changeUser("password", func(u object) { delete(u, "password_hash"); delete(u, "hashing_algorithm"); u["password"] = password })
 		}},
 	{name: "clear_password", group: usersGroup, args: "<username>", least: 1, most: 1, help: "Clears (resets) password and disables password login for a user",
 		banner: bannerOf("Clearing password for user {1:q} ..."),
 		needs:  namedUser, run: func(c *call) (output, error) {
-			return output{}, c.changeUser(func(u object) { u["password_hash"] = "" })
+			return output{}, c.changeUser("password", func(u object) { u["password_hash"] = "" })
 		}},
 	{name: "set_user_tags", group: usersGroup, args: "<username> <tag> [...]", least: 1, most: -1, help: "Sets user tags",
 		banner: bannerOf("Setting tags for user {1:q} to [{rest}] ..."),
 		run: func(c *call) (output, error) {
-			return output{}, c.changeUser(func(u object) { u["tags"] = strings.Join(c.args[1:], ",") })
+			return output{}, c.changeUser("tags", func(u object) { u["tags"] = strings.Join(c.args[1:], ",") })
 		}},
 	{name: "authenticate_user", group: usersGroup, args: "<username> [<password>]", least: 1, most: 2,
 		help: "Attempts to authenticate a user. Exits with a non-zero code if authentication fails.", run: authenticate,
@@ -50,7 +50,7 @@ var userCommands = []*command{
 	{name: "set_user_limits", group: usersGroup, args: "<username> <definition>", least: 2, most: 2, help: "Sets user limits",
 		banner: bannerOf("Setting user limits to \"{2}\" for user {1:q} ..."),
 		needs:  namedUser, run: func(c *call) (output, error) {
-			return output{}, c.setLimits("user-limits", c.args[0], c.args[1])
+			return output{}, c.setUserLimits(c.args[0], c.args[1])
 		}},
 	{name: "clear_user_limits", group: usersGroup, args: "<username> <limit_type> | all", least: 2, most: 2, help: "Clears user connection/channel limits",
 		banner: func(c *call) string {
@@ -127,7 +127,7 @@ var userCommands = []*command{
 			words := append([]string{"topic-permissions", c.host()}, c.args...)
 			return output{}, ignoreMissing(c.client.remove(api(words...)))
 		}},
-	{name: "hash_password", group: "Other", args: "[<cleartext_password>]", most: 1, help: "Hashes a plaintext password", offline: true,
+	{name: "hash_password", group: "Other", args: "[<cleartext_password>] [--hashing-algorithm <sha256|sha512|md5>]", most: 1, help: "Hashes a plaintext password", offline: true,
 		run: hashPassword},
 }
 
@@ -143,10 +143,10 @@ func (c *call) password() (string, error) {
 	return c.typedPassword()
 }
 
-// typedPassword reads a password from a line of standard input.
+// typedPassword reads a password from a line of standard input. As in RabbitMQ, spaces around it do not count.
 func (c *call) typedPassword() (string, error) {
 	line, err := bufio.NewReader(c.Stdin).ReadString('\n')
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	if line = strings.TrimSpace(line); line == "" {
 		return "", errors.Join(fail(exitData, "the password is empty"), err)
 	}
 	return line, nil
@@ -173,18 +173,18 @@ func addUser(c *call) (output, error) {
 	return message("Done. Don't forget to grant the user permissions to some virtual hosts! See '%s help set_permissions' to learn more.", c.Tool), nil
 }
 
-// changeUser reads the user that the first argument names, and writes it back with a change.
-func (c *call) changeUser(change func(u object)) error {
+// changeUser changes a part of the user that the first argument names. It sends the whole user, for brokers that do not know "only".
+func (c *call) changeUser(part string, change func(u object)) error {
 	path := api("users", c.args[0])
 	var u object
 	err := c.client.get(path, &u)
-	if err != nil {
-		return ifMissing(err, fail(exitNoUser, "User %q does not exist", c.args[0]))
+	if err == nil {
+		delete(u, "name")
+		delete(u, "limits")
+		change(u)
+		err = c.client.put(path+"?only="+part, u)
 	}
-	delete(u, "name")
-	delete(u, "limits")
-	change(u)
-	return c.client.put(path, u)
+	return ifMissing(err, fail(exitNoUser, "User %q does not exist", c.args[0]))
 }
 
 // authenticate sends a request with the user's credentials. A valid user without a management tag is rejected too, but with a different reason.
@@ -229,14 +229,14 @@ func (c *call) userExists(name string) error {
 
 func namedUser(c *call) error { return c.userExists(c.args[0]) }
 
-// setLimits sets each limit of a JSON object.
-func (c *call) setLimits(kind, name, definition string) error {
+// setUserLimits sets each limit of a JSON object. The user's other limits stay.
+func (c *call) setUserLimits(name, definition string) error {
 	limits, err := parseObject(definition)
 	if err != nil {
 		return err
 	}
 	for _, key := range sorted(limits) {
-		if err := c.client.put(api(kind, name, key), object{"value": limits[key]}); err != nil {
+		if err := c.client.put(api("user-limits", name, key), object{"value": limits[key]}); err != nil {
 			return invalid(err)
 		}
 	}
@@ -307,6 +307,11 @@ func notJSON(text string) error {
 
 // hashPassword prints a hash that definitions and --pre-hashed-password accept, in both RabbitMQ and Warren.
 func hashPassword(c *call) (out output, err error) {
+	algorithm := strings.ReplaceAll(strings.ToLower(cmp.Or(c.more["hashing-algorithm"], "sha256")), "-", "")
+	algorithm = map[string]string{"sha256": auth.SHA256, "sha512": auth.SHA512, "md5": auth.MD5}[algorithm]
+	if algorithm == "" {
+		return output{}, fail(exitData, "unsupported hashing algorithm: %s; there are sha256, sha512 and md5", c.more["hashing-algorithm"])
+	}
 	password := c.first("")
 	if len(c.args) == 0 {
 		fmt.Fprint(c.Stderr, "Please enter a password to hash.\n")
@@ -314,6 +319,6 @@ func hashPassword(c *call) (out output, err error) {
 			return output{}, err
 		}
 	}
-	hash, err := auth.Hash(auth.SHA256, password)
+	hash, err := auth.Hash(algorithm, password)
 	return message("%s", hash), err
 }

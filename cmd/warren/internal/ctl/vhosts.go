@@ -15,7 +15,7 @@ var vhostCommands = []*command{
 	{name: "add_vhost", group: vhostsGroup, args: "<vhost> [--description <description> --tags \"<tag1>,<tag2>,<...>\" --default-queue-type <quorum|classic|stream>] [--encrypted]",
 		least: 1, most: 1, help: "Creates a virtual host", run: addVHost,
 		banner: bannerOf("Adding vhost {1:q} ...")},
-	{name: "update_vhost_metadata", group: vhostsGroup, args: "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type <quorum|classic|stream>] [--protected-from-deletion <true|false>]",
+	{name: "update_vhost_metadata", group: vhostsGroup, args: "<vhost> [--description <description>] [--tags \"<tag1>,<tag2>,<...>\"] [--default-queue-type <quorum|classic|stream>] [--protected-from-deletion=<true|false>]",
 		least: 1, most: 1, help: "Updates metadata (tags, description, default queue type) of a virtual host",
 		banner: bannerOf("Updating metadata of vhost {1:q} ..."),
 		needs:  namedVHost, run: addVHost},
@@ -40,10 +40,14 @@ var vhostCommands = []*command{
 		run:    request(http.MethodPost, "vhosts/{1}/key", exitData)},
 	{name: "vhost_key_status", group: vhostsGroup, args: "<vhost>", least: 1, most: 1, tools: "!", help: "Shows the progress of re-encrypting a virtual host's messages with its newest key",
 		banner: bannerOf("How far messages of vhost {1:q} are sealed anew ..."), run: vhostKeyStatus},
-	{name: "set_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>] <definition>", least: 1, most: 1, help: "Sets virtual host limits",
+	{name: "set_vhost_limits", group: vhostsGroup, args: "[--vhost <vhost>] <definition>", least: 1, most: 1, help: "Replaces the limits of a virtual host",
 		banner: bannerOf("Setting vhost limits to \"{1}\" for vhost {vhost:q} ..."),
 		run: func(c *call) (output, error) {
-			return output{}, c.inVHost(c.setLimits("vhost-limits", c.host(), c.args[0]))
+			limits, err := parseObject(c.args[0])
+			if err != nil {
+				return output{}, err
+			}
+			return output{}, c.inVHost(invalid(c.client.put(api("parameters", topology.ComponentLimits, c.host(), "limits"), object{"value": limits})))
 		}},
 	{name: "list_vhost_limits", group: vhostsGroup, tools: diagnostics, args: "[--vhost <vhost>] [--global]", help: "Displays configured virtual host limits",
 		banner: func(c *call) string {
@@ -107,20 +111,16 @@ func (c *call) changeVHost(name string, wish object) error {
 }
 
 func addVHost(c *call) (output, error) {
-	protected, decided := c.more["protected-from-deletion"]
-	method := map[string]string{"true": http.MethodPost, "false": http.MethodDelete}[protected]
-	if decided && method == "" {
-		return output{}, fail(exitUsage, "--protected-from-deletion is true or false")
-	}
 	wish := object{}
 	for _, option := range []string{"description", "tags", "default-queue-type", "encrypted"} {
 		if value, given := c.more[option]; given {
 			wish[strings.ReplaceAll(option, "-", "_")] = value
 		}
 	}
-	if err := c.changeVHost(c.args[0], wish); err != nil || !decided {
+	if err := c.changeVHost(c.args[0], wish); err != nil || c.more["protected-from-deletion"] == "" {
 		return output{}, err
 	}
+	method := map[bool]string{true: http.MethodPost, false: http.MethodDelete}[c.has("protected-from-deletion")]
 	return request(method, "vhosts/{1}/deletion/protection", exitData)(c)
 }
 
