@@ -54,7 +54,7 @@ type Broker struct {
 	metricsListeners []*listen.Listener // for Prometheus
 	management       *management.Server
 	metrics          *metrics.Server
-	sessions         sync.WaitGroup
+	sessions         tasks
 	closing          atomic.Bool
 	started          atomic.Bool                  // it has started listening
 	drained          atomic.Bool                  // it is standalone and in maintenance mode
@@ -377,11 +377,7 @@ func (b *Broker) Close() error {
 }
 
 func (b *Broker) waitForSessions() {
-	done := make(chan struct{})
-	go func() {
-		b.sessions.Wait()
-		close(done)
-	}()
+	done := b.sessions.Idle()
 	select {
 	case <-done:
 		return

@@ -176,9 +176,13 @@ type localConn struct {
 // RemoteAddr implements net.Conn.
 func (f localConn) RemoteAddr() net.Addr { return f.peer }
 
-// dialLocal opens an AMQP connection to the broker itself.
+// dialLocal opens an AMQP connection to the broker itself. If that is stopping, the connection ends at once.
 func (b *Broker) dialLocal(peer net.Addr) net.Conn {
 	client, server := net.Pipe()
+	if b.closing.Load() {
+		_ = server.Close() // a pipe always closes
+		return client
+	}
 	b.sessions.Go(session.NewLocal(b.env.Load(), localConn{server, peer}).Serve)
 	return client
 }

@@ -94,8 +94,13 @@ func (b *Broker) serve(l *listen.Listener, conn net.Conn) {
 	session.New(env, ready).Serve()
 }
 
-// Addr returns the address on which AMQP connections are accepted, the first if there are several.
-func (b *Broker) Addr() net.Addr { return b.listeners[0].Addr() }
+// Addr returns the address on which AMQP connections are accepted, the first if there are several, or nil if there is none.
+func (b *Broker) Addr() net.Addr {
+	if len(b.listeners) == 0 {
+		return nil
+	}
+	return b.listeners[0].Addr()
+}
 
 // Listener describes an address that the broker listens on: its Protocol (amqp, amqp/ssl, http, https, http/prometheus or
 // https/prometheus), its Addr, and with TLS the earliest Expiry of its certificates.

@@ -27,14 +27,25 @@ type Message struct {
 // ErrNoRoute is returned, wrapped, for a message that is routed to no queue.
 var ErrNoRoute = errors.New("no queue takes the message")
 
+// ErrClosed is returned by calls that fail because the broker has been closed.
+var ErrClosed = errors.New("the broker is closed")
+
 // SendMessage publishes a message and waits for its confirm, which gives the same guarantee as for an AMQP client. The message is
 // persistent unless its properties specify otherwise. Each call opens and closes an in-process connection, so a program that sends
-// thousands of messages a second should use an AMQP client.
+// thousands of messages a second should use an AMQP client. During a memory or disk alarm it waits. If ctx ends or the broker is closed
+// after the message was handed over, it may still reach its queues.
 func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	m.Properties.DeliveryMode = cmp.Or(m.Properties.DeliveryMode, persistent)
 	m.Properties.Present |= property.Given(&m.Properties)
 	if refusal := m.overlong(); refusal != nil {
 		return refusal
+	}
+	if cleared, _ := b.alarms.Cleared(); cleared != nil { // a blocked connection would keep the message after ctx has ended
+		select {
+		case <-cleared:
+		case <-ctx.Done():
+		case <-b.running.Done():
+		}
 	}
 	c, err := b.dialAsOperator(ctx, m.VHost)
 	if err != nil {
@@ -44,7 +55,7 @@ func (b *Broker) SendMessage(ctx context.Context, m Message) error {
 	routed, err := c.Publish(m.Exchange, m.RoutingKey, m.Properties.Append(nil), m.Body)
 	switch {
 	case err != nil:
-		return cmp.Or(ctx.Err(), err)
+		return b.cause(ctx, err)
 	case !routed:
 		return fmt.Errorf("%w: exchange %q, routing key %q", ErrNoRoute, m.Exchange, m.RoutingKey)
 	}
@@ -76,7 +87,8 @@ type Received struct {
 	last    chan error // the result of the last read from the connection
 }
 
-// ReceiveMessage waits for the next message of a queue, until ctx is done. An empty vhost means "/".
+// ReceiveMessage waits for the next message of a queue, until ctx is done. An empty vhost means "/". An auto-delete queue stays. From
+// a stream it returns only a message that arrives while it waits.
 func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Received, error) {
 	if refusal := cmp.Or(check.Overlong("vhost", vhost), check.Overlong("queue", queue)); refusal != nil {
 		return nil, refusal
@@ -85,10 +97,9 @@ func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Rece
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.Receive(queue)
-	if err != nil || !c.release() {
-		c.end()
-		return nil, cmp.Or(ctx.Err(), err)
+	d, err := b.receive(ctx, c, queue)
+	if err != nil {
+		return nil, b.cause(ctx, err)
 	}
 	r := &Received{
 		Message:     Message{c.vhost, string(d.Exchange), string(d.RoutingKey), d.Properties.Decode(), d.Body},
@@ -100,6 +111,44 @@ func (b *Broker) ReceiveMessage(ctx context.Context, vhost, queue string) (*Rece
 		r.last <- err
 	}()
 	return r, nil
+}
+
+// cancelTime is how long a queue may take to answer after the context of ReceiveMessage has ended.
+const cancelTime = time.Second
+
+// receive takes a message on c, and detaches c from ctx. If it fails, it closes c.
+func (b *Broker) receive(ctx context.Context, c *ownConn, queue string) (*client.Delivery, error) {
+	if !c.release() {
+		return nil, ctx.Err()
+	}
+	returned := make(chan struct{})
+	defer close(returned)
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-returned:
+		case <-time.After(cancelTime):
+			_ = c.raw.Close() // a pipe always closes
+		}
+	})()
+	take := c.Receive
+	if v := b.editor.Catalog().VHost(c.vhost); v != nil {
+		if q := v.Queue(queue); q != nil && q.AutoDelete {
+			take = c.Poll
+		}
+	}
+	d, err := take(ctx, queue)
+	if err != nil {
+		c.Close()
+	}
+	return d, err
+}
+
+// cause returns why a call has failed with err.
+func (b *Broker) cause(ctx context.Context, err error) error {
+	if b.closing.Load() {
+		err = ErrClosed
+	}
+	return cmp.Or(ctx.Err(), err)
 }
 
 // ErrSettled is returned for a message that is already settled.
@@ -135,6 +184,9 @@ type ownConn struct {
 }
 
 func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, error) {
+	if err := b.cause(ctx, nil); err != nil {
+		return nil, err
+	}
 	peer := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	authority := b.env.Load().Authority
 	user, password := authority.Operator()
@@ -151,7 +203,7 @@ func (b *Broker) dialAsOperator(ctx context.Context, vhost string) (*ownConn, er
 	}
 	if err != nil {
 		c.release()
-		return nil, cmp.Or(ctx.Err(), err)
+		return nil, b.cause(ctx, err)
 	}
 	return c, nil
 }

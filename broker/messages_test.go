@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -142,5 +144,94 @@ func TestHeadersAsLargeAsTheFramesAreReceived(t *testing.T) {
 	c.confirms(1, 1, 1)
 	if m, err := b.ReceiveMessage(t.Context(), "", "q"); err != nil || string(m.Body) != "b" || m.Ack() != nil {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestAProgramCallsItsBrokerWhileItCloses(t *testing.T) {
+	for range 30 {
+		b := start(t)
+		var callers sync.WaitGroup
+		for range 8 {
+			callers.Go(func() {
+				for range 1000 {
+					if err := b.SendMessage(t.Context(), broker.Message{}); !errors.Is(err, broker.ErrClosed) && !errors.Is(err, broker.ErrNoRoute) {
+						t.Errorf("sending: %v", err)
+						return
+					}
+				}
+			})
+		}
+		within(t, "closing", closing(b))
+		callers.Wait()
+		if _, err := b.ReceiveMessage(t.Context(), "", "q"); !errors.Is(err, broker.ErrClosed) {
+			t.Fatalf("receiving: %v", err)
+		}
+	}
+}
+
+func TestReceivingLeavesAnAutoDeleteQueue(t *testing.T) {
+	b := start(t)
+	c := connect(t, b)
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true, AutoDelete: true})
+	short, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+	defer cancel()
+	if _, err := b.ReceiveMessage(short, "", "q"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("from the empty queue: %v", err)
+	}
+	if err := b.SendMessage(t.Context(), broker.Message{RoutingKey: "q", Body: []byte("one")}); err != nil {
+		t.Fatal(err)
+	}
+	for _, again := range []bool{false, true} {
+		r, err := b.ReceiveMessage(t.Context(), "", "q")
+		if err != nil || string(r.Body) != "one" || r.RoutingKey != "q" || r.Redelivered != again || r.Requeue() != nil {
+			t.Fatalf("received %+v, %v", r, err)
+		}
+	}
+}
+
+// TestAReceiverThatGivesUpUsesNoDelivery, at whatever moment. In this queue a message has only one.
+func TestAReceiverThatGivesUpUsesNoDelivery(t *testing.T) {
+	b := start(t)
+	c := connect(t, b)
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true, Arguments: protocol.Table{{Key: "x-queue-type", Value: "quorum"}, {Key: "x-delivery-limit", Value: int32(0)}}.Raw()})
+	const sent = 100
+	for i := range sent {
+		if err := b.SendMessage(t.Context(), broker.Message{RoutingKey: "q", Body: []byte{byte(i)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, wait := 0, time.Duration(0); i < sent; wait += wait/8 + 10*time.Microsecond {
+		short, cancel := context.WithTimeout(t.Context(), wait)
+		r, err := b.ReceiveMessage(short, "", "q")
+		cancel()
+		if errors.Is(err, context.DeadlineExceeded) && wait < patience {
+			continue
+		}
+		if err != nil || r.Body[0] != byte(i) || r.Redelivered || r.Ack() != nil {
+			t.Fatalf("instead of message %d: %+v, %v", i, r, err)
+		}
+		i, wait = i+1, 0
+	}
+}
+
+func TestWhatWasGivenUpDuringAnAlarmIsNotSentLater(t *testing.T) {
+	b := start(t)
+	c := connect(t, b)
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true})
+	b.Alarms().Set(limits.Memory, true)
+	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := b.SendMessage(short, broker.Message{RoutingKey: "q"}); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("during the alarm: %v", err)
+	}
+	b.Alarms().Set(limits.Memory, false)
+	if err := b.SendMessage(t.Context(), broker.Message{RoutingKey: "q"}); err != nil {
+		t.Fatal(err)
+	}
+	if ready, _ := c.count(1, "q"); ready != 1 {
+		t.Errorf("the queue has %d messages", ready)
 	}
 }
