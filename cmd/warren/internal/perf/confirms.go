@@ -2,8 +2,10 @@ package perf
 
 import (
 	"encoding/binary"
+	"fmt"
 	"time"
 
+	"github.com/warrenmq/warren/broker/english"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -73,10 +75,10 @@ func (p *producer) answered(number uint64, multiple, taken bool) {
 	p.room.Broadcast()
 }
 
-// settleTime is how long a producer waits for the last confirms.
+// settleTime is how long a producer that is done waits for the next confirm.
 const settleTime = 5 * time.Second
 
-// settle waits until everything that was sent is confirmed.
+// settle waits until everything that was sent is confirmed, or confirms stop arriving.
 func (p *producer) settle() {
 	over := time.AfterFunc(settleTime, func() {
 		p.mu.Lock()
@@ -89,5 +91,15 @@ func (p *producer) settle() {
 	defer p.mu.Unlock()
 	for p.times != nil && p.lowest < p.next && p.ended == nil {
 		p.room.Wait()
+		over.Reset(settleTime)
 	}
+}
+
+// unconfirmed returns an error if the load is over and the broker has answered some messages with neither an ack nor a nack.
+func (t *test) unconfirmed() error {
+	c := t.counted()
+	if n := c.Sent - c.Confirmed - c.Nacked; t.confirm > 0 && n > 0 {
+		return fmt.Errorf("%d of %s not confirmed", n, english.Count(c.Sent, "message was", "messages were"))
+	}
+	return nil
 }

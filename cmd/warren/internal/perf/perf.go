@@ -130,9 +130,9 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 	}()
 	t.watch(out, done)
 	if why := context.Cause(ctx); !errors.Is(why, errOver) && !errors.Is(why, context.Canceled) {
-		return why
+		return errors.Join(why, t.unconfirmed())
 	}
-	return nil
+	return t.unconfirmed()
 }
 
 // errOver ends a run normally.

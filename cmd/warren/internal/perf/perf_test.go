@@ -1,0 +1,62 @@
+package perf
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/warrenmq/warren/protocol"
+)
+
+// piped returns a load whose one producer or consumer has the returned socket for a broker.
+func piped(t *testing.T, args string) (*test, net.Conn) {
+	t.Helper()
+	o, err := parse(strings.Fields(args))
+	if err != nil {
+		t.Fatal(err)
+	}
+	near, far := net.Pipe()
+	load, c := &test{options: o, meters: newMeters(1)}, &conn{Conn: near, max: 131072}
+	if o.producers == 0 {
+		load.consumers = []*consumer{{test: load, conn: c, meter: load.meters[0]}}
+		return load, far
+	}
+	p := &producer{test: load, conn: c, meter: load.meters[0], methods: [][]byte{nil}, props: []byte{0, 0}, times: make([]int64, o.confirm), lowest: 1, next: 1}
+	p.room.L = &p.mu
+	load.producers = []*producer{p}
+	return load, far
+}
+
+func TestMessagesThatAreNeverConfirmedFailTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, args := range []string{"-y 0 -C 5 -c 10", "-y 0 -z 1 -c 5"} {
+			load, far := piped(t, args)
+			go func() { _, _ = io.Copy(io.Discard, far) }()
+			if err := load.load(t.Context(), io.Discard); err == nil || err.Error() != "5 of 5 messages were not confirmed" {
+				t.Errorf("%s ends with %v", args, err)
+			}
+			load.close()
+		}
+	})
+}
+
+// TestConfirmsAreAwaitedWhileTheyArrive, even long after the time is over.
+func TestConfirmsAreAwaitedWhileTheyArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load, far := piped(t, "-y 0 -c 3 -z 1")
+		defer load.close()
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		go func() {
+			for tag := range uint64(3) {
+				time.Sleep(settleTime - time.Second)
+				_, _ = far.Write(protocol.AppendMethodFrame(nil, channel, &protocol.BasicAck{DeliveryTag: tag + 1}))
+			}
+		}()
+		if err := load.load(t.Context(), io.Discard); err != nil || load.counted().Confirmed != 3 {
+			t.Errorf("%v, %+v", err, load.counted())
+		}
+	})
+}
