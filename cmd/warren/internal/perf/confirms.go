@@ -75,7 +75,7 @@ func (p *producer) answered(number uint64, multiple, taken bool) {
 	p.room.Broadcast()
 }
 
-// settleTime is how long a producer that is done waits for the next confirm.
+// settleTime is how long a producer that is done waits for the next confirm, and a consumer for close-ok.
 const settleTime = 5 * time.Second
 
 // settle waits until everything that was sent is confirmed, or confirms stop arriving.

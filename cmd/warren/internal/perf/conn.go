@@ -141,12 +141,6 @@ func (c *conn) flush(out *[]byte) error {
 	return err
 }
 
-// hangUp closes the connection. Its unacknowledged messages are requeued.
-func (c *conn) hangUp() {
-	c.sendClose()
-	_ = c.Close()
-}
-
 // sendClose asks the broker to close the connection, and gives it a second.
 func (c *conn) sendClose() {
 	_ = c.SetDeadline(time.Now().Add(time.Second))

@@ -92,25 +92,40 @@ func (c *consumer) run(ctx context.Context) error {
 	}
 }
 
-// leave closes the channel, so that what this consumer was sent beyond its number goes to the others. It reads until the broker has
-// answered: closing a socket with unread data would reset it, and could lose the last acknowledgements.
+// leave closes the channel, so that what this consumer was sent beyond its number goes to the others.
 func (c *consumer) leave() {
-	if len(c.test.consumers) == 1 {
+	if len(c.test.consumers) == 1 { // its auto-delete queue stays for the producers
 		return
 	}
 	c.out = protocol.AppendMethodFrame(c.out, channel, &protocol.ChannelClose{ReplyCode: protocol.CodeReplySuccess})
-	closed := func(f protocol.Frame) error {
+	if c.flush(&c.out) == nil {
+		c.skipTo(protocol.ChannelCloseOkID)
+	}
+}
+
+// hangUp closes the connection, which requeues its unacknowledged messages. It reads until the broker has answered: closing a socket with
+// unread data would reset it, and could lose the last acknowledgements.
+func (c *consumer) hangUp() {
+	c.sendClose()
+	_ = c.SetReadDeadline(time.Now().Add(settleTime))
+	c.skipTo(protocol.ConnectionCloseOkID)
+	_ = c.Close()
+}
+
+// skipTo drops frames until a method arrives, or reading fails.
+func (c *consumer) skipTo(method protocol.MethodID) {
+	skip := func(f protocol.Frame) error {
 		if f.Type != protocol.FrameMethod {
 			return nil
 		}
-		if id, _ := protocol.SplitMethod(f.Payload); id == protocol.ChannelCloseOkID {
+		if id, _ := protocol.SplitMethod(f.Payload); id == method {
 			return errOver
 		}
 		return nil
 	}
-	for err := c.flush(&c.out); err == nil; {
-		if err = c.frames(closed); err == nil {
-			err = c.conn.receive()
+	for c.frames(skip) == nil {
+		if c.conn.receive() != nil {
+			return
 		}
 	}
 }

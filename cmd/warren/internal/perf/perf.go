@@ -171,9 +171,12 @@ func (t *test) drain(ctx context.Context) {
 
 func (t *test) close() {
 	for _, p := range t.producers {
-		p.hangUp()
+		p.sendClose()
+		_ = p.Close()
 	}
+	var leaving sync.WaitGroup
 	for _, c := range t.consumers {
-		c.hangUp()
+		leaving.Go(c.hangUp)
 	}
+	leaving.Wait()
 }

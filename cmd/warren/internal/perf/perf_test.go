@@ -60,3 +60,18 @@ func TestConfirmsAreAwaitedWhileTheyArrive(t *testing.T) {
 		}
 	})
 }
+
+// TestAConsumerReadsUntilItsCloseIsAnswered: a socket that is closed before that is reset, and the broker may miss acknowledgements.
+func TestAConsumerReadsUntilItsCloseIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load, far := piped(t, "-x 0")
+		go load.close()
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		for _, m := range []protocol.Method{&protocol.BasicDeliver{}, &protocol.ConnectionCloseOk{}} {
+			synctest.Wait()
+			if _, err := far.Write(protocol.AppendMethodFrame(nil, 0, m)); err != nil {
+				t.Errorf("%T: %v", m, err)
+			}
+		}
+	})
+}
