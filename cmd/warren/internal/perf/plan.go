@@ -50,12 +50,10 @@ func (t *test) declare() error {
 	if t.predeclared {
 		return nil
 	}
+	if err := t.declareExchange(); err != nil {
+		return fmt.Errorf("declaring the exchange %q: %w", t.exchange, err)
+	}
 	return t.administer(func(ch *amqp.Channel) error {
-		if t.exchange != "" && !strings.HasPrefix(t.exchange, "amq.") { // those exist, and are durable
-			if err := ch.ExchangeDeclare(t.exchange, t.kind, t.persistent(), false, false, false, nil); err != nil {
-				return fmt.Errorf("declaring the exchange %q: %w", t.exchange, err)
-			}
-		}
 		for _, q := range t.plan.queues {
 			if err := t.declareOne(ch, q); err != nil {
 				return fmt.Errorf("declaring the queue %q: %w", q, err)
@@ -63,6 +61,23 @@ func (t *test) declare() error {
 		}
 		return nil
 	})
+}
+
+// declareExchange makes the exchange durable, as PerfTest does. It also accepts one that exists and differs only in being transient.
+func (t *test) declareExchange() error {
+	if t.exchange == "" || strings.HasPrefix(t.exchange, "amq.") { // those exist
+		return nil
+	}
+	declare := func(durable bool) error {
+		return t.administer(func(ch *amqp.Channel) error {
+			return ch.ExchangeDeclare(t.exchange, t.kind, durable, false, false, false, nil)
+		})
+	}
+	err := declare(true)
+	if refusal, is := errors.AsType[*amqp.Error](err); is && refusal.Code == amqp.PreconditionFailed && declare(false) == nil {
+		return nil
+	}
+	return err
 }
 
 func (t *test) declareOne(ch *amqp.Channel, q string) error {
