@@ -25,7 +25,7 @@ type consumer struct {
 	free  int64  // when its work on the last one is done, in nanoseconds since 1970
 }
 
-// newConsumer returns once the broker has registered the consumer, so that it gets whatever is published afterwards.
+// newConsumer returns once the broker has registered the consumer of its first queue, so that it gets whatever is published afterwards.
 func (t *test) newConsumer(i int) (*consumer, error) {
 	qos := t.qos
 	if t.stream && qos == 0 { // reading a stream requires a prefetch count
@@ -38,12 +38,21 @@ func (t *test) newConsumer(i int) (*consumer, error) {
 	if _, said := t.consumerArgs["x-stream-offset"]; t.stream && !said {
 		arguments = append(arguments, protocol.Field{Key: "x-stream-offset", Value: "first"})
 	}
+	queues := t.plan.queues // all of a list, as in PerfTest
+	if t.pattern != "" {
+		queues = []string{t.plan.queueOf(i)}
+	}
 	c, err := t.dial(i, func(c *client.Conn) (err error) {
 		if qos > 0 {
 			_, err = c.Call(channel, &protocol.BasicQos{PrefetchCount: uint16(qos)})
 		}
+		consume := protocol.BasicConsume{Queue: queues[0], NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()}
 		if err == nil {
-			_, err = c.Call(channel, &protocol.BasicConsume{Queue: t.plan.queueOf(i), NoAck: t.autoAck && !t.stream, Arguments: arguments.Raw()})
+			_, err = c.Call(channel, &consume)
+		}
+		for n := 1; n < len(queues) && err == nil; n++ { // deliveries may precede these answers, so hear skips them
+			consume.Queue = queues[n]
+			err = c.Send(channel, &consume)
 		}
 		return err
 	})

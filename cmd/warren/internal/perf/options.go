@@ -25,6 +25,7 @@ type options struct {
 	from, to                       int
 	exchange, kind, key            string
 	randomKey, everyQueue          bool
+	binds                          bool // the exchange is declared, and the queues are bound to it
 	size                           int
 	rate, consumerRate             float64
 	confirm                        int
@@ -83,7 +84,7 @@ func parse(args []string) (*options, error) {
 	f.Float64Var(&delay, "producer-random-start-delay", 0, "start each producer with a rate at a random time within this many seconds; also -prsd")
 	f.Uint64VarP(&o.pmessages, "pmessages", "C", 0, "how many messages each producer sends; 0: no limit")
 	f.Uint64VarP(&o.cmessages, "cmessages", "D", 0, "how many messages each consumer receives; 0: no limit")
-	f.StringVarP(&o.queue, "queue", "u", "", "the queue; default: a temporary one")
+	f.StringVarP(&o.queue, "queue", "u", "", "the queue, or a list such as a,b whose queues each get every message; default: a temporary one")
 	f.StringVar(&o.pattern, "queue-pattern", "", "several queues, such as perf-%d; also -qp")
 	f.IntVar(&o.from, "queue-pattern-from", 1, "the first number; also -qpf")
 	f.IntVar(&o.to, "queue-pattern-to", 0, "the last number; also -qpt")
@@ -94,8 +95,8 @@ func parse(args []string) (*options, error) {
 	f.StringToStringVar(&o.queueArgs, "queue-args", nil, "arguments of queues: x-max-length=10000,...; also -qa")
 	f.StringToStringVar(&o.consumerArgs, "consumer-args", nil, "arguments of consumers; also -ca")
 	f.StringToStringVar(&o.props, "message-properties", nil, "priority=5,contentType=text/plain,...; other names become headers; also -mp")
-	f.BoolVarP(&o.predeclared, "predeclared", "p", false, "the queues and the exchange exist: declare nothing")
-	f.StringVarP(&o.exchange, "exchange", "e", "", "publish to this exchange, and bind the queues to it; default: directly to the queues, or with -t, -k or -K an exchange named after its type")
+	f.BoolVarP(&o.predeclared, "predeclared", "p", false, "the queues exist, and so do the exchange of -e and its bindings")
+	f.StringVarP(&o.exchange, "exchange", "e", "", "publish to this exchange, and bind the queues to it; default: directly to the queues, or with -t, -k, -K or a list in -u an exchange named after its type")
 	f.StringVarP(&o.kind, "type", "t", "direct", "the exchange's type")
 	f.StringVarP(&o.key, "routing-key", "k", "", "the routing key; default: the queue's name")
 	f.BoolVarP(&o.randomKey, "random-routing-key", "K", false, "another routing key for each message")
@@ -113,16 +114,28 @@ func parse(args []string) (*options, error) {
 	if len(o.uris) == 0 {
 		o.uris = []string{uri}
 	}
-	if !f.Changed("exchange") && !o.predeclared && (f.Changed("type") || o.key != "" || o.randomKey) { // these flags mean nothing without an exchange
-		o.exchange = o.kind // as PerfTest names it
-	}
 	o.lasts, o.interval, o.latency = duration(seconds), time.Duration(every)*time.Second, time.Duration(latency)*time.Microsecond
 	o.warmup, o.startDelay = duration(warmup), duration(delay)
 	if o.id == "" {
 		now := time.Now()
 		o.id = fmt.Sprintf("test-%s-%03d", now.Format("150405"), now.Nanosecond()/1e6)
 	}
+	o.route()
 	return o, o.check()
+}
+
+// route chooses the exchange and the routing key where the flags leave them open. Like PerfTest, it binds even predeclared queues to the
+// exchange that it chooses, and gives the queues of a list one key, so that each gets every message.
+func (o *options) route() {
+	list := o.pattern == "" && strings.Contains(o.queue, ",")
+	implied := !o.flags.Changed("exchange") && (o.flags.Changed("type") || o.key != "" || o.randomKey || list) // these mean nothing without an exchange
+	if implied {
+		o.exchange = o.kind // as PerfTest names it
+	}
+	o.binds = o.exchange != "" && (implied || !o.predeclared)
+	if list && o.binds && o.key == "" {
+		o.key = o.id
+	}
 }
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
@@ -180,6 +193,8 @@ func (o *options) check() (err error) {
 		return fmt.Errorf("--qos %d is less than --multi-ack-every %d: consumers would wait for ever", o.qos, o.ackEvery)
 	case o.quorum && o.stream:
 		return errors.New("--quorum-queue and --stream-queue: a queue is one of them")
+	case o.queue != "" && slices.Contains(strings.Split(o.queue, ","), ""):
+		return fmt.Errorf("--queue %q: a name is empty", o.queue)
 	case o.pattern != "" && o.to < o.from:
 		return errors.New("--queue-pattern: --queue-pattern-to says how many queues there are")
 	}

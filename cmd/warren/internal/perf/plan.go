@@ -21,7 +21,7 @@ type plan struct {
 func (p *plan) queueOf(i int) string { return p.queues[i%len(p.queues)] }
 
 func (o *options) plan() (plan, error) {
-	p := plan{queues: []string{o.queue}}
+	p := plan{queues: strings.Split(o.queue, ",")}
 	switch {
 	case o.pattern != "":
 		p.queues = nil
@@ -45,9 +45,9 @@ func (o *options) plan() (plan, error) {
 func (o *options) persistent() bool { return slices.Contains(o.flag, "persistent") }
 func (o *options) mandatory() bool  { return slices.Contains(o.flag, "mandatory") }
 
-// declare makes the queues, and the exchange if there is one.
+// declare makes the queues, and the exchange and its bindings if there is one.
 func (t *test) declare() error {
-	if t.predeclared {
+	if t.predeclared && !t.binds {
 		return nil
 	}
 	if err := t.declareExchange(); err != nil {
@@ -57,6 +57,12 @@ func (t *test) declare() error {
 		for _, q := range t.plan.queues {
 			if err := t.declareOne(ch, q); err != nil {
 				return fmt.Errorf("declaring the queue %q: %w", q, err)
+			}
+			if !t.binds || q == "" {
+				continue
+			}
+			if err := ch.QueueBind(q, t.keyOf(q), t.exchange, false, nil); err != nil {
+				return fmt.Errorf("binding the queue %q: %w", q, err)
 			}
 		}
 		return nil
@@ -81,6 +87,9 @@ func (t *test) declareExchange() error {
 }
 
 func (t *test) declareOne(ch *amqp.Channel, q string) error {
+	if t.predeclared {
+		return nil
+	}
 	arguments := table(t.queueArgs)
 	lasts := t.quorum || t.stream
 	if t.quorum {
@@ -91,13 +100,8 @@ func (t *test) declareOne(ch *amqp.Channel, q string) error {
 	}
 	// A queue whose consumers come later must not be deleted before they do; one without consumers is deleted when the load is over.
 	autoDelete := t.autoDelete && !lasts && t.options.consumers > 0
-	if _, err := ch.QueueDeclare(q, t.persistent() || lasts, autoDelete, false, false, arguments); err != nil {
-		return err
-	}
-	if t.exchange == "" {
-		return nil
-	}
-	return ch.QueueBind(q, t.keyOf(q), t.exchange, false, nil)
+	_, err := ch.QueueDeclare(q, t.persistent() || lasts, autoDelete, false, false, arguments)
+	return err
 }
 
 func (t *test) keyOf(queue string) string { return cmp.Or(t.key, queue) }

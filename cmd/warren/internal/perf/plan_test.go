@@ -37,3 +37,28 @@ func TestANewExchangeIsDurable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestMessagesAreRoutedAsInPerfTest(t *testing.T) {
+	b := brokertest.Start(t)
+	for _, step := range []struct {
+		args string
+		a, b int // messages in these queues afterwards
+	}{
+		{"-u a,b -y 0 -C 2", 2, 2},
+		{"-p -u a -k key -y 0 -C 1", 3, 2},
+		{"-p -k key -y 0 -C 1", 4, 2},
+		{"-p -u b -y 0 -C 1", 4, 3},
+		{"-p -u b -e amq.direct -y 0 -C 1", 4, 3},
+		{"-p -u a,b -x 0 -D 7 -z 10", 0, 0},
+	} {
+		if err := runLoad(t, b, step.args+" -c 1"); err != nil {
+			t.Fatalf("%s: %v", step.args, err)
+		}
+		if inA, inB := len(b.Messages("a")), len(b.Messages("b")); inA != step.a || inB != step.b {
+			t.Fatalf("%s leaves %d and %d messages", step.args, inA, inB)
+		}
+	}
+	if _, err := parse([]string{"-u", "a,"}); err == nil {
+		t.Error("an empty name is accepted")
+	}
+}
