@@ -23,6 +23,7 @@ type consumer struct {
 	first bool   // nothing of its body has come yet
 	count uint64 // messages
 	free  int64  // when its work on the last one is done, in nanoseconds since 1970
+	turn  int64  // when its rate allows the next one, in nanoseconds since 1970
 }
 
 // newConsumer returns once the broker has registered the consumer of its first queue, so that it gets whatever is published afterwards.
@@ -145,7 +146,9 @@ func (c *consumer) work(ctx context.Context) error {
 	defer c.meter.mu.Lock()
 	c.free = max(c.free, c.came) + c.latency.Nanoseconds()
 	if c.consumerRate > 0 {
-		c.free = max(c.free, c.began.Add(duration(float64(c.count)/c.consumerRate)).UnixNano())
+		idle := c.came - time.Second.Nanoseconds() // as in PerfTest, it catches up on no more than a second without messages
+		c.turn = max(c.turn, c.began.UnixNano(), idle) + duration(1/c.consumerRate).Nanoseconds()
+		c.free = max(c.free, c.turn)
 	}
 	if wait := time.Until(time.Unix(0, c.free)); wait > 0 {
 		rest(ctx, wait)

@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"strings"
@@ -72,6 +73,17 @@ func TestAConsumerReadsUntilItsCloseIsAnswered(t *testing.T) {
 			if _, err := far.Write(protocol.AppendMethodFrame(nil, 0, m)); err != nil {
 				t.Errorf("%T: %v", m, err)
 			}
+		}
+	})
+}
+
+func TestAnIdleConsumerSavesOneSecondOfItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load, far := piped(t, "-x 0 -a -R 100 -D 500")
+		message := protocol.AppendContentHeaderFrame(nil, channel, 0, []byte{0, 0})
+		time.AfterFunc(10*time.Second, func() { _, _ = far.Write(bytes.Repeat(message, 500)) })
+		if err := load.load(t.Context(), io.Discard); err != nil || load.result.Seconds != 10+4 {
+			t.Errorf("%v after %v s", err, load.result.Seconds)
 		}
 	})
 }
