@@ -38,6 +38,7 @@ type test struct {
 	meters    []*meter
 	began     time.Time
 	quiet     time.Duration // how long nothing arrived before the load was ended
+	sentAll   time.Duration // when the producers were done, if only their consumers had to finish then
 	result    result
 }
 
@@ -123,6 +124,7 @@ func (t *test) load(ctx context.Context, out io.Writer) error {
 		}
 		sending.Wait()
 		if t.endsWithProducers() {
+			t.sentAll = time.Since(t.began)
 			t.drain(ctx)
 			stop(errOver)
 		}

@@ -87,3 +87,23 @@ func TestAnIdleConsumerSavesOneSecondOfItsRate(t *testing.T) {
 		}
 	})
 }
+
+func TestTheSendingRateLeavesOutTheWaitForConsumers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load, far := piped(t, "-C 101 -r 100 -c 101")
+		slow, feed := piped(t, "-x 0 -a -R 10")
+		load.consumers, load.meters = slow.consumers, append(load.meters, slow.meters...)
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		go func() {
+			_, _ = feed.Write(bytes.Repeat(protocol.AppendContentHeaderFrame(nil, channel, 0, []byte{0, 0}), 101))
+		}()
+		time.AfterFunc(1010*time.Millisecond, func() {
+			_, _ = far.Write(protocol.AppendMethodFrame(nil, channel, &protocol.BasicAck{DeliveryTag: 101, Multiple: true}))
+			_, _ = far.Write(protocol.AppendMethodFrame(nil, 0, &protocol.ConnectionCloseOk{}))
+		})
+		defer load.close()
+		if err := load.load(t.Context(), io.Discard); err != nil || load.result.SendRate != 100 || load.result.Seconds < 9 {
+			t.Errorf("%v: %v a second, in %v s", err, load.result.SendRate, load.result.Seconds)
+		}
+	})
+}

@@ -89,7 +89,10 @@ func (t *test) watch(out io.Writer, done <-chan struct{}) {
 	}
 	r.ID, r.Command, r.Counts = t.id, t.command(), t.counted().since(leftOut)
 	r.Began, r.Seconds = t.began.Add(from).UTC(), (until - from).Seconds()
-	r.SendRate, r.Rate = float64(r.Counts.Sent)/r.Seconds, float64(r.Counts.Received)/r.Seconds
+	if t.sentAll > from { // nor is the wait for consumers part of the sending rate
+		until = min(until, t.sentAll)
+	}
+	r.SendRate, r.Rate = float64(r.Counts.Sent)/(until-from).Seconds(), float64(r.Counts.Received)/r.Seconds
 	r.Delivery, r.Confirm = latencyOf(delivery), latencyOf(confirm)
 }
 
