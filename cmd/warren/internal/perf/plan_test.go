@@ -2,6 +2,7 @@ package perf
 
 import (
 	"io"
+	"maps"
 	"strings"
 	"testing"
 
@@ -60,5 +61,15 @@ func TestMessagesAreRoutedAsInPerfTest(t *testing.T) {
 	}
 	if _, err := parse([]string{"-u", "a,"}); err == nil {
 		t.Error("an empty name is accepted")
+	}
+}
+
+func TestHeadersAreNumbersAndBooleansAsInPerfTest(t *testing.T) {
+	b := brokertest.Start(t)
+	if err := runLoad(t, b, "-u q -y 0 -C 1 -c 1 -mp n=5,b=true,s=text,messageId=7"); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.Messages("q")[0].Headers; !maps.Equal(got, map[string]any{"n": 5.0, "b": true, "s": "text"}) {
+		t.Errorf("%#v", got)
 	}
 }

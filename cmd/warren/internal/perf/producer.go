@@ -281,13 +281,14 @@ func (o *options) properties() ([]byte, error) {
 		l.Present, l.DeliveryMode = protocol.FlagDeliveryMode, 2
 	}
 	var headers protocol.Table
+	typed := table(o.props)
 	for key, value := range o.props {
 		known, err := setProperty(&l, key, value)
 		if err != nil {
 			return nil, fmt.Errorf("--message-properties %s=%s: %w", key, value, err)
 		}
 		if !known {
-			headers = append(headers, protocol.Field{Key: key, Value: value})
+			headers = append(headers, protocol.Field{Key: key, Value: typed[key]})
 		}
 	}
 	if headers != nil {
