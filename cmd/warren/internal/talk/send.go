@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -30,7 +31,11 @@ func Send(args []string) error {
 	if err != nil {
 		return err
 	}
+	var telling sync.WaitGroup
+	defer telling.Wait()
 	defer s.Close()
+	blocks := s.NotifyBlocked(make(chan amqp.Blocking, 1))
+	telling.Go(func() { tellBlocks(blocks) })
 	if err := s.open(rest[0], true); err != nil {
 		return err
 	}
@@ -48,6 +53,15 @@ func Send(args []string) error {
 	}
 	fmt.Printf("%s in queue %q\n", english.Count(p.confirmed, "message"), rest[0])
 	return nil
+}
+
+// tellBlocks says why nothing moves while the broker has an alarm. It returns when the connection has ended.
+func tellBlocks(blocks <-chan amqp.Blocking) {
+	for b := range blocks {
+		if b.Active {
+			fmt.Fprintf(os.Stderr, "waiting: the broker blocks publishers: %s\n", b.Reason)
+		}
+	}
 }
 
 // publisher sends to one queue.

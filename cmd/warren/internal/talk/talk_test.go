@@ -1,9 +1,12 @@
 package talk
 
 import (
+	"bufio"
 	"cmp"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/warrenmq/warren/broker"
 	"github.com/warrenmq/warren/broker/brokertest"
@@ -38,5 +41,29 @@ func TestWhateverFailsSaysWhyTheChannelEnded(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "406") {
 			t.Errorf("%s: %v", what, err)
 		}
+	}
+}
+
+func TestSendSaysThatItIsBlocked(t *testing.T) {
+	b := brokertest.Start(t)
+	args := []string{"--url", b.URL(), "q", "body"}
+	told, stderr, err := os.Pipe()
+	if err := cmp.Or(err, Send(args)); err != nil { // declares the queue
+		t.Fatal(err)
+	}
+	defer told.Close()
+	defer stderr.Close()
+	defer func(before *os.File) { os.Stderr = before }(os.Stderr)
+	os.Stderr = stderr
+	b.Block(true)
+	sent := make(chan error)
+	go func() { sent <- Send(args) }()
+	_ = told.SetReadDeadline(time.Now().Add(30 * time.Second)) // only a failure waits for it
+	if line, err := bufio.NewReader(told).ReadString('\n'); !strings.Contains(line, "blocks publishers: low on memory") {
+		t.Errorf("it says %q: %v", line, err)
+	}
+	b.Block(false)
+	if err := <-sent; err != nil {
+		t.Error(err)
 	}
 }
