@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/warrenmq/warren/broker/management/api"
-	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
 )
@@ -66,11 +65,7 @@ func shutdown() *protocol.Error {
 
 // CloseConnections closes all client connections gracefully, and returns their number.
 func (b *Broker) CloseConnections(reason string) (n int) {
-	b.registry.Each(func(s *session.Session) {
-		s.Close(protocol.Errorf(protocol.CodeConnectionForced, "%s", reason))
-		n++
-	})
-	return n
+	return b.registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "%s", reason))
 }
 
 // importDefinitions imports the Config's definitions, before any client connects.

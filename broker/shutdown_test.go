@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -170,4 +172,38 @@ func withSmallFrames() broker.Config {
 	c := broker.Config{Listen: "127.0.0.1:0"}
 	c.Session.FrameMax = 4096
 	return c
+}
+
+// TestClosingAllGivesNothingToAConsumerWithoutAcks: it has been idle, and could only lose what the other connection leaves.
+func TestClosingAllGivesNothingToAConsumerWithoutAcks(t *testing.T) {
+	const queues, messages = 16, 20
+	b := start(t)
+	c := connect(t, b)
+	c.confirming(1)
+	var clients []*client
+	for i := range queues {
+		name := strconv.Itoa(i)
+		arguments := protocol.Table{{Key: "x-single-active-consumer", Value: i%2 == 0}, {Key: "x-queue-type", Value: []string{"classic", "quorum"}[i/2%2]}}
+		c.queue(1, protocol.QueueDeclare{Queue: name, Durable: true, Arguments: arguments.Raw()})
+		c.publish(1, slices.Repeat([]message{{key: name}}, messages)...)
+		c.confirms(1, uint64(i*messages+1), messages)
+		for _, noAck := range []bool{false, true} {
+			one := connect(t, b)
+			one.channel(1)
+			one.send(1, &protocol.BasicConsume{Queue: name, NoAck: noAck})
+			expect[*protocol.BasicConsumeOk](one, 1)
+			clients = append(clients, one)
+		}
+	}
+	b.CloseConnections("all")
+	for _, one := range clients {
+		one.until(protocol.ConnectionCloseID)
+		one.send(0, &protocol.ConnectionCloseOk{})
+		one.wantEnd()
+	}
+	c = connect(t, b)
+	c.channel(1)
+	for i := range queues {
+		eventually(t, "all messages are back", func() bool { ready, _ := c.count(1, strconv.Itoa(i)); return ready == messages })
+	}
 }

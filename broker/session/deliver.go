@@ -130,7 +130,7 @@ func (w *writer) returnUnseen(c *consumer) {
 
 // send sends the messages of one event, skipping any that cannot be read.
 func (w *writer) send(c *consumer, e *group.Event) {
-	if c.withdrawn && !e.NoAck {
+	if !e.NoAck && (c.withdrawn || c.noAck && (w.stopping || w.mute || w.broken)) { // the queue still has them, and sending would settle them
 		return
 	}
 	sent, err := w.encode(c, e)

@@ -249,7 +249,7 @@ func (g *Registry) Close(refusal *protocol.Error) {
 	for _, s := range leaving {
 		s.setCloseDeadline(lingerTime)
 	}
-	g.Each(func(s *Session) { s.Close(refusal) })
+	g.CloseAll(refusal)
 }
 
 // Abort aborts all connections, whatever they are waiting for.

@@ -51,6 +51,7 @@ type writer struct {
 	heartbeat   time.Duration // 0: none, or not yet
 	wrote       time.Time
 	broken      bool // a write to the socket has failed
+	stopping    bool // the broker is about to close the connection: see stopNoAck
 	refused     bool // connection.close was sent
 	closeOkSent bool // connection.close-ok was sent
 	mute        bool // nothing more is written
