@@ -290,3 +290,36 @@ func TestARequestThatIsGivenUpRemovesNoBindingThatMessagesWaitFor(t *testing.T) 
 		t.Error("the exchange may be deleted")
 	}
 }
+
+// TestARetryForAFullQueueIsNotForTheOthers, however many messages have passed since. Each of those leaves a gap in what "other" remembers.
+func TestARetryForAFullQueueIsNotForTheOthers(t *testing.T) {
+	const held, passing = 5, 4200
+	b := start(t)
+	c := declareRelays(t, b, "later")
+	c.send(1, &protocol.ExchangeBind{Source: "once", Destination: "amq.direct"})
+	expect[*protocol.ExchangeBindOk](c, 1)
+	c.queue(1, protocol.QueueDeclare{Queue: "full", Arguments: protocol.Table{{Key: "x-max-length", Value: int32(1)}, {Key: "x-overflow", Value: "reject-publish"}}.Raw()})
+	c.queue(1, protocol.QueueDeclare{Queue: "other"})
+	for _, binding := range [][2]string{{"full", "a"}, {"other", "a"}, {"other", "b"}, {"q", "c"}} {
+		c.send(1, &protocol.QueueBind{Queue: binding[0], Exchange: "amq.direct", RoutingKey: binding[1]})
+		expect[*protocol.QueueBindOk](c, 1)
+	}
+	holds := func(name string, n uint32) func() bool {
+		return func() bool { ready, _ := c.count(1, name); return ready >= n }
+	}
+	publish := func(key string, n int) {
+		c.publish(1, slices.Repeat([]message{{exchange: "once", key: key, body: key}, {exchange: "once", key: "c"}}, n)...)
+	}
+	takeOne := func() { eventually(t, "one is retried", func() bool { _, _, ok := c.get(1, "full", true); return ok }) }
+	publish("a", held)
+	takeOne()
+	takeOne() // so all have been retried
+	publish("b", passing)
+	eventually(t, "all have passed", holds("q", held+passing))
+	for range held - 2 {
+		takeOne()
+	}
+	if ready, _ := c.count(1, "other"); ready != held+passing {
+		t.Errorf("the other queue has %d messages, want %d", ready, held+passing)
+	}
+}

@@ -182,7 +182,7 @@ func TestALetterForTwoGroups(t *testing.T) {
 	f, id := outboxOf(t, &narrow{share: 1 << 20, limit: letters * (octets + 1024)})
 	f.goOn()
 	o := f.queues[id]
-	o.flight[1000] = letter{groups: []uint64{1, 2}}
+	o.flight[1000] = letter{parts: []part{{group: 1}, {group: 2}}}
 	f.confirmed(id, 1, 1000)
 	f.confirmed(id, 1, 1000)
 	if _, waits := o.flight[1000]; !waits {

@@ -68,31 +68,40 @@ type Forwarder struct {
 
 // outbox is the forwarding state of one queue.
 type outbox struct {
-	key      queue.SessionKey  // the session key that it publishes under
-	next     uint64            // number of the first letter that was not fetched
-	fetching bool              // a fetch has been requested
-	more     bool              // there is more than was fetched
-	flight   map[uint64]letter // letters that await confirms, by number
-	bytes    int               // bytes of those that count as in flight
-	share    int               // bytes it may have in flight, according to the groups it last sent to
-	stuck    map[uint64]bool   // refused letters to be retried, by number
-	refused  uint64            // a refused letter that has not arrived since. 0: none
-	waiting  bool              // a retry is scheduled or in progress
-	tried    uint64            // number of the last letter retried in this round
-	pace     pace              // of the retry rounds
-	done     []span            // confirmed, not yet reported to the machine
-	back     []span            // moved by a job, but their target queues are gone
+	key      queue.SessionKey      // the session key that it publishes under
+	next     uint64                // number of the first letter that was not fetched
+	fetching bool                  // a fetch has been requested
+	more     bool                  // there is more than was fetched
+	flight   map[uint64]letter     // letters that await confirms, by number
+	bytes    int                   // bytes of those that count as in flight
+	share    int                   // bytes it may have in flight, according to the groups it last sent to
+	stuck    map[uint64]bool       // refused letters to be retried, by number
+	had      map[uint64][]queue.ID // per refused letter, the queues that are known to have it
+	refused  uint64                // a refused letter that has not arrived since. 0: none
+	waiting  bool                  // a retry is scheduled or in progress
+	tried    uint64                // number of the last letter retried in this round
+	pace     pace                  // of the retry rounds
+	done     []span                // confirmed, not yet reported to the machine
+	back     []span                // moved by a job, but their target queues are gone
 }
 
 // letter is one dead letter in flight.
 type letter struct {
-	groups  []uint64 // those that have not answered; each may answer more than once
-	refused bool     // by some queue
-	keep    bool     // it is retried if refused
-	back    bool     // it must go back to its queue
-	bytes   int      // counted as in flight
-	round   uint64   // the round of the load that they count in
-	share   int      // the smallest share among its target groups
+	parts   []part     // those that have not been answered; each may be answered more than once
+	had     []queue.ID // the queues that have confirmed it
+	refused bool       // by some queue
+	keep    bool       // it is retried if refused
+	back    bool       // it must go back to its queue
+	bytes   int        // counted as in flight
+	round   uint64     // the round of the load that they count in
+	share   int        // the smallest share among its target groups
+}
+
+// part is one publish of a letter, to queues of one group. The parts for a group differ in their channels.
+type part struct {
+	group   uint64
+	channel uint16
+	queues  []queue.ID
 }
 
 // span is numbers first..last.
@@ -207,7 +216,7 @@ func (f *Forwarder) outbox(id queue.ID) *outbox {
 		if len(f.queues) >= f.room {
 			f.evictIdle()
 		}
-		o = &outbox{flight: map[uint64]letter{}, stuck: map[uint64]bool{}, share: shareFirst, key: f.env.Inboxes.AddForwarder(f)}
+		o = &outbox{flight: map[uint64]letter{}, stuck: map[uint64]bool{}, had: map[uint64][]queue.ID{}, share: shareFirst, key: f.env.Inboxes.AddForwarder(f)}
 		f.queues[id], f.keys[o.key] = o, id
 	}
 	return o
@@ -260,7 +269,7 @@ func (f *Forwarder) begin(o *outbox, from *queue.Origin, l *fetched) {
 		return
 	}
 	sent := f.publish(from, l)
-	if len(sent.groups) > 0 {
+	if len(sent.parts) > 0 {
 		sent.bytes += len(l.data) + letterCost
 		o.share = sent.share
 		if earlier, flies := o.flight[l.Number]; flies {
@@ -285,14 +294,17 @@ func (f *Forwarder) answered(e *group.Event) {
 	}
 	for number := e.Number; number < e.Number+uint64(e.Count); number++ {
 		l, known := o.flight[number]
-		at := slices.Index(l.groups, e.Group)
+		at := slices.IndexFunc(l.parts, func(p part) bool { return p.group == e.Group && p.channel == e.Channel })
 		if !known || at < 0 {
 			continue
 		}
-		l.groups = slices.Delete(l.groups, at, at+1)
+		if e.Kind == queue.Confirm && l.keep && (l.refused || len(l.parts) > 1) {
+			l.had = append(l.had, l.parts[at].queues...)
+		}
+		l.parts = slices.Delete(l.parts, at, at+1)
 		l.refused = l.refused || e.Kind == queue.Refuse
 		o.flight[number] = l
-		if len(l.groups) == 0 {
+		if len(l.parts) == 0 {
 			f.removeFromLoad(o, &l)
 			delete(o.flight, number)
 			f.finish(id, o, number, l)
@@ -304,9 +316,11 @@ func (f *Forwarder) answered(e *group.Event) {
 // finish settles a letter that has arrived or has no target. A refused letter that must arrive is retried.
 func (f *Forwarder) finish(id queue.ID, o *outbox, number uint64, l letter) {
 	if l.refused && l.keep {
+		o.had[number] = append(o.had[number], l.had...)
 		f.scheduleRetry(id, o, number)
 		return
 	}
+	delete(o.had, number)
 	o.pace.placed++
 	if number == o.refused {
 		f.noteRefused(id, o, 0)

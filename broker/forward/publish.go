@@ -71,31 +71,31 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 	return f.propose(route, &copied, from, l.Number, sent)
 }
 
-// propose submits a letter to every group on its route, in a separate batch for each.
+// propose submits a letter to the groups on its route, in a separate batch for each part.
 func (f *Forwarder) propose(route *routing.Route, m *message.Message, from *queue.Origin, number uint64, sent letter) letter {
 	route.Hold(m, from.Format < format.V3)
 	m.Flags |= message.FlagLetter
 	m.Letter = message.Letter{Source: from.Source, Number: number, Floor: from.Floor}
-	f.number++
-	key := f.queues[from.ID].key
-	origin := oplog.Origin{Node: key.Node, Session: key.Session, Seq: f.number}
-	for i := range route.Groups {
-		g := &route.Groups[i]
+	o := f.queues[from.ID]
+	parts := f.partsOf(route, o, number)
+	sent.parts = parts[:0]
+	for _, p := range parts {
 		var b queue.Batch
-		b.Publish(0, number, g.Queues, m)
-		to, err := f.env.Groups.Handle(g.Group)
+		b.Publish(p.channel, number, p.queues, m)
+		to, err := f.env.Groups.Handle(p.group)
 		if err == nil {
-			err = to.Propose(oplog.Batch{From: origin, Data: b.Bytes()})
+			f.number++
+			err = to.Propose(oplog.Batch{From: oplog.Origin{Node: o.key.Node, Session: o.key.Session, Seq: f.number}, Data: b.Bytes()})
 		}
 		if err != nil { // temporary: the letter stays in the outbox until then
-			f.notTaken(err, g.Group)
+			f.notTaken(err, p.group)
 			sent.refused, sent.keep = true, true
 			continue
 		}
-		if share := min(to.Share(), dispatch.Window); len(sent.groups) == 0 || share < sent.share {
+		if share := min(to.Share(), dispatch.Window); len(sent.parts) == 0 || share < sent.share {
 			sent.share = share
 		}
-		sent.groups, sent.bytes = append(sent.groups, g.Group), sent.bytes+b.Spread()
+		sent.parts, sent.bytes = append(sent.parts, p), sent.bytes+b.Spread()
 	}
 	return sent
 }

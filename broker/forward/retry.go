@@ -2,9 +2,11 @@ package forward
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/routing"
 )
 
 // Refused letters wait for retryPause. In each retry round a full target accepts only as much as it can hold, however fast its consumers
@@ -102,9 +104,47 @@ func (f *Forwarder) sendAgain(o *outbox, b *batch) {
 		f.fetchStuck(b.from.ID)
 		return
 	}
+	maps.DeleteFunc(o.had, func(number uint64, _ []queue.ID) bool { // of purged letters
+		_, flies := o.flight[number]
+		return !flies && !o.stuck[number]
+	})
 	o.waiting = false
 	if len(o.stuck) > 0 {
 		f.pause(b.from.ID, o)
 	}
 	f.fetch(b.from.ID)
+}
+
+// apartMax is how many parts a retry has for the queues of one group that can refuse it. Each is a copy in the group's log.
+const apartMax = 8
+
+// partsOf divides a letter's route. A retry leaves out the queues that have the letter, because a queue remembers only so many. A part is
+// refused as a whole, so a retry also sets the queues apart that can refuse: that shows which of the others have it.
+func (f *Forwarder) partsOf(route *routing.Route, o *outbox, number uint64) (parts []part) {
+	had, retried := o.had[number]
+	slices.Sort(had)
+	for _, g := range route.Groups {
+		if !retried {
+			parts = append(parts, part{group: g.Group, queues: g.Queues})
+			continue
+		}
+		var byChannel [1 + apartMax][]queue.ID
+		c, refusing := f.env.Catalog(), 0
+		for _, id := range g.Queues {
+			if _, has := slices.BinarySearch(had, id); has {
+				continue
+			}
+			channel := 0
+			if q := c.QueueByID(uint64(id)); q != nil && q.Config.Overflow != queue.DropHead {
+				channel, refusing = 1+refusing%apartMax, refusing+1
+			}
+			byChannel[channel] = append(byChannel[channel], id)
+		}
+		for channel, queues := range byChannel {
+			if len(queues) > 0 {
+				parts = append(parts, part{g.Group, uint16(channel), queues})
+			}
+		}
+	}
+	return parts
 }

@@ -74,6 +74,13 @@ func (p letters) have(l *message.Letter) bool {
 	return a != nil && a.Has(l.Number)
 }
 
+// mayHaveForgotten reports whether a letter could be in a span that was dropped. Letters that are still to come, which are at most half of
+// spansMax, may have joined that many spans since.
+func (p letters) mayHaveForgotten(l *message.Letter) bool {
+	a := p[ID(l.Source)]
+	return a != nil && len(a.spans) >= spansMax/2 && l.Number < a.spans[len(a.spans)-1].first
+}
+
 // raiseFloor merges all numbers below floor into the first span. None of them will be sent again, and a duplicate that was delayed in
 // transit is not mistaken for a new letter.
 func (a *sourceLetters) raiseFloor(floor uint64) {

@@ -72,3 +72,24 @@ func TestLettersAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// TestALetterThatMayBeForgottenIsDoubted, also after the gaps of all pending letters have been filled. A new one is not.
+func TestALetterThatMayBeForgottenIsDoubted(t *testing.T) {
+	q := &queue{extras: &noExtras}
+	letter := func(n uint64) *message.Letter { return &message.Letter{Source: 1, Number: n, Floor: 1} }
+	const last = 4 * spansMax
+	for n := uint64(2); n <= last; n += 2 {
+		if q.letters.mayHaveForgotten(letter(n)) {
+			t.Fatalf("%d is new", n)
+		}
+		q.recordLetter(letter(n), n)
+	}
+	for i := range uint64(spansMax / 2) {
+		q.recordLetter(letter(last-1-2*i), last+i)
+	}
+	for n := uint64(2); n <= last; n += 2 {
+		if !q.letters.have(letter(n)) && !q.letters.mayHaveForgotten(letter(n)) {
+			t.Fatalf("%d would come again without a flag", n)
+		}
+	}
+}

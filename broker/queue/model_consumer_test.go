@@ -243,7 +243,7 @@ func (m *model) comeBack(q *modelQueue, by *modelConsumer, msg *modelMessage, ca
 				m.die(q, msg, DeliveryLimit)
 				return
 			}
-			if delay := q.retryDelay(msg, cause); delay > 0 {
+			if delay := q.retryDelay(msg, cause, m.format); delay > 0 {
 				q.holdBack(msg, m.now+delay)
 				return
 			}

@@ -238,9 +238,9 @@ func (m *model) release(q *modelQueue) {
 }
 
 // retryDelay is how long a message that came back is held back.
-func (q *modelQueue) retryDelay(msg *modelMessage, cause Cause) int64 {
-	failed := cause == CauseReject || cause == CauseClosed
-	if q.c.Retry == RetryDisabled || q.c.Retry == RetryFailed && !failed || q.c.Retry == RetryReturned && failed {
+func (q *modelQueue) retryDelay(msg *modelMessage, cause Cause, at format.Version) int64 {
+	failed, lost := cause == CauseReject || cause == CauseClosed, cause == CauseLost && at >= format.V3
+	if q.c.Retry == RetryDisabled || q.c.Retry == RetryFailed && !failed || q.c.Retry == RetryReturned && (failed || lost) {
 		return 0
 	}
 	delay := q.c.RetryMinMs * max(1, int64(msg.failed))

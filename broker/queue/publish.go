@@ -146,6 +146,7 @@ func (s *Set) respond(p *publish, number uint64, count uint32, all publishResult
 // enqueue makes r ready in q.
 func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	q.stats.Published += uint64(r.Count)
+	doubtful := h.Flags&message.FlagLetter != 0 && s.format >= format.V3 && q.letters.mayHaveForgotten(&h.Letter)
 	switch {
 	case q.deleted || q.checkAndRecordRepeat(h, r.Index, s.unsent(p, h)):
 		return
@@ -165,7 +166,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	if h.Flags&message.FlagPersistent != 0 {
 		r.Flags |= runs.Persistent
 	}
-	if h.Flags&message.FlagRedelivered != 0 {
+	if h.Flags&message.FlagRedelivered != 0 || doubtful {
 		r.Flags |= runs.Redelivered
 	}
 	if h.Flags&message.FlagCounts != 0 {

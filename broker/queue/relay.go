@@ -63,7 +63,7 @@ func (q *queue) retryDelay(r *runs.Run, cause Cause, at format.Version) int64 {
 	case RetryFailed:
 		held = held && failed(cause)
 	case RetryReturned:
-		held = held && !failed(cause)
+		held = held && !failed(cause) && (cause != CauseLost || at < format.V3)
 	default:
 		held = false
 	}
