@@ -66,7 +66,7 @@ health_check local_alarms, feature_flags enable_all, users permissions
 
 func runAdmin(i Invocation) int {
 	a := &admin{Invocation: i, values: map[string]string{}, format: "table"}
-	flags, rest, err := adminOptions(toV1(i.Args))
+	flags, rest, err := adminOptions(toV1(withUsername(i.Args)))
 	if err == nil && flags["help"] == "" && flags["version"] == "" && len(rest) > 0 {
 		if err = a.connect(flags); err == nil {
 			err = a.run(rest)
@@ -81,7 +81,7 @@ func runAdmin(i Invocation) int {
 		fmt.Fprintf(i.Stderr, "*** %s\n", err)
 		return 1
 	case flags["version"] != "":
-		fmt.Fprintln(i.Stdout, "rabbitmqadmin of", i.Version)
+		fmt.Fprintln(i.Stdout, "rabbitmqadmin", i.Compatible, "of", i.Version)
 	case flags["help"] != "" || len(rest) > 0 && rest[0] == "help":
 		fmt.Fprint(i.Stdout, adminHelp)
 	case len(rest) == 0:

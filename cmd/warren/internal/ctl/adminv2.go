@@ -84,7 +84,7 @@ func (a *admin) checkMisplaced(command string) error {
 // command runs a command of the other tools.
 func (a *admin) command(line []string) error {
 	c := &call{Invocation: a.Invocation, args: line[1:], cmd: find(ownTool, line[0]), client: a.client}
-	c.options = options{quiet: true, vhost: a.vhost, formatter: map[string]string{"table": "pretty_table", "raw_json": "json", "pretty_json": "json"}[a.format], more: map[string]string{"enabled": "true", "minimal": "true"}}
+	c.options = options{quiet: true, vhost: a.vhost, formatter: map[string]string{"table": "pretty_table", "raw_json": "json", "pretty_json": "json"}[a.format], more: map[string]string{"implicitly-enabled": "true", "minimal": "true"}}
 	if problem := c.cmd.check(c); problem != "" {
 		return usage("%s", problem)
 	}
@@ -143,6 +143,23 @@ func toV1(args []string) []string {
 		command = append(command, strings.Replace(noun, "stream", "queue", 1))
 	}
 	return slices.Concat(args[:at], command, defaults, pairs(noun, options))
+}
+
+// withUsername spells out --user, which v1 takes for --username. After the command it is an option of v2, unless the line is v1's: it has
+// key=value arguments, and no other option of v2.
+func withUsername(args []string) []string {
+	spelled := each(args, func(text string) string {
+		if name, _, _ := strings.Cut(text, "="); name == "--user" {
+			return "--username" + text[len(name):]
+		}
+		return text
+	})
+	at := min(adminCommand(spelled), len(args))
+	_, rest, _ := adminOptions(spelled[at:])
+	if slices.ContainsFunc(spelled[at:], isV2Option) || !slices.ContainsFunc(rest, func(text string) bool { return strings.Contains(text, "=") }) {
+		copy(spelled[at:], args[at:])
+	}
+	return spelled
 }
 
 // adminCommand returns the index at which the command begins, after the global options.

@@ -46,7 +46,7 @@ var commands []*command
 // The table is built here and not in its declaration, which would be an initialisation cycle: a command may call others.
 func init() {
 	commands = slices.Concat(userCommands, vhostCommands, policyCommands, queueCommands, messageCommands, jobCommands, messageFileCommands, nodeCommands, appCommands, clusterCommands, replicaCommands, recoverCommands, featureCommands, furtherCommands, healthCommands, alarmCommands, surroundingCommands, countCommands, followCommands, encryptCommands, balancerCommands,
-		definitionCommands, usageCommands, listCommands(), pluginCommands)
+		definitionCommands, usageCommands, evalCommands, listCommands(), pluginCommands)
 	slices.SortStableFunc(commands, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
 }
 
@@ -195,7 +195,7 @@ func namesOf(tool string) []string {
 // unsupportedCommands maps the RabbitMQ commands that Warren does not need to the reason.
 var unsupportedCommands = map[string]string{
 	"erlang_version": "there is no Erlang in it",
-	"eval":           "there is no Erlang in it", "eval_file": "there is no Erlang in it", "exec": "there is no Elixir in it",
+	"eval_file":      "there is no Erlang in it", "exec": "there is no Elixir in it",
 	"force_standalone_khepri_boot": "see warren cluster recover",
 	"erlang_cookie_hash":           "a hash helps to guess the cookie; rabbitmqctl -n NODE ping tells whether a node has this one",
 	"erlang_cookie_sources":        "the cookie is --erlang-cookie, RABBITMQ_ERLANG_COOKIE, distributed_cookie, or in ~/.erlang.cookie",

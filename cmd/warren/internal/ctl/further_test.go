@@ -108,3 +108,41 @@ func TestTheFileOfPluginsKeepsWhatIsInIt(t *testing.T) {
 		}
 	}
 }
+
+// TestPluginsConverge: a tool that compares list -E with what it wants finds nothing to change in its second run.
+func TestPluginsConverge(t *testing.T) {
+	f, file := newFake(t, nil), filepath.Join(t.TempDir(), "enabled_plugins")
+	for _, c := range []struct{ before, args, after, listed string }{
+		{"% ours\n[rabbitmq_management,\n rabbitmq_management_agent].\n", "disable rabbitmq_management", "% ours\n[\n rabbitmq_management_agent].\n", "rabbitmq_management_agent\n"},
+		{"[rabbitmq_management, 'rabbitmq_event_exchange'].", "disable rabbitmq_event_exchange", "[rabbitmq_management].", "rabbitmq_management\n"},
+		{"[rabbitmq_shovel,rabbitmq_management].", "set rabbitmq_prometheus", "[rabbitmq_prometheus].", "rabbitmq_prometheus\n"},
+		{"[rabbitmq_prometheus,rabbitmq_management].", "disable --all", "[].", ""},
+		{"", "disable " + strings.Join(builtIn[1:], " "), "[" + builtIn[0] + "].\n", builtIn[0] + "\n"},
+	} {
+		err := os.WriteFile(file, []byte(c.before), 0o600)
+		if c.before == "" {
+			err = os.Remove(file)
+		}
+		f.run(plugins, append(strings.Fields(c.args), "--enabled-plugins-file", file)...)
+		after, err2 := os.ReadFile(file)
+		listed, _, _ := f.run(plugins, "list", "-E", "-m", "--enabled-plugins-file", file)
+		if err != nil || err2 != nil || string(after) != c.after || listed != c.listed {
+			t.Errorf("%s: the file has %q, listed are %q; %v, %v", c.args, after, listed, err, err2)
+		}
+	}
+}
+
+func TestUserIsShortForUsernameInTheFirstGrammar(t *testing.T) {
+	for line, want := range map[string]string{
+		"declare queue --vhost=/ --user=u -c f name=q":        "declare queue --vhost=/ --username=u -c f name=q",
+		"--user u list queues":                                "--username u list queues",
+		"--user=u declare permissions --user v --read a=b":    "--username=u declare permissions --user v --read a=b",
+		"delete permissions --user a=b":                       "delete permissions --user a=b",
+		"declare permission --user u user=v vhost=/ read=a.*": "declare permission --username u user=v vhost=/ read=a.*",
+		"--user": "--username",
+	} {
+		if got := strings.Join(withUsername(strings.Fields(line)), " "); got != want {
+			t.Errorf("%s is read as %s", line, got)
+		}
+	}
+}

@@ -55,25 +55,42 @@ var pluginCommands = []*command{
 		}},
 }
 
+// explicitPlugins returns the plugins that count as explicitly enabled: those in the file, or without one all that are built in.
+func explicitPlugins(file string) []string {
+	if _, err := os.Stat(file); err != nil {
+		return builtIn
+	}
+	return readPlugins(file)
+}
+
+// pluginState is how a list shows a plugin: as text, and in JSON.
+type pluginState struct{ mark, word string }
+
+func stateOf(name string, explicit []string) pluginState {
+	switch {
+	case !slices.Contains(builtIn, name):
+		return pluginState{"  ", "not_enabled"}
+	case slices.Contains(explicit, name):
+		return pluginState{"E*", "enabled"}
+	}
+	return pluginState{"e*", "implicit"}
+}
+
 func listPlugins(c *call) (output, error) {
 	pattern := c.first(".*")
 	matches, err := regexp.Compile(pattern)
 	if err != nil {
 		return output{}, fail(exitData, "%v", err)
 	}
-	all := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere)))
-	all = slices.DeleteFunc(all, func(name string) bool { return !matches.MatchString(name) })
-	if c.has("enabled") || c.has("implicitly-enabled") || c.has("if-empty") { // -e, if it stands before the command
-		all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(builtIn, name) })
-	}
+	all, explicit := slices.Sorted(slices.Values(slices.Concat(builtIn, notThere))), explicitPlugins(c.PluginsFile)
+	running := c.has("implicitly-enabled") || c.has("if-empty") // -e, if it stands before the command
+	all = slices.DeleteFunc(all, func(name string) bool {
+		return !matches.MatchString(name) || running && !slices.Contains(builtIn, name) || !running && c.has("enabled") && stateOf(name, explicit).mark != "E*"
+	})
 	if c.formatter == "json" {
 		list := []object{}
 		for _, name := range all {
-			state := "not_enabled"
-			if slices.Contains(builtIn, name) {
-				state = "enabled"
-			}
-			list = append(list, object{"name": name, "enabled": state, "running": state == "enabled", "version": c.Compatible})
+			list = append(list, object{"name": name, "enabled": stateOf(name, explicit).word, "running": slices.Contains(builtIn, name), "version": c.Compatible})
 		}
 		return output{value: object{"format": "normal", "plugins": list, "status": "running"}}, nil
 	}
@@ -86,11 +103,7 @@ func listPlugins(c *call) (output, error) {
 	}
 	width := slices.Max(append(each(all, func(name string) int { return len(name) }), 0))
 	for _, name := range all {
-		state := "  "
-		if slices.Contains(builtIn, name) {
-			state = "E*"
-		}
-		fmt.Fprintf(&b, "[%s] %-*s %s\n", state, width, name, c.Compatible)
+		fmt.Fprintf(&b, "[%s] %-*s %s\n", stateOf(name, explicit).mark, width, name, c.Compatible)
 	}
 	return output{text: b.String()}, nil
 }
@@ -103,6 +116,9 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 		return output{}, fail(exitUnavailable, "Warren has no plugins, and does not do what these do: %s", strings.Join(lacking, ", "))
 	}
 	written := enable && addPlugins(c.PluginsFile, c.args) == nil
+	if c.cmd.name != "enable" {
+		written = removePlugins(c.PluginsFile, func(name string) bool { return c.has("all") || slices.Contains(c.args, name) != enable }) == nil || written
+	}
 	if c.quiet {
 		if !enable && len(lacking) < len(c.args) {
 			fmt.Fprintln(c.Stderr, "Nothing was disabled: what is built in is always on.")
@@ -115,7 +131,7 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	}
 	end := "Plugin configuration unchanged."
 	if written {
-		end = "They are noted in " + c.PluginsFile + "."
+		end = "The change is noted in " + c.PluginsFile + "."
 	}
 	text := fmt.Sprintf("%s plugins:\n%s\n\n%s %s", doing, strings.Join(c.args, "\n"), why, end)
 	return output{text: text, value: object{"mode": "online", "enabled": c.args}}, nil
@@ -147,7 +163,7 @@ func addPlugins(file string, names []string) error {
 	more := strings.Join(slices.Compact(names), ",")
 	old, err := os.ReadFile(file)
 	text := string(plaintext.Of(old))
-	code := erlangComment.ReplaceAllStringFunc(text, func(comment string) string { return strings.Repeat(" ", len(comment)) })
+	code := withoutComments(text)
 	end := strings.LastIndex(code, "]")
 	switch {
 	case err != nil || end < 0:
@@ -161,6 +177,40 @@ func addPlugins(file string, names []string) error {
 		}
 		text = text[:last] + "," + more + text[end:]
 	}
+	return writePlugins(file, text)
+}
+
+// withoutComments blanks out the comments, so that the rest keeps its positions.
+func withoutComments(text string) string {
+	return erlangComment.ReplaceAllStringFunc(text, func(comment string) string { return strings.Repeat(" ", len(comment)) })
+}
+
+// removePlugins removes names from an enabled-plugins file, and preserves the rest of it. A new file gets the other built-in plugins, except
+// the event exchange: naming that lets users who are no administrators read events.
+func removePlugins(file string, unwanted func(name string) bool) error {
+	old, err := os.ReadFile(file)
+	if os.IsNotExist(err) && file != "" {
+		kept := slices.DeleteFunc(slices.Clone(builtIn), func(name string) bool { return unwanted(name) || name == "rabbitmq_event_exchange" })
+		return writePlugins(file, "["+strings.Join(kept, ",")+"].\n")
+	}
+	names := slices.DeleteFunc(readPlugins(file), func(name string) bool { return !unwanted(name) })
+	if len(names) == 0 {
+		return errNoChange
+	}
+	text := string(plaintext.Of(old))
+	for _, name := range names {
+		atom := `'?\b` + name + `\b'?`
+		for _, form := range []string{atom + `\s*,`, `,\s*` + atom, atom} {
+			if at := regexp.MustCompile(form).FindStringIndex(withoutComments(text)); at != nil {
+				text = text[:at[0]] + text[at[1]:]
+				break
+			}
+		}
+	}
+	return writePlugins(file, text)
+}
+
+func writePlugins(file, text string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // it holds no secret
 		return err
 	}

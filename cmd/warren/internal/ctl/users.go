@@ -187,22 +187,30 @@ func (c *call) changeUser(part string, change func(u object)) error {
 	return ifMissing(err, fail(exitNoUser, "User %q does not exist", c.args[0]))
 }
 
-// authenticate sends a request with the user's credentials. A valid user without a management tag is rejected too, but with a different reason.
 func authenticate(c *call) (output, error) {
 	password, err := c.password()
 	if err != nil {
 		return output{}, err
 	}
-	as := *c.client
-	as.user = url.UserPassword(c.args[0], password)
-	err = as.get(api("whoami"), nil)
-	if err != nil && !strings.Contains(err.Error(), "Not management user") && !strings.Contains(err.Error(), "via localhost") {
-		if f, is := errors.AsType[*failure](err); is && f.code == exitData {
-			return output{}, fail(exitData, "Error: failed to authenticate user \"%s\"\nuser '%s' - invalid credentials", c.args[0], c.args[0])
-		}
-		return output{}, err
+	valid, err := c.isValid(c.args[0], password)
+	if err == nil && !valid {
+		err = fail(exitData, "Error: failed to authenticate user \"%s\"\nuser '%s' - invalid credentials", c.args[0], c.args[0])
 	}
-	return message("Success"), nil
+	return message("Success"), err
+}
+
+// isValid sends a request with a user's credentials. A valid user without a management tag is rejected too, but with a different reason.
+func (c *call) isValid(user, password string) (bool, error) {
+	as := *c.client
+	as.user = url.UserPassword(user, password)
+	err := as.get(api("whoami"), nil)
+	if err == nil || strings.Contains(err.Error(), "Not management user") || strings.Contains(err.Error(), "via localhost") {
+		return true, nil
+	}
+	if f, is := errors.AsType[*failure](err); is && f.code == exitData {
+		return false, nil
+	}
+	return false, err
 }
 
 // permit sets permissions.
@@ -259,7 +267,7 @@ func (c *call) listLimits(kind, of, name string) (output, error) {
 		}
 	}
 	if name != "" && kind == "vhost-limits" {
-		return output{value: []any{}}, nil
+		return output{text: "\n", value: []any{}}, nil // Ansible reads a first line
 	}
 	if name != "" {
 		return output{text: "{}", value: object{}}, nil

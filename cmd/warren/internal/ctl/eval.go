@@ -1,0 +1,36 @@
+package ctl
+
+import (
+	"regexp"
+	"strings"
+)
+
+var evalCommands = []*command{
+	{name: "eval", group: operationsGroup, args: "<expression>", most: -1, run: eval,
+		help: "Answers the two Erlang expressions that Chef and Puppet send: the node's name, and whether a password is valid"},
+}
+
+const erlangBinary = `\s*list_to_binary\("((?:[^"\\]|\\.)*)"\)\s*`
+
+var (
+	passwordCheck = regexp.MustCompile(`^rabbit_access_control:check_user_pass_login\(` + erlangBinary + `,` + erlangBinary + `\)\.$`)
+	escapedByte   = regexp.MustCompile(`\\(.)`)
+)
+
+func eval(c *call) (output, error) {
+	expression := strings.TrimSpace(c.first(""))
+	if expression == "node()." {
+		name, err := c.node()
+		return say("%s", name), err
+	}
+	given := passwordCheck.FindStringSubmatch(expression)
+	if given == nil {
+		return output{}, fail(exitUnavailable, "Warren has no 'eval': there is no Erlang in it")
+	}
+	user := escapedByte.ReplaceAllString(given[1], "$1")
+	valid, err := c.isValid(user, escapedByte.ReplaceAllString(given[2], "$1"))
+	if !valid {
+		return say(`{refused,<<%s>>,"user '~ts' - invalid credentials",[<<%[1]s>>]}`, term(user)), err
+	}
+	return say("{ok,{user,<<%s>>}}", term(user)), nil
+}
