@@ -174,32 +174,50 @@ func withSmallFrames() broker.Config {
 	return c
 }
 
-// TestClosingAllGivesNothingToAConsumerWithoutAcks: it has been idle, and could only lose what the other connection leaves.
+// TestClosingAllGivesNothingToAConsumerWithoutAcks: it has been idle, and could only lose what the other connection leaves, or use up its
+// deliveries. In an encrypted vhost, as in a cluster, the queue retains what it gives to such a consumer.
 func TestClosingAllGivesNothingToAConsumerWithoutAcks(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { closeAllBesideIdleConsumers(t, start(t), false) })
+	t.Run("retained", func(t *testing.T) { closeAllBesideIdleConsumers(t, start(t, encrypted), false) })
+	t.Run("its client does not read", func(t *testing.T) { closeAllBesideIdleConsumers(t, start(t), true) })
+}
+
+func closeAllBesideIdleConsumers(t *testing.T, b *broker.Broker, stalled bool) {
 	const queues, messages = 16, 20
-	b := start(t)
-	c := connect(t, b)
+	c, idle := connect(t, b), connect(t, b)
 	c.confirming(1)
-	var clients []*client
+	idle.channel(1)
+	clients := []*client{c}
 	for i := range queues {
 		name := strconv.Itoa(i)
-		arguments := protocol.Table{{Key: "x-single-active-consumer", Value: i%2 == 0}, {Key: "x-queue-type", Value: []string{"classic", "quorum"}[i/2%2]}}
+		arguments := protocol.Table{{Key: "x-single-active-consumer", Value: i%2 == 0}}
+		if i%4 < 2 {
+			arguments = append(arguments, protocol.Field{Key: "x-queue-type", Value: "quorum"}, protocol.Field{Key: "x-delivery-limit", Value: int32(1)})
+		}
 		c.queue(1, protocol.QueueDeclare{Queue: name, Durable: true, Arguments: arguments.Raw()})
 		c.publish(1, slices.Repeat([]message{{key: name}}, messages)...)
 		c.confirms(1, uint64(i*messages+1), messages)
-		for _, noAck := range []bool{false, true} {
-			one := connect(t, b)
-			one.channel(1)
-			one.send(1, &protocol.BasicConsume{Queue: name, NoAck: noAck})
-			expect[*protocol.BasicConsumeOk](one, 1)
-			clients = append(clients, one)
-		}
+		holder := connect(t, b)
+		holder.channel(1)
+		holder.send(1, &protocol.BasicConsume{Queue: name})
+		expect[*protocol.BasicConsumeOk](holder, 1)
+		idle.send(1, &protocol.BasicConsume{Queue: name, NoAck: true})
+		expect[*protocol.BasicConsumeOk](idle, 1)
+		clients = append(clients, holder)
+	}
+	if stalled {
+		c.queue(1, protocol.QueueDeclare{Queue: "big", Durable: true})
+		idle.send(1, &protocol.BasicConsume{Queue: "big", NoAck: true})
+		expect[*protocol.BasicConsumeOk](idle, 1)
+		c.publish(1, slices.Repeat([]message{{key: "big", body: strings.Repeat("x", 100_000)}}, 200)...)
+		c.confirms(1, queues*messages+1, 200)
+	} else {
+		clients = append(clients, idle)
 	}
 	b.CloseConnections("all")
 	for _, one := range clients {
 		one.until(protocol.ConnectionCloseID)
 		one.send(0, &protocol.ConnectionCloseOk{})
-		one.wantEnd()
 	}
 	c = connect(t, b)
 	c.channel(1)

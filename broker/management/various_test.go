@@ -14,18 +14,14 @@ func TestASuperStreamHasNoMoreKeysThanPartitions(t *testing.T) {
 	w.do(200, "GET", "/queues/%2F/s-b", "")
 }
 
-func TestDeletionProtectionChangesOnlyWhenItIsNamed(t *testing.T) {
+func TestOnlyDefinitionsLiftDeletionProtectionInPassing(t *testing.T) {
 	w := newWorld(t)
-	for _, lift := range [][3]string{
-		{"PUT", "/vhosts/v", `{"protected_from_deletion":false}`},
-		{"POST", "/definitions", `{"vhosts":[{"name":"v","metadata":{"protected_from_deletion":false}}]}`},
-	} {
-		w.do(201, "PUT", "/vhosts/v", `{"protected_from_deletion":true}`)
-		w.do(204, "PUT", "/vhosts/v", `{"description":"d"}`)
-		w.do(412, "DELETE", "/vhosts/v", "")
-		w.do(204, lift[0], lift[1], lift[2])
-		w.do(204, "DELETE", "/vhosts/v", "")
-	}
+	w.do(201, "PUT", "/vhosts/v", `{"protected_from_deletion":true}`)
+	w.do(204, "PUT", "/vhosts/v", `{"protected_from_deletion":false}`)
+	w.do(204, "POST", "/definitions", `{"vhosts":[{"name":"v","metadata":{}}]}`)
+	w.do(412, "DELETE", "/vhosts/v", "")
+	w.do(204, "POST", "/definitions", `{"vhosts":[{"name":"v","metadata":{"protected_from_deletion":false}}]}`)
+	w.do(204, "DELETE", "/vhosts/v", "")
 }
 
 func TestProtocolsAreCheckedByTheirOtherNames(t *testing.T) {

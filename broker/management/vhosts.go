@@ -129,14 +129,14 @@ func readVHost(body api.Object) (change func(*topology.VHostRecord), err error) 
 		return nil, err
 	}
 	_, traced := saysTracing["tracing"]
-	_, guarded := saysProtected["protected_from_deletion"]
+	_, mayLift := inner["protected_from_deletion"] // as in RabbitMQ, only definitions do: a client may write back an older GET
 	_, decided := body["encrypted"]
 	return func(r *topology.VHostRecord) {
 		r.Description, r.Tags, r.DefaultQueueType = description, tags, queueType
 		if traced {
 			r.Tracing = tracing
 		}
-		if guarded {
+		if protected || mayLift {
 			r.Protected = protected
 		}
 		if decided {

@@ -91,7 +91,7 @@ func (w *writer) returnHeld(c *consumer) {
 	back := w.endThrottle(c)
 	held := len(o.waiting)
 	o.waiting = slices.DeleteFunc(o.waiting, func(h heldBack) bool { return h.consumer == c })
-	if back || held > len(o.waiting) {
+	if back || c.skipped || held > len(o.waiting) {
 		w.returnUnseen(c)
 		w.release(o)
 	}
@@ -116,7 +116,7 @@ func (w *writer) returnAllHeld(stopping bool) {
 		o.waiting = nil
 	}
 	for _, c := range w.consumers {
-		if w.endsResting(c) {
+		if w.endsResting(c) || c.skipped {
 			withdraw(c)
 		}
 	}
@@ -130,7 +130,11 @@ func (w *writer) returnUnseen(c *consumer) {
 
 // send sends the messages of one event, skipping any that cannot be read.
 func (w *writer) send(c *consumer, e *group.Event) {
-	if !e.NoAck && (c.withdrawn || c.noAck && (w.stopping || w.mute || w.broken)) { // the queue still has them, and sending would settle them
+	if c.withdrawn && !e.NoAck {
+		return
+	}
+	if c.noAck && !e.NoAck && (w.stop.begun || w.mute || w.broken) { // sending would settle them
+		c.skipped = true
 		return
 	}
 	sent, err := w.encode(c, e)

@@ -72,7 +72,7 @@ func (w *writer) queueMustRetain(q *topology.Queue, held bool) bool {
 
 // attach asks the group to register a consumer. since is when the basic.consume arrived.
 func (w *writer) attach(o *writerChannel, c *consumer, wish *consumeRequest, since time.Time) {
-	if o.closed { // closed in the meantime
+	if o.closed || c.noAck && w.stop.begun { // closed in the meantime, or about to be
 		w.resume(o.channel)
 		w.dropConsumer(c)
 		return
@@ -312,7 +312,7 @@ func (w *writer) empty(o *writerChannel, q *topology.Queue, noWait bool, since t
 
 // teardown releases everything the session holds in the groups and deletes its exclusive queues. then is called last, before the writer ends.
 func (w *writer) teardown(then func()) {
-	if w.torn || w.awaitCommits(func() { w.teardown(then) }) {
+	if again := func() { w.teardown(then) }; w.torn || w.awaitStop(again) || w.awaitCommits(again) {
 		return
 	}
 	w.torn = true

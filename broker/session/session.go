@@ -282,8 +282,11 @@ func (s *Session) cleanUpAfterPanic() {
 
 // Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
 // if the client blocks the writer by not reading.
-func (s *Session) Close(refusal *protocol.Error) {
-	s.writer.box.order(func(w *writer) { w.refuse(refusal) })
+func (s *Session) Close(refusal *protocol.Error) { s.closeBy(func(w *writer) { w.refuse(refusal) }) }
+
+// closeBy is Close with an order that sends connection.close.
+func (s *Session) closeBy(refuse func(*writer)) {
+	s.writer.box.order(refuse)
 	if s.beginClosing() {
 		s.interrupt()
 	}

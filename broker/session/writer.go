@@ -42,7 +42,8 @@ type writer struct {
 	telling       func(group uint64) // called for each group that is sent an ack; may be nil
 	opener        *sealing.Opener    // nil until a sealed record is read
 	behindCommits func()             // the delayed teardown: see awaitCommits
-	answersDue    int                // total weight of the queued reply slots
+	stop          stop
+	answersDue    int // total weight of the queued reply slots
 
 	rates        rates
 	blockedUntil time.Time   // until when the client is blocked by a limit
@@ -51,7 +52,6 @@ type writer struct {
 	heartbeat   time.Duration // 0: none, or not yet
 	wrote       time.Time
 	broken      bool // a write to the socket has failed
-	stopping    bool // the broker is about to close the connection: see stopNoAck
 	refused     bool // connection.close was sent
 	closeOkSent bool // connection.close-ok was sent
 	mute        bool // nothing more is written

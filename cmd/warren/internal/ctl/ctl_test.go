@@ -272,7 +272,9 @@ func TestPlugins(t *testing.T) {
 		{"list -q -m -E", "rabbitmq_management\n", 0},
 		{"list -q -m -e mqtt|management$", "rabbitmq_management\n", 0},
 		{"list", "[E*] rabbitmq_management ", 0},
-		{"-q disable rabbitmq_management", "Nothing was disabled", 0},
+		{"-q disable rabbitmq_management", "stays on", 0},
+		{"disable", "name the plugins", exitUsage},
+		{"set --all", "name the plugins", exitUsage},
 	} {
 		stdout, stderr, code := f.run(plugins, strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(stdout+stderr, c.says) {

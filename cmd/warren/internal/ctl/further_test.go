@@ -116,6 +116,7 @@ func TestPluginsConverge(t *testing.T) {
 		{"% ours\n[rabbitmq_management,\n rabbitmq_management_agent].\n", "disable rabbitmq_management", "% ours\n[\n rabbitmq_management_agent].\n", "rabbitmq_management_agent\n"},
 		{"[rabbitmq_management, 'rabbitmq_event_exchange'].", "disable rabbitmq_event_exchange", "[rabbitmq_management].", "rabbitmq_management\n"},
 		{"[rabbitmq_shovel,rabbitmq_management].", "set rabbitmq_prometheus", "[rabbitmq_prometheus].", "rabbitmq_prometheus\n"},
+		{"[autocluster].", "enable rabbitmq_management", "[autocluster,rabbitmq_management].", "rabbitmq_management\n"},
 		{"[rabbitmq_prometheus,rabbitmq_management].", "disable --all", "[].", ""},
 		{"", "disable " + strings.Join(builtIn[1:], " "), "[" + builtIn[0] + "].\n", builtIn[0] + "\n"},
 	} {

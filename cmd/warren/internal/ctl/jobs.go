@@ -103,7 +103,7 @@ func (c *call) move(match string, to any) (output, error) {
 	if err := c.client.do(http.MethodPost, api("queues", c.host(), c.args[0], "moves"), body, &j); err != nil {
 		return output{}, noQueue(err)
 	}
-	if c.more["no-wait"] == "" {
+	if !c.has("no-wait") {
 		shown := c.progress()
 		defer shown.end()
 		for j.State == "running" || j.State == "paused" {

@@ -21,6 +21,7 @@ func TestMovingWaitsForTheJob(t *testing.T) {
 		"move_messages dead orders --to-vhost v":                    `{"match":"","to":{"queue":"orders","vhost":"v"}}`,
 		"move_messages dead --exchange shop --routing-key orders.x": `{"match":"","to":{"exchange":"shop","routing_key":"orders.x"}}`,
 		"delete_messages dead age>7d":                               `{"match":"age\u003e7d","to":"nowhere"}`,
+		"delete_messages dead age>1d --wait":                        `{"match":"age\u003e1d","to":"nowhere"}`,
 		"list_jobs":                                                 "",
 		"pause_job 7-1":                                             `{"state":"paused"}`,
 		"cancel_job 7-1":                                            "",

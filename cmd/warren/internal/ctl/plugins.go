@@ -115,13 +115,16 @@ func changePlugins(c *call, doing string, enable bool) (output, error) {
 	if enable && len(lacking) > 0 {
 		return output{}, fail(exitUnavailable, "Warren has no plugins, and does not do what these do: %s", strings.Join(lacking, ", "))
 	}
+	if all := c.has("all"); all && c.cmd.name == "set" || !all && !enable && len(c.args) == 0 {
+		return output{}, fail(exitUsage, "name the plugins to %s", c.cmd.name)
+	}
 	written := enable && addPlugins(c.PluginsFile, c.args) == nil
 	if c.cmd.name != "enable" {
 		written = removePlugins(c.PluginsFile, func(name string) bool { return c.has("all") || slices.Contains(c.args, name) != enable }) == nil || written
 	}
 	if c.quiet {
 		if !enable && len(lacking) < len(c.args) {
-			fmt.Fprintln(c.Stderr, "Nothing was disabled: what is built in is always on.")
+			fmt.Fprintln(c.Stderr, "What is built in stays on. The file of enabled plugins only decides who may read events, from the next start.")
 		}
 		return output{}, nil
 	}
@@ -168,7 +171,7 @@ func addPlugins(file string, names []string) error {
 	switch {
 	case err != nil || end < 0:
 		text = "[" + more + "].\n"
-	case len(have) == 0:
+	case strings.HasSuffix(strings.TrimSpace(code[:end]), "["):
 		text = text[:end] + more + text[end:]
 	default:
 		last := len(strings.TrimRight(code[:end], " \t\r\n"))
@@ -189,7 +192,7 @@ func withoutComments(text string) string {
 // the event exchange: naming that lets users who are no administrators read events.
 func removePlugins(file string, unwanted func(name string) bool) error {
 	old, err := os.ReadFile(file)
-	if os.IsNotExist(err) && file != "" {
+	if os.IsNotExist(err) && file != "" && slices.ContainsFunc(builtIn, unwanted) {
 		kept := slices.DeleteFunc(slices.Clone(builtIn), func(name string) bool { return unwanted(name) || name == "rabbitmq_event_exchange" })
 		return writePlugins(file, "["+strings.Join(kept, ",")+"].\n")
 	}
