@@ -3,6 +3,7 @@ package session
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
 	"github.com/warrenmq/warren/protocol"
@@ -106,4 +107,33 @@ func TestWhoseAcknowledgementsGoAheadOfTheDisk(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAcksTakeEffectWhileTheClientReadsSlowly: the writer is blocked all the time. An ack that is an error waits for it, and so do later ones.
+func TestAcksTakeEffectWhileTheClientReadsSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 10
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.receiveOwn(0, messages, []byte("x"))
+		p.send(1, &protocol.BasicPublish{RoutingKey: []byte("q")})
+		p.write(protocol.AppendContent(nil, 1, nil, nil, 131072)) // its delivery is not read
+		time.Sleep(time.Second)
+		for _, step := range []struct {
+			tag  uint64
+			left int64
+		}{{1, messages}, {3, messages - 1}, {3, messages - 1}, {4, messages - 1}} {
+			p.send(1, &protocol.BasicAck{DeliveryTag: step.tag})
+			time.Sleep(time.Second)
+			synctest.Wait()
+			if left := int64(n.countsOf("q").Unacked); left != step.left {
+				t.Errorf("after the ack of %d, %d are unacknowledged, want %d", step.tag, left, step.left)
+			}
+		}
+		want[*protocol.BasicDeliver](p)
+		p.frame() // the header
+		if refusal := want[*protocol.ChannelClose](p); refusal.ReplyCode != protocol.CodePreconditionFailed {
+			t.Errorf("%+v", refusal)
+		}
+	})
 }

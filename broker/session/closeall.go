@@ -2,7 +2,10 @@ package session
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -14,33 +17,37 @@ import (
 const (
 	// detachTime is how long connection.close waits for the deliveries that are on their way to such consumers.
 	detachTime = time.Second
-	// stalledTime is how long a client that does not read may keep its no-ack consumers from ending. Then it is cut off.
+	// stalledTime is how long a client that does not read may keep a closed connection's consumers and messages. Then it is cut off.
 	stalledTime = 3 * time.Second
 )
 
-// stop is a connection's part in CloseAll. owner: the writer
+// stop is the state of a connection that the broker closes. owner: the writer
 type stop struct {
 	begun    bool
 	waits    int    // how many calls of endWait the teardown waits for
 	teardown func() // the delayed teardown
 }
 
-// CloseAll closes the open connections, and returns their number. It does not wait for them.
+// CloseAll closes the open connections, aborts those in the handshake, and returns the number of the former. It does not wait for them.
 func (g *Registry) CloseAll(refusal *protocol.Error) int {
+	g.mu.Lock()
+	arriving := slices.Collect(maps.Keys(g.arriving))
+	g.mu.Unlock()
+	for _, s := range arriving {
+		s.Abort()
+	}
 	detached := map[*Session]chan struct{}{}
 	g.Each(func(s *Session) {
 		done := make(chan struct{})
 		detached[s] = done
 		s.closeBy(func(w *writer) {
+			w.stop.waits++ // for the others
 			w.beginStop(refusal)
 			close(done)
 		})
 	})
 	go func() {
-		for _, s := range awaitDetached(detached, stalledTime) {
-			s.Abort()
-		}
-		awaitDetached(detached, detachTime)
+		awaitDetached(detached)
 		for s := range detached {
 			s.writer.box.order((*writer).endWait)
 		}
@@ -48,33 +55,49 @@ func (g *Registry) CloseAll(refusal *protocol.Error) int {
 	return len(detached)
 }
 
-// awaitDetached waits for the sessions that have had no-ack consumers, and returns those that take too long.
-func awaitDetached(detached map[*Session]chan struct{}, most time.Duration) (late []*Session) {
-	patience, cancel := context.WithTimeout(context.Background(), most)
+// awaitDetached waits for the sessions that have had no-ack consumers.
+func awaitDetached(detached map[*Session]chan struct{}) {
+	patience, cancel := context.WithTimeout(context.Background(), stalledTime+detachTime)
 	defer cancel()
 	for s, done := range detached {
-		if !s.hadNoAckConsumer.Load() {
-			continue
-		}
-		select {
-		case <-done:
-		case <-s.ended:
-		case <-patience.Done():
-		}
-		select {
-		case <-done:
-		default:
-			late = append(late, s)
+		if s.hadNoAckConsumer.Load() {
+			select {
+			case <-done:
+			case <-s.ended:
+			case <-patience.Done():
+			}
 		}
 	}
-	return late
+}
+
+// Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
+// if the client blocks the writer by not reading.
+func (s *Session) Close(refusal *protocol.Error) {
+	s.closeBy(func(w *writer) { w.beginStop(refusal) })
+}
+
+// closeBy is Close with an order that sends connection.close.
+func (s *Session) closeBy(refuse func(*writer)) {
+	var done atomic.Bool
+	s.writer.box.order(func(w *writer) {
+		refuse(w)
+		done.Store(true)
+	})
+	if s.beginClosing() {
+		s.interrupt()
+	}
+	time.AfterFunc(stalledTime, func() {
+		if !done.Load() && s.conn.writing.Load() {
+			s.Abort()
+		}
+	})
 }
 
 // beginStop ends the no-ack consumers, and sends connection.close behind the messages that their queues have dropped. An auto-delete queue
 // keeps its consumer, so that it outlasts a restart, and retains what it delivers.
 func (w *writer) beginStop(refusal *protocol.Error) {
 	w.stop.begun = true
-	w.stop.waits += 2 // for this connection's consumers, and for those of the others
+	w.stop.waits++
 	refuse := sync.OnceFunc(func() {
 		w.refuse(refusal)
 		w.endWait()
@@ -104,7 +127,7 @@ func (w *writer) beginStop(refusal *protocol.Error) {
 	time.AfterFunc(detachTime, func() { w.box.order(func(*writer) { refuse() }) })
 }
 
-// awaitStop delays the teardown if CloseAll is not ready for it, and reports whether it did.
+// awaitStop delays the teardown while consumers without acks are ending, and reports whether it did.
 func (w *writer) awaitStop(teardown func()) bool {
 	if w.stop.waits > 0 && w.stop.teardown == nil {
 		w.stop.teardown = teardown
@@ -112,7 +135,7 @@ func (w *writer) awaitStop(teardown func()) bool {
 	return w.stop.waits > 0
 }
 
-// endWait ends one of the waits of beginStop.
+// endWait ends one of the teardown's waits.
 func (w *writer) endWait() {
 	if w.stop.waits--; w.stop.waits == 0 && w.stop.teardown != nil {
 		teardown := w.stop.teardown

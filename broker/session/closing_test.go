@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -320,7 +321,10 @@ func TestAClientThatReadsNothingIsClosed(t *testing.T) {
 				synctest.Wait()
 				end(n, p)
 				p.flood(1, 1, 0)
-				time.Sleep(2 * closePatience)
+				if strings.Contains(name, "mistake") {
+					time.Sleep(2 * closePatience)
+				}
+				time.Sleep(stalledTime + time.Second)
 				if open, ready := n.connections(), n.ready("q"); open != 0 || ready != 1 {
 					t.Errorf("%d connections are open, and %d messages ready", open, ready)
 				}

@@ -68,10 +68,11 @@ func (w *writer) confirmed(channel uint16, by, first uint64, count uint32) {
 // unsettledMost is more than the number of messages that can be in flight at a time.
 const unsettledMost = 1 << 26
 
-// plausible returns the last number of a range, and reports whether the channel can have published that range.
+// plausible returns the last number of a range, and reports whether the channel can have published that range. The lowest
+// unsettled number is no measure: it may wait for a queue that is away while others go on.
 func (c *confirms) plausible(first uint64, count uint32) (last uint64, ok bool) {
 	last = first + uint64(count) - 1
-	return last, count > 0 && count < unsettledMost && last < c.lowest+unsettledMost
+	return last, count > 0 && count < unsettledMost && last < max(c.lowest, c.base+64*uint64(len(c.settled)))+unsettledMost
 }
 
 // earlier trims the messages of an earlier channel with the same number from the range, and reports whether none remain.

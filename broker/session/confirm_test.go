@@ -286,3 +286,19 @@ func TestACommitWaitsForEachGroup(t *testing.T) {
 		t.Error("the commit is not answered, and all groups have what they should")
 	}
 }
+
+func TestConfirmsGoOnBehindOneThatWaits(t *testing.T) {
+	c := confirms{lowest: 1}
+	const step = unsettledMost / 2
+	for first := uint64(2); first < 2*unsettledMost; first += step {
+		last, ok := c.plausible(first, step)
+		if !ok {
+			t.Fatalf("the confirms from %d on are dropped", first)
+		}
+		c.settle(first, last)
+		c.advance()
+	}
+	if _, ok := c.plausible(4*unsettledMost, 1); ok {
+		t.Error("a number that was never published is believed")
+	}
+}

@@ -133,8 +133,8 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	if c.withdrawn && !e.NoAck {
 		return
 	}
-	if c.noAck && !e.NoAck && (w.stop.begun || w.mute || w.broken) { // sending would settle them
-		c.skipped = true
+	if c.noAck && (w.mute || w.broken || w.stop.begun && !e.NoAck) { // sending would settle them, and earn credit for more
+		c.skipped = c.skipped || !e.NoAck
 		return
 	}
 	sent, err := w.encode(c, e)

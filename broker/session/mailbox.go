@@ -172,6 +172,26 @@ func joins(last, next *group.Event) bool {
 		last.Number+uint64(last.Count) == next.Number
 }
 
+// leadingAcks returns the acks of the first order, if it has nothing else. The writer must not take orders until dropAcks is called.
+func (b *mailbox) leadingAcks() []ack {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.orders) == 0 || b.orders[0].do != nil || b.orders[0].unrouted.count > 0 {
+		return nil
+	}
+	return b.orders[0].acks
+}
+
+// dropAcks removes the first n of leadingAcks.
+func (b *mailbox) dropAcks(n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.orders[0].acks = b.orders[0].acks[n:]; len(b.orders[0].acks) == 0 {
+		b.orders[0] = order{}
+		b.orders = b.orders[1:]
+	}
+}
+
 // waiting returns the number of pending orders and the bytes they carry.
 func (b *mailbox) waiting() (orders, bytes int) {
 	b.mu.Lock()

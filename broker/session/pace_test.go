@@ -45,13 +45,15 @@ func publishesTo(queue string, channel uint16, messages, size int) (out []byte) 
 }
 
 // ready counts the messages in a queue.
-func (n *node) ready(name string) (ready int) {
+func (n *node) ready(name string) int { return int(n.countsOf(name).Ready) }
+
+func (n *node) countsOf(name string) (counts queue.Counts) {
 	n.t.Helper()
 	id := queue.ID(n.editor.Catalog().VHost("/").Queue(name).ID)
 	done := make(chan struct{})
-	n.Counts(1, id, func(c queue.Counts, _ bool) { ready = int(c.Ready); close(done) })
+	n.Counts(1, id, func(c queue.Counts, _ bool) { counts = c; close(done) })
 	<-done
-	return ready
+	return counts
 }
 
 func near(got, want int) bool { return got*10 >= want*9 && got*10 <= want*11 }

@@ -174,6 +174,9 @@ func (r *reader) submitBurst() error {
 func (r *reader) postOrders() {
 	r.closeAcks()
 	r.writer.box.post(r.orders, r.awaitWriter)
+	if len(r.orders) > 0 {
+		r.writer.settleIfBlocked()
+	}
 	clear(r.orders)
 	r.orders = r.orders[:0]
 }

@@ -241,11 +241,8 @@ func (g *Registry) Each(visit func(*Session)) {
 func (g *Registry) Close(refusal *protocol.Error) {
 	g.mu.Lock()
 	g.closed = refusal
-	arriving, leaving := slices.Collect(maps.Keys(g.arriving)), slices.Collect(maps.Keys(g.leaving))
+	leaving := slices.Collect(maps.Keys(g.leaving))
 	g.mu.Unlock()
-	for _, s := range arriving {
-		s.Abort()
-	}
 	for _, s := range leaving {
 		s.setCloseDeadline(lingerTime)
 	}

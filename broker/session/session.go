@@ -280,18 +280,6 @@ func (s *Session) cleanUpAfterPanic() {
 	}
 }
 
-// Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
-// if the client blocks the writer by not reading.
-func (s *Session) Close(refusal *protocol.Error) { s.closeBy(func(w *writer) { w.refuse(refusal) }) }
-
-// closeBy is Close with an order that sends connection.close.
-func (s *Session) closeBy(refuse func(*writer)) {
-	s.writer.box.order(refuse)
-	if s.beginClosing() {
-		s.interrupt()
-	}
-}
-
 // LoseExclusive closes the connection if it has exclusive queues: they ended with the node's lease, and another connection may have taken their names.
 func (s *Session) LoseExclusive() {
 	s.writer.box.order(func(w *writer) {

@@ -43,6 +43,7 @@ type writer struct {
 	opener        *sealing.Opener    // nil until a sealed record is read
 	behindCommits func()             // the delayed teardown: see awaitCommits
 	stop          stop
+	blocking      blocking
 	answersDue    int // total weight of the queued reply slots
 
 	rates        rates
@@ -68,6 +69,7 @@ const outKept = 1 << 10
 func (w *writer) init(s *Session) {
 	w.Session, w.rates.of = s, &noRates
 	w.box.init()
+	w.blocking.mu.Lock()
 	w.box.pool = &s.env.Budgets.Deliveries
 	w.channels = map[uint16]*writerChannel{}
 	w.consumers = map[uint32]*consumer{}
@@ -138,13 +140,16 @@ func (w *writer) run() {
 			w.refreshRates()
 		}
 		for i := range events {
+			w.blocking.lends = events[i].Kind == queue.Deliver
 			w.event(&events[i])
 			if len(w.out) >= outMax {
 				w.write()
 			}
 		}
 		clear(events)
+		w.blocking.lends = true
 		w.finish()
+		w.blocking.lends = false
 	}
 }
 
@@ -246,7 +251,7 @@ func (w *writer) write() {
 // transmit calls write, unless output is suppressed, and empties the buffer.
 func (w *writer) transmit(write func() error) {
 	if !w.broken && !w.mute && !w.forgotten.Load() {
-		if err := write(); err != nil {
+		if err := w.blocking.during(write); err != nil {
 			w.broken = true
 			w.Abort() // ends the reader, which ends the session
 		}

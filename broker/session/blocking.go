@@ -1,0 +1,59 @@
+package session
+
+import (
+	"sync"
+	"time"
+)
+
+// A worker without a prefetch count may take hours to read what was written to it, and the writer is blocked for as long. Its acks must
+// not wait for that. So the writer lends its state to the reader while it writes deliveries, and the reader settles them.
+
+// blockedTime is how long a write lasts before the reader steps in.
+const blockedTime = 10 * time.Millisecond
+
+// blocking guards the writer's state, except its output.
+type blocking struct {
+	mu    sync.Mutex // held by the writer, except during a write while lends is set
+	lends bool       // no order is half done, and none has been taken that acks in the mailbox must follow
+	since time.Time  // when the write began
+}
+
+// during calls write, and lends the state meanwhile if it may.
+func (b *blocking) during(write func() error) error {
+	if b.lends {
+		b.since = time.Now()
+		b.mu.Unlock()
+		defer b.mu.Lock()
+	}
+	return write()
+}
+
+// settleIfBlocked handles the acks at the head of the mailbox if the writer is blocked on the socket. owner: the reader
+func (w *writer) settleIfBlocked() {
+	if !w.blocking.mu.TryLock() {
+		return
+	}
+	defer w.blocking.mu.Unlock()
+	if time.Since(w.blocking.since) < blockedTime || w.box.leadingAcks() == nil {
+		return
+	}
+	for acks := w.box.leadingAcks(); len(acks) > 0; acks = w.box.leadingAcks() {
+		n := 0
+		for ; n < len(acks) && w.needsNoOutput(&acks[n]); n++ {
+			w.acknowledge(&acks[n])
+		}
+		if w.box.dropAcks(n); n < len(acks) {
+			break
+		}
+	}
+	w.closeSettling()
+	w.flushCounts()
+	w.flush()
+}
+
+// needsNoOutput reports whether an ack can be handled without writing an error, or a delivery that the channel's limit has held back.
+// Transactions are left to the writer.
+func (w *writer) needsNoOutput(a *ack) bool {
+	o := w.channel(a.channel)
+	return o != nil && o.limit == 0 && o.tx == nil && w.outstanding(o, a.tag)
+}
