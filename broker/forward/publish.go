@@ -65,7 +65,7 @@ func (f *Forwarder) publish(from *queue.Origin, l *fetched) letter {
 		copied.Flags |= message.FlagRekeyed
 	}
 	if len(m.Hidden) > 0 && !from.Config.DeadLetterKeySet {
-		copied.Flags |= message.FlagHidden
+		copied.Flags |= m.Flags & (message.FlagHidden | message.FlagManyHidden)
 		copied.Hidden = m.Hidden
 	}
 	return f.propose(route, &copied, from, l.Number, sent)

@@ -47,6 +47,7 @@ const (
 	FlagSealed                  // can only be read with the keys of its vhost; from format.V3 on
 	FlagRekeyed                 // got another routing key by dead-lettering or a job, so its CC header is not routed by; from format.V3 on
 	FlagDelayOnly               // its Delay is for a delaying exchange, and not the TTL of its deduplication key; from format.V3 on
+	FlagManyHidden              // the number of its hidden keys takes eight bytes instead of one; from format.V3 on
 )
 
 // NoPriority represents an absent priority property, unless FlagHighest is set.
@@ -141,14 +142,18 @@ func (m *Message) Length() int {
 const extraFlags = FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagHidden | FlagFilter | FlagLetter |
 	FlagSealed
 
-// AppendHidden encodes up to 255 routing keys, of at most 255 bytes each, for Head.Hidden.
-func AppendHidden(dst []byte, keys []string) []byte {
-	keys = keys[:min(len(keys), 255)]
-	dst = append(dst, byte(len(keys)))
-	for _, key := range keys {
-		dst = append(append(dst, byte(len(key))), key...)
+// HiddenFew is how many hidden keys a record holds without FlagManyHidden.
+const HiddenFew = 255
+
+// Hide sets the hidden routing keys, of at most 255 bytes each.
+func (h *Head) Hide(keys []string) {
+	h.Flags, h.Hidden = h.Flags&^FlagManyHidden|FlagHidden, []byte{byte(len(keys))}
+	if len(keys) > HiddenFew {
+		h.Flags, h.Hidden = h.Flags|FlagManyHidden, binary.LittleEndian.AppendUint64(nil, uint64(len(keys)))
 	}
-	return dst
+	for _, key := range keys {
+		h.Hidden = append(append(h.Hidden, byte(len(key))), key...)
+	}
 }
 
 // HiddenKeys decodes Head.Hidden.
@@ -156,8 +161,11 @@ func (h *Head) HiddenKeys() []string {
 	if len(h.Hidden) == 0 {
 		return nil
 	}
-	keys := make([]string, 0, h.Hidden[0])
-	for rest := h.Hidden[1:]; len(rest) > 0; {
+	keys, rest := make([]string, 0, h.Hidden[0]), h.Hidden[1:]
+	if h.Flags&FlagManyHidden != 0 {
+		rest = h.Hidden[8:]
+	}
+	for len(rest) > 0 {
 		n := int(rest[0])
 		keys = append(keys, string(rest[1:1+n]))
 		rest = rest[1+n:]
@@ -265,7 +273,7 @@ func parseExtras(rec []byte, h *Head) (at int, err error) {
 		h.Sequence = r.uint64()
 	}
 	if h.Flags&FlagHidden != 0 {
-		h.Hidden = r.keys()
+		h.Hidden = r.keys(h.Flags&FlagManyHidden != 0)
 	}
 	if h.Flags&FlagFilter != 0 {
 		h.Filter = r.short()
@@ -307,13 +315,14 @@ func (r *extras) uint64() uint64 {
 }
 
 // keys reads a list of keys and returns it still encoded.
-func (r *extras) keys() []byte {
-	from := r.at
-	count := r.take(1)
-	if count == nil {
-		return nil
+func (r *extras) keys(many bool) []byte {
+	from, count := r.at, uint64(0)
+	if many {
+		count = r.uint64()
+	} else if b := r.take(1); b != nil {
+		count = uint64(b[0])
 	}
-	for range count[0] {
+	for ; count > 0 && !r.missing; count-- {
 		r.short()
 	}
 	if r.missing {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -14,7 +16,7 @@ func full() Message {
 			Flags:      FlagPersistent | FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagRedelivered | FlagHidden | FlagFilter | FlagLetter,
 			Priority:   7,
 			Expiration: 60000, Delay: 5000, Deliveries: 3, Acquired: 4, Dedup: []byte("once"), Producer: 11, Sequence: 12,
-			Hidden: AppendHidden(nil, []string{"bcc", ""}), Filter: []byte("eu"),
+			Hidden: []byte("\x02\x03bcc\x00"), Filter: []byte("eu"),
 			Letter: Letter{Source: 13, Number: 14, Floor: 15},
 		},
 		Exchange: []byte("orders"), RoutingKey: []byte("eu.new"), Props: []byte{0x90, 0}, Body: []byte("body"),
@@ -91,5 +93,22 @@ func TestPlainRecordDoesNotAllocate(t *testing.T) {
 		}
 	}); n != 0 {
 		t.Fatalf("%v allocations", n)
+	}
+}
+
+func TestAnyNumberOfHiddenKeysRoundTrips(t *testing.T) {
+	for _, n := range []int{0, 1, HiddenFew, HiddenFew + 1, 70_000} {
+		keys := make([]string, n)
+		for i := range keys {
+			keys[i] = strconv.Itoa(i)
+		}
+		m, back := Message{Body: []byte("body")}, Message{}
+		m.Hide(keys)
+		if err := Parse(Append(nil, &m), &back); err != nil || !slices.Equal(back.HiddenKeys(), keys) || string(back.Body) != "body" {
+			t.Errorf("of %d keys, %d come back: %v", n, len(back.HiddenKeys()), err)
+		}
+		if many := m.Flags&FlagManyHidden != 0; many != (n > HiddenFew) {
+			t.Errorf("%d keys have the flags %b", n, m.Flags)
+		}
 	}
 }

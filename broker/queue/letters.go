@@ -3,9 +3,11 @@ package queue
 import (
 	"cmp"
 	"maps"
+	"math/bits"
 	"slices"
 
 	"github.com/warrenmq/warren/broker/message"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // letters records, by source queue, which letters from other queues' outboxes have arrived. A forwarder retries after a crash, after a
@@ -22,12 +24,16 @@ type sourceLetters struct {
 	used uint64 // entry of the last letter
 }
 
-// sourcesMax is how many sources a queue remembers; at that limit the least recently used quarter is evicted. spansMax is how many spans it
-// remembers per source; beyond that the second lowest is dropped. To get there, that many letters must go elsewhere while an older one is
-// still pending.
+// sourcesMax is how many sources a queue remembers; at that limit the least recently used quarter is evicted. From format.V3 on the limit
+// doubles instead, up to sourcesBusyMax, if that quarter has sent letters within the last sourceRecent entries: those may be sent again.
+//
+// spansMax is how many spans it remembers per source; beyond that the second lowest is dropped. To get there, that many letters must go
+// elsewhere while an older one is still pending.
 const (
-	sourcesMax = 4096
-	spansMax   = 4096
+	sourcesMax     = 4096
+	sourcesBusyMax = 1 << 17
+	sourceRecent   = 1 << 17
+	spansMax       = 4096
 )
 
 // lettersPerMs exceeds the average number of letters that an outbox receives per millisecond.
@@ -48,14 +54,14 @@ func (s *Set) renumberLetters() {
 }
 
 // recordLetter records that a letter has arrived, and reports whether it is new.
-func (q *queue) recordLetter(l *message.Letter, index uint64) (fresh bool) {
+func (q *queue) recordLetter(l *message.Letter, index uint64, at format.Version) (fresh bool) {
 	q.ownExtras()
 	if q.letters == nil {
 		q.letters = letters{}
 	}
 	a := q.letters[ID(l.Source)]
 	if a == nil {
-		q.letters.makeRoom()
+		q.letters.makeRoom(index, at)
 		a = &sourceLetters{}
 		q.letters[ID(l.Source)] = a
 	}
@@ -95,14 +101,18 @@ func (a *sourceLetters) raiseFloor(floor uint64) {
 	a.spans = slices.Replace(a.spans, 0, n, joined)
 }
 
-func (p letters) makeRoom() {
-	if len(p) < sourcesMax {
+func (p letters) makeRoom(index uint64, at format.Version) {
+	if len(p) < sourcesMax || bits.OnesCount(uint(len(p))) > 1 {
 		return
 	}
 	ids := slices.SortedFunc(maps.Keys(p), func(a, b ID) int {
 		return cmp.Or(cmp.Compare(p[a].used, p[b].used), cmp.Compare(a, b))
 	})
-	for _, id := range ids[:sourcesMax/4] {
+	oldest := ids[:len(p)/4]
+	if at >= format.V3 && len(p) < sourcesBusyMax && index-p[oldest[len(oldest)-1]].used < sourceRecent {
+		return
+	}
+	for _, id := range oldest {
 		delete(p, id)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/warrenmq/warren/broker/message"
 	"github.com/warrenmq/warren/broker/queue/codec"
+	"github.com/warrenmq/warren/store/format"
 )
 
 // TestLettersAsASet compares with a map of all that have come.
@@ -27,7 +28,7 @@ func TestLettersAsASet(t *testing.T) {
 			if q.letters != nil && l.Floor == floor && q.letters.have(&l) != want {
 				t.Fatalf("seed %d, step %d: have(%+v) is not %v", seed, step, l, want)
 			}
-			if fresh := q.recordLetter(&l, uint64(step)); l.Floor == floor && fresh == want {
+			if fresh := q.recordLetter(&l, uint64(step), format.V2); l.Floor == floor && fresh == want {
 				t.Fatalf("seed %d, step %d: %+v is new: %v; spans %v", seed, step, l, fresh, q.letters[1].spans)
 			}
 			have[l.Number] = true
@@ -45,7 +46,7 @@ func TestLettersAsASet(t *testing.T) {
 func TestLettersAreBounded(t *testing.T) {
 	q := &queue{extras: &noExtras}
 	for n := range uint64(3 * spansMax) {
-		q.recordLetter(&message.Letter{Source: 1, Number: 10 + 2*n, Floor: 1}, n)
+		q.recordLetter(&message.Letter{Source: 1, Number: 10 + 2*n, Floor: 1}, n, format.V2)
 	}
 	if n := len(q.letters[1].spans); n != spansMax {
 		t.Errorf("%d spans", n)
@@ -54,7 +55,7 @@ func TestLettersAreBounded(t *testing.T) {
 		t.Error("the newest is forgotten")
 	}
 	for n := range uint64(2 * sourcesMax) {
-		q.recordLetter(&message.Letter{Source: 100 + n, Number: 1, Floor: 1}, 1e6+n)
+		q.recordLetter(&message.Letter{Source: 100 + n, Number: 1, Floor: 1}, 1e6+n, format.V2)
 	}
 	if n := len(q.letters); n > sourcesMax || n < sourcesMax/2 {
 		t.Errorf("%d sources", n)
@@ -82,14 +83,31 @@ func TestALetterThatMayBeForgottenIsDoubted(t *testing.T) {
 		if q.letters.mayHaveForgotten(letter(n)) {
 			t.Fatalf("%d is new", n)
 		}
-		q.recordLetter(letter(n), n)
+		q.recordLetter(letter(n), n, format.V2)
 	}
 	for i := range uint64(spansMax / 2) {
-		q.recordLetter(letter(last-1-2*i), last+i)
+		q.recordLetter(letter(last-1-2*i), last+i, format.V2)
 	}
 	for n := uint64(2); n <= last; n += 2 {
 		if !q.letters.have(letter(n)) && !q.letters.mayHaveForgotten(letter(n)) {
 			t.Fatalf("%d would come again without a flag", n)
+		}
+	}
+}
+
+// TestBusySourcesAreRemembered, up to a limit. Idle ones make room as before.
+func TestBusySourcesAreRemembered(t *testing.T) {
+	for _, c := range []struct{ sources, entriesApart, least, most uint64 }{
+		{5 * sourcesMax, 1, 5 * sourcesMax, 5 * sourcesMax},
+		{5 * sourcesMax, 100, sourcesMax / 2, sourcesMax},
+		{sourcesBusyMax + 1, 0, sourcesBusyMax / 2, sourcesBusyMax},
+	} {
+		q := &queue{extras: &noExtras}
+		for n := range c.sources {
+			q.recordLetter(&message.Letter{Source: n, Number: 1, Floor: 1}, n*c.entriesApart, format.V3)
+		}
+		if n := uint64(len(q.letters)); n < c.least || n > c.most {
+			t.Errorf("%+v: %d are remembered", c, n)
 		}
 	}
 }

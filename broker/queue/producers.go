@@ -23,9 +23,9 @@ const refusedMax = 4096
 
 // checkAndRecordRepeat reports whether the queue has already received a producer's message or a letter, and records it if not. unsent is
 // the numbers that the producer's session has rejected itself: see Unsent.
-func (q *queue) checkAndRecordRepeat(h *message.Head, index uint64, unsent Numbers) bool {
+func (q *queue) checkAndRecordRepeat(h *message.Head, index uint64, at format.Version, unsent Numbers) bool {
 	if h.Flags&message.FlagLetter != 0 {
-		return !q.recordLetter(&h.Letter, index)
+		return !q.recordLetter(&h.Letter, index, at)
 	}
 	if h.Flags&message.FlagProducer == 0 {
 		return false

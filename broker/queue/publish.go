@@ -148,7 +148,7 @@ func (s *Set) enqueue(p *publish, q *queue, h *message.Head, r runs.Run) {
 	q.stats.Published += uint64(r.Count)
 	doubtful := h.Flags&message.FlagLetter != 0 && s.format >= format.V3 && q.letters.mayHaveForgotten(&h.Letter)
 	switch {
-	case q.deleted || q.checkAndRecordRepeat(h, r.Index, s.unsent(p, h)):
+	case q.deleted || q.checkAndRecordRepeat(h, r.Index, s.format, s.unsent(p, h)):
 		return
 	case q.config.Type == Relay:
 		s.relay(q, h, r)
@@ -306,7 +306,7 @@ func (s *Set) confirmsRejectedLetter(q *queue, h *message.Head) bool {
 // refuseFull refuses a message for a full queue, and dead-letters it if the policy says so.
 func (s *Set) refuseFull(q *queue, h *message.Head, one runs.Run) {
 	if s.confirmsRejectedLetter(q, h) {
-		q.recordLetter(&h.Letter, s.index)
+		q.recordLetter(&h.Letter, s.index, s.format)
 	}
 	s.refuse(q, h)
 	if q.config.Overflow != RejectPublishDLX && !q.duplicate(h) {

@@ -109,7 +109,7 @@ func (r *reader) inspect(c *channel, m *message.Message) (more []string, refusal
 			m.Props = protocol.AppendWithHeaders(nil, protocol.Properties(m.Props), headers)
 		}
 		r.readHeaders(headers, m)
-		if more, refusal = senderKeys(headers, m); refusal != nil {
+		if more, refusal = r.senderKeys(headers, m); refusal != nil {
 			return nil, refusal
 		}
 	}
@@ -178,7 +178,7 @@ func badExpiration(s, what, value string) *protocol.Error {
 const shortstrMax = 255
 
 // senderKeys reads the additional routing keys from the CC and BCC headers, and removes BCC.
-func senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, refusal *protocol.Error) {
+func (r *reader) senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, refusal *protocol.Error) {
 	for _, name := range []string{"CC", "BCC"} {
 		value, ok := headers.Lookup(name)
 		if !ok {
@@ -197,8 +197,11 @@ func senderKeys(headers protocol.RawTable, m *message.Message) (keys []string, r
 			}
 		}
 		if name == "BCC" {
-			m.Flags |= message.FlagHidden
-			m.Hidden = message.AppendHidden(nil, keys[before:])
+			hidden := keys[before:]
+			if len(hidden) > message.HiddenFew && r.env.old() {
+				hidden = hidden[:message.HiddenFew]
+			}
+			m.Hide(hidden)
 			m.Props = protocol.AppendWithHeaders(nil, protocol.Properties(m.Props), without(headers, "BCC"))
 		}
 	}
