@@ -468,7 +468,7 @@ linters:
              github.com/warrenmq/warren/broker/management/cluster$, github.com/warrenmq/warren/broker/management/clusterapi$,
              github.com/warrenmq/warren/broker/pattern$, github.com/warrenmq/warren/broker/session$, github.com/warrenmq/warren/broker/topology$,
              github.com/warrenmq/warren/store/format$, github.com/warrenmq/warren/store/meta$, github.com/warrenmq/warren/store/oplog$,
-             github.com/warrenmq/warren/broker/english$]}
+             github.com/warrenmq/warren/broker/english$, github.com/warrenmq/warren/broker/auth$]}
         broker-management:
           {list-mode: lax, files: ["**/broker/management/*.go"], deny: *others,
            allow: [github.com/warrenmq/warren/broker/audit$, github.com/warrenmq/warren/broker/auth$, github.com/warrenmq/warren/broker/browse$,

@@ -46,6 +46,9 @@ func (b *Broker) Deposit(ctx context.Context, list []jsonline.Message) (refused 
 			return nil, err
 		}
 		targets[i], groups[i], list[i].Sealer = queue.ID(q.ID), q.Group, p.Sealer
+		if env.Old != nil && env.Old() {
+			list[i].HideFew()
+		}
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -6,12 +6,16 @@ import (
 
 	"github.com/warrenmq/warren/broker/group"
 	"github.com/warrenmq/warren/broker/queue"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/broker/stats"
 	"github.com/warrenmq/warren/broker/topology"
 )
 
 // Editor lets tests change what AMQP cannot: vhosts, users, permissions.
 func (b *Broker) Editor() *topology.Editor { return b.editor }
+
+// Registry has the connections.
+func (b *Broker) Registry() *session.Registry { return b.registry }
 
 // Admits gives the newest revision of other nodes whose batches do not wait here.
 func (b *Broker) Admits() int64 { return b.groups.links.Revision() }

@@ -323,3 +323,16 @@ func TestARetryForAFullQueueIsNotForTheOthers(t *testing.T) {
 		t.Errorf("the other queue has %d messages, want %d", ready, held+passing)
 	}
 }
+
+// TestEveryHiddenKeyRoutesADeadLetter, also beyond the 255 that the short form of a record holds.
+func TestEveryHiddenKeyRoutesADeadLetter(t *testing.T) {
+	c := connect(t, start(t))
+	c.channel(1)
+	c.queue(1, protocol.QueueDeclare{Queue: "from", Arguments: protocol.Table{{Key: "x-message-ttl", Value: int32(0)}, {Key: "x-dead-letter-exchange", Value: "amq.direct"}}.Raw()})
+	c.queue(1, protocol.QueueDeclare{Queue: "to"})
+	c.send(1, &protocol.QueueBind{Queue: "to", Exchange: "amq.direct", RoutingKey: "last"})
+	expect[*protocol.QueueBindOk](c, 1)
+	keys := protocol.ArrayOf(append(slices.Repeat([]string{"none"}, 299), "last"))
+	c.publish(1, message{key: "from", properties: withHeaders(protocol.Field{Key: "BCC", Value: keys})})
+	eventually(t, "it arrives", func() bool { _, _, ok := c.get(1, "to", true); return ok })
+}

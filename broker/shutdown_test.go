@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/warrenmq/warren/broker"
+	"github.com/warrenmq/warren/broker/session"
 	"github.com/warrenmq/warren/protocol"
 )
 
@@ -223,5 +224,39 @@ func closeAllBesideIdleConsumers(t *testing.T, b *broker.Broker, stalled bool) {
 	c.channel(1)
 	for i := range queues {
 		eventually(t, "all messages are back", func() bool { ready, _ := c.count(1, strconv.Itoa(i)); return ready == messages })
+	}
+}
+
+// TestAConsumerWithoutAcksIsSentAllThatItWasGiven before connection.close. Its auto-delete queue has another consumer, and so stays.
+func TestAConsumerWithoutAcksIsSentAllThatItWasGiven(t *testing.T) {
+	const messages = 20_000
+	for _, autoDelete := range []bool{false, true} {
+		b := start(t)
+		c, reader := connect(t, b), connect(t, b)
+		c.confirming(1)
+		c.queue(1, protocol.QueueDeclare{Queue: "q", Durable: true, AutoDelete: autoDelete})
+		c.publish(1, slices.Repeat([]message{{key: "q", body: strings.Repeat("x", 1000)}}, messages)...)
+		c.confirms(1, 1, messages)
+		keeper := connect(t, b)
+		keeper.channel(1)
+		keeper.send(1, &protocol.BasicQos{PrefetchCount: 1}, &protocol.BasicConsume{Queue: "q"})
+		keeper.until(protocol.BasicDeliverID)
+		reader.channel(1)
+		reader.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		expect[*protocol.BasicConsumeOk](reader, 1)
+		b.Registry().Each(func(s *session.Session) {
+			if s.Info().Peer.String() == reader.conn.LocalAddr().String() {
+				s.Close(protocol.Errorf(protocol.CodeConnectionForced, "enough"))
+			}
+		})
+		got := uint32(0)
+		for _, m, err := reader.method(); err != nil || m.ID() == protocol.BasicDeliverID; _, m, err = reader.method() {
+			if err != nil {
+				t.Fatal(err)
+			}
+			reader.content(1)
+			got++
+		}
+		eventually(t, "the others are in the queue", func() bool { ready, _ := c.count(1, "q"); return 1+got+ready == messages })
 	}
 }

@@ -142,17 +142,25 @@ func (m *Message) Length() int {
 const extraFlags = FlagExpiration | FlagDelay | FlagCounts | FlagDedup | FlagProducer | FlagHidden | FlagFilter | FlagLetter |
 	FlagSealed
 
-// HiddenFew is how many hidden keys a record holds without FlagManyHidden.
-const HiddenFew = 255
+// hiddenFew is how many hidden keys a record holds without FlagManyHidden.
+const hiddenFew = 255
 
 // Hide sets the hidden routing keys, of at most 255 bytes each.
 func (h *Head) Hide(keys []string) {
 	h.Flags, h.Hidden = h.Flags&^FlagManyHidden|FlagHidden, []byte{byte(len(keys))}
-	if len(keys) > HiddenFew {
+	if len(keys) > hiddenFew {
 		h.Flags, h.Hidden = h.Flags|FlagManyHidden, binary.LittleEndian.AppendUint64(nil, uint64(len(keys)))
 	}
 	for _, key := range keys {
 		h.Hidden = append(append(h.Hidden, byte(len(key))), key...)
+	}
+}
+
+// HideFew drops the hidden keys that a record before format.V3 cannot hold.
+func (h *Head) HideFew() {
+	if h.Flags&FlagManyHidden != 0 {
+		keys := h.HiddenKeys()
+		h.Hide(keys[:min(len(keys), hiddenFew)])
 	}
 }
 

@@ -97,7 +97,7 @@ func TestPlainRecordDoesNotAllocate(t *testing.T) {
 }
 
 func TestAnyNumberOfHiddenKeysRoundTrips(t *testing.T) {
-	for _, n := range []int{0, 1, HiddenFew, HiddenFew + 1, 70_000} {
+	for _, n := range []int{0, 1, hiddenFew, hiddenFew + 1, 70_000} {
 		keys := make([]string, n)
 		for i := range keys {
 			keys[i] = strconv.Itoa(i)
@@ -107,8 +107,11 @@ func TestAnyNumberOfHiddenKeysRoundTrips(t *testing.T) {
 		if err := Parse(Append(nil, &m), &back); err != nil || !slices.Equal(back.HiddenKeys(), keys) || string(back.Body) != "body" {
 			t.Errorf("of %d keys, %d come back: %v", n, len(back.HiddenKeys()), err)
 		}
-		if many := m.Flags&FlagManyHidden != 0; many != (n > HiddenFew) {
+		if many := m.Flags&FlagManyHidden != 0; many != (n > hiddenFew) {
 			t.Errorf("%d keys have the flags %b", n, m.Flags)
+		}
+		if m.HideFew(); m.Flags != FlagHidden || !slices.Equal(m.HiddenKeys(), keys[:min(n, hiddenFew)]) {
+			t.Errorf("the older form has %d of %d keys, and the flags %b", len(m.HiddenKeys()), n, m.Flags)
 		}
 	}
 }

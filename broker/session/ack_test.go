@@ -119,6 +119,7 @@ func TestAcksTakeEffectWhileTheClientReadsSlowly(t *testing.T) {
 		p.send(1, &protocol.BasicPublish{RoutingKey: []byte("q")})
 		p.write(protocol.AppendContent(nil, 1, nil, nil, 131072)) // its delivery is not read
 		time.Sleep(time.Second)
+		n.env.Registry.CancelOrphans() // an order that is not the client's
 		for _, step := range []struct {
 			tag  uint64
 			left int64
@@ -136,4 +137,37 @@ func TestAcksTakeEffectWhileTheClientReadsSlowly(t *testing.T) {
 			t.Errorf("%+v", refusal)
 		}
 	})
+}
+
+// TestAWorkerThatIsBehindGoesOn, whatever it does between two acks without waiting for an answer. The writer is blocked all the time.
+func TestAWorkerThatIsBehindGoesOn(t *testing.T) {
+	publish := func(p *piped, m *protocol.BasicPublish, headers protocol.Table) {
+		p.send(1, m)
+		p.write(protocol.AppendContent(nil, 1, protocol.AppendWithHeaders(nil, protocol.Properties{0, 0}, headers.Raw()), nil, 131072))
+	}
+	for name, between := range map[string]func(*piped, uint16){
+		"a result with a key": func(p *piped, _ uint16) {
+			publish(p, &protocol.BasicPublish{}, protocol.Table{{Key: "x-deduplication-header", Value: "k"}})
+		},
+		"a result that is returned": func(p *piped, _ uint16) { publish(p, &protocol.BasicPublish{Mandatory: true}, nil) },
+		"a declaration":             func(p *piped, _ uint16) { p.send(1, &protocol.QueueDeclare{Queue: "r", Durable: true, NoWait: true}) },
+		"a new channel":             func(p *piped, n uint16) { p.send(1+n, &protocol.ChannelOpen{}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const messages = 5
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.receiveOwn(0, messages, []byte("x"))
+			publish(p, &protocol.BasicPublish{RoutingKey: []byte("q")}, nil) // its delivery is not read
+			synctest.Wait()
+			for tag := range uint16(messages) {
+				p.send(1, &protocol.BasicAck{DeliveryTag: uint64(tag + 1)})
+				between(p, tag+1)
+				time.Sleep(time.Second)
+			}
+			if left := n.countsOf("q").Unacked; left != 1 {
+				t.Errorf("with %s, %d are unacknowledged", name, left)
+			}
+		})
+	}
 }

@@ -28,27 +28,32 @@ func (b *blocking) during(write func() error) error {
 	return write()
 }
 
-// settleIfBlocked handles the acks at the head of the mailbox if the writer is blocked on the socket. owner: the reader
-func (w *writer) settleIfBlocked() {
+// settleIfBlocked handles the acks in the mailbox that it can, if the writer is blocked on the socket. It returns true if all acks so far
+// have been submitted to their groups. owner: the reader
+func (w *writer) settleIfBlocked() bool {
 	if !w.blocking.mu.TryLock() {
-		return
+		return false
 	}
 	defer w.blocking.mu.Unlock()
-	if time.Since(w.blocking.since) < blockedTime || w.box.leadingAcks() == nil {
-		return
+	if time.Since(w.blocking.since) < blockedTime {
+		return false
 	}
-	for acks := w.box.leadingAcks(); len(acks) > 0; acks = w.box.leadingAcks() {
+	for at, acks := w.box.firstAcks(); len(acks) > 0; at, acks = w.box.firstAcks() {
 		n := 0
 		for ; n < len(acks) && w.needsNoOutput(&acks[n]); n++ {
+			w.acked = true
 			w.acknowledge(&acks[n])
 		}
-		if w.box.dropAcks(n); n < len(acks) {
+		if w.box.dropAcks(at, n); n < len(acks) {
 			break
 		}
 	}
-	w.closeSettling()
-	w.flushCounts()
-	w.flush()
+	if w.acked { // perhaps by the writer, before it blocked
+		w.closeSettling()
+		w.flushCounts()
+		w.flush()
+	}
+	return !w.box.hasAcks()
 }
 
 // needsNoOutput reports whether an ack can be handled without writing an error, or a delivery that the channel's limit has held back.

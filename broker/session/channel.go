@@ -114,7 +114,7 @@ func (r *reader) newChannel(f protocol.Frame) {
 	r.channels[c.number] = c
 	delete(r.closed, c.number)
 	r.tellChannel("channel.created", c.number)
-	r.order(func(w *writer) {
+	r.orderPassable(func(w *writer) {
 		w.addChannel(c)
 		w.reply(c.number, &protocol.ChannelOpenOk{})
 	})

@@ -1,11 +1,11 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/warrenmq/warren/broker/queue"
@@ -23,15 +23,18 @@ const (
 
 // stop is the state of a connection that the broker closes. owner: the writer
 type stop struct {
-	begun    bool
-	waits    int    // how many calls of endWait the teardown waits for
-	teardown func() // the delayed teardown
+	refusal  *protocol.Error // why; nil: it is not being closed
+	waits    int             // how many calls of endWait connection.close and the teardown wait for
+	teardown func()          // the delayed teardown
 }
 
 // CloseAll closes the open connections, aborts those in the handshake, and returns the number of the former. It does not wait for them.
 func (g *Registry) CloseAll(refusal *protocol.Error) int {
 	g.mu.Lock()
 	arriving := slices.Collect(maps.Keys(g.arriving))
+	if g.closed == nil { // requests of the HTTP API go on
+		arriving = slices.DeleteFunc(arriving, func(s *Session) bool { return s.local })
+	}
 	g.mu.Unlock()
 	for _, s := range arriving {
 		s.Abort()
@@ -76,55 +79,46 @@ func (s *Session) Close(refusal *protocol.Error) {
 	s.closeBy(func(w *writer) { w.beginStop(refusal) })
 }
 
-// closeBy is Close with an order that sends connection.close.
-func (s *Session) closeBy(refuse func(*writer)) {
-	var done atomic.Bool
-	s.writer.box.order(func(w *writer) {
-		refuse(w)
-		done.Store(true)
-	})
+// closeBy is Close with an order that calls beginStop.
+func (s *Session) closeBy(begin func(*writer)) {
+	s.writer.box.order(begin)
 	if s.beginClosing() {
 		s.interrupt()
 	}
 	time.AfterFunc(stalledTime, func() {
-		if !done.Load() && s.conn.writing.Load() {
+		if s.conn.writing.Load() {
 			s.Abort()
 		}
 	})
 }
 
-// beginStop ends the no-ack consumers, and sends connection.close behind the messages that their queues have dropped. An auto-delete queue
-// keeps its consumer, so that it outlasts a restart, and retains what it delivers.
+// beginStop ends the no-ack consumers, so that connection.close follows the messages that their queues have dropped. An auto-delete queue
+// keeps its consumer, so that it outlasts a restart, and retains what it delivers from now on.
 func (w *writer) beginStop(refusal *protocol.Error) {
-	w.stop.begun = true
+	w.stop.refusal = cmp.Or(w.stop.refusal, refusal)
 	w.stop.waits++
-	refuse := sync.OnceFunc(func() {
-		w.refuse(refusal)
-		w.endWait()
-	})
-	open := 0
+	ended, open := sync.OnceFunc(w.endWait), 1
+	answered := func() {
+		if open--; open == 0 {
+			ended()
+		}
+	}
 	for _, c := range w.consumers {
 		if !c.noAck || c.gone || c.getter || w.torn {
 			continue
 		}
+		open++
 		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && !w.env.old() {
 			c.queueNoAck = c.queueNoAck && !w.propose(c.group, &queue.Keep{Consumer: c.id})
-			continue
-		}
-		if w.detach(c, func(queue.Outcome) {
-			if open--; open == 0 {
-				refuse()
-			}
-		}) {
-			open++
+			w.awaitApplied(c.group, func(uint32, bool) { answered() })
+		} else if !w.detach(c, func(queue.Outcome) { answered() }) {
+			answered()
 		}
 	}
 	w.flush()
-	if open == 0 {
-		refuse()
-		return
+	if answered(); open > 0 {
+		time.AfterFunc(detachTime, func() { w.box.order(func(*writer) { ended() }) })
 	}
-	time.AfterFunc(detachTime, func() { w.box.order(func(*writer) { refuse() }) })
 }
 
 // awaitStop delays the teardown while consumers without acks are ending, and reports whether it did.
@@ -135,10 +129,14 @@ func (w *writer) awaitStop(teardown func()) bool {
 	return w.stop.waits > 0
 }
 
-// endWait ends one of the teardown's waits.
+// endWait ends one wait. After the last, connection.close and the teardown go together: a client that reconnects at once finds its
+// exclusive queues and consumers gone.
 func (w *writer) endWait() {
-	if w.stop.waits--; w.stop.waits == 0 && w.stop.teardown != nil {
-		teardown := w.stop.teardown
+	if w.stop.waits--; w.stop.waits > 0 {
+		return
+	}
+	w.refuse(w.stop.refusal)
+	if teardown := w.stop.teardown; teardown != nil {
 		w.stop.teardown = nil
 		teardown()
 	}

@@ -283,7 +283,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 			if m.Flags&message.FlagProducer != 0 {
 				r.door.Unsent(m.Sequence)
 			}
-			r.order(func(w *writer) { w.refusedPublish(c.number, 0, number, 1) })
+			r.orderPassable(func(w *writer) { w.refusedPublish(c.number, 0, number, 1) })
 			return
 		}
 	}
@@ -306,7 +306,7 @@ func (r *reader) send(c *channel, route *routing.Route, m *message.Message) {
 		for i := range groups {
 			groups[i] = route.Groups[i].Group
 		}
-		r.order(func(w *writer) { w.expect(c.number, number, groups) })
+		r.orderPassable(func(w *writer) { w.expect(c.number, number, groups) })
 	}
 }
 
@@ -321,7 +321,7 @@ func (r *reader) appendReturn(frames []byte, c *channel, m *message.Message) []b
 // returnMessage sends basic.return for an unroutable mandatory message.
 func (r *reader) returnMessage(c *channel, m *message.Message) {
 	frames := r.appendReturn(nil, c, m)
-	r.order(func(w *writer) { w.sendReturn(c.number, frames) })
+	r.orderPassable(func(w *writer) { w.sendReturn(c.number, frames) })
 	r.orders[len(r.orders)-1].bytes = len(frames)
 }
 

@@ -17,7 +17,7 @@ func (r *reader) change(c *channel, id protocol.MethodID, answer protocol.Method
 	var slot *slot
 	if answer != nil {
 		slot = newSlot(c.number)
-		r.order(func(w *writer) { w.promise(slot) })
+		r.orderPassable(func(w *writer) { w.promise(slot) })
 		r.postOrders() // the slot must exist before it can be fulfilled
 	}
 	err := edit(func(err error) {
@@ -183,7 +183,7 @@ func (r *reader) queueDeclare(c *channel, m *protocol.QueueDeclare) {
 	answer := &protocol.QueueDeclareOk{}
 	slot := newSlot(c.number)
 	if !m.NoWait {
-		r.order(func(w *writer) { w.promise(slot) })
+		r.orderPassable(func(w *writer) { w.promise(slot) })
 	}
 	r.postOrders()
 	r.awaitQueueOwner(d.Name)
@@ -264,7 +264,7 @@ func (w *writer) renewLease(q *topology.Queue) {
 // own registers an exclusive queue with the writer, which deletes it when the connection ends.
 func (r *reader) own(q *topology.Queue) {
 	if q.Exclusive && q.Owner == r.owner() {
-		r.order(func(w *writer) { w.own(q.ID) })
+		r.orderPassable(func(w *writer) { w.own(q.ID) })
 	}
 }
 
@@ -305,7 +305,7 @@ func (r *reader) queuePassive(c *channel, m *protocol.QueueDeclare) {
 		return
 	}
 	slot := newSlot(c.number)
-	r.order(func(w *writer) { w.promise(slot) })
+	r.orderPassable(func(w *writer) { w.promise(slot) })
 	r.redeclare(c, q, m, slot, func(n queue.Counts, ok bool) {
 		r.writer.box.order(func(w *writer) {
 			if ok {

@@ -133,8 +133,8 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	if c.withdrawn && !e.NoAck {
 		return
 	}
-	if c.noAck && (w.mute || w.broken || w.stop.begun && !e.NoAck) { // sending would settle them, and earn credit for more
-		c.skipped = c.skipped || !e.NoAck
+	if w.mute || w.broken || w.stop.refusal != nil && !e.NoAck { // sending would earn credit for more, and might settle them
+		c.skipped = c.skipped || c.noAck && !e.NoAck
 		return
 	}
 	sent, err := w.encode(c, e)

@@ -197,11 +197,9 @@ func (r *reader) senderKeys(headers protocol.RawTable, m *message.Message) (keys
 			}
 		}
 		if name == "BCC" {
-			hidden := keys[before:]
-			if len(hidden) > message.HiddenFew && r.env.old() {
-				hidden = hidden[:message.HiddenFew]
+			if m.Hide(keys[before:]); r.env.old() {
+				m.HideFew()
 			}
-			m.Hide(hidden)
 			m.Props = protocol.AppendWithHeaders(nil, protocol.Properties(m.Props), without(headers, "BCC"))
 		}
 	}

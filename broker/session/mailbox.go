@@ -20,6 +20,8 @@ type mailbox struct {
 	less           *sync.Cond
 	orders         []order
 	bytes          int // that the orders carry for the client
+	replies        int // orders that carry a direct reply
+	replyBytes     int // that these carry, apart from bytes
 	events         []group.Event
 	load           int // bytes that the events carry
 	taken          int // the same, for the events that the writer has taken
@@ -42,7 +44,8 @@ type order struct {
 	do       func(*writer)
 	unrouted unroutedSpan
 
-	bytes int // that do carries for the client
+	bytes    int  // that do carries for the client
+	passable bool // acks that were posted later may be settled first
 }
 
 // unroutedSpan is consecutive messages that went to no queue, so their confirms need no group's answer.
@@ -84,16 +87,32 @@ func (b *mailbox) init() {
 	b.less = sync.NewCond(&b.mu)
 }
 
-// order posts one order.
-func (b *mailbox) order(do func(*writer)) { b.orderWith(do, 0) }
-
-// orderWith posts one order that carries bytes for the client.
-func (b *mailbox) orderWith(do func(*writer), bytes int) {
+// order posts one order that is not part of the sequence of the client's frames.
+func (b *mailbox) order(do func(*writer)) {
 	b.mu.Lock()
-	b.orders = append(b.orders, order{do: do, bytes: bytes})
-	b.bytes += bytes
+	b.orders = append(b.orders, order{do: do, passable: true})
 	b.mu.Unlock()
 	b.signal()
+}
+
+// repliesMax and replyBytesMax bound the direct replies that are pending.
+const (
+	repliesMax    = 1 << 16
+	replyBytesMax = 64 << 20
+)
+
+// orderReply posts an order that carries a direct reply, unless too many are pending. Replies never stop the reader: a requester may send
+// all its requests before it reads.
+func (b *mailbox) orderReply(do func(*writer), bytes int) bool {
+	defer b.signal()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.replies >= repliesMax || b.replyBytes >= replyBytesMax {
+		return false
+	}
+	b.orders = append(b.orders, order{do: do, passable: true})
+	b.replies, b.replyBytes = b.replies+1, b.replyBytes+bytes
+	return true
 }
 
 // post posts the reader's orders. While the mailbox is full it blocks, inside await.
@@ -117,7 +136,7 @@ func (b *mailbox) post(orders []order, await func(wait func())) {
 }
 
 func (b *mailbox) full() bool {
-	return len(b.orders) > ordersMax || b.bytes > orderBytesMax || b.publishAnswers > answersMax || b.owed > owedMax
+	return len(b.orders)-b.replies > ordersMax || b.bytes > orderBytesMax || b.publishAnswers > answersMax || b.owed > owedMax
 }
 
 // postEvents posts a group's events. A confirm that continues the previous event's range from the same group is merged into it.
@@ -172,31 +191,32 @@ func joins(last, next *group.Event) bool {
 		last.Number+uint64(last.Count) == next.Number
 }
 
-// leadingAcks returns the acks of the first order, if it has nothing else. The writer must not take orders until dropAcks is called.
-func (b *mailbox) leadingAcks() []ack {
+// firstAcks returns the first acks, unless they have to wait for an earlier order, and the index of their order. The writer must not take orders
+// until dropAcks is called.
+func (b *mailbox) firstAcks() (at int, acks []ack) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.orders) == 0 || b.orders[0].do != nil || b.orders[0].unrouted.count > 0 {
-		return nil
+	at = slices.IndexFunc(b.orders, func(o order) bool { return len(o.acks) > 0 || o.do != nil && !o.passable })
+	if at < 0 {
+		return 0, nil
 	}
-	return b.orders[0].acks
+	return at, b.orders[at].acks
 }
 
-// dropAcks removes the first n of leadingAcks.
-func (b *mailbox) dropAcks(n int) {
+// dropAcks removes the first n of firstAcks.
+func (b *mailbox) dropAcks(at, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.orders[0].acks = b.orders[0].acks[n:]; len(b.orders[0].acks) == 0 {
-		b.orders[0] = order{}
-		b.orders = b.orders[1:]
+	if b.orders[at].acks = b.orders[at].acks[n:]; len(b.orders[at].acks) == 0 {
+		b.orders = slices.Delete(b.orders, at, at+1)
 	}
 }
 
-// waiting returns the number of pending orders and the bytes they carry.
-func (b *mailbox) waiting() (orders, bytes int) {
+// hasAcks reports whether any order has acks.
+func (b *mailbox) hasAcks() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.orders), b.bytes
+	return slices.ContainsFunc(b.orders, func(o order) bool { return len(o.acks) > 0 })
 }
 
 func (b *mailbox) signal() {
@@ -223,6 +243,7 @@ func (b *mailbox) take(orders []order, events []group.Event, owed int) ([]order,
 	b.pool.Add(-b.taken)
 	b.taken = b.load
 	b.bytes, b.load, b.publishAnswers, b.owed = 0, 0, 0, owed
+	b.replies, b.replyBytes = 0, 0
 	sleepers := b.sleepers
 	b.sleepers = nil
 	b.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/warrenmq/warren/broker/group"
+	"github.com/warrenmq/warren/broker/limits"
 	"github.com/warrenmq/warren/broker/queue"
 )
 
@@ -30,7 +31,7 @@ func TestAFullMailboxHoldsItsReaderBack(t *testing.T) {
 				b.order(nothing)
 			}
 		}},
-		{"bytes", func(b *mailbox) { b.orderWith(nothing, orderBytesMax+1) }},
+		{"bytes", func(b *mailbox) { b.post([]order{{do: nothing, bytes: orderBytesMax + 1}}, nil) }},
 		{"debts", func(b *mailbox) { b.take(nil, nil, owedMax+1) }},
 		{"answers", func(b *mailbox) {
 			for i := range uint64(answersMax + 1) {
@@ -91,5 +92,21 @@ func TestAnIdleMailboxIsSmall(t *testing.T) {
 	orders, events = b.take(orders[:0], events[:0], 0)
 	if cap(orders) > mailboxCapMax || cap(events) > mailboxCapMax || cap(b.orders) > mailboxCapMax || cap(b.events) > mailboxCapMax {
 		t.Errorf("room for %d and %d, %d and %d", cap(orders), cap(events), cap(b.orders), cap(b.events))
+	}
+}
+
+func TestDirectRepliesAreBoundedAndDoNotStopTheReader(t *testing.T) {
+	for size, want := range map[int]int{1: repliesMax, 1 << 20: replyBytesMax >> 20} {
+		b, posted := mailbox{pool: &limits.Pool{}}, 0
+		b.init()
+		for b.orderReply(func(*writer) {}, size) {
+			posted++
+		}
+		if posted != want || b.full() {
+			t.Errorf("%d replies of %d bytes are pending; full: %v", posted, size, b.full())
+		}
+		if b.take(nil, nil, 0); !b.orderReply(func(*writer) {}, size) {
+			t.Error("there is no room after the writer has taken them")
+		}
 	}
 }

@@ -187,6 +187,12 @@ func (r *reader) order(do func(*writer)) {
 	r.orders = append(r.orders, order{do: do})
 }
 
+// orderPassable is order for work that neither depends on later acks nor changes their meaning: see settleIfBlocked.
+func (r *reader) orderPassable(do func(*writer)) {
+	r.order(do)
+	r.orders[len(r.orders)-1].passable = true
+}
+
 func (r *reader) closeAcks() {
 	if len(r.acks) > 0 {
 		r.orders = append(r.orders, order{acks: r.acks})
@@ -201,13 +207,21 @@ func (r *reader) awaitAcks() {
 		return
 	}
 	r.settled = true
+	if r.postOrders(); r.writer.settleIfBlocked() {
+		return
+	}
 	done := make(chan struct{})
-	r.order(func(w *writer) { w.flush(); close(done) })
+	r.orderPassable(func(w *writer) { w.flush(); close(done) })
 	r.postOrders()
 	r.awaitWriter(func() {
-		select {
-		case <-done:
-		case <-r.torn:
+		for pause := 2 * blockedTime; !r.writer.settleIfBlocked(); pause = min(2*pause, time.Second) {
+			select {
+			case <-done:
+				return
+			case <-r.torn:
+				return
+			case <-time.After(pause):
+			}
 		}
 	})
 }

@@ -153,12 +153,6 @@ func (r *reader) rewriteReplyTo(c *channel, m *message.Message, to []byte) *prot
 	return nil
 }
 
-// repliesMax and replyBytesMax bound the replies pending for one session. Further replies are dropped, which direct reply-to permits at any time.
-const (
-	repliesMax    = 1 << 16
-	replyBytesMax = 64 << 20
-)
-
 // directReply passes a message straight to the channel that waits for it, or at commit in a transaction. It returns false if there is no such channel.
 func (r *reader) directReply(c *channel, m *message.Message) bool {
 	switch {
@@ -184,7 +178,8 @@ func (p *Replies) knows(vhost string, name []byte) bool {
 	return ok
 }
 
-// Reply delivers a message, which it borrows, to the channel that its routing key names. It returns false if the vhost has no such channel.
+// Reply delivers a message, which it borrows, to the channel that its routing key names. It returns false if the vhost has no such channel,
+// or too many replies wait for it.
 func (p *Replies) Reply(vhost string, m *message.Message) bool {
 	node, ok := replyNode(vhost, m.RoutingKey)
 	if !ok || node != p.node {
@@ -194,10 +189,9 @@ func (p *Replies) Reply(vhost string, m *message.Message) bool {
 	if !ok {
 		return false
 	}
-	to.deliver(&protocol.Delivery{
+	return to.deliver(&protocol.Delivery{
 		RoutingKey: bytes.Clone(m.RoutingKey), Properties: bytes.Clone(m.Props), Body: bytes.Clone(m.Body),
 	})
-	return true
 }
 
 // send sends a reply to another node, as a sealed record if the vhost is encrypted.
@@ -210,11 +204,13 @@ func (p *Replies) send(node uint64, m *message.Message) bool {
 }
 
 // deliver posts a reply to the channel's writer, unless too many are pending.
-func (to replyChannel) deliver(d *protocol.Delivery) {
-	box := &to.session.writer.box
-	if count, bytes := box.waiting(); count < repliesMax && bytes < replyBytesMax {
-		box.orderWith(func(w *writer) { w.deliverReply(to.channel, d) }, len(d.Properties)+len(d.Body))
+func (to replyChannel) deliver(d *protocol.Delivery) bool {
+	s := to.session
+	posted := s.writer.box.orderReply(func(w *writer) { w.deliverReply(to.channel, d) }, len(d.Properties)+len(d.Body))
+	if !posted && !s.droppedReplies.Swap(true) {
+		s.logger.Warn().Msg("direct replies are dropped: the client does not read them")
 	}
+	return posted
 }
 
 // deliverReply sends a direct reply if its consumer still exists.

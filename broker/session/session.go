@@ -137,6 +137,7 @@ type Session struct {
 	own  [topology.Rates]*limits.Rate // limits of this connection alone; nil: none
 	held atomic.Pointer[Held]
 
+	droppedReplies   atomic.Bool // that has been logged
 	hadNoAckConsumer atomic.Bool // it has had a no-ack consumer, so it must learn of new limits immediately
 
 	blocked atomic.Bool   // blocked by an alarm

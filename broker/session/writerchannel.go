@@ -53,7 +53,7 @@ type consumer struct {
 	group      uint64
 	prefix     protocol.DeliverPrefix
 	noAck      bool
-	skipped    bool // deliveries that its queue retains were not sent, because the connection is ending
+	skipped    bool // noAck, and deliveries that its queue retains were not sent, because the connection is ending
 	queueNoAck bool // the queue does not retain its deliveries: noAck, without queue.Attach.Automatic
 	getter     bool
 	letters    bool // its queue has a dead-letter exchange
