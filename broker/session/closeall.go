@@ -92,8 +92,8 @@ func (s *Session) closeBy(begin func(*writer)) {
 	})
 }
 
-// beginStop ends the no-ack consumers, so that connection.close follows the messages that their queues have dropped. An auto-delete queue
-// keeps its consumer, so that it outlasts a restart, and retains what it delivers from now on.
+// beginStop ends the no-ack consumers, so that connection.close follows the messages that their queues have dropped. A durable auto-delete
+// queue keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain.
 func (w *writer) beginStop(refusal *protocol.Error) {
 	w.stop.refusal = cmp.Or(w.stop.refusal, refusal)
 	w.stop.waits++
@@ -107,12 +107,11 @@ func (w *writer) beginStop(refusal *protocol.Error) {
 		if !c.noAck || c.gone || c.getter || w.torn {
 			continue
 		}
-		open++
-		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && !w.env.old() {
-			c.queueNoAck = c.queueNoAck && !w.propose(c.group, &queue.Keep{Consumer: c.id})
-			w.awaitApplied(c.group, func(uint32, bool) { answered() })
-		} else if !w.detach(c, func(queue.Outcome) { answered() }) {
-			answered()
+		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && q.Lasting() && !w.env.old() {
+			continue
+		}
+		if w.detach(c, func(queue.Outcome) { answered() }) {
+			open++
 		}
 	}
 	w.flush()

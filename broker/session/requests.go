@@ -65,9 +65,10 @@ func (w *writer) consume(ch *channel, wish *consumeRequest) {
 }
 
 // queueMustRetain reports whether a queue must retain the deliveries in flight to a no-ack client. It must if the leader may change, an
-// encryption key may be missing, or deliveries are held back by a limit or behind earlier replies.
+// encryption key may be missing, or deliveries are held back by a limit or behind earlier replies. So must a durable auto-delete queue,
+// whose consumers cannot be ended ahead of a stop.
 func (w *writer) queueMustRetain(q *topology.Queue, held bool) bool {
-	return !w.env.old() && (w.keys != nil || held || w.env.Replicated && q.Lasting())
+	return !w.env.old() && (w.keys != nil || held || (w.env.Replicated || q.AutoDelete) && q.Lasting())
 }
 
 // attach asks the group to register a consumer. since is when the basic.consume arrived.
