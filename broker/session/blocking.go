@@ -48,7 +48,7 @@ func (w *writer) settleIfBlocked() bool {
 			break
 		}
 	}
-	if w.acked { // perhaps by the writer, before it blocked
+	if w.acked || w.settling.consumer != nil { // perhaps by the writer, before it blocked
 		w.closeSettling()
 		w.flushCounts()
 		w.flush()

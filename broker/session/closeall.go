@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -12,24 +11,26 @@ import (
 	"github.com/warrenmq/warren/protocol"
 )
 
-// When all connections close at once, none may requeue anything, or leave the place of a single active consumer, before the no-ack consumers
-// of all have ended. These would be given messages that they can no longer pass on.
+// The broker ends a connection's no-ack consumers before it closes the connection. They would otherwise be given messages that they can no
+// longer pass on.
 const (
-	// detachTime is how long connection.close waits for the deliveries that are on their way to such consumers.
+	// detachTime is how long it waits for the deliveries that are on their way to such consumers.
 	detachTime = time.Second
-	// stalledTime is how long a client that does not read may keep a closed connection's consumers and messages. Then it is cut off.
+	// stalledTime is how long a client that is behind in reading may keep its consumers and messages. Then it is cut off.
 	stalledTime = 3 * time.Second
 )
 
 // stop is the state of a connection that the broker closes. owner: the writer
 type stop struct {
-	refusal  *protocol.Error // why; nil: it is not being closed
-	waits    int             // how many calls of endWait connection.close and the teardown wait for
+	begun    bool            // no-ack consumers are ending, and no new one starts
+	refusal  *protocol.Error // why it is closed; nil while it is still served
+	waiting  bool            // connection.close and the teardown wait for the consumers
 	teardown func()          // the delayed teardown
 }
 
-// CloseAll closes the open connections, aborts those in the handshake, and returns the number of the former. It does not wait for them.
-func (g *Registry) CloseAll(refusal *protocol.Error) int {
+// CloseAll closes the open connections, aborts those in the handshake, and returns the number of the former. First it waits until the
+// no-ack consumers of all have ended, because one connection's end requeues messages, or makes another's consumer the single active one.
+func (g *Registry) CloseAll(refusal *protocol.Error) (n int) {
 	g.mu.Lock()
 	arriving := slices.Collect(maps.Keys(g.arriving))
 	if g.closed == nil { // requests of the HTTP API go on
@@ -39,72 +40,81 @@ func (g *Registry) CloseAll(refusal *protocol.Error) int {
 	for _, s := range arriving {
 		s.Abort()
 	}
-	detached := map[*Session]chan struct{}{}
+	ending := map[*Session]chan struct{}{}
 	g.Each(func(s *Session) {
-		done := make(chan struct{})
-		detached[s] = done
-		s.closeBy(func(w *writer) {
-			w.stop.waits++ // for the others
-			w.beginStop(refusal)
-			close(done)
-		})
-	})
-	go func() {
-		awaitDetached(detached)
-		for s := range detached {
-			s.writer.box.order((*writer).endWait)
+		ended := make(chan struct{})
+		s.writer.box.order(func(w *writer) { w.endNoAck(func() { close(ended) }) })
+		if s.hadNoAckConsumer.Load() {
+			ending[s] = ended
 		}
-	}()
-	return len(detached)
+	})
+	awaitEnded(ending, stalledTime)
+	for s := range ending {
+		s.abortIfWriting()
+	}
+	awaitEnded(ending, detachTime)
+	g.Each(func(s *Session) {
+		s.Close(refusal)
+		n++
+	})
+	return n
 }
 
-// awaitDetached waits for the sessions that have had no-ack consumers.
-func awaitDetached(detached map[*Session]chan struct{}) {
-	patience, cancel := context.WithTimeout(context.Background(), stalledTime+detachTime)
+// awaitEnded removes sessions from ending as their consumers end, for at most the given time.
+func awaitEnded(ending map[*Session]chan struct{}, most time.Duration) {
+	patience, cancel := context.WithTimeout(context.Background(), most)
 	defer cancel()
-	for s, done := range detached {
-		if s.hadNoAckConsumer.Load() {
-			select {
-			case <-done:
-			case <-s.ended:
-			case <-patience.Done():
-			}
+	for s, ended := range ending {
+		select {
+		case <-ended:
+		case <-s.written:
+		case <-patience.Done():
 		}
+		select {
+		case <-ended:
+			delete(ending, s)
+		default:
+		}
+	}
+}
+
+func (s *Session) abortIfWriting() {
+	if s.conn.writing.Load() {
+		s.Abort()
 	}
 }
 
 // Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
 // if the client blocks the writer by not reading.
 func (s *Session) Close(refusal *protocol.Error) {
-	s.closeBy(func(w *writer) { w.beginStop(refusal) })
-}
-
-// closeBy is Close with an order that calls beginStop.
-func (s *Session) closeBy(begin func(*writer)) {
-	s.writer.box.order(begin)
+	s.writer.box.order(func(w *writer) {
+		if w.stop.refusal == nil {
+			w.stop.refusal, w.stop.waiting = refusal, true
+			w.endNoAck(w.finishStop)
+		}
+	})
 	if s.beginClosing() {
 		s.interrupt()
 	}
-	time.AfterFunc(stalledTime, func() {
-		if s.conn.writing.Load() {
-			s.Abort()
-		}
-	})
+	time.AfterFunc(stalledTime, s.abortIfWriting)
 }
 
-// beginStop ends the no-ack consumers, so that connection.close follows the messages that their queues have dropped. A durable auto-delete
-// queue keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain.
-func (w *writer) beginStop(refusal *protocol.Error) {
-	w.stop.refusal = cmp.Or(w.stop.refusal, refusal)
-	w.stop.waits++
-	ended, open := sync.OnceFunc(w.endWait), 1
+// endNoAck ends the no-ack consumers, and calls then when the messages that their queues have dropped are sent. A durable auto-delete queue
+// keeps its consumer until the teardown, so that it outlasts a restart: see queueMustRetain.
+func (w *writer) endNoAck(then func()) {
+	if w.stop.begun || w.torn {
+		then()
+		return
+	}
+	w.stop.begun = true
+	ended, open := sync.OnceFunc(then), 1
 	answered := func() {
 		if open--; open == 0 {
 			ended()
 		}
 	}
 	for _, c := range w.consumers {
-		if !c.noAck || c.gone || c.getter || w.torn {
+		if !c.noAck || c.gone || c.getter {
 			continue
 		}
 		if q := w.env.Editor.Catalog().QueueByID(c.queue); q != nil && q.AutoDelete && q.Lasting() && !w.env.old() {
@@ -120,23 +130,19 @@ func (w *writer) beginStop(refusal *protocol.Error) {
 	}
 }
 
-// awaitStop delays the teardown while consumers without acks are ending, and reports whether it did.
+// awaitStop delays the teardown while no-ack consumers are ending, and reports whether it did.
 func (w *writer) awaitStop(teardown func()) bool {
-	if w.stop.waits > 0 && w.stop.teardown == nil {
+	if w.stop.waiting && w.stop.teardown == nil {
 		w.stop.teardown = teardown
 	}
-	return w.stop.waits > 0
+	return w.stop.waiting
 }
 
-// endWait ends one wait. After the last, connection.close and the teardown go together: a client that reconnects at once finds its
-// exclusive queues and consumers gone.
-func (w *writer) endWait() {
-	if w.stop.waits--; w.stop.waits > 0 {
-		return
-	}
+// finishStop sends connection.close, and resumes the teardown.
+func (w *writer) finishStop() {
+	w.stop.waiting = false
 	w.refuse(w.stop.refusal)
-	if teardown := w.stop.teardown; teardown != nil {
-		w.stop.teardown = nil
-		teardown()
+	if w.stop.teardown != nil {
+		w.stop.teardown()
 	}
 }

@@ -332,3 +332,22 @@ func TestAClientThatReadsNothingIsClosed(t *testing.T) {
 		})
 	}
 }
+
+// TestOthersAreServedUntilTheyAreClosed while CloseAll waits for a no-ack consumer that does not read.
+func TestOthersAreServedUntilTheyAreClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		stalled, other := n.pipe(0), n.pipe(0)
+		stalled.fill("q", 1)
+		stalled.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		synctest.Wait()
+		began := time.Now()
+		go n.env.Registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "drained"))
+		time.Sleep(stalledTime / 2)
+		other.send(1, &protocol.BasicQos{})
+		want[*protocol.BasicQosOk](other)
+		if want[*protocol.ConnectionClose](other); time.Since(began) != stalledTime {
+			t.Errorf("it is closed after %v", time.Since(began))
+		}
+	})
+}

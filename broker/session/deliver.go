@@ -133,7 +133,7 @@ func (w *writer) send(c *consumer, e *group.Event) {
 	if c.withdrawn && !e.NoAck {
 		return
 	}
-	if w.mute || w.broken || w.stop.refusal != nil && !e.NoAck { // sending would earn credit for more, and might settle them
+	if w.mute || w.broken || !e.NoAck && (w.stop.refusal != nil || w.stop.begun && c.noAck) { // sending would earn credit for more, and might settle them
 		c.skipped = c.skipped || c.noAck && !e.NoAck
 		return
 	}
