@@ -396,7 +396,8 @@ func (r *reader) fail(c *channel, refusal *protocol.Error, method protocol.Metho
 // asRefusal converts any error to one that can be sent to the client.
 func asRefusal(err error) *protocol.Error {
 	if refusal, is := errors.AsType[*protocol.Error](err); is {
-		return refusal
+		own := *refusal // others may get the same error, and each adds its method
+		return &own
 	}
 	return &protocol.Error{Code: protocol.CodeInternalError, Text: err.Error()}
 }

@@ -80,7 +80,8 @@ func (g *Registry) admit(c *topology.Catalog, s *Session, vhost string) (limited
 	defer g.mu.Unlock()
 	user := s.principal.Name()
 	if g.closed != nil {
-		return false, g.closed
+		own := *g.closed // the caller adds its method
+		return false, &own
 	}
 	if s.local {
 		s.entered = vhost
