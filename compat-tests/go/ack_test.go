@@ -156,6 +156,22 @@ func TestClosingTheChannelRequeuesInOrder(t *testing.T) {
 	equal(t, "order", c.drain(q), want)
 }
 
+func TestAnAckRightBeforeTheConnectionClosesHolds(t *testing.T) {
+	t.Parallel()
+	c := connect(t)
+	q := c.queue(nil)
+	for range 20 {
+		c.fill(q, "acked", "left")
+		worker, socket := connectCorked(t)
+		deliveries := worker.consume(q)
+		equal(t, "delivered", worker.nextBodies(deliveries, 2), []string{"acked", "left"})
+		socket.cork()
+		worker.must(worker.Ack(1, false), "basic.ack")
+		worker.must(worker.conn.Close(), "connection.close")
+		equal(t, "requeued", string(c.get(q).Body), "left")
+	}
+}
+
 func TestChannelErrorRequeues(t *testing.T) {
 	t.Parallel()
 	c := connect(t)

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -183,14 +184,28 @@ class SpringTest {
     admin.declareBinding(BindingBuilder.bind(queue).to(exchange).with("order.#"));
     SimpleMessageListenerContainer container = new SimpleMessageListenerContainer();
     container.setRecoveryInterval(100);
-    listen(container, queue, message -> received.add(text(message.getBody())));
+    // A container acknowledges when its listener has returned. With a prefetch of one, a delivery shows that the broker
+    // has the ack of the one before; and the message that is in the listener when the connection goes has none.
+    container.setPrefetchCount(1);
+    CompletableFuture<Void> lost = new CompletableFuture<>();
+    listen(container, queue, message -> {
+      String body = text(message.getBody());
+      received.add(message.getMessageProperties().isRedelivered() ? body + ", again" : body);
+      if (body.equals("during a loss")) {
+        lost.orTimeout(PATIENCE, TimeUnit.SECONDS).join();
+      }
+    });
     template.convertAndSend(exchange.getName(), "order.1", "before");
     assertEquals("before", next());
     assertThrows(AmqpIOException.class, () -> admin.declareQueue(new Queue(queue.getName(), true)));
     template.convertAndSend(exchange.getName(), "order.2", "after a refusal");
     assertEquals("after a refusal", next());
+    template.convertAndSend(exchange.getName(), "order.3", "during a loss");
+    assertEquals("during a loss", next());
     connections.resetConnection();
-    template.convertAndSend(exchange.getName(), "order.3", "after a loss");
+    lost.complete(null);
+    assertEquals("during a loss, again", next());
+    template.convertAndSend(exchange.getName(), "order.4", "after a loss");
     assertEquals("after a loss", next());
   }
 }
