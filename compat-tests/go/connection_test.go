@@ -177,41 +177,58 @@ func TestConcurrentChannelsKeepTheirOrder(t *testing.T) {
 	}
 }
 
+// watchedConn counts what it reads, and never times out: it is the broker that has to notice silence. Its writes vanish once mute is set.
+type watchedConn struct {
+	net.Conn
+	read atomic.Int64
+	mute atomic.Bool
+}
+
+func connectWatched(t *testing.T, heartbeat time.Duration) (*client, *watchedConn) {
+	t.Helper()
+	socket := &watchedConn{}
+	return connectWith(t, amqp.Config{Heartbeat: heartbeat, Dial: func(network, address string) (_ net.Conn, err error) {
+		socket.Conn, err = amqp.DefaultDial(patience)(network, address)
+		return socket, err
+	}}), socket
+}
+
+func (*watchedConn) SetReadDeadline(time.Time) error { return nil }
+
+func (w *watchedConn) Read(p []byte) (int, error) {
+	n, err := w.Conn.Read(p)
+	w.read.Add(int64(n))
+	return n, err
+}
+
+func (w *watchedConn) Write(p []byte) (int, error) {
+	if w.mute.Load() {
+		return len(p), nil
+	}
+	return w.Conn.Write(p)
+}
+
 func TestHeartbeatsKeepAnIdleConnection(t *testing.T) {
 	t.Parallel()
-	c := connectWith(t, amqp.Config{Heartbeat: time.Second})
+	const heartbeat, intervals, frameSize = 2 * time.Second, 4, 8
+	c, socket := connectWatched(t, heartbeat)
 	q := c.exclusiveQueue()
-	closed := c.conn.NotifyClose(make(chan *amqp.Error, 1))
+	closed, before := c.conn.NotifyClose(make(chan *amqp.Error, 1)), socket.read.Load()
 	select {
 	case err := <-closed:
 		t.Fatalf("closed while idle: %v", err)
-	case <-time.After(3500 * time.Millisecond):
+	case <-time.After(intervals * heartbeat):
+	}
+	if n := (socket.read.Load() - before) / frameSize; n < intervals {
+		t.Errorf("%d heartbeats in %d intervals", n, intervals)
 	}
 	c.publish("", q, "awake")
 	equal(t, "body", string(c.get(q).Body), "awake")
 }
 
-// muteConn is a connection whose writes vanish once mute is set: to the broker a peer that fell silent.
-type muteConn struct {
-	net.Conn
-	mute atomic.Bool
-}
-
-func (m *muteConn) Write(p []byte) (int, error) {
-	if m.mute.Load() {
-		return len(p), nil
-	}
-	return m.Conn.Write(p)
-}
-
 func TestSilentPeerIsDroppedAndItsMessagesReturn(t *testing.T) {
 	t.Parallel()
-	var socket *muteConn
-	silent := connectWith(t, amqp.Config{Heartbeat: time.Second, Dial: func(network, address string) (net.Conn, error) {
-		conn, err := amqp.DefaultDial(patience)(network, address)
-		socket = &muteConn{Conn: conn}
-		return socket, err
-	}})
+	silent, socket := connectWatched(t, time.Second)
 	c := connect(t)
 	q := c.queue(nil)
 	c.fill(q, "held")

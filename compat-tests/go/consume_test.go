@@ -232,6 +232,8 @@ func TestConsumeWithoutWaiting(t *testing.T) {
 	c.publish("", q, "m")
 	equal(t, "body", string(c.next(ds).Body), "m")
 	c.must(c.Cancel("tag", true), "basic.cancel nowait")
+	_, err = c.QueueDeclarePassive(q, false, false, false, false, nil) // fill publishes on another channel, which could overtake the cancel
+	c.must(err, "queue.declare")
 	c.fill(q, "stays")
 	c.waitReady(q, 1)
 }

@@ -203,11 +203,12 @@ func TestAutoDeleteQueueGoesWithItsLastConsumer(t *testing.T) {
 func TestQueueExpiresWhenUnused(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
-	q, err := c.QueueDeclare(unique("expires"), true, false, false, false, amqp.Table{"x-expires": 1000})
-	c.must(err, "queue.declare")
-	used, err := c.QueueDeclare(unique("expires"), true, false, false, false, amqp.Table{"x-expires": 1000})
+	lease := amqp.Table{"x-expires": 3000} // the consumer has to arrive within it
+	used, err := c.QueueDeclare(unique("expires"), true, false, false, false, lease)
 	c.must(err, "queue.declare")
 	ds := c.consumeWith(used.Name, "tag", true, nil)
+	q, err := c.QueueDeclare(unique("expires"), true, false, false, false, lease) // second: when it is gone, the other has outlived its lease
+	c.must(err, "queue.declare")
 	// Passive declares would renew the lease of the queue; publishing asks whether it exists without using it.
 	returns := c.NotifyReturn(make(chan amqp.Return, 1000))
 	c.eventually("the queue to expire", func() bool {

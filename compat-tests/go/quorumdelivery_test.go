@@ -217,10 +217,9 @@ func TestConsumerTimeoutWithoutAConsumer(t *testing.T) {
 			closed := slow.closed()
 			take(slow, q)
 			slow.refused(closed, amqp.PreconditionFailed, "delivery acknowledgement on channel", "timed out")
-			d := c.get(q)
+			d := connect(t).get(q) // the timeout holds for this one too
 			equal(t, "it is there again", string(d.Body), "slow")
 			equal(t, "x-acquired-count", d.Headers["x-acquired-count"], any(int64(1)))
-			c.must(d.Ack(false), "basic.ack")
 		})
 	}
 }

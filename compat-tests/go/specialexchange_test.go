@@ -160,20 +160,18 @@ func TestDelayedMessages(t *testing.T) {
 	x := c.pluginExchange("x-delayed-message", amqp.Table{"x-delayed-type": "topic"})
 	q := c.boundQueue(x, "job.*")
 	c.confirming()
-	start := time.Now()
-	delays := []any{int32(4500), int64(1500), "3000", int32(0), int32(-5), nil}
-	for i, delay := range delays {
-		headers := amqp.Table{"i": int32(i)}
-		if delay != nil {
-			headers["x-delay"] = delay
-		}
+	for i, headers := range []amqp.Table{{"x-delay": int32(0)}, {"x-delay": int32(-5)}, nil} {
 		c.confirmed(x, "job.a", fmt.Sprint(i), headers)
+	}
+	start := time.Now()
+	for _, delay := range []any{int32(4500), int64(1500), "3000"} { // at once: a slow confirm would change the order of their times
+		c.send(x, "job.a", amqp.Publishing{Body: fmt.Append(nil, delay), Headers: amqp.Table{"x-delay": delay}})
 	}
 	c.confirmed(x, "other", "nowhere", amqp.Table{"x-delay": int32(1)})
 	ds := c.consume(q)
-	equal(t, "in the order of their times", c.nextBodies(ds, 5), []string{"3", "4", "5", "1", "2"})
+	equal(t, "in the order of their times", c.nextBodies(ds, 5), []string{"0", "1", "2", "1500", "3000"})
 	last := c.next(ds)
-	equal(t, "the last", string(last.Body), "0")
+	equal(t, "the last", string(last.Body), "4500")
 	equal(t, "x-delay is negated", fmt.Sprint(last.Headers["x-delay"]), "-4500")
 	if age := time.Since(start); age < 4500*time.Millisecond {
 		t.Errorf("a message with a delay of 4.5 s came after %v", age)
@@ -234,11 +232,15 @@ func TestDeduplicationForgetsInTime(t *testing.T) {
 	x := c.pluginExchange("x-message-deduplication", amqp.Table{"x-cache-size": int32(10), "x-cache-ttl": int32(100)})
 	q := c.boundQueue(x, "")
 	c.confirming()
+	start := time.Now()
 	c.eventually("a key to be forgotten", func() bool {
 		c.confirmed(x, "", "m", amqp.Table{"x-deduplication-header": "a"})
 		n, _ := c.counts(q)
-		return n == 2
+		return n >= 2 // messages may be routed after their confirms, several at once
 	})
+	if age := time.Since(start); age < 99*time.Millisecond { // the broker counts whole milliseconds
+		t.Errorf("a key that is kept for 100 ms was forgotten after %v", age)
+	}
 }
 
 func TestDeduplicationInAQueue(t *testing.T) {

@@ -65,9 +65,10 @@ func TestUnacknowledgedMessagesDoNotExpire(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
 	q := c.queue(amqp.Table{"x-message-ttl": 3000})
-	c.fill(q, "held")
 	ch := c.channel()
-	d := ch.next(ch.consume(q))
+	deliveries := ch.consume(q)
+	c.fill(q, "held")
+	d := ch.next(deliveries)
 	c.fill(q, "waits behind it")
 	ch.must(ch.Cancel(d.ConsumerTag, false), "basic.cancel")
 	// The second was delivered to the same consumer; a third, left ready, shows that the time is over.

@@ -88,6 +88,7 @@ test('3 publish and subscribe', async () => {
   const channel = await open();
   await channel.assertExchange(exchange, 'fanout', { durable: false });
   channel.publish(exchange, '', Buffer.from('nobody listens'));
+  await channel.checkExchange(exchange); // answered after the message is routed
   const inboxes = [await subscribe(exchange, ''), await subscribe(exchange, '')];
   for (const body of ['info: Hello World!', 'warning']) channel.publish(exchange, '', Buffer.from(body));
   for (const inbox of inboxes) assert.deepEqual(await inbox.bodies(2), ['info: Hello World!', 'warning']);

@@ -133,7 +133,7 @@ def test_task_of_a_killed_worker_is_done_by_the_next(tasks, tmp_path):
     started = tmp_path / "started"
     with Worker(tasks, tmp_path, "killed") as worker:
         result = tasks.hold.delay(str(started))
-        worker.wait("the task to start", started.exists)
+        worker.wait("the task to start", lambda: started.exists() and started.read_text() == "started\n")
         worker.kill()
     with Worker(tasks, tmp_path, "successor") as worker:
         assert collect(worker, [result]) == ["done by the next worker"]

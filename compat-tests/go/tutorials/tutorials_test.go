@@ -184,6 +184,9 @@ func Test3PublishSubscribe(t *testing.T) {
 	exchange := name("logs")
 	ch := emitter(t, exchange, "fanout")
 	publish(t, ch, exchange, "", amqp.Publishing{Body: []byte("nobody listens")})
+	if err := ch.ExchangeDeclarePassive(exchange, "fanout", true, false, false, false, nil); err != nil { // answered after the message is routed
+		t.Fatal(err)
+	}
 	one, two := subscriber(t, exchange, ""), subscriber(t, exchange, "")
 	for _, body := range []string{"info: Hello World!", "warning", "END"} {
 		publish(t, ch, exchange, "", amqp.Publishing{ContentType: "text/plain", Body: []byte(body)})

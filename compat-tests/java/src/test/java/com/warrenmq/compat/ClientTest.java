@@ -99,10 +99,12 @@ class ClientTest {
     channel.confirmSelect();
     String queue = channel.queueDeclare("", false, true, false,
         Map.of("x-max-length", 1, "x-overflow", "reject-publish")).getQueue();
+    BlockingQueue<Boolean> taken = new LinkedBlockingQueue<>(); // waitForConfirms can miss a nack that arrives while it starts
+    channel.addConfirmListener((tag, multiple) -> taken.add(true), (tag, multiple) -> taken.add(false));
     channel.basicPublish("", queue, null, bytes("fits"));
-    assertTrue(channel.waitForConfirms(TimeUnit.SECONDS.toMillis(PATIENCE)));
+    assertEquals(true, taken.poll(PATIENCE, TimeUnit.SECONDS));
     channel.basicPublish("", queue, null, bytes("does not fit"));
-    assertEquals(false, channel.waitForConfirms(TimeUnit.SECONDS.toMillis(PATIENCE)));
+    assertEquals(false, taken.poll(PATIENCE, TimeUnit.SECONDS));
   }
 
   @Test

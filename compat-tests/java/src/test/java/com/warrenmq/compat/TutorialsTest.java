@@ -101,6 +101,7 @@ class TutorialsTest {
     String exchange = unique("logs");
     Channel channel = emitter(exchange, "fanout");
     channel.basicPublish(exchange, "", null, bytes("nobody listens"));
+    channel.exchangeDeclarePassive(exchange); // answered after the message is routed
     Inbox one = broker.subscribe(exchange, "");
     Inbox two = broker.subscribe(exchange, "");
     channel.basicPublish(exchange, "", null, bytes("info: Hello World!"));
