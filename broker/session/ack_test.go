@@ -149,9 +149,10 @@ func TestAWorkerThatIsBehindGoesOn(t *testing.T) {
 		"a result with a key": func(p *piped, _ uint16) {
 			publish(p, &protocol.BasicPublish{}, protocol.Table{{Key: "x-deduplication-header", Value: "k"}})
 		},
-		"a result that is returned": func(p *piped, _ uint16) { publish(p, &protocol.BasicPublish{Mandatory: true}, nil) },
-		"a declaration":             func(p *piped, _ uint16) { p.send(1, &protocol.QueueDeclare{Queue: "r", Durable: true, NoWait: true}) },
-		"a new channel":             func(p *piped, n uint16) { p.send(1+n, &protocol.ChannelOpen{}) },
+		"a result that is returned":      func(p *piped, _ uint16) { publish(p, &protocol.BasicPublish{Mandatory: true}, nil) },
+		"a declaration":                  func(p *piped, _ uint16) { p.send(1, &protocol.QueueDeclare{Queue: "r", Durable: true, NoWait: true}) },
+		"a question that needs no queue": func(p *piped, _ uint16) { p.send(1, &protocol.ChannelFlow{Active: true}) },
+		"a new channel":                  func(p *piped, n uint16) { p.send(1+n, &protocol.ChannelOpen{}) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const messages = 5
@@ -170,4 +171,76 @@ func TestAWorkerThatIsBehindGoesOn(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestTheLastWordsOfAWorkerThatIsBehind take effect however its connection ends, although they follow a request that the blocked writer
+// cannot answer.
+func TestTheLastWordsOfAWorkerThatIsBehind(t *testing.T) {
+	const messages = 4
+	requests := map[string]protocol.Method{
+		"a cancel": &protocol.BasicCancel{ConsumerTag: "mine", NoWait: true}, "a get": &protocol.BasicGet{Queue: "empty"},
+		"a consume": &protocol.BasicConsume{Queue: "empty", NoWait: true}, "a commit": &protocol.TxCommit{},
+	}
+	endings := map[string]func(*node, *piped){
+		"an exit":          func(_ *node, p *piped) { p.conn.Close() },
+		"connection.close": func(_ *node, p *piped) { p.send(0, &protocol.ConnectionClose{ReplyCode: 200}) },
+		"a drain": func(n *node, _ *piped) {
+			n.env.Registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "drained"))
+		},
+	}
+	for request, m := range requests {
+		for ending, end := range endings {
+			if ending == "a drain" && request != "a cancel" {
+				continue // the broker takes no more requests from a connection that it closes
+			}
+			synctest.Test(t, func(t *testing.T) {
+				n := newSilentNode(t)
+				p := n.pipe(0)
+				p.fill("empty", 0)
+				p.fill("results", 0)
+				p.fill("q", messages)
+				if request == "a commit" {
+					p.send(1, &protocol.TxSelect{})
+					want[*protocol.TxSelectOk](p)
+				}
+				p.send(1, &protocol.BasicConsume{Queue: "q", ConsumerTag: "mine"})
+				want[*protocol.BasicConsumeOk](p)
+				want[*protocol.BasicDeliver](p)
+				n.pipe(0).floodTo("q", 1, 1, 1<<16) // its delivery is not read
+				synctest.Wait()
+				p.send(1, m, &protocol.BasicAck{DeliveryTag: 1})
+				p.write(publishesTo("results", 1, 1, 0))
+				if request == "a commit" {
+					p.send(1, m)
+				}
+				synctest.Wait()
+				end(n, p)
+				time.Sleep(2 * bufferedTimeout)
+				if left, results := n.ready("q"), n.ready("results"); left != messages || results != 1 && ending != "a drain" {
+					t.Errorf("after %s and %s, %d of %d messages are left, and there are %d results", request, ending, left, messages+1, results)
+				}
+			})
+		}
+	}
+}
+
+// TestAnAckIsReadAfterAWriteHasFailed: it may have been in the socket when the client exited. The connection ends all the same.
+func TestAnAckIsReadAfterAWriteHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSilentNode(t)
+		p := n.pipe(0)
+		p.fill("q", 2)
+		p.send(1, &protocol.BasicQos{PrefetchCount: 1}, &protocol.BasicConsume{Queue: "q"})
+		want[*protocol.BasicQosOk](p)
+		want[*protocol.BasicConsumeOk](p)
+		want[*protocol.BasicDeliver](p)
+		n.env.Registry.Each(func(s *Session) { _ = s.conn.SetWriteDeadline(longAgo) })
+		p.send(1, &protocol.BasicQos{})
+		synctest.Wait()
+		p.send(1, &protocol.BasicAck{DeliveryTag: 1})
+		time.Sleep(time.Second)
+		if open, left := n.connections(), n.ready("q"); open != 0 || left != 1 {
+			t.Errorf("%d connections are open, and %d of 2 messages are left", open, left)
+		}
+	})
 }

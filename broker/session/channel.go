@@ -28,6 +28,7 @@ type channel struct {
 
 	visit   *redeclaration // the declaration that it is parked for
 	removal func()         // or the removal that it is parked for: see passing.go
+	cancels bool           // or it is parked for basic.cancel
 	parked  bool           // waits for an answer, or is throttled
 	undone  int            // size of the pending request: see parkUndone
 	frames  []byte         // buffered while it is parked
@@ -170,7 +171,7 @@ func (r *reader) resumeChannels() bool {
 // with its number.
 func (r *reader) unpark(c *channel) {
 	r.bufferedBytes -= c.undone
-	c.parked, c.undone = false, 0
+	c.parked, c.cancels, c.undone = false, false, 0
 	r.endRedeclare(c)
 	r.runPendingRemoval(c)
 	for len(c.frames) > 0 && !c.parked && !r.closing.Load() {

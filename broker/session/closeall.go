@@ -14,10 +14,11 @@ import (
 // The broker ends a connection's no-ack consumers before it closes the connection. They would otherwise be given messages that they can no
 // longer pass on.
 const (
-	// detachTime is how long it waits for the deliveries that are on their way to such consumers.
-	detachTime = time.Second
-	// stalledTime is how long a client that is behind in reading may keep its consumers and messages. Then it is cut off.
+	// stalledTime is how long it waits for the deliveries that are on their way to such consumers, and how long a client that is behind in
+	// reading may keep its consumers and messages. Then it is cut off.
 	stalledTime = 3 * time.Second
+	// detachTime is how long it waits for the consumers of a client that it has cut off.
+	detachTime = time.Second
 )
 
 // stop is the state of a connection that the broker closes. owner: the writer
@@ -42,6 +43,7 @@ func (g *Registry) CloseAll(refusal *protocol.Error) (n int) {
 	}
 	ending := map[*Session]chan struct{}{}
 	g.Each(func(s *Session) {
+		s.stopping.Store(true)
 		ended := make(chan struct{})
 		s.writer.box.order(func(w *writer) { w.endNoAck(func() { close(ended) }) })
 		if s.hadNoAckConsumer.Load() {
@@ -87,6 +89,7 @@ func (s *Session) abortIfWriting() {
 // Close closes the connection gracefully, with a code and text for the client. It does not wait: see Ended. No more input is accepted, even
 // if the client blocks the writer by not reading.
 func (s *Session) Close(refusal *protocol.Error) {
+	s.stopping.Store(true)
 	s.writer.box.order(func(w *writer) {
 		if w.stop.refusal == nil {
 			w.stop.refusal, w.stop.waiting = refusal, true
@@ -126,7 +129,7 @@ func (w *writer) endNoAck(then func()) {
 	}
 	w.flush()
 	if answered(); open > 0 {
-		time.AfterFunc(detachTime, func() { w.box.order(func(*writer) { ended() }) })
+		time.AfterFunc(stalledTime, func() { w.box.order(func(*writer) { ended() }) })
 	}
 }
 

@@ -23,6 +23,8 @@ const (
 	returnTime = 15 * time.Second
 	// bufferedTimeout is how long close-ok first waits for parked channels that have buffered frames.
 	bufferedTimeout = 10 * time.Second
+	// lastReadTime is how long the socket is still read after a write has failed.
+	lastReadTime = 100 * time.Millisecond
 )
 
 // patience returns how long the client has for its part of the close handshake.
@@ -41,10 +43,45 @@ func (r *reader) finishBuffered() {
 	if r.bufferedBytes == 0 || r.submitBurst() != nil { // the request that they wait for may be in the same burst as the close
 		return
 	}
+	if !r.awaitBuffered() && r.conn.writing.Load() { // the answer that they wait for is behind output that the client does not read
+		_ = r.conn.SetWriteDeadline(longAgo)
+		r.awaitBuffered()
+		defer r.Abort() // part of a frame may have been written
+	}
+	if r.bufferedBytes > 0 && !r.closing.Load() {
+		r.logger.Warn().Int("bytes", r.bufferedBytes).Msg("the client's last frames are dropped: the request before them was not answered in time")
+	}
+}
+
+// awaitBuffered handles buffered frames as their channels are resumed. It returns false if it gives up after bufferedTimeout.
+func (r *reader) awaitBuffered() (inTime bool) {
 	late := time.Now().Add(bufferedTimeout)
 	defer time.AfterFunc(bufferedTimeout, func() { r.resume(nil) }).Stop()
-	for r.bufferedBytes > 0 && !r.closing.Load() && (r.owes() || time.Now().Before(late)) && r.waitResumed() {
+	for r.bufferedBytes > 0 && !r.closing.Load() {
+		if !r.owes() && !time.Now().Before(late) {
+			return false
+		}
+		if !r.waitResumed() {
+			break
+		}
 	}
+	return true
+}
+
+// abortAfterInput ends the reader, and with it the session, after a write has failed. What is in the socket, or buffered by the reader, gets
+// time to take effect first: a worker may exit right after its last acks.
+func (s *Session) abortAfterInput() {
+	if s.closing.Load() {
+		s.Abort()
+		return
+	}
+	time.AfterFunc(lastReadTime, func() {
+		if s.parked.Load() {
+			time.AfterFunc(bufferedTimeout, s.Abort)
+			return
+		}
+		s.Abort()
+	})
 }
 
 // connectionClose handles the client's connection.close. Unacknowledged messages are requeued and exclusive queues deleted before close-ok

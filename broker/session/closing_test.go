@@ -78,6 +78,9 @@ func TestWhatWasSentBeforeAClosingTakesEffect(t *testing.T) {
 				}
 				n.lift()
 				synctest.Wait()
+				if request.ID() == protocol.BasicCancelID && c.takes > bufferedTimeout {
+					c.ready-- // an ack does not wait for a cancel
+				}
 				if ready := n.ready("q"); ready != c.ready {
 					t.Errorf("behind %v, %+v: %d messages, of which one was acknowledged and two were published", request.ID(), c, ready)
 				}
@@ -350,4 +353,38 @@ func TestOthersAreServedUntilTheyAreClosed(t *testing.T) {
 			t.Errorf("it is closed after %v", time.Since(began))
 		}
 	})
+}
+
+// TestASlowConsumerWithoutAcksLosesNothingToADrain if it reads what it was given within stalledTime.
+func TestASlowConsumerWithoutAcksLosesNothingToADrain(t *testing.T) {
+	const messages, size = 400, 20 << 10
+	for _, early := range []int{0, 100} { // read before the drain: that widens the window
+		synctest.Test(t, func(t *testing.T) {
+			n := newSilentNode(t)
+			p := n.pipe(0)
+			p.fill("q", 0)
+			p.send(1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+			want[*protocol.BasicConsumeOk](p)
+			for range messages {
+				p.write(publishesTo("q", 1, 1, size))
+				synctest.Wait()
+			}
+			for range 3 * early { // method, header and body
+				p.frame()
+			}
+			synctest.Wait()
+			got, unread := early, messages-early-n.ready("q")
+			go n.env.Registry.CloseAll(protocol.Errorf(protocol.CodeConnectionForced, "drained"))
+			for f, ok := p.frame(); ok && f.Channel != 0; f, ok = p.frame() {
+				if f.Type == protocol.FrameBody {
+					got++
+					time.Sleep(stalledTime * 9 / 10 / time.Duration(unread))
+				}
+			}
+			synctest.Wait()
+			if ready := n.ready("q"); got+ready != messages {
+				t.Errorf("of %d messages %d were received, %d before the drain, and %d are in the queue", messages, got, early, ready)
+			}
+		})
+	}
 }

@@ -122,6 +122,7 @@ func (r *reader) basicCancel(c *channel, m *protocol.BasicCancel) {
 		return
 	}
 	r.park(c)
+	c.cancels = true
 	r.orderAfterPublishes(func(w *writer) { w.cancel(c, m.ConsumerTag, m.NoWait) })
 }
 

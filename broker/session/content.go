@@ -111,7 +111,7 @@ func (r *reader) waitForRoom() {
 		return
 	}
 	if r.client.blocked {
-		r.order(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: reason}) })
+		r.orderPassable(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionBlocked{Reason: reason}) })
 	}
 	r.blocked.Store(true)
 	if err := r.submitBurst(); err != nil {
@@ -124,7 +124,7 @@ func (r *reader) waitForRoom() {
 	r.blocked.Store(false)
 	r.armed = false // the pause must not count as client silence
 	if r.client.blocked && !r.limited.Load() {
-		r.order(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionUnblocked{}) })
+		r.orderPassable(func(w *writer) { w.sendOnChannel0(&protocol.ConnectionUnblocked{}) })
 	}
 }
 

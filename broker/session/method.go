@@ -100,7 +100,7 @@ func (r *reader) coldMethod(c *channel, m protocol.Method) {
 
 // reply sends a method to the client, after all earlier replies on the channel.
 func (r *reader) reply(c *channel, m protocol.Method) {
-	r.order(func(w *writer) { w.reply(c.number, m) })
+	r.orderPassable(func(w *writer) { w.reply(c.number, m) })
 }
 
 func (r *reader) channelClose(c *channel) {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"encoding/binary"
 
 	"github.com/warrenmq/warren/broker/topology"
 	"github.com/warrenmq/warren/protocol"
@@ -63,11 +64,15 @@ func (r *reader) runPendingRemoval(c *channel) {
 	}
 }
 
-// overtakes reports whether a frame of a parked channel can be handled without buffering: it settles a delivery, and only a removal precedes it.
+// overtakes reports whether a frame of a parked channel can be handled without buffering: it settles a delivery, and only a removal or a
+// basic.cancel precedes it. Tag 0 means all deliveries, including those that a cancelled consumer is still sent.
 func (c *channel) overtakes(f protocol.Frame) bool {
-	if c.removal == nil || len(c.frames) > 0 || f.Type != protocol.FrameMethod {
+	if c.removal == nil && !c.cancels || len(c.frames) > 0 || f.Type != protocol.FrameMethod {
 		return false
 	}
-	id, _ := protocol.SplitMethod(f.Payload)
+	id, args := protocol.SplitMethod(f.Payload)
+	if c.cancels && (len(args) < 8 || binary.BigEndian.Uint64(args) == 0) {
+		return false
+	}
 	return id == protocol.BasicAckID || id == protocol.BasicNackID || id == protocol.BasicRejectID
 }

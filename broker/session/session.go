@@ -139,6 +139,7 @@ type Session struct {
 
 	droppedReplies   atomic.Bool // that has been logged
 	hadNoAckConsumer atomic.Bool // it has had a no-ack consumer, so it must learn of new limits immediately
+	stopping         atomic.Bool // the broker is about to close it: no-ack consumers get no more credit
 
 	blocked atomic.Bool   // blocked by an alarm
 	limited atomic.Bool   // connection.blocked was sent for a limit

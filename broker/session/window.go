@@ -47,7 +47,7 @@ func (w *writer) drain(c *consumer, bytes int64) {
 func (w *writer) grantCredit() {
 	for _, c := range w.creditDue {
 		c.creditDue = false
-		if !c.gone && !c.getter {
+		if !c.gone && !c.getter && !(c.noAck && w.stopping.Load()) {
 			w.resizeWindow(c, time.Now())
 			w.propose(c.group, &queue.Credit{Consumer: c.id, Bytes: uint32(c.drained)})
 		}

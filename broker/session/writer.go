@@ -253,7 +253,7 @@ func (w *writer) transmit(write func() error) {
 	if !w.broken && !w.mute && !w.forgotten.Load() {
 		if err := w.blocking.during(write); err != nil {
 			w.broken = true
-			w.Abort() // ends the reader, which ends the session
+			w.abortAfterInput()
 		}
 		w.wrote = time.Now()
 	}
